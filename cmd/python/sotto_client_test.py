@@ -8,9 +8,7 @@ import itertools
 import json
 import os
 import pathlib
-import shutil
 import socket
-import subprocess
 import sys
 import tempfile
 import threading
@@ -20,65 +18,8 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from sotto_client import Client, SottoError  # noqa: E402
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
-LIMIT_S = 60
-
-
-def program(name):
-    return os.path.abspath(f"{BIN}/{name}/{name}")
-
-
-class Cluster:
-    """Runs nodes in one directory. Each has its socket at `path(name)`."""
-
-    def __init__(self, folder):
-        self.folder, self.daemons = folder, {}
-        self.clean = {name: value for name, value in os.environ.items()
-                      if not name.startswith("SOTTO_")}
-        self.run("certs", "ca", "create", "--cluster", "edge", "--dir", "ca")
-        self.run("keys", "generate", "--cluster", "edge", "--to", "cluster.key")
-
-    def run(self, *words):
-        done = subprocess.run([program("sotto"), *words], cwd=self.folder, env=self.clean,
-                              check=False, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=LIMIT_S)
-        if done.returncode != 0:
-            raise AssertionError(f"sotto {' '.join(words)}: {done.returncode}\n{done.stdout}")
-        return done.stdout
-
-    def path(self, name):
-        return f"{self.folder}/{name}/run/admin.sock"
-
-    def add(self, name, *more):
-        node = f"{self.folder}/{name}"
-        os.makedirs(f"{node}/pki", 0o700)
-        self.run("certs", "issue", name, "--dir", "ca")
-        for source, target in (("ca.crt", "ca.crt"), (f"{name}.crt", "node.crt"),
-                               (f"{name}.key", "node.key")):
-            shutil.copy(f"{self.folder}/ca/{source}", f"{node}/pki/{target}")
-        config = f"{node}/sottod.toml"
-        self.run("--config", config, "config", "init", "--cluster", "edge", "--name", name,
-                 "--bind", "127.0.0.1:0", "--profile", "local", "--state-dir", f"{node}/state",
-                 "--socket", self.path(name), "--create-store", *more)
-        self.run("--config", config, "keys", "import", "--from", "cluster.key")
-        self.start(name)
-
-    def start(self, name):
-        with open(f"{self.folder}/{name}/log", "ab") as log:
-            self.daemons[name] = subprocess.Popen(
-                [program("sottod"), "--config", f"{self.folder}/{name}/sottod.toml"],
-                env=self.clean, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.run("--target", f"unix:{self.path(name)}", "wait", "--members", "1", "--timeout",
-                 f"{LIMIT_S}s")
-
-    def kill(self, name):
-        self.daemons[name].kill()
-        self.daemons[name].wait(LIMIT_S)
-
-    def stop(self):
-        for name in self.daemons:
-            self.kill(name)
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../tests/support"))
+from local_cluster import LIMIT_S, Cluster  # noqa: E402
 
 
 class Told:

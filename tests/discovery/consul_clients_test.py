@@ -22,9 +22,10 @@ import consul as python_consul
 import discovery_test
 from discovery_test import ALL, FAST_CHECK, get, read
 from examples import PROGRAMS, ROOT
-from web_traffic import Client, WebServer, free_port
+from web_traffic import Client, WebServer
 
-sys.path += [f"{ROOT}/tools/bench"]
+sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/support"]
+from local_cluster import free_port  # noqa: E402
 from discovering.cluster import wait_for  # noqa: E402
 from discovering.consul import (  # noqa: E402
     ADAPTER_PORT, CONSUL_PORT, AdapterCluster, ConsulCluster, conda_program, receive, send)

@@ -19,9 +19,10 @@ import urllib.error
 import urllib.request
 
 from examples import PROGRAMS, ROOT, Installation
-from web_traffic import Client, WebServer, free_port
+from web_traffic import Client, WebServer
 
-sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/examples"]
+sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/examples", f"{ROOT}/tests/support"]
+from local_cluster import free_port  # noqa: E402
 import quick_start_test  # noqa: E402
 from discovering.cluster import (  # noqa: E402
     DNS_PORT, ENVIRONMENT, HTTP_PORT, ServiceCluster, wait_for)

@@ -3,16 +3,9 @@
 import collections
 import http.client
 import http.server
-import socket
 import socketserver
 import threading
 from typing import Any
-
-
-def free_port(address: str) -> int:
-    with socket.socket() as probe:
-        probe.bind((address, 0))
-        return int(probe.getsockname()[1])
 
 
 class WebServer:

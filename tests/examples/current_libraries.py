@@ -72,10 +72,10 @@ def check_gcc(work: str, jobs: int) -> None:
         run(f"{prefix}/bin/sotto", "demo", "--once")
         cluster = Cluster(prefix, f"{folder}/cluster")
         try:
-            cluster.start_daemon("daemon")
+            cluster.add("daemon")
             join_and_leave(cluster, "watcher", watcher)
         finally:
-            cluster.stop()
+            cluster.terminate()
 
 
 def has_valid_syntax(unit: dict[str, str]) -> bool:
@@ -116,7 +116,7 @@ def main() -> int:
             for name in [args.compiler] if args.compiler else CHECKS:
                 CHECKS[name](work, args.jobs)
                 print(f"{name}: passed", flush=True)
-    except (Failure, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
+    except (AssertionError, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
         print(f"current libraries: {type(error).__name__}: {error}", file=sys.stderr)
         return 1
     return 0

@@ -5,23 +5,22 @@ import os
 import re
 import select
 import shlex
-import shutil
-import signal
 import subprocess
-import threading
+import sys
 import time
-from typing import Callable, Mapping, Optional
+from typing import Mapping, Optional
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import LIMIT_S, ROOT as ROOT, Cluster as ManualCluster, wait_for  # noqa: E402
+
 EXAMPLES = os.path.join(ROOT, "docs/examples")
 PAGE = os.path.join(ROOT, "docs/library.md")
-LIMIT_S = 60
 
 # A .bazelrc line that keeps a test from contacting other hosts.
 NO_DOWNLOADS = "build --experimental_repository_disable_download\n"
 
 
-class Failure(Exception):
+class Failure(AssertionError):
     """An expectation of the check was not met."""
 
 
@@ -52,14 +51,6 @@ def from_the_page(language: str, word: str, **places: str) -> str:
     for place, text in places.items():
         found[0] = found[0].replace(f"<{place}>", text)
     return found[0]
-
-
-def wait_until(what: str, condition: Callable[[], bool]) -> None:
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        if time.monotonic() > end:
-            raise Failure(f"not within {LIMIT_S} s: {what}")
-        time.sleep(0.05)
 
 
 class Bazel:
@@ -94,56 +85,17 @@ class Bazel:
         return os.path.join(self("info", "bazel-bin").split()[-1], target)
 
 
-class Cluster:
-    """A CA, a key, node directories and one daemon, all set up with the installed programs."""
+class Cluster(ManualCluster):
+    """A cluster that uses the programs installed under `prefix`."""
 
     def __init__(self, prefix: str, folder: str) -> None:
-        self.prefix, self.folder = prefix, folder
-        self.daemon: Optional[subprocess.Popen[bytes]] = None
-        self.target = ""
-        self.authority = threading.Lock()
         os.mkdir(folder, 0o700)
-        self.sotto("certs", "ca", "create", "--cluster", "edge", "--dir", "ca")
-        self.sotto("keys", "generate", "--cluster", "edge", "--to", "cluster.key")
-
-    def sotto(self, *arguments: str) -> str:
-        clean = {name: "" for name in os.environ if name.startswith("SOTTO_")}
-        return run(f"{self.prefix}/bin/sotto", *arguments, cwd=self.folder, env=clean)
-
-    def add(self, name: str) -> str:
-        """Creates and returns a node's directory, with the layout of docs/library.md."""
-        node = os.path.join(self.folder, name)
-        os.makedirs(node + "/pki", 0o700)
-        with self.authority:
-            self.sotto("certs", "issue", name, "--dir", "ca")
-        shutil.copy(f"{self.folder}/ca/ca.crt", f"{node}/pki/ca.crt")
-        shutil.copy(f"{self.folder}/ca/{name}.crt", f"{node}/pki/node.crt")
-        shutil.copy(f"{self.folder}/ca/{name}.key", f"{node}/pki/node.key")
-        config = f"{name}/sottod.toml"
-        self.sotto("--config", config, "config", "init", "--cluster", "edge", "--name", name,
-                   "--bind", "127.0.0.1:0", "--profile", "local", "--state-dir", f"{node}/state",
-                   "--socket", f"{node}/run/admin.sock", "--create-store")
-        self.sotto("--config", config, "keys", "import", "--from", "cluster.key")
-        return node
-
-    def start_daemon(self, name: str) -> None:
-        node = self.add(name)
-        with open(f"{node}/log", "wb") as log:
-            self.daemon = subprocess.Popen(
-                [f"{self.prefix}/bin/sottod", "--config", f"{node}/sottod.toml"],
-                stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        self.target = f"unix:{node}/run/admin.sock"
-        self.sotto("--target", self.target, "wait", "--members", "1", "--timeout", f"{LIMIT_S}s")
+        super().__init__(folder, lambda name: f"{prefix}/bin/{name}")
 
     def members(self) -> dict[str, tuple[str, str]]:
-        """{name: (state, address)} as the daemon sees them."""
-        told = json.loads(self.sotto("--target", self.target, "members", "-o", "json"))
-        return {row["name"]: (row["state"], row["addresses"][0]) for row in told["data"]}
-
-    def stop(self) -> None:
-        if self.daemon is not None:
-            self.daemon.send_signal(signal.SIGTERM)
-            self.daemon.wait(LIMIT_S)
+        """{name: (state, address)} as the node `daemon` sees them."""
+        answer = json.loads(self.run("--target", self.path("daemon"), "members", "-o", "json"))
+        return {row["name"]: (row["state"], row["addresses"][0]) for row in answer["data"]}
 
 
 class Member:
@@ -151,7 +103,7 @@ class Member:
 
     def __init__(self, cluster: Cluster, name: str, program: str, contact: str) -> None:
         self.name, self.text = name, ""
-        self.process = subprocess.Popen([program, cluster.add(name), "127.0.0.1:0", contact],
+        self.process = subprocess.Popen([program, cluster.create(name), "127.0.0.1:0", contact],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT)
 
@@ -194,7 +146,7 @@ def join_and_leave(cluster: Cluster, name: str, watcher: str) -> None:
     _, contact = cluster.members()["daemon"]
     with Member(cluster, name, watcher, contact) as member:
         member.expect("daemon joined", "daemon is alive")
-        wait_until(f"the daemon sees {name} alive",
-                   lambda: cluster.members().get(name, ("",))[0] == "alive")
+        wait_for(f"the daemon sees {name} alive",
+                 lambda: cluster.members().get(name, ("",))[0] == "alive")
         member.finish()
-    wait_until(f"the daemon sees that {name} left", lambda: cluster.members()[name][0] == "left")
+    wait_for(f"the daemon sees that {name} left", lambda: cluster.members()[name][0] == "left")

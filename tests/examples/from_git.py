@@ -141,7 +141,7 @@ def check(work: str, ways: list[str]) -> None:
         limit=1200)
     cluster = Cluster(prefix, f"{work}/cluster")
     try:
-        cluster.start_daemon("daemon")
+        cluster.add("daemon")
         for way in ways:
             began = time.monotonic()
             os.mkdir(f"{work}/{way}")
@@ -151,7 +151,7 @@ def check(work: str, ways: list[str]) -> None:
             print(f"{way}: built from {url}, joined, left; {time.monotonic() - began:.0f} s",
                   flush=True)
     finally:
-        cluster.stop()
+        cluster.terminate()
 
 
 def main(arguments: list[str]) -> int:
@@ -162,7 +162,7 @@ def main(arguments: list[str]) -> int:
     work = tempfile.mkdtemp(prefix="sotto-git.", dir="/tmp")
     try:
         check(work, ways or list(WAYS))
-    except (Failure, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
+    except (AssertionError, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
         print(f"from git: {type(error).__name__}: {error}", file=sys.stderr)
         return 1
     finally:

@@ -257,13 +257,13 @@ def check_packages(work: str, config: str) -> None:
     clock.tell(f"{len(PROGRAMS)} programs: built in {len(VARIANTS)} variants")
     cluster = Cluster(prefix, f"{work}/packages-cluster")
     try:
-        cluster.start_daemon("daemon")
+        cluster.add("daemon")
         with concurrent.futures.ThreadPoolExecutor(len(VARIANTS)) as pool:
             for done in [pool.submit(run_variant, programs, cluster, variant)
                          for variant in VARIANTS]:
                 done.result()
     finally:
-        cluster.stop()
+        cluster.terminate()
     clock.tell("they joined, spoke and left")
 
 
@@ -277,13 +277,13 @@ def check_prefix(work: str, config: str) -> None:
     os.rename(f"{work}/stage{place}", prefix)
     cluster = Cluster(prefix, f"{work}/cluster")
     try:
-        cluster.start_daemon("daemon")
+        cluster.add("daemon")
         for name, build in WAYS.items():
             os.mkdir(f"{work}/{name}")
             join_and_leave(cluster, name, build(prefix, f"{work}/{name}"))
             clock.tell(f"{name}: built, joined, left")
     finally:
-        cluster.stop()
+        cluster.terminate()
     print(run(os.path.join(ROOT, "tools/install"), "--prefix", prefix, "--uninstall"), end="")
     if os.listdir(prefix):
         raise Failure(f"uninstalling left {os.listdir(prefix)}")
@@ -299,7 +299,7 @@ def main() -> int:
     try:
         check_packages(work, args.config)
         check_prefix(work, args.config)
-    except (Failure, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
+    except (AssertionError, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
         print(f"out of tree: {type(error).__name__}: {error}", file=sys.stderr)
         return 1
     finally:

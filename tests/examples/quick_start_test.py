@@ -18,14 +18,15 @@ import json
 import os
 import re
 import signal
-import socket
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import BIN, ROOT, free_port  # noqa: E402
+
 LIMIT_S = 90
 # These two build the tree. tools/check runs this test, and tests/demo runs the demo.
 BUILD_COMMANDS = ("tools/check", "tools/demo")
@@ -57,12 +58,6 @@ def commands_of(page: str) -> list[Command]:
 def member_states(table: str) -> list[tuple[str, str, str]]:
     """The name, state and tags in each row of `sotto members`."""
     return re.findall(r"^(\S+) +[\d.]+:\d+ +(\w+) .* (\S+) *$", table, re.M)
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 class Reader:

@@ -16,19 +16,12 @@ import unittest
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, f"{ROOT}/cmd/python")
 from sotto_client import Client, SottoError, TopicItem  # noqa: E402
-from sotto_client_test import LIMIT_S, Cluster, program  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import LIMIT_S, Cluster, program, wait_for  # noqa: E402
 
 NAMES = ("gw-1", "gw-2", "gw-3")
 MIB = 1 << 20
 FLUSH_LIMIT_S = 1
-
-
-def until(condition):
-    deadline = time.monotonic() + LIMIT_S
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError("the condition never held")
-        time.sleep(0.02)
 
 
 class Topics(unittest.TestCase):
@@ -143,7 +136,7 @@ class Topics(unittest.TestCase):
 
     def test_an_abandoned_publish_is_dropped(self):
         # A frozen member blocks publishers only briefly, so a loaded machine needs more attempts.
-        until(self.try_to_abandon_a_publish)
+        wait_for("an abandoned publish", self.try_to_abandon_a_publish)
 
     def try_to_abandon_a_publish(self):
         self.wait_for_members()
@@ -181,7 +174,7 @@ class Topics(unittest.TestCase):
 
     def test_topics_leave_room_for_other_calls(self):
         for _ in range(64):
-            until(lambda: self.open_subscription("gw-3") == 200)
+            wait_for("a subscription", lambda: self.open_subscription("gw-3") == 200)
         self.assertEqual(self.open_subscription("gw-3"), 503)
         publishers = [self.connect("gw-3") for _ in range(40)]
         for connection in publishers:
@@ -279,13 +272,13 @@ class Topics(unittest.TestCase):
         for writer, value in zip(caches, ("red", "green", "blue")):
             self.assertEqual(ask(writer, f"set colour {value}"), "ok")
             for cache in caches:
-                until(lambda: ask(cache, "get colour") == f"hit {value}")
+                wait_for("a cache hit", lambda: ask(cache, "get colour") == f"hit {value}")
         # The write is stored, but its invalidation is never sent.
         self.cluster.kill("gw-3")
         try:
             self.assertIn("may be stale", ask(caches[2], "set colour black"))
             for cache in caches:
-                until(lambda: ask(cache, "get colour").endswith(" black"))
+                wait_for("the new value", lambda: ask(cache, "get colour").endswith(" black"))
         finally:
             self.cluster.start("gw-3")
 

@@ -22,7 +22,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "cmd/python"))
 from sotto_client import Client, SottoError  # noqa: E402
-from sotto_client_test import LIMIT_S, Cluster, program  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import LIMIT_S, Cluster, program  # noqa: E402
 
 NAMES = ("a", "b", "c")
 VIP = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/vip"

@@ -9,7 +9,8 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools/bench"))
 from locking import systems  # noqa: E402
-from sotto_client_test import LIMIT_S, program  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import LIMIT_S, program  # noqa: E402
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")

@@ -10,39 +10,21 @@ import shutil
 import socket
 import socketserver
 import subprocess
+import sys
 import threading
-import time
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from fake_node import FakeNode
 from selenium.webdriver.chrome.options import Options
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.chrome.webdriver import WebDriver
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
-SOTTO, SOTTOD, WEB = f"{BIN}/sotto/sotto", f"{BIN}/sottod/sottod", f"{BIN}/web/sotto-web"
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import free_port, program, wait_for  # noqa: E402
+
+WEB = program("sotto-web")
 HOSTILE = "<img src=x onerror=document.title='hacked'>"
-
-Value = TypeVar("Value")
-
-
-def wait_for(what: str, condition: Callable[[], Value], seconds: float = 20) -> Value:
-    """The first true value of `condition`."""
-    end = time.monotonic() + seconds
-    while time.monotonic() < end:
-        value = condition()
-        if value:
-            return value
-        time.sleep(0.05)
-    raise AssertionError(f"not in {seconds} s: {what}")
-
-
-def free_port() -> int:
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return int(one.getsockname()[1])
 
 
 def listens(port: int) -> bool:

@@ -18,6 +18,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import tempfile
 import textwrap
 import threading
@@ -26,40 +27,33 @@ import unittest
 import urllib.parse
 import urllib.request
 
-from page_support import (HOSTILE, ROOT, SOTTO, SOTTOD, WEB, Browser, free_port, listens, relay,
-                          shared_browser, wait_for)
+from page_support import HOSTILE, WEB, Browser, listens, relay, shared_browser
 from selenium.webdriver.common.by import By
 # unittest runs the imported classes too.
 from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401
 
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import ROOT, Daemons, free_port, program, wait_for  # noqa: E402
+
+SOTTO, SOTTOD = program("sotto"), program("sottod")
 PASSWORD = "correct horse"
 VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "network", "events",
          "locks"]
 
 
-class Cluster:
+class Cluster(Daemons):
     """Three nodes on loopback, and a sotto-web that reads from the first."""
 
     def __init__(self, folder):
-        self.folder = folder
-        self.children = []
-        ports = [free_port() for _ in range(3)]
-        told = self.sotto("init", "edge", "--dir", f"{folder}/gw-1", "--name", "gw-1", "--bind",
-                          f"127.0.0.1:{ports[0]}", "--no-start")
-        self.start("gw-1", SOTTOD, "--config", f"{folder}/gw-1/sottod.toml")
-        os.environ["SOTTO_CONFIG"] = f"{folder}/gw-1/sottod.toml"
-        wait_for("gw-1 answers", lambda: os.path.exists(f"{folder}/gw-1/admin.sock"))
-        wait_for("gw-1 invites", lambda: "sotto1-" in self.sotto("invite", "--hosts", "2",
-                                                                 check=False))
-        token = re.search(r"sotto1-\S+", told + self.sotto("invite", "--hosts", "2"))[0]
-        for number in (2, 3):
-            name = f"gw-{number}"
-            self.sotto("join", token, "--dir", f"{folder}/{name}", "--name", name, "--bind",
-                       f"127.0.0.1:{ports[number - 1]}", "--no-start")
-            self.start(name, SOTTOD, "--config", f"{folder}/{name}/sottod.toml")
+        super().__init__(folder)
+        self.add("gw-1", "init", "edge")
+        os.environ["SOTTO_CONFIG"] = self.clean["SOTTO_CONFIG"] = f"{folder}/gw-1/sottod.toml"
+        token = re.search(r"sotto1-\S+", self.sotto("invite", "--hosts", "2"))[0]
+        for name in ("gw-2", "gw-3"):
+            self.add(name, "join", token)
         self.sotto("wait", "--members", "3", "--timeout", "30s")
         self.port = free_port()
-        user = self.sotto("mkpasswd", "alice", words=PASSWORD)
+        user = self.sotto("mkpasswd", "alice", stdin=PASSWORD)
         token = json.loads(self.sotto("mkpasswd", "--token", "grafana", "-o", "json"))["data"]
         self.token = token["token"]
         with open(f"{folder}/web.toml", "w", encoding="utf-8") as file:
@@ -72,7 +66,7 @@ cookie_secret = "{folder}/cookie.secret"
 grafana = "{token["hash"]}"
 """)
         self.url = f"http://127.0.0.1:{self.port}"
-        self.start("web", WEB, "--config", f"{folder}/web.toml")
+        self.spawn("web", WEB, "--config", f"{folder}/web.toml")
         wait_for("the page is served", self.answers)
 
     def answers(self):
@@ -81,27 +75,13 @@ grafana = "{token["hash"]}"
         except OSError:
             return False
 
-    def sotto(self, *words_of_verb, words="", check=True):
-        done = subprocess.run([SOTTO, *words_of_verb], input=words, check=False, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        if check and done.returncode != 0:
-            raise AssertionError(f"{words_of_verb}: {done.stdout}{done.stderr}")
-        return done.stdout
+    def add(self, name, *setup):
+        self.run(*setup, "--dir", f"{self.folder}/{name}", "--name", name,
+                 "--bind", f"127.0.0.1:{free_port()}", "--no-start")
+        self.start(name)
 
-    def start(self, name, *command):
-        log = open(f"{self.folder}/{name}.log", "ab")
-        self.children.append((name, subprocess.Popen(command, stdout=log, stderr=log,
-                                                     stdin=subprocess.DEVNULL)))
-
-    def child(self, name):
-        return next(child for told, child in reversed(self.children) if told == name)
-
-    def end(self):
-        for _, child in self.children:
-            if child.poll() is None:
-                child.terminate()
-        for _, child in self.children:
-            child.wait(20)
+    def sotto(self, *words, stdin=""):
+        return self.run(*words, stdin=stdin, with_stderr=False)
 
 
 class PageTest(unittest.TestCase):
@@ -121,7 +101,7 @@ class PageTest(unittest.TestCase):
     @classmethod
     def tearDownClass(cls):
         cls.driver.get("about:blank")
-        cls.cluster.end()
+        cls.cluster.terminate()
         shutil.rmtree(cls.folder)
 
     def log_in(self, url, password=PASSWORD):
@@ -223,7 +203,7 @@ class PageTest(unittest.TestCase):
 
     def test_4_a_killed_member_is_shown_dead_as_soon_as_the_node_knows(self):
         self.page.go("members")
-        self.cluster.child("gw-3").send_signal(signal.SIGKILL)
+        self.cluster.daemons["gw-3"].send_signal(signal.SIGKILL)
 
         def node_knows():
             told = json.loads(self.cluster.sotto("members", "--all", "-o", "json"))
@@ -246,11 +226,11 @@ class PageTest(unittest.TestCase):
         self.page.go("events")
         wait_for("the events are shown", told)
         self.assertEqual(told(), 1)
-        self.cluster.child("gw-1").send_signal(signal.SIGUSR1)
-        wait_for("gw-1 has ended", lambda: self.cluster.child("gw-1").poll() is not None)
+        self.cluster.daemons["gw-1"].send_signal(signal.SIGUSR1)
+        wait_for("gw-1 has ended", lambda: self.cluster.daemons["gw-1"].poll() is not None)
         self.page.expect("#banner", "No updates")
         self.page.expect("#health", "Unknown")
-        self.cluster.start("gw-1", SOTTOD, "--config", f"{self.folder}/gw-1/sottod.toml")
+        self.cluster.start("gw-1")
         self.page.expect("#observer", "node healthy")
         self.cluster.sotto("event", "again", "v8")
         self.page.expect("#events", "again v8")
@@ -351,7 +331,7 @@ class PageTest(unittest.TestCase):
         with open(f"{self.folder}/nginx.conf", "w", encoding="utf-8") as file:
             file.write(f"daemon off; pid {self.folder}/nginx.pid; error_log stderr;\nevents {{}}\n"
                        f"http {{ access_log off; {server} }}\n")
-        self.cluster.start("nginx", "nginx", "-c", f"{self.folder}/nginx.conf")
+        self.cluster.spawn("nginx", "nginx", "-c", f"{self.folder}/nginx.conf")
         wait_for("nginx listens", lambda: listens(port))
         self.log_in(f"https://localhost:{port}")
         wait_for("events come through", lambda: self.state_of("gw-1") == "alive")
@@ -382,7 +362,7 @@ nodes = ["{self.folder}/gw-1/admin.sock"]
 certificate = "{self.folder}/own.crt"
 key = "{self.folder}/own.key"
 """)
-        self.cluster.start("own", WEB, "--config", f"{self.folder}/own.toml")
+        self.cluster.spawn("own", WEB, "--config", f"{self.folder}/own.toml")
         wait_for("HTTPS listens", lambda: listens(port))
 
         def shown():
@@ -390,7 +370,7 @@ key = "{self.folder}/own.key"
         self.assertEqual(shown(), first)
         second = self.make_certificate("own")
         self.assertNotEqual(first, second)
-        self.cluster.child("own").send_signal(signal.SIGHUP)
+        self.cluster.daemons["own"].send_signal(signal.SIGHUP)
         wait_for("the new one is shown", lambda: shown() == second)
         self.driver.get(f"https://127.0.0.1:{port}/#/members")  # no login is required
         wait_for("the page works", lambda: self.state_of("gw-1") == "alive")
