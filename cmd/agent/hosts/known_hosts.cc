@@ -118,8 +118,8 @@ bool KnownHosts::Step() {
   return reports_soon || (awaited > 0 && !ends_wait);
 }
 
-// The members do not dial an evicted node, and a node does not dial the hosts that left. Those hosts
-// may be back by now. This node must not join them, because a host may also have left for good.
+// Nobody dials an evicted node, and the hosts that left are no longer its contacts. They may be
+// back by now. This node must not join them, because a host may also have left for good.
 void KnownHosts::CheckRevocation() {
   const bool is_scheduled = next_revocation_check_ != Instant::Never();
   if (is_scheduled && env_.Now() < next_revocation_check_) return;
