@@ -8,6 +8,7 @@
 #include "cmd/agent/certs/issuer_list.h"
 #include "crypto/pki/certificate_request.h"
 #include "tests/sim/agent_process.h"
+#include "tests/sim/cached_openssl.h"
 #include "tests/sim/rotation_actions.h"
 #include "tests/sim/rotation_network.h"
 
@@ -59,6 +60,7 @@ const std::string& CertificateRequest(size_t key) { return Shared().requests[key
 
 Cluster::Cluster(uint64_t seed, size_t hosts) : world(seed) {
   const Prepared& prepared = Shared();
+  ResetOpenSsl();
   SeedRandom(world.rng.Next());  // the first run of a process has just drawn numbers
   world.policy.accept_plain = true;
   world.rotation = {0, 30'000};

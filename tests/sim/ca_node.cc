@@ -9,7 +9,7 @@
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "tests/sim/ca_openssl.h"
+#include "tests/sim/cached_openssl.h"
 
 namespace sotto::rotation_sim {
 namespace {

@@ -1,4 +1,4 @@
-#include "tests/sim/ca_openssl.h"
+#include "tests/sim/cached_openssl.h"
 
 #include <openssl/core_names.h>
 #include <openssl/evp.h>

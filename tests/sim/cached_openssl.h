@@ -1,10 +1,10 @@
-// Makes OpenSSL repeatable and fast for the CA simulation.
+// Makes OpenSSL repeatable and fast for the agent and CA simulations.
 //
 // The linker redirects three pure functions to this file, which caches their real results. Hosts
 // parse and verify the same bytes again and again, which would take most of a run's time.
 // Threads: none.
-#ifndef SOTTO_TESTS_SIM_CA_OPENSSL_H_
-#define SOTTO_TESTS_SIM_CA_OPENSSL_H_
+#ifndef SOTTO_TESTS_SIM_CACHED_OPENSSL_H_
+#define SOTTO_TESTS_SIM_CACHED_OPENSSL_H_
 
 namespace sotto::rotation_sim {
 
@@ -14,4 +14,4 @@ void ResetOpenSsl();
 
 }  // namespace sotto::rotation_sim
 
-#endif  // SOTTO_TESTS_SIM_CA_OPENSSL_H_
+#endif  // SOTTO_TESTS_SIM_CACHED_OPENSSL_H_
