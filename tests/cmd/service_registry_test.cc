@@ -566,7 +566,8 @@ TEST_F(Registry, ADamagedFileIsKeptAndReportedUntilItsCopyIsDeleted) {
     EXPECT_THAT(Findings(), ElementsAre("STATE_FILE_DAMAGED"));
   }
   EXPECT_TRUE(std::filesystem::remove(Dir() + "/services.corrupt"));
-  EXPECT_THAT(Findings(), IsEmpty());
+  registry_->RecheckLoss();
+  EXPECT_TRUE(Eventually([&] { return Findings().empty(); }));
 }
 
 TEST(StateSyncWatch, WarnsWhileStateSyncsKeepFailing) {

@@ -161,7 +161,7 @@ class LoneNode(unittest.TestCase):
         cluster.stop_for_restart(0)
         cluster.start_node(1)
         wait_for("the API", lambda: cluster.attempt(1, "members").returncode == 0)
-        cluster.attempt(1, "evict", "n1", "--yes")
+        cluster.attempt(1, "evict", "n1", "--forgotten", "--yes")
         cluster.start_node(0)
         wait_for("EVICTED", lambda: re.search(r"\bEVICTED\b", cluster.attempt(0, "status").stdout))
 
