@@ -139,6 +139,15 @@ TEST_F(AgentScenario, AnEvictionStopsAnAdmissionThatIsInProgress) {
   EXPECT_EQ(TryToken(cluster_, first_, token, db_.name, 1), "TOKEN_ENDED");
 }
 
+TEST_F(AgentScenario, AnEvictionCoversAHostThatJustJoinedAcrossAPartition) {
+  cluster_.Run(5'000);
+  first_.side = 1;
+  Host& host = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {.name = "web2"}), "web2");
+  ASSERT_GT(host.admitted_ms, world_.now_ms);
+  EvictThrough(cluster_, second_, host);
+  EXPECT_TRUE(second_.node->Refuses(host));
+}
+
 TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
   cluster_.Run(5'000);
   Token& token = *Invite(cluster_, first_, {.group = "web"});

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
@@ -60,6 +61,17 @@ absl::Status CheckClock(const AgentEnv& env) {
       "run the command on another host that has the CA key. Nothing was changed");
 }
 
+// An admission can be dated up to kAdmissionMarginMs ahead. Another issuer may just have admitted a
+// host that this node does not see, so its eviction must reach that far.
+int64_t UnseenAdmissionMarginMs(const AgentEnv& env, const std::string& name) {
+  const std::shared_ptr<const NodeView> view = env.View();
+  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+  if (member != view->members.end() && member->state == MemberState::kAlive) return 0;
+  const std::vector<IssuerEntry> issuers = IssuerEntries(env.Trust()->record());
+  const auto is_other = [&](const IssuerEntry& one) { return one.name != OwnNameIn(*view); };
+  return std::ranges::any_of(issuers, is_other) ? kAdmissionMarginMs : 0;
+}
+
 absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std::string& state_dir,
                                       const EvictOrder& order) {
   const TrustStoreRef trust = env.Trust();
@@ -73,7 +85,8 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   } else {
     SOTTO_ASSIGN_OR_RETURN(lines,
                            issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
-                                        keys.host.AdmittedMsOf(order.name), env.UnixMs()));
+                                        keys.host.AdmittedMsOf(order.name),
+                                        env.UnixMs() + UnseenAdmissionMarginMs(env, order.name)));
     removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
   }
   Evictions signed_now;
@@ -178,6 +191,7 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
 }
 
 absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
+  const int64_t margin_ms = UnseenAdmissionMarginMs(env_, order.name);
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts_.tokens.Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
@@ -204,6 +218,11 @@ absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   const absl::Status told = env_.SendEvent(kEvictedEvent, order.name);
   if (!told.ok()) {
     env_.Log({LogLevel::kInfo, "eviction_no_event", {{"code", ErrorCode(told)}}});
+  }
+  // A token that the operator creates next must be newer than the eviction.
+  const int64_t ahead_ms = env_.Trust()->evictions().UntilMs(order.name) - env_.UnixMs();
+  if (margin_ms > 0 && ahead_ms >= 0) {
+    env_.Sleep(std::chrono::milliseconds(std::min(ahead_ms, margin_ms) + 1));
   }
   return outcome;
 }
