@@ -10,7 +10,9 @@
 
 #include "cmd/agent/certs/issuer_announcement.h"
 #include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/certs/watched_certificates.h"
 #include "crypto/pki/removal.h"
+#include "crypto/pki/validity.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"
@@ -68,6 +70,32 @@ class IssuerHealthTest : public ::testing::Test {
   IssuerFacts facts_;
   std::string withdrawal_;
 };
+
+TEST_F(IssuerHealthTest, CertificatesAreReadAgainOnlyIfTheResultCanDiffer) {
+  using ::testing::Key;
+  Announce(ca_.get());
+  const CertificateRef member = facts_.members["gw-2"].certificate;
+  const int64_t due = RenewalDueAt(*member);
+  WatchedCertificates watched;
+  int reads = 0;
+  const auto get = [&](uint64_t hash, int64_t now) {
+    return watched.Get({hash, 0}, *facts_.trust, now, [&] {
+      ++reads;
+      return WatchedCertificates::ByMember{{"gw-2", member}};
+    });
+  };
+  EXPECT_THAT(get(1, due - 9), ElementsAre(Key("gw-1")));
+  EXPECT_THAT(get(1, due - 1), ElementsAre(Key("gw-1")));
+  EXPECT_EQ(reads, 1);
+  EXPECT_THAT(get(1, due), ElementsAre(Key("gw-1"), Key("gw-2")));
+  EXPECT_THAT(get(1, now_), ElementsAre(Key("gw-1"))) << "the clock was set back";
+  get(2, now_);
+  EXPECT_EQ(reads, 4) << "a member changed";
+  facts_.trust = *TrustStore::Create(authority_.certificate_pem, "", kCluster, 2);
+  EXPECT_THAT(get(2, now_), IsEmpty());
+  get(2, now_ + WatchedCertificates::kReuseMaxS);
+  EXPECT_EQ(reads, 6);
+}
 
 TEST_F(IssuerHealthTest, AClusterThatNeverHadAnIssuerIsNotWarned) {
   EXPECT_FALSE(Announce(nullptr));

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_format.h"
+#include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/keys/key_keeper.h"
 #include "cmd/agent/keys/key_reconciler.h"
 #include "gossip/node/ask_and_wait.h"
@@ -124,6 +125,19 @@ class LargeCluster final : public KeyHost {
   std::shared_ptr<Database> database_;
   std::shared_ptr<KeyTable> table_;
 };
+
+TEST(NameCursorTest, FindsNamesInAnyOrderWhileFoundOnesAreErased) {
+  std::vector<std::string> order = {"a", "b", "b", "c", "d", "e"};
+  do {
+    std::set<std::string> names = {"b", "c", "d"};
+    NameCursor cursor(names);
+    for (const std::string& name : order) {
+      const auto found = cursor.Find(name);
+      ASSERT_TRUE(found == names.find(name)) << name;
+      if (name == "c") names.erase(found);
+    }
+  } while (std::next_permutation(order.begin(), order.end()));
+}
 
 TEST(KeysAtScale, EveryHostIsRememberedAcrossARestart) {
   const LargeCluster cluster(kLarge, 0);

@@ -15,12 +15,12 @@ std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
     // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
     const std::shared_ptr<const NodeView> view = node.View();
     for (const MemberInfo& member : view->members) {
-      if (IsLiving(member.state)) delays[member.name] = 0;
+      if (IsLiving(member.state)) delays.emplace_hint(delays.end(), member.name, 0);
     }
     return delays;
   }
   for (const auto& [name, certificate] : node.MemberCertificates()) {
-    delays[name] = GroupMarkOf(*certificate).ephemeral_s;
+    delays.emplace_hint(delays.end(), name, GroupMarkOf(*certificate).ephemeral_s);
   }
   for (const IssuerEntry& issuer : Issuers(trust->record())) {
     if (const auto known = delays.find(issuer.name); known != delays.end()) known->second = 0;

@@ -31,9 +31,10 @@ struct MemberFacts {
 
 struct IssuerFacts {
   TrustStoreRef trust;
-  std::map<std::string, MemberFacts> members;  // this node and forgotten members included
-  bool has_ca_key = false;                     // this node can sign
-  bool was_renewed = false;                    // an issuer has renewed this node's certificate
+  // At least this node, the issuers and the members that are due, even if they are forgotten.
+  std::map<std::string, MemberFacts> members;
+  bool has_ca_key = false;   // this node can sign
+  bool was_renewed = false;  // an issuer has renewed this node's certificate
   IssuerContact contact;
   std::map<std::string, std::string> transfer_errors;  // by receiver, from this node's attempts
   int64_t up_s = 0;

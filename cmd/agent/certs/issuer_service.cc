@@ -71,14 +71,16 @@ IssuerFacts IssuerService::ContactFacts() const {
 
 IssuerFacts IssuerService::Facts() const {
   IssuerFacts facts = ContactFacts();
-  std::map<std::string, CertificateRef> certificates = env_.MemberCertificates();
-  certificates[context_.name] = keeper_.InUse()->certificate();
   const std::shared_ptr<const NodeView> view = env_.View();
+  std::map<std::string, CertificateRef> certificates = watched_.Get(
+      view->set_hash, *facts.trust, facts.now_unix_s, [this] { return env_.MemberCertificates(); });
+  certificates[context_.name] = keeper_.InUse()->certificate();
   const Instant now = env_.Now();
-  for (const MemberInfo& member : view->members) {
-    facts.members[member.name] = {member.state, certificates[member.name],
-                                  (now - member.since).millis() / 1'000,
-                                  RunsEarlierRelease(member)};
+  for (const auto& [name, certificate] : certificates) {
+    const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
+    if (member == view->members.end() || member->name != name) continue;
+    facts.members[name] = {member->state, certificate, (now - member->since).millis() / 1'000,
+                           RunsEarlierRelease(*member)};
   }
   facts.was_renewed = keeper_.UsesRenewed();
   facts.up_s = (now - started_).millis() / 1'000;

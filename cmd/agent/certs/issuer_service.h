@@ -19,6 +19,7 @@
 #include "cmd/agent/certs/issuer_health.h"
 #include "cmd/agent/certs/issuer_rounds.h"
 #include "cmd/agent/certs/member_certificate.h"
+#include "cmd/agent/certs/watched_certificates.h"
 #include "cmd/agent/health_note.h"
 #include "gossip/base/mutex.h"
 
@@ -57,7 +58,7 @@ class IssuerService final : public Reconciler {
 
  private:
   IssuerFacts Facts() const;
-  // Only for NextContact. It lists just the issuers, so it is cheap in a large cluster.
+  // Only for NextContact. It lists just the issuers, and reads no certificate.
   IssuerFacts ContactFacts() const;
   bool NeedsMaintenance() const;
   std::string Fingerprint() const;
@@ -75,6 +76,7 @@ class IssuerService final : public Reconciler {
   const Instant started_ = env_.Now();
   IssuerRounds rounds_;
   CaKeyExchange exchange_;
+  mutable WatchedCertificates watched_;
   std::atomic<bool> has_ca_key_{false};
   std::atomic<bool> has_ca_key_file_{false};
   std::atomic<bool> must_spread_{false};

@@ -59,6 +59,10 @@ void SelfEviction::Update(const NodeView& view, const std::vector<Refusal>& refu
       known->second.last_unix_ms = refusal.unix_ms;
     }
   }
+  if (rejections_.empty() && !is_file_damaged_) {
+    is_evicted_ = false;
+    return;
+  }
   std::set<std::string> accepting;
   for (const MemberInfo& member : view.members) {
     const bool is_alive = member.state == MemberState::kAlive && !view.standing.isolated;

@@ -1,12 +1,14 @@
 #include "cmd/agent/hosts/roster.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
@@ -133,9 +135,11 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
                     const std::map<std::string, int64_t>& ephemeral_s) {
   // Asked without the lock, because the node calls OnEvictions while it holds its own.
   std::map<std::string, int64_t> admitted;
+  const std::vector<std::string> evicted = Evicted();
   for (const MemberInfo& member : view.members) {
     if (member.is_self || member.state == MemberState::kForgotten) continue;
-    if (IsEvicted(member.name)) admitted[member.name] = admitted_at(member.name);
+    if (!std::ranges::binary_search(evicted, member.name)) continue;
+    admitted[member.name] = admitted_at(member.name);
   }
   const std::lock_guard lock(mutex_);
   // Another thread may have brought a newer view.
@@ -143,9 +147,10 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
   const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
   updated_ = view.now;
   gone_.clear();
-  std::set<std::string> shown;
+  NameCursor delays(ephemeral_s);
+  auto next = hosts_.begin();
   for (const MemberInfo& member : view.members) {
-    const auto delay = ephemeral_s.find(member.name);
+    const auto delay = delays.Find(member.name);
     const bool is_told = delay != ephemeral_s.end();
     if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
     if (member.is_self) continue;
@@ -160,19 +165,23 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
                      tombstones_.contains(member.name) ? 0 : options_.unix_ms());
       }
       gone_.insert(member.name);
+      next = hosts_.upper_bound(member.name);
     } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
-      shown.insert(member.name);
-      See(member);
-      if (is_told) hosts_[member.name].is_ephemeral = delay->second > 0;
+      next = hosts_.try_emplace(next, member.name);
+      Host& host = (next++)->second;
+      host.is_shown = true;
+      See(member, host);
+      if (is_told) host.is_ephemeral = delay->second > 0;
     }
   }
-  for (auto& [name, host] : hosts_) {
+  for (auto entry = hosts_.begin(); entry != hosts_.end();) {
+    auto& [name, host] = *entry;
+    const bool is_shown = std::exchange(host.is_shown, false);
     host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
-    if (host.state == State::kLive && !shown.contains(name)) host.state = State::kDead;
+    if (host.state == State::kLive && !is_shown) host.state = State::kDead;
+    const bool is_dropped = !is_shown && (IsEvictedLocked(name) || HasExpired(host));
+    entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
-  std::erase_if(hosts_, [&](const auto& host) {
-    return !shown.contains(host.first) && (IsEvictedLocked(host.first) || HasExpired(host.second));
-  });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
                 [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
@@ -190,8 +199,7 @@ void Roster::AddTombstone(const std::string& name, const Host& host, uint32_t bo
   tombstone.forgotten_unix_ms = std::max(tombstone.forgotten_unix_ms, forgotten_unix_ms);
 }
 
-void Roster::See(const MemberInfo& member) {
-  Host& host = hosts_[member.name];
+void Roster::See(const MemberInfo& member, Host& host) {
   // Gossip about a recent death reaches a restarted node as a suspicion.
   if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
   host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
@@ -272,6 +280,20 @@ bool Roster::Forget(const std::string& name) {
   return std::exchange(host->second.state, State::kForgotten) != State::kForgotten;
 }
 
+bool Roster::IsGone(const std::string& name, const Host& host) const {
+  return host.state == State::kForgotten || IsEvictedLocked(name) ||
+         (host.is_ephemeral && host.state != State::kLive);
+}
+
+std::set<std::string> Roster::Gone() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names = gone_;
+  for (const auto& [name, host] : hosts_) {
+    if (IsGone(name, host)) names.insert(name);
+  }
+  return names;
+}
+
 Roster::Census Roster::Get() const {
   const std::lock_guard lock(mutex_);
   Census census;
@@ -280,14 +302,14 @@ Roster::Census Roster::Get() const {
   census.is_self_ephemeral = is_self_ephemeral_;
   for (const auto& [name, host] : hosts_) {
     const bool is_live = host.state == State::kLive;
-    if (host.state == State::kForgotten || IsEvictedLocked(name) ||
-        (host.is_ephemeral && !is_live)) {
+    if (IsGone(name, host)) {
       census.gone.insert(name);
       continue;
     }
     if (host.is_unverified) continue;
-    if (host.is_ephemeral) census.ephemeral.insert(name);
-    (is_live ? census.live : host.state == State::kLeft ? census.left : census.dead).insert(name);
+    if (host.is_ephemeral) census.ephemeral.insert(census.ephemeral.end(), name);
+    auto& names = is_live ? census.live : host.state == State::kLeft ? census.left : census.dead;
+    names.insert(names.end(), name);
     if (host.keys != Keys::kTakes) census.legacy.insert(name);
     if (host.keys == Keys::kTakesNone) census.take_none.insert(name);
     if (is_live && host.asked_boot != host.boot) census.unasked.insert(name);
@@ -489,6 +511,7 @@ absl::Status Roster::Save() {
   if (options_.state_dir.empty()) return absl::OkStatus();
   const std::lock_guard saving(save_mutex_);
   std::string text;
+  text.reserve(on_disk_.size());
   {
     const std::lock_guard lock(mutex_);
     for (const auto& [name, host] : hosts_) {

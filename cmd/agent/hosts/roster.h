@@ -103,6 +103,8 @@ class Roster {
   // All such names, sorted.
   std::vector<std::string> Evicted() const;
   Census Get() const;
+  // Census::gone alone, which is much cheaper in a large cluster.
+  std::set<std::string> Gone() const;
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;
   // The permanent hosts that count as dead, although the member table has not shown them since
@@ -151,6 +153,7 @@ class Roster {
     bool is_unverified = false;       // from AddUnverified
     int64_t died_unix_ms = 0;         // 0: unknown
     std::vector<Endpoint> left_from;  // its addresses, if it has left
+    bool is_shown = false;            // by the member table; set only during Update
     bool is_alive =
         false;  // not stored; `returned_unix_ms` is the start of its current live period
     int64_t absent_ms = 0;
@@ -175,7 +178,8 @@ class Roster {
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
                     int64_t forgotten_unix_ms);
   std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
-  void See(const MemberInfo& member);
+  void See(const MemberInfo& member, Host& host);
+  bool IsGone(const std::string& name, const Host& host) const;
   bool IsEvictedLocked(const std::string& name) const;
   bool HasExpired(const Host& host) const;
 

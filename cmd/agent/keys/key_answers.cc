@@ -27,6 +27,7 @@ std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, co
                                       const KeyAnswers& fresh, const std::string& self,
                                       uint64_t own) {
   std::vector<LivingMember> out;
+  out.reserve(living.size());
   for (const std::string& name : living) {
     LivingMember member{name, std::nullopt};
     const auto answer = fresh.find(name);

@@ -3,6 +3,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/keys/rotation_plan.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -46,7 +47,7 @@ KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
   // From now on each of the files proves that the others existed. A step reports a failure.
   if (ledger.Save().ok()) roster.Save().IgnoreError();
   store_away = options.from_cache;
-  is_apart = !sharing.Get().apart.empty();
+  is_apart = sharing.HasApart();
   own_store = options.sharing.one_machine || is_apart;
 }
 
@@ -56,17 +57,19 @@ void KeyContext::UpdateRoster(const NodeView& view) {
       host.EphemeralDelays());
 }
 
-absl::Status KeyContext::ObserveMembers(const KeyRows& rows) {
+absl::Status KeyContext::ObserveMembers(const KeyRows& rows, Roster::Census* census) {
   const std::shared_ptr<const NodeView> view = host.View();
   const int64_t now_ms = host.UnixMs();
   UpdateRoster(*view);
-  const Roster::Census census = roster.Get();
+  *census = roster.Get();
+  NameCursor live(census->live);
   // Until a member is met, the names on disk are all that says that this store is not shared.
   const auto is_gone = [&](const std::string& name) {
-    return census.gone.contains(name) || (census.has_met_member && !census.Knows(name));
+    if (census->gone.contains(name)) return true;
+    return census->has_met_member && !live.Contains(name) && !census->Knows(name);
   };
   absl::Status status = sharing.Note(*view, rows, now_ms, is_gone);
-  is_apart = !sharing.Get().apart.empty();
+  is_apart = sharing.HasApart();
   own_store = options.sharing.one_machine || is_apart;
   status.Update(roster.Save());
   return status;
@@ -87,14 +90,20 @@ StoreSharing KeyContext::Sharing(bool for_operator) const {
 
 std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
   std::set<std::string> names = sharing.Get().apart;
-  names.merge(roster.Get().gone);
+  names.merge(roster.Gone());
   for (const KeyMember& row : rows.members) {
     if (row.name != options.node && roster.IsEvicted(row.name)) names.insert(row.name);
   }
   return names;
 }
 
-void KeyContext::DropUncounted(KeyRows* rows) const { rows->DropMembers(Uncounted(*rows)); }
+void KeyContext::DropUncounted(KeyRows* rows) const {
+  const std::set<std::string> gone = roster.Gone();
+  std::erase_if(rows->members, [&](const KeyMember& row) {
+    return gone.contains(row.name) || sharing.IsApart(row.name) ||
+           (row.name != options.node && roster.IsEvicted(row.name));
+  });
+}
 
 std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
   Roster::Census census = roster.Get();

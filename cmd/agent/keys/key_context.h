@@ -56,7 +56,8 @@ struct KeyContext {
 
   void UpdateRoster(const NodeView& view);
   // Brings the roster and the sharing watch up to date, and stores them. STATE_UNWRITABLE.
-  absl::Status ObserveMembers(const KeyRows& rows);
+  // `census` receives the roster's new census.
+  absl::Status ObserveMembers(const KeyRows& rows, Roster::Census* census);
   // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
   StoreSharing Sharing(bool for_operator = false) const;
   // Removes the rows of hosts that use another store, were evicted, or were forgotten.

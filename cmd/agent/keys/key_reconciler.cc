@@ -144,8 +144,8 @@ KeyLook KeyReconciler::ReadTable(KeyTable& table) {
 }
 
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
-  write_status_.Update(context_.ObserveMembers(rows));
-  const Roster::Census census = context_.roster.Get();
+  Roster::Census census;
+  write_status_.Update(context_.ObserveMembers(rows, &census));
   if (census.dead.empty()) context_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
   const auto is_live = [&](const std::string& name) { return census.live.contains(name); };
   if (std::any_of(known_at_start_.begin(), known_at_start_.end(), is_live)) {
@@ -154,12 +154,11 @@ void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   // If every node asked at each join, every member would answer every other. So a node asks ahead
   // of a key change only where the rows do not show who shares its store, and asks members of
   // earlier releases whether they can receive keys.
-  const StoreSharing sharing = context_.sharing.Get();
-  const bool rows_tell = sharing.one_machine && sharing.unsure.empty();
+  const bool rows_tell = context_.options.sharing.one_machine && !context_.sharing.HasUnsure();
   if (!rows_tell && context_.sharing.WantsAnswers(context_.host.SteadyMs())) survey_.Ask({});
   std::vector<std::string> unasked;
   for (const std::string& name : census.unasked) {
-    if (sharing.apart.contains(name)) unasked.push_back(name);
+    if (context_.sharing.IsApart(name)) unasked.push_back(name);
   }
   if (unasked.empty()) return;
   if (survey_.SinceLastAsk() >= 2 * KeyHost::kAskTimeoutMs) survey_.Ask({}, std::move(unasked));
@@ -275,14 +274,18 @@ void KeyReconciler::Adjust(KeyRows* rows) {
 
 // The rows of hosts that are gone would otherwise keep old keys in a shared table indefinitely.
 void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
-  const Roster::Census census = context_.roster.Get();
   const std::string& node = context_.options.node;
-  if (!census.has_met_member || context_.host.View()->leader != node) return;
   const int64_t keep_ms = std::max(context_.roster.options().keep_dead_ms, kRowLifeMs);
+  const auto is_expired = [&](const KeyMember& row) {
+    return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
+  };
+  if (context_.host.View()->leader != node || std::ranges::none_of(rows.members, is_expired))
+    return;
+  const Roster::Census census = context_.roster.Get();
+  if (!census.has_met_member) return;
   for (const KeyMember& row : rows.members) {
-    if (row.name == node || census.Knows(row.name)) continue;
     // On failure the next step tries again.
-    if (table.Now() - row.last_seen_ms > keep_ms) table.ForgetMember(row.name).IgnoreError();
+    if (is_expired(row) && !census.Knows(row.name)) table.ForgetMember(row.name).IgnoreError();
   }
 }
 
@@ -377,7 +380,8 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
 
 absl::Status KeyReconciler::CheckReach(const KeyRows& rows, const std::vector<std::string>& skip) {
   // A member may have joined since the last step. That step reports a failed write.
-  context_.ObserveMembers(rows).IgnoreError();
+  Roster::Census census;
+  context_.ObserveMembers(rows, &census).IgnoreError();
   return CheckShared(rows, survey_.Living(rows), context_.Sharing(/*for_operator=*/true), skip);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <utility>
 
 #include "gossip/node/ask_and_wait.h"
@@ -147,9 +148,10 @@ KeyAnswers KeySurvey::Answers() const {
 std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
   std::vector<std::string> living;
   const std::shared_ptr<const NodeView> view = context_.host.View();
-  const Roster::Census census = context_.roster.Get();
+  const std::set<std::string> gone = context_.roster.Gone();
+  living.reserve(view->members.size());
   for (const MemberInfo& member : view->members) {
-    if (!IsLiving(member.state) || census.gone.contains(member.name)) continue;
+    if (!IsLiving(member.state) || gone.contains(member.name)) continue;
     living.push_back(member.name);
   }
   return WithAnswers(living, rows, Answers(), context_.options.node,

@@ -144,6 +144,9 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   const size_t rank = RankAmong(living, context_.options.node);
   if (std::optional<RotationPlan> plan = PlanStale(rows, living, rank)) return *std::move(plan);
   const int64_t now_ms = context_.host.UnixMs();
+  const uint64_t frames_max = context_.options.frames_max;
+  const bool is_worn = frames_max != 0 && context_.host.Count().frames_sealed >= frames_max;
+  if (!is_worn && IsIdle(rows, context_.options.rotation, now_ms)) return {};
   const StoreSharing sharing = context_.Sharing();
   const KeyRow* next = rows.next();
   const bool replaces_stale = context_.ledger.Verdict(active->id) != KeyMark::kNone;
@@ -157,8 +160,6 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
       return plan;
     }
   }
-  const uint64_t frames_max = context_.options.frames_max;
-  const bool is_worn = frames_max != 0 && context_.host.Count().frames_sealed >= frames_max;
   const bool leads =
       rank == 0 ||
       (rank <= kDeputies && IsLongOverdue(rows, context_.options.rotation, now_ms) &&

@@ -1,6 +1,7 @@
 #include "cmd/agent/keys/rotation_plan.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -144,6 +145,12 @@ RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember
   return plan;
 }
 
+bool IsIdle(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
+  const int64_t due_ms = NextRotationAt(rows, settings);
+  return rows.next() == nullptr && Overdue(rows, now_ms) == nullptr &&
+         (due_ms == 0 || now_ms < due_ms);
+}
+
 bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
   const int64_t due_ms = NextRotationAt(rows, settings);
   return due_ms != 0 && due_ms + settings.interval_ms / 4 <= now_ms;
@@ -230,14 +237,15 @@ bool FirstRows::HasMoved(const KeyMember& row) const {
 }
 
 std::set<std::string> StillApart(std::set<std::string> apart, const std::vector<SeenMember>& seen) {
+  auto next = apart.begin();  // a hint, because `seen` is mostly sorted
   for (const SeenMember& member : seen) {
     const bool is_living = IsLiving(member.state);
     const bool has_no_row = member.row == RowSays::kNone;
     if (member.state == MemberState::kForgotten || (is_living && member.row == RowSays::kShared)) {
-      apart.erase(member.name);
+      if (apart.erase(member.name) > 0) next = apart.end();
     } else if ((is_living && (has_no_row || member.row == RowSays::kStale)) ||
                (member.state == MemberState::kDead && has_no_row)) {
-      apart.insert(member.name);
+      next = std::next(apart.insert(next, member.name));
     }
   }
   return apart;

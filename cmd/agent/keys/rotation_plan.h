@@ -99,6 +99,8 @@ RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>
 RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember>& living,
                              const StoreSharing& sharing, const std::vector<std::string>& skip,
                              std::string why);
+// Whether no key is prepared, expired or due for rotation. The members then cannot affect the plan.
+bool IsIdle(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
 // Whether the scheduled rotation is late by a quarter of the interval.
 bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
 

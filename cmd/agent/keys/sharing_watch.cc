@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/options.h"
@@ -79,25 +80,43 @@ bool SharingWatch::Counts(const SeenMember& member) const {
          (IsLiving(member.state) && readers_.contains(member.name));
 }
 
-// Whether only its own word tells what a change of the key means to it.
-bool SharingWatch::IsToAsk(const SeenMember& member) const {
-  if (!IsLiving(member.state) || programs_.contains(member.name)) return false;
-  if (!options_.one_machine) return !Counts(member);
-  return member.row != RowSays::kShared && !takers_.contains(member.name);
+// Lists the members for which only an answer shows whether a new key would reach them.
+void SharingWatch::UpdateToAsk(const std::vector<SeenMember>& seen) {
+  std::map<std::string, NextAsk> before = std::exchange(to_ask_, {});
+  NameCursor takers(takers_);
+  NameCursor listed(before);
+  for (const SeenMember& member : seen) {
+    if (!IsLiving(member.state) || programs_.contains(member.name)) continue;
+    const bool is_known = options_.one_machine
+                              ? member.row == RowSays::kShared || takers.Contains(member.name)
+                              : Counts(member);
+    if (is_known) continue;
+    if (const auto entry = listed.Find(member.name); entry != before.end()) {
+      to_ask_.insert(to_ask_.end(), before.extract(entry));
+    } else {
+      to_ask_.try_emplace(to_ask_.end(), member.name);
+    }
+  }
 }
 
 // A member that restarted may have been upgraded, so its last answer no longer counts.
-void SharingWatch::NoteBoot(const MemberInfo& member) {
-  const auto answered = answered_.find(member.name);
-  if (answered == answered_.end()) return;
-  const uint32_t boot = member.incarnation.boot_number();
-  if (answered->second.value_or(boot) == boot) {
-    answered->second = boot;
-    return;
+void SharingWatch::NoteBoots(const NodeView& view) {
+  presumed_takers_.clear();
+  NameCursor answers(answered_);
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self) continue;
+    if (const auto answered = answers.Find(member.name); answered != answered_.end()) {
+      const uint32_t boot = member.incarnation.boot_number();
+      answered->second = answered->second.value_or(boot);
+      if (answered->second == boot) continue;
+      answered_.erase(answered);
+      programs_.erase(member.name);
+      to_ask_.erase(member.name);
+    }
+    if (options_.one_machine && IsLiving(member.state) && HasCapabilities(member)) {
+      presumed_takers_.push_back(member.name);
+    }
   }
-  answered_.erase(answered);
-  programs_.erase(member.name);
-  to_ask_.erase(member.name);
 }
 
 absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
@@ -105,16 +124,11 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   if (!is_kept()) return absl::OkStatus();
   const std::lock_guard lock(mutex_);
   first_rows_.Note(rows);
-  presumed_takers_.clear();
+  NoteBoots(view);
   std::vector<SeenMember> seen;
+  seen.reserve(view.members.size());
   for (const MemberInfo& member : view.members) {
-    if (member.is_self) continue;
-    seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
-    NoteBoot(member);
-    const bool is_new = IsLiving(seen.back().state) && HasCapabilities(member);
-    if (is_new && options_.one_machine && !answered_.contains(member.name)) {
-      presumed_takers_.insert(member.name);
-    }
+    if (!member.is_self) seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
   }
   // Whoever is in the list was learned from others since this start.
   reached_ = reached_ || !seen.empty();
@@ -139,11 +153,7 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   }
   // On a server nobody waits for who has gone.
   unsure_ = StillUnsure(options_.one_machine ? unsure_ : std::set<std::string>(), seen);
-  std::map<std::string, NextAsk> to_ask;
-  for (const SeenMember& member : seen) {
-    if (IsToAsk(member)) to_ask[member.name] = to_ask_[member.name];
-  }
-  to_ask_ = std::move(to_ask);
+  UpdateToAsk(seen);
   std::erase_if(seen, [&](const SeenMember& member) { return !Counts(member); });
   return apart_.Set(StillApart(std::move(apart), seen));
 }
@@ -172,7 +182,6 @@ void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
       names->insert(name);
     }
   };
-  presumed_takers_.erase(name);
   if (answered_.size() < kNamesMax) answered_.try_emplace(name);
   set(&programs_, claim == nullptr);
   set(&readers_, claim != nullptr && claim->trouble.empty());
@@ -199,8 +208,20 @@ StoreSharing SharingWatch::Get() const {
   const std::lock_guard lock(mutex_);
   StoreSharing sharing{
       options_.one_machine, has_contacts_, reached_, apart_.names(), unsure_, programs_, takers_};
-  sharing.takers.insert(presumed_takers_.begin(), presumed_takers_.end());
+  for (const std::string& name : presumed_takers_) {
+    if (!answered_.contains(name)) sharing.takers.insert(sharing.takers.end(), name);
+  }
   return sharing;
+}
+
+bool SharingWatch::HasApart() const {
+  const std::lock_guard lock(mutex_);
+  return !apart_.names().empty();
+}
+
+bool SharingWatch::HasUnsure() const {
+  const std::lock_guard lock(mutex_);
+  return !unsure_.empty();
 }
 
 bool SharingWatch::IsApart(const std::string& name) const {

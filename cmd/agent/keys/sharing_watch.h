@@ -58,6 +58,8 @@ class SharingWatch {
   // Whether it matters whom this node meets.
   bool is_kept() const { return options_.one_machine || options_.local_server; }
   const absl::Status& damage() const { return apart_.damage(); }
+  bool HasApart() const;
+  bool HasUnsure() const;
   bool IsApart(const std::string& name) const;
   // For what happens by itself. Without the roster's counts (KeyContext::Sharing).
   StoreSharing Get() const;
@@ -72,8 +74,8 @@ class SharingWatch {
 
   RowSays Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const;
   bool Counts(const SeenMember& member) const;
-  bool IsToAsk(const SeenMember& member) const;
-  void NoteBoot(const MemberInfo& member);
+  void UpdateToAsk(const std::vector<SeenMember>& seen);
+  void NoteBoots(const NodeView& view);
 
   const Options options_;
   mutable std::mutex mutex_;  // guards what follows
@@ -86,8 +88,8 @@ class SharingWatch {
   std::set<std::string> takers_;    // that take keys from members
   // The members that have answered, with their boot number once a step has seen it.
   std::map<std::string, std::optional<uint32_t>> answered_;
-  // Live members of this version that have not answered. They count as takers until they do.
-  std::set<std::string> presumed_takers_;
+  // Live members of this version count as takers until they answer.
+  std::vector<std::string> presumed_takers_;
   // Members without a fresh row who are in neither.
   std::map<std::string, NextAsk> to_ask_;
   bool has_contacts_ = false;

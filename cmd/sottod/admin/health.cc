@@ -1,6 +1,9 @@
 #include "cmd/sottod/admin/health.h"
 
 #include <algorithm>
+#include <array>
+#include <bit>
+#include <cstdint>
 #include <iterator>
 #include <string>
 #include <tuple>
@@ -42,12 +45,17 @@ void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
 // A flapping member counts even while it is dead: its duplicate receives its probes.
 void AddDuplicateAddresses(const DaemonSnapshot& s, Notes& notes) {
   std::vector<std::pair<Endpoint, const std::string*>> used;
+  used.reserve(s.view->members.size());
   for (const MemberInfo& member : s.view->members) {
     const bool counts = IsLiving(member.state) || std::ranges::count(s.flapping, member.name) > 0;
     if (!counts || member.claims == nullptr || member.claims->addresses.empty()) continue;
     used.emplace_back(member.claims->addresses.front(), &member.name);
   }
-  const auto address = [](const auto& entry) { return std::tie(entry.first.ip, entry.first.port); };
+  // Any order finds duplicates, and integers compare much faster than bytes.
+  const auto address = [](const auto& entry) {
+    const auto words = std::bit_cast<std::array<uint64_t, 2>>(entry.first.ip);
+    return std::tuple(words[1], words[0], entry.first.port);
+  };
   std::ranges::stable_sort(used, {}, address);
   const auto first = std::ranges::adjacent_find(used, {}, address);
   if (first == used.end()) return;

@@ -43,10 +43,18 @@ void LastServedFile::Save(const std::vector<ServiceInstance>& instances) {
   for (const api::Instance& instance : ToApi(instances))
     by_service[instance.service].push_back(instance);
   std::string encoded = api::EncodeInstanceLists(by_service);
-  const auto now = std::chrono::steady_clock::now();
-  if (encoded == bytes_ && now < next_refresh_) return file_.Retry();
+  if (encoded == bytes_) return Refresh();
   bytes_ = std::move(encoded);
-  next_refresh_ = now + std::chrono::hours(1);
+  Write();
+}
+
+void LastServedFile::Refresh() {
+  if (bytes_.empty() || std::chrono::steady_clock::now() < next_refresh_) return file_.Retry();
+  Write();
+}
+
+void LastServedFile::Write() {
+  next_refresh_ = std::chrono::steady_clock::now() + std::chrono::hours(1);
   file_.Write(bytes_);
 }
 

@@ -27,8 +27,12 @@ class LastServedFile {
   std::vector<ServiceInstance> Load();
   // Writes after a change, and once an hour to keep the file recent.
   void Save(const std::vector<ServiceInstance>& instances);
+  // The same as a Save with the last list.
+  void Refresh();
 
  private:
+  void Write();
+
   BackgroundFile file_;
   std::string bytes_;  // of the last Load or Save
   std::chrono::steady_clock::time_point next_refresh_;

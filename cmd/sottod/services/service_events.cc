@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
@@ -64,14 +65,14 @@ StateWatcher RecordServiceEvents(EventRing& history) {
       return;
     const ClusterStateRef before = std::exchange(last, state);
     if (before == nullptr) return;
-    std::map<std::string_view, const StateEntries*> known;
-    for (const StateDocument* document : before->Documents()) {
-      known[document->member] = document->entries.get();
-    }
+    const std::vector<const StateDocument*> known = before->Documents();  // sorted by member
+    auto next = known.begin();
     const StateEntries none;
     const Instant now = Instant::FromNanos(SteadyNanos());
     for (const StateDocument* document : state->Documents()) {
-      const StateEntries* old = known[document->member];
+      while (next != known.end() && (*next)->member < document->member) ++next;
+      const bool is_known = next != known.end() && (*next)->member == document->member;
+      const StateEntries* old = is_known ? (*next)->entries.get() : nullptr;
       if (old == document->entries.get()) continue;
       RecordDocumentChange(old == nullptr ? none : *old, *document, now, budgets[document->member],
                            history);

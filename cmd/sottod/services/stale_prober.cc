@@ -41,7 +41,7 @@ std::set<std::pair<std::string, Endpoint>> SignedAddresses(const NodeView& view)
   std::set<std::pair<std::string, Endpoint>> addresses;
   for (const MemberInfo& member : view.members) {
     for (const Endpoint& address : member.claims->addresses) {
-      addresses.emplace(member.name, Endpoint{address.ip, 0});
+      addresses.emplace_hint(addresses.end(), member.name, Endpoint{address.ip, 0});
     }
   }
   return addresses;
@@ -92,12 +92,18 @@ bool StaleProber::TrackMembers(Clock::time_point now, bool is_cut_off) {
   }
   if (!is_cut_off && (now >= probe_until_ || thread_ == nullptr)) restored_.clear();
   bool misses_member = false;
+  auto next = last_visible_.begin();  // a hint, because the documents are sorted too
   for (const StateDocument* document : state->Documents()) {
     std::erase_if(restored_,
                   [document](const auto& one) { return one.member == document->member; });
     if (document->is_self) continue;
-    if (document->visible) last_visible_[document->member] = now;
-    if (document->member_state == MemberState::kLeft) last_visible_.erase(document->member);
+    if (document->visible) {
+      next = std::next(last_visible_.insert_or_assign(next, document->member, now));
+    }
+    if (document->member_state == MemberState::kLeft) {
+      last_visible_.erase(document->member);
+      next = last_visible_.end();
+    }
     misses_member |= !document->visible && last_visible_.contains(document->member);
   }
   return misses_member || !restored_.empty();
@@ -106,10 +112,14 @@ bool StaleProber::TrackMembers(Clock::time_point now, bool is_cut_off) {
 void StaleProber::Store() {
   const ClusterStateRef state = node_.State();
   if (!state->ready()) return;
-  stored_revision_ = state->services_revision();
   stored_at_ = Clock::now();
+  const uint64_t revision = state->services_revision();
+  const bool is_repeated = std::exchange(stored_revision_, revision) == revision;
+  if (is_repeated && is_list_final_) return file_.Refresh();
   std::vector<ServiceInstance> instances = Candidates();
   std::ranges::move(Restored(), std::back_inserter(instances));
+  // TrackMembers may not have seen a new revision yet, and missing members expire without one.
+  is_list_final_ = is_repeated && std::ranges::all_of(instances, &ServiceInstance::served);
   file_.Save(instances);
 }
 

@@ -64,6 +64,7 @@ class StaleProber {
   const Clock::time_point started_ = Clock::now();
   Clock::time_point stored_at_;
   uint64_t stored_revision_ = 0;
+  bool is_list_final_ = false;  // the stored list cannot change before the next revision
   LastServedFile file_;
 
   mutable std::mutex mutex_;                               // for the next three

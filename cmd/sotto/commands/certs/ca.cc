@@ -37,6 +37,7 @@ using Clock = std::chrono::steady_clock;
 constexpr double kCallTimeoutS = 30;
 constexpr double kWaitS = 300;
 constexpr std::chrono::milliseconds kPoll{200};
+constexpr size_t kHostsPerPoll = 200;
 // A condition that only the operator can end is reported once it has lasted this long.
 // That is longer than the daemon waits before it retries a failed step.
 constexpr std::chrono::seconds kStuckAfter{7};
@@ -259,7 +260,8 @@ absl::StatusOr<api::Response<api::CaStatus>> Follow(Context& context, const ApiC
     if (IsFinished(data) || Clock::now() > deadline || Clock::now() > moving + kStuckAfter) {
       return envelope;
     }
-    std::this_thread::sleep_for(kPoll);
+    // Each response lists every host, so a large cluster is polled less often.
+    std::this_thread::sleep_for(kPoll * (1 + data.hosts.size() / kHostsPerPoll));
   }
 }
 
