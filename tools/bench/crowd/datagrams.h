@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <string>
 
 #include "gossip/protocol/messages.h"
 #include "tools/bench/crowd/members.h"
@@ -20,9 +21,15 @@ class Datagrams {
 
   // Starts to receive and to probe. `on_query` gets each copy of a query from the node.
   void Start(std::function<void(const StatementRef&)> on_query);
-  void Send(Member& from, const Packet& packet);
-  // Changes the member's tags. The node gets as many copies as gossip delivers on average.
-  void Update(Member& member);
+  // Returns false if the datagram is lost.
+  bool Send(Member& from, const Packet& packet, std::span<const std::string> certificates = {});
+  // Sends the node as many copies as gossip delivers on average, at the pace of gossip.
+  void Gossip(const Packet& packet);
+  // These call the method of Members with the same name, and gossip the result.
+  void Announce(Member& member);
+  void Publish(Member& member);
+  // Applies to both directions.
+  void set_loss_percent(uint64_t percent) { loss_percent_ = percent; }
 
  private:
   FrameCodec& CodecOf(Member& member);
@@ -30,12 +37,15 @@ class Datagrams {
   void OnFrame(Member& to, std::span<const uint8_t> datagram);
   void OnStatement(const StatementRef& statement);
   void OnMessage(Member& to, const Message& message);
+  void OnAck(const Ack& ack);
   void Probe();
+  bool Loses();
 
   Members& members_;
   Sockets& sockets_;
   std::function<void(const StatementRef&)> on_query_;
   FramePeer node_;
+  uint64_t loss_percent_ = 0;
   uint64_t probe_nonce_ = 0;  // of the probe that awaits its ack; 0 if there is none
   Instant probed_;
 };

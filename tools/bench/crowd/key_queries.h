@@ -7,11 +7,10 @@
 #define SOTTO_TOOLS_BENCH_CROWD_KEY_QUERIES_H_
 
 #include <cstdint>
-#include <set>
 
 #include "cmd/agent/keys/key_marks.h"
-#include "tools/bench/crowd/datagrams.h"
 #include "tools/bench/crowd/members.h"
+#include "tools/bench/crowd/queries.h"
 #include "tools/bench/crowd/sockets.h"
 #include "tools/bench/crowd/streams.h"
 
@@ -19,24 +18,20 @@ namespace sotto::crowd {
 
 class KeyQueries {
  public:
-  KeyQueries(Members& members, Sockets& sockets, Datagrams& datagrams, Streams& streams)
-      : members_(members), sockets_(sockets), datagrams_(datagrams), streams_(streams) {}
+  KeyQueries(Members& members, Sockets& sockets, Queries& queries, Streams& streams)
+      : members_(members), sockets_(sockets), queries_(queries), streams_(streams) {}
 
-  // Delivers the first copy of a key query to every member that it addresses.
-  void OnQuery(const StatementRef& query);
+  void Handle(Member& member, const StatementRef& query, Instant arrived);
 
  private:
-  void Handle(Member& member, const StatementRef& query, Instant arrived);
   void Seek(Member& member, KeyId key);
   void Answer(Member& member, const Statement& query, Instant arrived);
-  void SendAnswers(Member& member);
 
   Members& members_;
   Sockets& sockets_;
-  Datagrams& datagrams_;
+  Queries& queries_;
   Streams& streams_;
   const uint64_t leak_digest_ = KeyMarks().LeakDigest();
-  std::set<Hash256> seen_;
 };
 
 }  // namespace sotto::crowd

@@ -1,16 +1,18 @@
 // The simulated members of tools/bench/scale, and the one member table that they share.
 //
-// Each member has its own certificate, process identity, key ring and loopback address.
-// Threads: one. Another thread may read a member's `signer`, and Members::trust().
+// Each member has its own certificate, process identity, key ring, service and loopback address.
+// Threads: one.
 #ifndef SOTTO_TOOLS_BENCH_CROWD_MEMBERS_H_
 #define SOTTO_TOOLS_BENCH_CROWD_MEMBERS_H_
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -18,9 +20,11 @@
 #include "crypto/pki/authority.h"
 #include "gossip/base/clock.h"
 #include "gossip/protocol/events/query_tables.h"
+#include "gossip/protocol/messages.h"
 #include "gossip/protocol/options.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/protocol/set_hash.h"
+#include "gossip/protocol/state/state_values.h"
 #include "gossip/wire/statement_codec.h"
 
 namespace sotto::crowd {
@@ -29,11 +33,20 @@ inline Instant Now() { return Instant::FromNanos(SteadyNanos()); }
 
 struct Member {
   StatementContext signer;
+  MemberState state = MemberState::kAlive;  // kDead from the moment of a crash
+  uint32_t boot = 1;
+  bool is_listed = false;  // the table has its Alive and its document
   StatementRef alive;
+  uint16_t service_port = 1'024;
+  EncodedDocument document;
+  TrustStoreRef trust;
+  CertificateRef ca;  // signed its certificate
   Keyring ring;
   std::unique_ptr<FrameCodec> codec;  // made at its first use
   AnswerOutbox answers;
   bool is_fetching = false;
+
+  bool is_running() const { return state == MemberState::kAlive; }
 };
 
 // The program prints these, so that the script can check its results.
@@ -42,14 +55,14 @@ struct Counters {
   uint64_t bytes_to_node = 0;
   uint64_t probes = 0;
   uint64_t probes_late = 0;  // no ack within the probe timeout
-  uint64_t suspicions = 0;   // the node's statements about members
+  uint64_t suspicions = 0;   // the node's statements about running members
   uint64_t deaths = 0;
   uint64_t queries = 0;
   uint64_t answers = 0;
   uint64_t answers_resent = 0;
-  uint64_t key_fetches = 0;  // connections to the node
-  uint64_t key_fetches_failed = 0;
-  int64_t joined_ns = 0;  // on the steady clock, when an ack first showed the whole table
+  uint64_t fetches = 0;   // connections to the node
+  uint64_t lost = 0;      // datagrams
+  int64_t joined_ns = 0;  // on the steady clock, when an ack first showed all members and services
 };
 
 class Members {
@@ -61,15 +74,25 @@ class Members {
   static absl::StatusOr<std::unique_ptr<Members>> Create(size_t count, const PemPair& authority,
                                                          const ClusterKeyRef& key, uint16_t port);
 
-  std::vector<Member>& all() { return all_; }
-  Member& Random() { return all_[rng.Below(all_.size())]; }
+  // Adds a member with the first CA and the first cluster key. Announce it next.
+  absl::StatusOr<Member*> Add();
+
+  std::deque<Member>& all() { return all_; }
+  // A running member. There must be one.
+  Member& Random();
   // These return null if there is no such member.
   Member* Find(std::string_view name);
   Member* At(const Endpoint& address);
   CertificateRef FindCertificate(const Hash256& hash) const;
 
-  // Signs an Alive with the next incarnation.
+  // Signs an Alive with the next incarnation, and the next version of the document.
   void Announce(Member& member);
+  // Signs only the document.
+  void Publish(Member& member);
+  // Removes the member from the table until its next Announce.
+  void Unlist(Member& member);
+  // Adds lines to the member's cluster record.
+  void MergeRecord(Member& member, const std::string& lines);
   // Reads a statement from the node, without checking its signature. Null if it is malformed.
   StatementRef Read(std::string_view bytes);
 
@@ -78,20 +101,33 @@ class Members {
   // Every Alive, including the node's.
   std::vector<StatementRef> Table() const;
   SetHash hash() const { return hasher_.value(); }
-  const TrustStoreRef& trust() const { return trust_; }
+  // The documents of the listed members and of the node.
+  const std::map<BootId, EncodedDocument>& documents() const { return documents_; }
+  Ack AckOf(uint64_t nonce) const { return {nonce, hash().low, 0, state_digest_}; }
 
   const ProtocolOptions options = ProtocolOptions::Lan();
   Counters counters;
   Rng rng{1};
 
  private:
-  explicit Members(std::string_view cluster) : hasher_(cluster) {}
-  void Replace(StatementRef* alive, StatementRef newer);
+  Members(PemPair authority, ClusterKeyRef key, uint16_t port)
+      : authority_(std::move(authority)),
+        key_(std::move(key)),
+        port_(port),
+        hasher_(key_->cluster()) {}
+  absl::Status Enroll(size_t index, Member* member) const;
+  void PutDocument(const EncodedDocument& document);
 
-  std::vector<Member> all_;
+  const PemPair authority_;
+  const ClusterKeyRef key_;
+  const uint16_t port_;
+  std::deque<Member> all_;
   std::map<std::string, Member*, std::less<>> by_name_;
   std::map<Hash256, CertificateRef> certificates_;
-  TrustStoreRef trust_;
+  TrustStoreRef first_trust_;
+  std::map<std::pair<uint64_t, std::string>, TrustStoreRef> merged_;  // by record digest and lines
+  std::map<BootId, EncodedDocument> documents_;
+  uint64_t state_digest_ = 0;
   StatementRef node_;
   SetHasher hasher_;
 };

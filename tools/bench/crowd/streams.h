@@ -20,8 +20,8 @@ class Streams {
 
   // Starts to serve the node's connections.
   void Start();
-  // Syncs with the node, and adds the keys that the node offers to the member's ring.
-  void FetchKeys(Member& member);
+  // Syncs with the node, and takes its cluster record and the keys that it offers.
+  void Fetch(Member& member);
 
  private:
   boost::asio::awaitable<void> Accept();

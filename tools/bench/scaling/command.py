@@ -1,49 +1,29 @@
-"""The command line of tools/bench/scale, and its table."""
-
-# mypy: allow-untyped-calls
+"""The command line of tools/bench/scale. It runs the parts, and saves each run in its own file."""
 
 import argparse
+import contextlib
+import hashlib
+import json
+import pathlib
+import resource
+import shutil
 import sys
+import tempfile
+import time
+from typing import NamedTuple
 
 from comparing import common, programs
-from scaling import cluster, measure
+from scaling import measure, real, simulated, table
+from scaling.cluster import Programs
 
 BEGIN, END = "<!-- scale: begin -->", "<!-- scale: end -->"
-# Each row has a title and a format. A field is a figure of measure.run, with a unit's suffix.
-ROWS = (
-    ("Join: time from the start of `sottod` until it lists every member", "{join_s:.2f} s"),
-    ("Join: CPU time; data received", "{join_cpu_s:.2f} s; {join_bytes_mega:.1f} MB"),
-    ("Idle: resident memory", "{idle_rss_mega:.0f} MB"),
-    ("Idle: CPU time per second", "{idle_cpu_s_milli:.1f} ms"),
-    ("Idle: bytes per second, sent; received",
-     "{idle_bytes_from_node:,.0f}; {idle_bytes_to_node:,.0f}"),
-    ("One member change a second: CPU time per second", "{busy_cpu_s_milli:.1f} ms"),
-    ("One member change a second: bytes per second, sent; received",
-     "{busy_bytes_from_node:,.0f}; {busy_bytes_to_node:,.0f}"),
-    ("`sotto keys rotate`: time; the node's CPU time",
-     "{rotation_s:.1f} s; {rotation_cpu_s:.1f} s"),
-    ("`sotto keys rotate`: data sent; received",
-     "{rotation_bytes_from_node_mega:.1f} MB; {rotation_bytes_to_node_mega:.1f} MB"),
-    ("`sotto keys rotate`: queries; answers; answers sent again",
-     "{rotation_queries:,.0f}; {rotation_answers:,.0f}; {rotation_answers_resent:,.0f}"),
-    ("`sotto keys rotate`: TLS connections to the node; those that brought no key",
-     "{rotation_key_fetches:,.0f}; {rotation_key_fetches_failed:,.0f}"),
-    ("`sotto members -o json`", "{list_s:.2f} s"),
-    ("Whole run: peak resident memory", "{peak_rss_mega:.0f} MB"),
-    ("Whole run: probes that the node did not answer in time", "{probes_late:.0f} of {probes:.0f}"),
-    ("Whole run: members that the node suspected", "{suspicions:.0f}"),
-)
+DEFAULT_PARTS = "crowd:1000 crowd:10000 daemons:250 ca:1000 ca:10000"
+MEMBERS_MIN = 5
 
 
-def table(runs: dict[int, measure.Figures]) -> list[str]:
-    """A column for each number of members."""
-    columns = [{name + suffix: value * factor for name, value in figures.items()
-                for suffix, factor in (("", 1), ("_milli", 1e3), ("_mega", 1e-6))}
-               for figures in runs.values()]
-    rows = [["One real node", *(f"{members:,} members" for members in runs)],
-            ["---", *("---:" for _ in runs)],
-            *([title, *(cell.format_map(column) for column in columns)] for title, cell in ROWS)]
-    return [f"| {' | '.join(row)} |" for row in rows]
+class Part(NamedTuple):
+    kind: str
+    members: int
 
 
 def _positive(text: str) -> int:
@@ -52,31 +32,81 @@ def _positive(text: str) -> int:
     return int(text)
 
 
+def _part(text: str) -> Part:
+    kind, _, number = text.partition(":")
+    if kind not in ("crowd", "ca", "daemons") or not number.isdecimal():
+        raise argparse.ArgumentTypeError(f"{text} is not crowd:N, ca:N or daemons:N")
+    if int(number) < MEMBERS_MIN or (kind == "daemons" and int(number) > real.DAEMONS_MAX):
+        raise argparse.ArgumentTypeError(
+            f"a part has at least {MEMBERS_MIN} members, and at most {real.DAEMONS_MAX} daemons")
+    return Part(kind, int(number))
+
+
 def _parse(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="tools/bench/scale", description="Measures one real sottod among simulated members.")
-    parser.add_argument("--members", type=_positive, nargs="+", default=[1_000, 10_000],
-                        metavar="N", help="the numbers of simulated members (default: 1000 10000)")
+        prog="tools/bench/scale", description="Measures large clusters. The table has the medians "
+        "of all saved runs, so parts can run separately or at the same time.")
+    parser.add_argument("parts", type=_part, nargs="*", metavar="PART",
+                        default=[_part(text) for text in DEFAULT_PARTS.split()],
+                        help="crowd:N runs one daemon among N simulated members, and ca:N replaces "
+                        "their CA. daemons:N does both with N real daemons, and needs root "
+                        f"(default: {DEFAULT_PARTS})")
+    parser.add_argument("--runs", type=_positive, default=1, metavar="N",
+                        help="add N runs of each part (default: 1)")
+    parser.add_argument("--table", action="store_true", help="only write the table")
     parser.add_argument("--seconds", type=_positive, default=30, metavar="N",
                         help="the length of the idle period (default: 30)")
     parser.add_argument("--programs", metavar="DIR",
                         help="take sottod, sotto and crowd from DIR (default: build them)")
+    parser.add_argument("--results", type=pathlib.Path, metavar="DIR",
+                        help="save the runs in DIR (default: a cache directory for each sottod)")
     parser.add_argument("--out", metavar="FILE",
                         default=str(programs.ROOT / "docs/internals/benchmarks.md"),
                         help="the page to update (default: docs/internals/benchmarks.md)")
     return parser.parse_args(arguments)
 
 
-def main(arguments: list[str]) -> int:
-    flags, say, machine = _parse(arguments), common.Say(), common.machine()
-    runs = {}
+def _run(part: Part, found: Programs, seconds: int, say: common.Say) -> table.Run:
+    """A failed run leaves its logs behind."""
+    run: table.Run = {**part._asdict(), "machine": common.machine()}
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="sotto-scale-"))
+    start = real.Real if part.kind == "daemons" else simulated.Simulated
     try:
-        found = cluster.Programs(*programs.daemon(flags.programs),
-                                 programs.benchmark("crowd", flags.programs))
-        for members in flags.members:
-            runs[members] = measure.run(found, members, flags.seconds, say)
-        footer = "One run at commit {commit:.7} on {date}, with {cores} cores of {cpu}."
-        lines = [*table(runs), "", footer.format_map(machine)]
+        with contextlib.ExitStack() as stack:
+            run["figures"] = measure.run(start(found, directory, part.members, stack), part.kind,
+                                         seconds, lambda step: say("{}:{} {}".format(*part, step)))
+    except (common.Trouble, OSError) as trouble:
+        run["failure"] = f"{trouble}\nThe logs are in {directory}."
+    finally:
+        if "failure" not in run:
+            shutil.rmtree(directory)
+    return run
+
+
+def _collect(flags: argparse.Namespace, say: common.Say) -> list[table.Run]:
+    """Adds the requested runs, and returns all saved ones. It stops at a failed run."""
+    found = Programs(*programs.daemon(flags.programs), programs.benchmark("crowd", flags.programs))
+    digest = hashlib.sha256(pathlib.Path(found.sottod).read_bytes()).hexdigest()
+    results = flags.results or programs.CACHE / f"scale-{digest:.12}"
+    results.mkdir(parents=True, exist_ok=True)
+    for part in [] if flags.table else flags.parts * flags.runs:
+        run = _run(part, found, flags.seconds, say)
+        partial = results / f"{time.time_ns()}-{part.kind}-{part.members}.partial"
+        partial.write_text(json.dumps(run, indent=1))
+        partial.rename(partial.with_suffix(".json"))
+        if "failure" in run:
+            raise common.Trouble(run["failure"])
+    if not (paths := sorted(results.glob("*.json"))):
+        raise common.Trouble(f"{results} has no saved run")
+    return [json.loads(path.read_text()) for path in paths]
+
+
+def main(arguments: list[str]) -> int:
+    flags, say = _parse(arguments), common.Say()
+    files_max = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files_max, files_max))
+    try:
+        lines = table.lines(_collect(flags, say))
         say.end()
         print("\n".join(lines))
         common.write_section(flags.out, BEGIN, END, lines)

@@ -1,80 +1,161 @@
-"""One run: the join, an idle period, membership changes and a key rotation, with their checks."""
+"""The steps of a run, and the checks after each step."""
 
+import contextlib
 import json
+import statistics
 import time
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping
 
-from comparing.common import Trouble
-from scaling import cluster
+from comparing.common import Trouble, cpu_seconds
+from scaling.cluster import Cluster, Daemon, Figures
 
-JOIN_LIMIT_S = 90
-Figures = dict[str, float]
-
-
-def _spent(node: cluster.Cluster, action: Callable[[], object]) -> Figures:
-    """How much each counter grows during the action."""
-    before = node.counters()
-    action()
-    return {name: value - before[name] for name, value in node.counters().items()
-            if isinstance(value, (int, float))}
+LOSS_PERCENT = 5
+CHURN_ROUNDS_MAX = 4
+SETTLE_LIMIT_S = 120
+CA_LIMIT_S = 2 * 3600
 
 
-def _join(node: cluster.Cluster) -> Figures:
-    while not (now := node.counters())["joined_ns"]:
-        if time.monotonic_ns() - node.started_ns > JOIN_LIMIT_S * 1e9:
-            raise Trouble(f"the node did not learn all members within {JOIN_LIMIT_S} s")
-        time.sleep(0.02)
-    return {"join_s": (now["joined_ns"] - node.started_ns) / 1e9, "join_cpu_s": now["cpu_s"],
-            "join_bytes": now["bytes_to_node"]}
+def difference(listed: Mapping[str, object], wanted: Mapping[str, object]) -> str:
+    """Empty if they are equal."""
+    wrong = sorted(name for name in {*listed, *wanted} if listed.get(name) != wanted.get(name))
+    if not wrong:
+        return ""
+    return (f"{wrong[0]} is {listed.get(wrong[0], 'missing')}, but should be "
+            f"{wanted.get(wrong[0], 'missing')} ({len(wrong)} wrong)")
 
 
-def _change_members(node: cluster.Cluster, seconds: int) -> None:
-    for _ in range(seconds):
-        node.report(b"u")
-        time.sleep(1)
+class Scenario:
+    """Each step adds to `figures`, and raises Trouble after a wrong result."""
+
+    def __init__(self, cluster: Cluster, say: Callable[[str], None],
+                 settle_limit_s: float = SETTLE_LIMIT_S) -> None:
+        self._cluster, self._say, self._settle_limit_s = cluster, say, settle_limit_s
+        self.figures: Figures = {}
+
+    @contextlib.contextmanager
+    def _measure(self, step: str) -> Iterator[None]:
+        """Records the growth of each counter, also per second. CPU time is the daemons' mean."""
+        def cpu() -> dict[int, float]:
+            return {daemon.pid: cpu_seconds(daemon.pid) for daemon in self._cluster.daemons()}
+
+        self._say(step)
+        before, cpu_before, began = self._cluster.counters(), cpu(), time.monotonic()
+        yield
+        spent = {"s": time.monotonic() - began,
+                 "cpu_s": statistics.mean(now - cpu_before[pid] for pid, now in cpu().items()
+                                          if pid in cpu_before)}
+        spent |= {name: now - before[name] for name, now in self._cluster.counters().items()}
+        for name, value in spent.items():
+            self.figures |= {f"{step}_{name}": value, f"{step}_{name}_rate": value / spent["s"]}
+
+    def _await(self, fault: Callable[[], str]) -> None:
+        deadline = time.monotonic() + self._settle_limit_s
+        while found := fault():
+            if time.monotonic() >= deadline:
+                raise Trouble(f"after {self._settle_limit_s} s, {found}")
+            time.sleep(0.5 + len(self._cluster.states) / 5000)
+
+    def _list_fault(self, daemon: Daemon) -> str:
+        wanted = self._cluster.states
+        states = {member["name"]: member["state"] for member in daemon.call("members")}
+        if found := difference(states, wanted):
+            return f"{daemon.name} has a wrong member list: {found}"
+        try:
+            ports = {one["member"]: one["port"] for one in daemon.call("services")}
+        except Trouble as not_ready:
+            return str(not_ready)
+        found = difference(ports, {name: port for name, port in self._cluster.ports.items()
+                                   if wanted[name] == "alive"})
+        return found and f"{daemon.name} has a wrong service list: the port of {found}"
+
+    def check_lists(self) -> None:
+        for daemon in self._cluster.daemons():
+            self._await(lambda: self._list_fault(daemon))
+        if deaths := self._cluster.counters()["deaths"]:
+            raise Trouble(f"a running member was declared dead ({deaths} reports)")
+
+    def check_users(self, what: str, fingerprint: str) -> None:
+        """The command has reported success, so this does not wait."""
+        users, members = self._cluster.credentials()[fingerprint], len(self._cluster.states)
+        if users != members:
+            raise Trouble(f"{users} of {members} members use the new {what}")
+
+    def _memory(self, field: str) -> list[int]:
+        return [daemon.memory_bytes(field) for daemon in self._cluster.daemons()]
+
+    def join(self) -> None:
+        self._say("join")
+        self.figures |= self._cluster.join()
+
+    def idle(self, seconds: int) -> None:
+        time.sleep(seconds / 3)  # gossip and file writes follow the join
+        with self._measure("idle"):
+            time.sleep(seconds)
+        self.figures["idle_private"] = statistics.mean(self._memory("RssAnon"))
+
+    def start_loss(self) -> None:
+        self.check_lists()
+        self._cluster.lose(LOSS_PERCENT)
+
+    def _change_each_second(self, changes: list[tuple[str, int]]) -> None:
+        for kind, member in changes:
+            began = time.monotonic()
+            self._cluster.change(kind, member)
+            time.sleep(max(0, began + 1 - time.monotonic()))
+
+    def churn(self, rounds: int) -> None:
+        """In each round, one member joins, one crashes, one leaves and one changes its service."""
+        members = len(self._cluster.states)
+        # The joins come first, because a new member does not list those that are already down.
+        changes = [("join", members + i) for i in range(rounds)]
+        changes += zip(("crash", "leave", "move") * rounds, range(1, members))
+        with self._measure("churn"):
+            self._change_each_second(changes)
+        self.check_lists()
+        self._change_each_second([("restart", member) for kind, member in changes
+                                  if kind in ("crash", "leave")])
+        self.check_lists()
+
+    def rotate_key(self) -> None:
+        with self._measure("rotation"):
+            output = self._cluster.sotto("-o", "json", "keys", "rotate")
+        self.check_users("key", json.loads(output)["data"]["to"]["id"])
+        self.check_lists()
+
+    def replace_ca(self) -> None:
+        before = self._cluster.daemons()[0].call("ca")
+        if not before["has_key"]:
+            self._cluster.sotto("issuer", "add", "--ca-dir", "ca")
+        with self._measure("ca"):
+            output = self._cluster.sotto("-o", "json", "--timeout", f"{CA_LIMIT_S}s", "ca",
+                                         "rotate", limit_s=CA_LIMIT_S + 60)
+        newest = json.loads(output)["data"]["cas"][0]
+        if newest in before["cas"]:
+            raise Trouble("the CA is unchanged after sotto ca rotate")
+        self.check_users("CA", newest["fingerprint"])
+        self.check_lists()
+
+    def finish(self) -> Figures:
+        def health_fault(daemon: Daemon) -> str:
+            status = daemon.call("status")
+            is_healthy = status["health"] == "healthy"
+            return "" if is_healthy else f"{daemon.name} is {status['health']}: {status['notes']}"
+
+        for daemon in self._cluster.daemons():
+            self._await(lambda: health_fault(daemon))
+        return self.figures | self._cluster.counters() | {"peak": max(self._memory("VmHWM"))}
 
 
-def _rates(name: str, spent: Figures) -> Figures:
-    return {f"{name}_{counter}": spent[counter] / spent["s"]
-            for counter in ("cpu_s", "bytes_from_node", "bytes_to_node")}
-
-
-def faults(members: int, states: list[str], new_key: str, report: dict[str, Any]) -> list[str]:
-    """Why the run does not count. `states` has the state of each member that the node lists."""
-    found = []
-    if (alive := states.count("alive")) != members + 1:
-        found.append(f"the node lists {alive} of {members + 1} members as alive")
-    if report["deaths"]:
-        found.append("the node declared a running member dead")
-    if (users := report["keys_in_use"].get(new_key, 0)) != members:
-        found.append(f"{users} of {members} members use the new key after the rotation")
-    return found
-
-
-def run(programs: cluster.Programs, members: int, seconds: int,
-        say: Callable[[str], None]) -> Figures:
-    """`seconds` is the length of the idle period. Raises Trouble if a check fails."""
-    say(f"{members} members: issuing certificates")
-    with cluster.start(programs, members) as node:
-        say(f"{members} members: joining")
-        figures = _join(node)
-        say(f"{members} members: idle")
-        time.sleep(seconds / 6)  # the node still gossips about its join
-        figures |= _rates("idle", _spent(node, lambda: time.sleep(seconds)))
-        figures["idle_rss"] = node.memory_bytes("VmRSS")
-        say(f"{members} members: one change a second")
-        figures |= _rates("busy", _spent(node, lambda: _change_members(node, seconds // 3 or 1)))
-        say(f"{members} members: rotating the key")
-        output: list[str] = []
-        spent = _spent(node, lambda: output.append(node.sotto("-o", "json", "keys", "rotate")))
-        figures |= {f"rotation_{name}": value for name, value in spent.items()}
-        figures["peak_rss"] = node.memory_bytes("VmHWM")
-        began = time.monotonic()
-        listed = node.sotto("-o", "json", "members")
-        figures["list_s"] = time.monotonic() - began
-        report = node.counters()
-    states = [member["state"] for member in json.loads(listed)["data"]]
-    if found := faults(members, states, json.loads(output[0])["data"]["to"]["id"], report):
-        raise Trouble("; ".join(found))
-    return figures | {name: report[name] for name in ("suspicions", "probes", "probes_late")}
+def run(cluster: Cluster, kind: str, seconds: int, say: Callable[[str], None]) -> Figures:
+    """`kind` is that of a part. `seconds` is the length of the idle period."""
+    scenario = Scenario(cluster, say)
+    scenario.join()
+    if kind != "ca":
+        scenario.idle(seconds)
+    scenario.start_loss()
+    if kind != "ca":
+        scenario.churn(min(CHURN_ROUNDS_MAX, len(cluster.states) // 5, seconds))
+        scenario.rotate_key()
+    if kind != "crowd":
+        scenario.replace_ca()
+    return scenario.finish()

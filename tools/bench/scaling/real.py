@@ -1,0 +1,121 @@
+"""Real daemons, each in its own network namespace. They join with a token. Needs root."""
+
+# mypy: allow-untyped-calls
+
+import contextlib
+import os
+import pathlib
+import re
+import signal
+import time
+
+from comparing import common
+from discovering.cluster import ENVIRONMENT
+from faulting.clusters import Sotto
+from faulting.hosts import HostNetwork
+from scaling.cluster import Cluster, Daemon, Figures, Programs
+
+DAEMONS_MAX = 250
+SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
+START_LIMIT_S = 120
+
+
+def _check_neighbour_limit(hosts: int) -> None:
+    """All namespaces share one ARP table. If it is full, sends fail."""
+    limit = pathlib.Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
+    if limit.exists() and int(limit.read_text()) < hosts * hosts:
+        raise common.Trouble(f"the kernel's ARP table is too small for {hosts} hosts. Run: sysctl "
+                             f"net.ipv4.neigh.default.gc_thresh{{2,3}}={2 * hosts * hosts}")
+
+
+class Real(Cluster):
+    """The processes and the namespaces end with `stack`."""
+
+    def __init__(self, programs: Programs, directory: pathlib.Path, members: int,
+                 stack: contextlib.ExitStack) -> None:
+        super().__init__(programs, directory, members)
+        hosts = members + SPARE_HOSTS
+        _check_neighbour_limit(hosts)
+        self._network = stack.enter_context(contextlib.closing(HostNetwork(hosts)))
+        self._nodes = stack.enter_context(contextlib.closing(Sotto(
+            str(directory), [HostNetwork.ip(host) for host in range(hosts)],
+            self._network.command)))
+        self._nodes.programs = programs[:2]
+        self._token = ""
+        self._stopped_at: dict[str, float] = {}
+        self._restarted_at: dict[str, float] = {}
+
+    def name(self, member: int) -> str:
+        return f"n{member + 1}"
+
+    def _daemon(self, member: int) -> Daemon:
+        name, pid = self.name(member), self._nodes.pid(member)
+        if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT):
+            raise common.Trouble(f"{name} has exited")
+        return Daemon(name, pid, f"{self.directory}/{name}/admin.sock")
+
+    def _start(self, member: int) -> None:
+        def answers() -> bool:
+            with contextlib.suppress(OSError):
+                return bool(self._daemon(member).call("version"))
+            return False
+
+        self._nodes.start_node(member)
+        if not Sotto.wait(answers, START_LIMIT_S):
+            raise common.Trouble(f"{self.name(member)} did not start within {START_LIMIT_S} s")
+
+    def _add(self, member: int) -> None:
+        name = self.name(member)
+        setup = ("join", self._token) if member else ("init", "bench")
+        common.run(self._network.command(member, [
+            self.programs.sotto, *setup, "--dir", f"{self.directory}/{name}", "--name", name,
+            "--bind", f"{HostNetwork.ip(member)}:7950", "--no-start"]),
+            cwd=self.directory, env=ENVIRONMENT, input="")
+        self._start(member)
+        self._daemon(member).offer(self.ports[name])
+
+    def join(self) -> Figures:
+        began = time.monotonic()
+        self._add(0)
+        invitation = self.sotto("invite", "--hosts", str(self._network.count), "--valid", "1d")
+        self._token = re.findall(r"sotto1-\w+", invitation)[0]
+        for member in range(1, len(self.states)):
+            self._add(member)
+        if not Sotto.wait(lambda: self._nodes.all_see(self.states), START_LIMIT_S, 0.2):
+            raise common.Trouble(f"the member lists differ {START_LIMIT_S} s after the last join")
+        cpu_s = sum(common.cpu_seconds(daemon.pid) for daemon in self.daemons())
+        return {"join_s": time.monotonic() - began, "join_cpu_s": cpu_s / len(self.states)}
+
+    def daemons(self) -> list[Daemon]:
+        return [self._daemon(member) for member, state in enumerate(self.states.values())
+                if state == "alive"]
+
+    def _was_running(self, name: str, at: float) -> bool:
+        """A daemon that starts can still hear old news, so a restart counts only after 30 s."""
+        if name not in self._stopped_at or at < self._stopped_at[name]:
+            return True
+        return name in self._restarted_at and at > self._restarted_at[name] + 30
+
+    def counters(self) -> Figures:
+        events = self._nodes.events()
+        return {"deaths": sum(event.kind == "dead" and self._was_running(event.member, event.at)
+                              for event in events),
+                "suspicions": sum(event.kind == "refuted" for event in events)}
+
+    def lose(self, percent: int) -> None:
+        self._network.lose_datagrams(percent)
+        self._network.apply()
+
+    def _apply(self, kind: str, member: int) -> None:
+        name = self.name(member)
+        if kind == "join":
+            self._add(member)
+        elif kind == "move":
+            self._daemon(member).offer(self.ports[name])
+        elif kind == "restart":
+            self._nodes.kill(member)  # collects the exit status
+            self._start(member)
+            self._restarted_at[name] = time.monotonic()
+        else:
+            self._stopped_at[name] = time.monotonic()
+            os.kill(self._nodes.pid(member), signal.SIGKILL if kind == "crash" else signal.SIGTERM)
