@@ -8,6 +8,8 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/eviction/stored_eviction.h"
@@ -219,6 +221,16 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   for (RecoverableFile& file : parts.checked_files) parts.runner.Add(&file);
 }
 
+// A renewal changes both the member's Alive and the version of its document.
+std::string ViewDigest(const Node& node) {
+  const ClusterStateRef state = node.State();
+  uint64_t versions = 0;
+  for (const StateDocument* document : state->Documents()) {
+    if (document->visible) versions += document->version;
+  }
+  return absl::StrCat(node.View()->set_hash.low, " ", versions);
+}
+
 void TickServices(AgentParts& parts) {
   parts.callbacks.Tick();
   if (parts.env->IsResponsive()) parts.eviction_guard->Update();
@@ -259,6 +271,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
   started_ns = SteadyNanos();
   events->Subscribe();
+  queries->Register(CaRotator::kViewTopic,
+                    [this](const std::string&, const std::string&) { return ViewDigest(*node); });
   queries->Register(KnownHosts::kTopic, [this](const std::string& from, const std::string& body) {
     std::string answer = hosts->Answer(from, body);
     runner.Wake(hosts.get());

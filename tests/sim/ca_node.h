@@ -106,6 +106,7 @@ class CaNode final : public AgentEnv, public std::enable_shared_from_this<CaNode
                                   std::chrono::milliseconds /*timeout*/) override {
     return Unmodelled();
   }
+  AgentQueries& queries() { return queries_; }
 
  private:
   struct Slot {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/ca_rotator.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/sha256.h"
@@ -146,6 +147,25 @@ TEST(CaSim, AnAcceptedRotationSurvivesACrashAndTheLossOfTheKey) {
   cluster.DeleteKey(cluster.hosts[0]);
   cluster.CheckFinishes();
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
+TEST(CaSim, TheOldCaStaysForALimitedTimeWhileAMemberHasMissedARenewal) {
+  for (const bool catches_up : {true, false}) {
+    std::map<std::string, std::string> views = {{"gw-0", "new"}, {"gw-1", "old"}};
+    CaCluster cluster(1, 2, 1);
+    for (const auto& view : views) {
+      cluster.NodeOf(view.first)
+          ->queries()
+          .Register(CaRotator::kViewTopic,
+                    [&view](const std::string&, const std::string&) { return view.second; });
+    }
+    cluster.RotateCa(cluster.hosts[0]);
+    cluster.Wait(60'000);
+    EXPECT_TRUE(IsRotatingCa(*cluster.NodeOf("gw-0")->Trust()));
+    if (catches_up) views["gw-1"] = "new";
+    cluster.Wait(catches_up ? 10'000 : 60'000);
+    EXPECT_FALSE(IsRotatingCa(*cluster.NodeOf("gw-0")->Trust()));
+  }
 }
 
 TEST(CaSim, AMemberThatIsEvictedDuringARoundIsNotRenewed) {

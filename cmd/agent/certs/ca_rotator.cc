@@ -22,6 +22,8 @@ namespace {
 
 constexpr std::chrono::seconds kAskWithin{2};
 constexpr Duration kRoundPause = Duration::Seconds(2);
+// The views of a busy cluster may never be equal. Syncs repair a missed update within this time.
+constexpr Duration kCompareViewsMax = Duration::Seconds(90);
 
 absl::Status RotationRefused(const std::string& why) {
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused, why);
@@ -109,6 +111,7 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
   lagging_.clear();
   if (staged_.Exists()) SOTTO_RETURN_IF_ERROR(ContinueStaged());
   if (!IsRotatingCa(*env_.Trust())) {
+    compare_until_ = Instant::Never();
     if (is_retiring_) {
       SOTTO_ASSIGN_OR_RETURN(const bool is_stored, Spread());
       is_retiring_ = !is_stored;
@@ -126,8 +129,10 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
     return std::count_if(steps.begin(), steps.end(), [&](auto& host) { return host.step == step; });
   };
   // An issuer with the old key could still sign an eviction, which the retirement would then drop.
-  const bool is_ready =
+  const bool are_renewed =
       keyless.empty() && count(CaStep::kDone) + count(CaStep::kLockedOut) == std::ssize(steps);
+  if (!are_renewed) compare_until_ = Instant::Never();
+  const bool is_ready = are_renewed && HaveRenewalsSpread(hosts);
   // Queries are rate limited, and the renewals need most of them.
   if (is_ready || trust->record().Digest() != stored_digest_) {
     SOTTO_RETURN_IF_ERROR(Spread().status());
@@ -147,6 +152,33 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
   SOTTO_RETURN_IF_ERROR(env_.MergeRecord(lines));
   is_retiring_ = true;
   return Spread().status();
+}
+
+// Gossip can miss a member, which then still holds statements under old certificates. After the
+// retirement, it would declare their signers dead and drop their services.
+bool CaRotator::HaveRenewalsSpread(const CaHosts& hosts) {
+  if (compare_until_ == Instant::Never()) {
+    compare_until_ = env_.Now() + kCompareViewsMax;
+    views_.clear();
+  }
+  if (env_.Now() >= compare_until_) return true;
+  AgentEnv::Answers answers =
+      env_.AskAgents(kViewTopic, "", {}, kAskWithin).value_or(AgentEnv::Answers());
+  answers.merge(views_);  // if an answer is lost, the earlier one counts
+  views_ = std::move(answers);
+  std::set<std::string> views;
+  for (const auto& [name, host] : hosts) {
+    if (!host.is_live) continue;
+    const auto answer = views_.find(name);
+    if (answer == views_.end()) {
+      lagging_[name] = CaStep::kStoring;
+      continue;
+    }
+    if (!answer->second.empty()) views.insert(answer->second);  // 0.2.0 sends an empty answer
+  }
+  if (!lagging_.empty() || views.size() > 1) return false;
+  compare_until_ = env_.Now();
+  return true;
 }
 
 // Overwrites the old CA's key once the stored record introduces the new CA.

@@ -24,6 +24,9 @@ namespace sotto {
 
 class CaRotator {
  public:
+  // An agent query. The answer is a digest of the member's lists of members and state documents.
+  static constexpr char kViewTopic[] = "view";
+
   // `renew_soon` starts a round of certificate renewals.
   CaRotator(CertContext context, std::function<void()> renew_soon);
 
@@ -52,6 +55,7 @@ class CaRotator {
   absl::Status SignAgain(const Credentials& ca);
   // Whether all live members have stored this node's record.
   absl::StatusOr<bool> Spread();
+  bool HaveRenewalsSpread(const CaHosts& hosts);
   // Makes the old CA's issuers issuers of `ca`. Returns those that must still get its key.
   absl::StatusOr<std::vector<std::string>> CarryIssuers(const Credentials& ca,
                                                         const CaHosts& hosts);
@@ -66,6 +70,8 @@ class CaRotator {
   uint64_t spread_digest_ = 0;
   std::set<std::string> confirmed_;  // the members that have stored the record with that digest
   Instant next_round_;
+  Instant compare_until_ = Instant::Never();
+  AgentEnv::Answers views_;  // the last answer of each member to kViewTopic
   std::map<std::string, CaStep> lagging_;
 };
 
