@@ -40,7 +40,7 @@ struct WorldCounters {
   uint64_t events = 0, datagrams = 0, delivered = 0, bytes = 0;
   uint64_t lost = 0, cut = 0, duplicated = 0, refused = 0;
   uint64_t unknown_boot = 0, wrong_boot = 0, replayed = 0, replays_dropped = 0, queue_full = 0;
-  uint64_t hellos = 0, stream_pings = 0;
+  uint64_t hellos = 0, stream_pings = 0, stream_pings_accepted = 0;
   uint64_t syncs_equal = 0, syncs_merged = 0, syncs_failed = 0, syncs_busy = 0, syncs_self = 0;
   uint64_t suspected = 0, refuted = 0, left = 0, returned = 0, forgotten = 0, accused = 0;
   uint64_t conflicts = 0, pauses_noticed = 0, boots_persisted = 0;

@@ -328,6 +328,7 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
   const bool takes = At(*address).core != nullptr && !is_rejected;
   TellOfHost(*exchange, *ping.to, takes);
   if (!takes) return;
+  ++counters_.stream_pings_accepted;
   if (At(*address).identity.boot_id != ping.to->alive->boot_id) return;
   Continue(exchange, kHandshakeLegs + 1, [this, exchange, nonce = ping.nonce] {
     Input(At(exchange->server), "dialled",

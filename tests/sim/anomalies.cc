@@ -77,6 +77,8 @@ TrafficResult MeasureTraffic(const BadLinks& what) {
     result.datagram_bytes_per_node_s =
         (sum.bytes + sum.message_bytes + sum.datagrams * kHeaderBytes) / node_seconds;
     result.dials_per_node_minute = (sum.stream_pings + syncs) * 60 / node_seconds;
+    result.handshakes_per_node_hour =
+        (sum.stream_pings_accepted + syncs - sum.syncs_failed) * 3'600 / node_seconds;
   });
   return result;
 }

@@ -58,6 +58,7 @@ struct BadLinks {
 struct TrafficResult {
   uint64_t datagram_bytes_per_node_s = 0;  // sent, with frame, UDP and IPv4 headers
   uint64_t dials_per_node_minute = 0;      // TCP connection attempts
+  uint64_t handshakes_per_node_hour = 0;   // the attempts that start TLS
   AnomalyResult anomalies;
 };
 

@@ -32,7 +32,7 @@ TEST(OneLink, KeepsAMemberAliveAmongSix) {
   for (uint64_t seed = 1; seed <= 3; ++seed) ExpectNoDeath(6, Duration::Minutes(10), seed, 20);
 }
 
-TEST(OneLink, KeepsAMemberAliveAmongTwenty) { ExpectNoDeath(20, Duration::Minutes(15), 1); }
+TEST(OneLink, KeepsAMemberAliveAmongTwenty) { ExpectNoDeath(20, Duration::Minutes(15), 1, 5); }
 
 TEST(OneLink, KeepsAMemberAliveWhenOnlySomeNodesCheckTheAccused) {
   ExpectNoDeath(150, Duration::Seconds(45), 1);

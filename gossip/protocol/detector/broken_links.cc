@@ -7,10 +7,20 @@ namespace {
 
 constexpr size_t kBrokenLinksMax = 64;
 constexpr size_t kLinksPerRetest = 4;
-// They take longer than a slow TCP probe, whose ack would clear the record.
-constexpr int kPingsToConfirmLink = 6;
+constexpr uint64_t kPingsToConfirmLink = 6;
+// TCP is tried early enough for a slow ack to prevent the confirmation, and rarely after that.
+constexpr uint64_t kPingsBeforeDial = 4;
+constexpr uint64_t kPingsBetweenDials = 16;
 
 }  // namespace
+
+bool BrokenLinks::IsConfirmed(const Link& link) {
+  return link.relay && link.unanswered >= kPingsToConfirmLink;
+}
+
+bool BrokenLinks::AreAllConfirmed() const {
+  return std::ranges::all_of(links_, [](const auto& entry) { return IsConfirmed(entry.second); });
+}
 
 BrokenLinks::Link* BrokenLinks::FindOrAdd(uint32_t member) {
   const bool has_room = links_.size() < kBrokenLinksMax || links_.contains(member);
@@ -37,8 +47,16 @@ void BrokenLinks::NoteProbeFailed(const MemberEntry& member) {
   }
 }
 
+void BrokenLinks::NoteUnanswered(const MemberEntry& member, Incarnation incarnation) {
+  Link* link = FindOrAdd(member.number);
+  if (link && !link->failed_at) link->failed_at = incarnation;
+}
+
 void BrokenLinks::OnAck(const MemberEntry& from, uint64_t nonce) {
+  const bool has_healed = links_.contains(from.number) && AreAllConfirmed();
   Clear(from);
+  // Links often heal together.
+  if (has_healed) Retest();
   for (auto& [number, link] : links_) {
     if (link.search_nonce == nonce) link.relay = last_relay_ = from.number;
   }
@@ -46,7 +64,8 @@ void BrokenLinks::OnAck(const MemberEntry& from, uint64_t nonce) {
 
 void BrokenLinks::Retest() {
   bool may_search = true;
-  for (size_t i = 0; i < std::min(links_.size(), kLinksPerRetest); ++i) {
+  const size_t tests = std::min(links_.size(), AreAllConfirmed() ? 1 : kLinksPerRetest);
+  for (size_t i = 0; i < tests; ++i) {
     const auto next = links_.upper_bound(last_tested_);
     auto& [number, link] = next == links_.end() ? *links_.begin() : *next;
     last_tested_ = number;
@@ -54,7 +73,9 @@ void BrokenLinks::Retest() {
     if (member.suspicion) continue;
     const uint64_t nonce = ctx_.nonce_rng.Next();
     gossip_.Send(member, {{Ping{nonce}}, {}});
-    link.unanswered = std::min(link.unanswered + 1, kPingsToConfirmLink);
+    if (++link.unanswered % kPingsBetweenDials == kPingsBeforeDial) {
+      ctx_.actions.push_back(SendStreamPing{member.alive, nonce});
+    }
     if (!may_search || link.unanswered == 1 || LivingRelay(link.relay)) continue;
     may_search = false;
     link.search_nonce = nonce;
@@ -84,9 +105,7 @@ std::vector<MemberEntry*> BrokenLinks::PickRelays(const MemberEntry& target, siz
 std::vector<std::string> BrokenLinks::Confirmed() const {
   std::vector<std::string> names;
   for (const auto& [number, link] : links_) {
-    if (link.relay && link.unanswered == kPingsToConfirmLink) {
-      names.push_back(members_.Find(number)->name);
-    }
+    if (IsConfirmed(link)) names.push_back(members_.Find(number)->name);
   }
   std::ranges::sort(names);
   return names;

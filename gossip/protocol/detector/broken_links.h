@@ -26,6 +26,8 @@ class BrokenLinks {
   // A relay has acked a probe before the member itself did.
   void NoteRelayed(uint32_t member, const MemberEntry& relay);
   void NoteProbeFailed(const MemberEntry& member);
+  // A direct ping to this incarnation of the member got no ack.
+  void NoteUnanswered(const MemberEntry& member, Incarnation incarnation);
   // The member has replied directly, or is no longer live.
   void Clear(const MemberEntry& member) { links_.erase(member.number); }
   // Takes every ack that arrives in a datagram.
@@ -42,10 +44,12 @@ class BrokenLinks {
   struct Link {
     std::optional<uint32_t> relay;
     std::optional<Incarnation> failed_at;  // the member's, at the first failed probe
-    int unanswered = 0;                    // direct pings
+    uint64_t unanswered = 0;               // direct pings
     std::optional<uint64_t> search_nonce;  // of the last search for a relay
   };
 
+  static bool IsConfirmed(const Link& link);
+  bool AreAllConfirmed() const;
   // Null if there is no room.
   Link* FindOrAdd(uint32_t member);
   MemberEntry* LivingRelay(std::optional<uint32_t> number) const;

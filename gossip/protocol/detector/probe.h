@@ -16,10 +16,12 @@ struct Probe {
   uint32_t member = 0;
   BootId boot_id;
   Instant started;
+  Incarnation incarnation;     // the member's, at the start
   bool is_check = false;       // verifies an accusation; uses no relays (Prober::Check)
   bool is_look_ahead = false;  // one of a batch along the ring (Prober::OnLookAheadTimer)
   bool unsent = false;         // the kernel refused to send the ping
   bool indirect = false;       // the direct ping failed, so relays and TCP are tried
+  bool stream_waits = false;   // repeated pings are tried before TCP
   bool stream_unsent = false;  // the TCP ping could not be sent
   struct Asked {
     uint32_t relay = 0;

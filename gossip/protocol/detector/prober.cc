@@ -106,6 +106,7 @@ uint64_t Prober::Open(const MemberEntry& member, bool is_check) {
   probes_.Open(nonce, {.member = member.number,
                        .boot_id = member.alive->alive->boot_id,
                        .started = ctx_.now,
+                       .incarnation = member.alive->incarnation,
                        .is_check = is_check});
   return nonce;
 }
@@ -138,6 +139,8 @@ void Prober::StartProbe(MemberEntry& member) {
   NoteProbed(member);
   gossip_.SendMessages(member, {Ping{nonce}});
   if (!ctx_.options.quick_checks) return;
+  // On a broken link, the ack of the known relay saves the other relays and the stream.
+  AskRelays(nonce, member, 0);
   // After a single lost datagram, a relayed ack arrives before this timer and cancels it.
   ctx_.Arm(TimerKind::kLookAhead, ctx_.now + TimeoutOf(member) * 3 / 2, nonce);
 }
@@ -166,30 +169,59 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
     Close(nonce);
     return;
   }
-  if (!target) return;
+  if (!target || EndIfRefuted(nonce, *target)) return;
   if (probe.is_look_ahead) NoteProbed(*target);
   probe.indirect = true;
   if (!probe.is_check && !target->knows_us && ctx_.now >= target->hello_after) {
     target->must_hello = true;
     gossip_.SendMessages(*target, {Ping{nonce}});
   }
-  const auto relays = static_cast<size_t>(probe.is_check ? 0 : ctx_.options.indirect_probes);
-  for (MemberEntry* relay : links_.PickRelays(*target, relays)) {
-    ++ctx_.counters.indirect_asked;
-    probe.relays.push_back({.relay = relay->number});
-    gossip_.SendMessages(*relay, {IndirectPing{nonce, target->name}});
-  }
-  ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
-  if (ctx_.options.quick_checks && !probe.unsent && suspicions_.SuggestsLoss()) RepeatPing(nonce);
+  AskRelays(nonce, *target, probe.is_check ? 0 : ctx_.options.indirect_probes);
+  const bool repeats = ctx_.options.quick_checks && !probe.unsent && suspicions_.SuggestsLoss();
+  const bool needs_stream = target->probes_since_stream < target->probes_since_datagram ||
+                            health_.hearing().ReliesOnStreams();
+  probe.stream_waits = repeats && !probe.is_check && !needs_stream;
+  if (!probe.stream_waits) ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+  if (repeats) RepeatPing(nonce);
 }
 
-// A few more pings cost far less than an accusation, which every member checks and gossips.
+void Prober::AskRelays(uint64_t nonce, const MemberEntry& target, int count) {
+  Probe& probe = probes_.Get(nonce);
+  probe.relays.clear();
+  for (MemberEntry* relay : links_.PickRelays(target, static_cast<size_t>(count))) {
+    ++ctx_.counters.indirect_asked;
+    probe.relays.push_back({.relay = relay->number});
+    gossip_.SendMessages(*relay, {IndirectPing{nonce, target.name}});
+  }
+}
+
+// A few more pings cost far less than a TLS handshake, or than an accusation, which every member
+// checks and gossips.
 void Prober::RepeatPing(uint64_t nonce) {
-  MemberEntry* target = members_.FindLiving(probes_.Get(nonce).member);
-  if (!target) return;
+  Probe& probe = probes_.Get(nonce);
+  MemberEntry* target = members_.FindLiving(probe.member);
+  if (!target || EndIfRefuted(nonce, *target)) return;
   gossip_.Send(*target, {{Ping{RepeatNonce(nonce)}}, {}});
-  const Duration pause = ctx_.options.probe_timeout * health_.TimeoutFactor() / kRepeatsPerTimeout;
-  ctx_.Arm(TimerKind::kProbeRepeat, ctx_.now + pause, nonce);
+  const Duration timeout = ctx_.options.probe_timeout * health_.TimeoutFactor();
+  const Instant next = ctx_.now + timeout / kRepeatsPerTimeout;
+  ctx_.Arm(TimerKind::kProbeRepeat, next, nonce);
+  if (probe.stream_waits && next > probe.started + ctx_.options.probe_timeout) {
+    probe.stream_waits = false;
+    ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+  }
+}
+
+// A refutation makes a check pointless. It arrived without an ack, so the link may be broken. One
+// accusation thus shows every node whether it needs a relay for this member.
+bool Prober::EndIfRefuted(uint64_t nonce, const MemberEntry& member) {
+  const Probe& probe = probes_.Get(nonce);
+  if (!probe.is_check || member.suspicion || member.alive->incarnation <= probe.incarnation) {
+    return false;
+  }
+  if (member.answered < probe.started) links_.NoteUnanswered(member, probe.incarnation);
+  ++ctx_.counters.probes_voided;
+  Close(nonce);
+  return true;
 }
 
 // A probe proves nothing if the member restarted or refuted since, or if this node was isolated.

@@ -89,6 +89,8 @@ class Prober {
   Probe Close(uint64_t nonce);
   Duration TimeoutOf(const MemberEntry& member) const;
   bool IsInSilentRun(const MemberEntry& member, Instant since) const;
+  void AskRelays(uint64_t nonce, const MemberEntry& target, int count);
+  bool EndIfRefuted(uint64_t nonce, const MemberEntry& member);
   void Succeed(uint64_t nonce);
   bool IsObsolete(const Probe& probe, const MemberEntry& member) const;
   void LowerOwnHealth(const Probe& probe);
