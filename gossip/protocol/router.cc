@@ -161,7 +161,7 @@ void ProtocolRouter::Fire(TimerId timer) {
       return health.OnIsolationTimer();
     case TimerKind::kCensus:
       health.minority().OnTimer();
-      if (health.minority().census().IsMostlySilent()) detector.scan().Consider();
+      if (health.minority().census().IsMostlySilent(ctx.now)) detector.scan().Consider();
       return;
     case TimerKind::kScan:
       for (MemberEntry* member : detector.scan().OnTimer()) peers.OnCutOff(*member);
@@ -261,7 +261,8 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
       from.answered = ctx.now;
       OnAck(from, *ack);
     } else if (const auto* request = std::get_if<IndirectPing>(&message)) {
-      if (spend(relays)) detector.relay().OnIndirectPing(from, *request);
+      if (!spend(relays) || detector.scan().TakeIntroduction(*request)) continue;
+      detector.relay().OnIndirectPing(from, *request);
     } else if (const auto* nack = std::get_if<Nack>(&message)) {
       from.answered = ctx.now;
       detector.prober().OnNack(from, nack->nonce);

@@ -111,6 +111,7 @@ TEST(BrokenLink, APartialPartitionSettlesAndBlamesNoAddress) {
     CutOffFirst(world, 7, 1);
     world.RunFor(Duration::Minutes(5));
     const uint64_t accused = world.counters().accused;
+    EXPECT_LE(accused, 3 * world.size()) << "a few per member, and not one per link";
     world.RunFor(Duration::Minutes(1));
     EXPECT_EQ(world.counters().accused, accused);
     EXPECT_EQ(world.core(0).standing().relayed.size(), 8U);
@@ -123,6 +124,21 @@ TEST(BrokenLink, APartialPartitionSettlesAndBlamesNoAddress) {
   });
 }
 
+TEST(BrokenLink, IsNoLongerReportedOnceTcpWorks) {
+  ForEachSeed(8, 3, [](World& world) {
+    CutOffFirst(world, 3, 1);
+    world.RunFor(Duration::Minutes(2));
+    const auto is_clear = [&] { return world.core(0).standing().relayed.empty(); };
+    EXPECT_FALSE(is_clear());
+    world.network().MendAll();
+    for (uint32_t node = 4; node < world.size(); ++node) {
+      world.network().Set(0, node, {.drops_datagrams = true});
+    }
+    EXPECT_TRUE(world.RunUntil(is_clear, Duration::Seconds(90)));
+    EXPECT_FALSE(world.RunUntil([&] { return !is_clear(); }, Duration::Minutes(1)));
+  });
+}
+
 TEST(BrokenLink, LostDatagramsAreNotReportedAsOne) {
   ForEachSeed(8, 3, [](World& world) {
     world.network().SetAll({.loss_percent = 30});
@@ -131,7 +147,7 @@ TEST(BrokenLink, LostDatagramsAreNotReportedAsOne) {
   });
 }
 
-TEST(PacketLoss, CausesFewAccusations) {
+TEST(PacketLoss, CausesFewAccusationsAndHandshakes) {
   ForEachSeed(16, 3, [](World& world) {
     world.network().SetAll({.loss_percent = 30});
     world.RunFor(Duration::Minutes(2));
@@ -140,6 +156,7 @@ TEST(PacketLoss, CausesFewAccusations) {
       refutations += world.core(node).counters().refutations;
     }
     EXPECT_LE(refutations, 10U);
+    EXPECT_LE(world.counters().stream_pings_accepted, 15 * world.size());
   });
 }
 
@@ -202,6 +219,18 @@ TEST(SmallSide, RecoversQuicklyAfterAScan) {
     world.ForbidFalseDeaths(true);
     world.network().MendAll();
     EXPECT_TRUE(world.RunUntil([&] { return world.Agreed(); }, kTenSeconds));
+  });
+}
+
+TEST(SmallSide, AScanSparesAMemberThatOnlyARelayReaches) {
+  ForEachSeed(80, 2, [](World& world) {
+    world.Watch([](uint32_t node, const Event& event) {
+      EXPECT_FALSE(node == 0 && event.kind == EventKind::kDied && event.member == "n1");
+      EXPECT_FALSE(node == 1 && event.kind == EventKind::kDied && event.member == "n0");
+    });
+    CutOffFirst(world, 3);
+    world.network().CutBoth(0, 1);
+    world.RunFor(kTenSeconds);
   });
 }
 

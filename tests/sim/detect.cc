@@ -105,6 +105,9 @@ constexpr FaultRow kFaultRows[] = {
      .fault = Fault::kMinorityCutOff,
      .minority = 5,
      .awaits_minority = false},
+    {.name = "3 members split off, with a broken link",
+     .fault = Fault::kMinorityWithBrokenLink,
+     .minority = 3},
     {"inbound traffic dropped", Fault::kInboundDropped, 0, {}},
     {"inbound traffic rejected", Fault::kInboundRejected, 0, {}},
     {"UDP sends refused, slow streams", Fault::kUdpSendsRefused, 0, {}},
@@ -335,21 +338,24 @@ bool ShowTraffic(const Arguments& arguments) {
       {"2 lose 80% inbound", {.lossy = 2, .inbound_loss_percent = 80}},
       {"Halves, connected by 2 members", {.bridges = 2}},
       {"Halves, connected by 1 member", {.bridges = 1}}};
-  std::puts("\n| Fault | UDP bytes a second | TCP dials a minute | False deaths in all runs |");
-  std::puts("|---|---|---|---|");
+  std::puts(
+      "\n| Fault | UDP bytes a second | TCP dials a minute | TLS handshakes an hour | "
+      "False deaths in all runs |");
+  std::puts("|---|---|---|---|---|");
   bool sound = true;
   for (auto [name, what] : rows) {
-    unsigned long long bytes = 0, dials = 0, deaths = 0;
+    unsigned long long bytes = 0, dials = 0, handshakes = 0, deaths = 0;
     for (what.seed = 1; what.seed <= arguments.seeds; ++what.seed) {
       const TrafficResult result = MeasureTraffic(what);
       std::fputs(result.anomalies.broken.c_str(), stderr);
       sound = sound && result.anomalies.broken.empty();
       bytes += result.datagram_bytes_per_node_s;
       dials += result.dials_per_node_minute;
+      handshakes += result.handshakes_per_node_hour;
       deaths += result.anomalies.false_deaths;
     }
-    std::printf("| %s | %llu | %llu | %llu |\n", name, bytes / arguments.seeds,
-                dials / arguments.seeds, deaths);
+    std::printf("| %s | %llu | %llu | %llu | %llu |\n", name, bytes / arguments.seeds,
+                dials / arguments.seeds, handshakes / arguments.seeds, deaths);
   }
   return sound;
 }

@@ -50,7 +50,9 @@ Sides Split(World& world, const std::vector<uint32_t>& sizes) {
 std::vector<uint32_t> GroupSizes(const DetectionCase& what) {
   if (what.fault == Fault::kSplitInHalves) return {what.nodes / 2};
   if (what.fault == Fault::kSplitInThirds) return {what.nodes / 3, (what.nodes + 1) / 3};
-  if (what.fault == Fault::kMinorityCutOff) return {what.minority};
+  if (what.fault == Fault::kMinorityCutOff || what.fault == Fault::kMinorityWithBrokenLink) {
+    return {what.minority};
+  }
   return {};
 }
 
@@ -86,6 +88,14 @@ Sides CutOff(World& world, Fault fault, uint32_t victim) {
   return sides;
 }
 
+void BreakLinkOnSmallSide(World& world, const Sides& sides) {
+  std::vector<uint32_t> small;
+  for (uint32_t node = 0; node < world.size(); ++node) {
+    if (sides[node] == 1) small.push_back(node);
+  }
+  world.network().CutBoth(small.front(), small.back());
+}
+
 // Only deaths within one side are false.
 void MeasureLastingFault(World& world, const DetectionCase& what, uint32_t victim,
                          DetectionResult* result) {
@@ -93,6 +103,7 @@ void MeasureLastingFault(World& world, const DetectionCase& what, uint32_t victi
   const std::vector<uint32_t> sizes = GroupSizes(what);
   const bool is_partition = !sizes.empty();
   const Sides sides = is_partition ? Split(world, sizes) : CutOff(world, what.fault, victim);
+  if (what.fault == Fault::kMinorityWithBrokenLink) BreakLinkOnSmallSide(world, sides);
   std::map<std::string, uint32_t> side_of;
   for (uint32_t i = 0; i < world.size(); ++i) side_of[world.name(i)] = sides[i];
   world.Watch([&](uint32_t node, const Event& event) {
@@ -166,6 +177,7 @@ void Run(World& world, const DetectionCase& what, DetectionResult* result) {
     case Fault::kSplitInHalves:
     case Fault::kSplitInThirds:
     case Fault::kMinorityCutOff:
+    case Fault::kMinorityWithBrokenLink:
     case Fault::kInboundDropped:
     case Fault::kInboundRejected:
       return MeasureLastingFault(world, what, victim, result);

@@ -16,15 +16,16 @@ namespace sotto::sim {
 enum class Fault : uint8_t {
   kProcessKilled,  // its host stays up and refuses streams
   kHostGone,
-  kProcessStopped,       // for `away`, then it resumes
-  kRestarted,            // killed, and started again after `away`
-  kKillAfterHeal,        // killed 2 s after a partition of a minute has healed
-  kRefusedThoughItRuns,  // a firewall or an on-path attacker refuses its streams for a minute
-  kSplitInHalves,        // until each node lists the whole other half as dead
-  kSplitInThirds,        // the same with three parts
-  kMinorityCutOff,       // the same with `minority` nodes on one side
-  kInboundDropped,       // the process runs, and its packets still arrive
-  kInboundRejected,      // the same, but its firewall resets each stream
+  kProcessStopped,          // for `away`, then it resumes
+  kRestarted,               // killed, and started again after `away`
+  kKillAfterHeal,           // killed 2 s after a partition of a minute has healed
+  kRefusedThoughItRuns,     // a firewall or an on-path attacker refuses its streams for a minute
+  kSplitInHalves,           // until each node lists the whole other half as dead
+  kSplitInThirds,           // the same with three parts
+  kMinorityCutOff,          // the same with `minority` nodes on one side
+  kMinorityWithBrokenLink,  // the same, and two of them reach each other only through a relay
+  kInboundDropped,          // the process runs, and its packets still arrive
+  kInboundRejected,         // the same, but its firewall resets each stream
   // The next four last a minute. Streams work, but each ping over one takes longer than a probe.
   kUdpSendsRefused,
   kUdpOutboundDropped,

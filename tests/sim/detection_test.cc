@@ -88,6 +88,11 @@ const Mark kMarks[] = {
     {"SplitInThirdsOf8SoonAfterAHeal",
      AfterAHeal(Duration::Seconds(5), Case(Fault::kSplitInThirds, 8, 20)), Duration::Seconds(5),
      Duration::Millis(6'500)},
+    {"SplitInThirdsOf8RightAfterAHeal", AfterAHeal({}, Case(Fault::kSplitInThirds, 8, 20)),
+     Duration::Seconds(8), Duration::Seconds(25)},
+    {"SplitInThirdsOf32RightAfterAHeal", AfterAHeal({}, Case(Fault::kSplitInThirds, 32, 3)),
+     Duration::Seconds(7), Duration::Seconds(10)},
+    {"FiveOf32CutOff", MinorityCutOff(5, 32, 10), Duration::Seconds(7), Duration::Seconds(10)},
     {"FiveOf32CutOffOnTheLargeSide", OnTheLargeSide(MinorityCutOff(5, 32, 5)),
      Duration::Millis(4'700), Duration::Seconds(6)},
     // These faults must cause no deaths.

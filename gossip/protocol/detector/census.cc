@@ -34,7 +34,11 @@ bool Census::TakeStreams(bool is_answered) {
 }
 
 bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
-  heard_ = heard.members;
+  const size_t living = std::max(living_, asked_.size());
+  const size_t others = std::max(living + 1, known) - 1;
+  if (heard.members < asked_.size() && heard.members * living * 2 < asked_.size() * others) {
+    mostly_silent_at_ = now;
+  }
   const size_t votes = heard.members - heard.ephemeral;
   const bool most =
       heard.members * 4 >= asked_.size() * 3 && votes * 4 >= voters_ * 3 && heard.answers;

@@ -66,8 +66,9 @@ class Census {
   void Answer() { is_unanswered_ = false; }
   // The last census estimated that less than half of the known members are reachable.
   bool few_answer() const { return few_answer_; }
-  // A census is running, and most of its sample has been silent so far.
-  bool IsMostlySilent() const { return IsOpen() && round_ > 0 && heard_ * 2 < asked_.size(); }
+  // In the round that has just ended, some members were silent. With the dead, they are a majority.
+  bool IsMostlySilent(Instant now) const { return mostly_silent_at_ == now; }
+  void AllowNext(Instant now) { after_ = now; }
   // The next one need not wait for the pace of those that were answered.
   void HurryNext();
   Instant after() const { return after_; }
@@ -82,7 +83,7 @@ class Census {
   uint64_t nonce_ = 0;           // 0 while no census is open
   uint64_t stream_nonce_ = 0;    // of the last census that used TCP
   size_t voters_ = 0;
-  size_t heard_ = 0;  // of asked_, at the end of the last round
+  Instant mostly_silent_at_ = Instant::Never();
   int round_ = 0;
   bool counts_self_ = true;
   bool is_unanswered_ = false;

@@ -28,6 +28,8 @@ class MinorityDetector {
   void ConsiderCensus();
   // The same, but with the shorter pause that applies while no member replies.
   void HurryCensus();
+  // A dead member has returned. The last census is outdated, so the next one need not wait.
+  void OnMemberReturned() { census_.AllowNext(ctx_.now); }
   void NoteReply() { census_.Answer(); }
   void OnStreamAck();
   void OnTimer();

@@ -1,6 +1,7 @@
 #include "gossip/protocol/detector/partition_scan.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "gossip/protocol/detector/relays.h"
@@ -21,6 +22,10 @@ constexpr size_t kWitnessesMax = 100;
 constexpr size_t kScanMembersMax = 2'048;
 constexpr int kIntervalsBetweenScans = 15;
 constexpr size_t kRecallsPerStep = 16;
+// Marks an IndirectPing as an introduction. Older releases ping the target, which is harmless.
+constexpr uint64_t kIntroductionNonce = UINT64_MAX;
+// Each pair costs two datagrams. On a larger side, each node introduces a random sample.
+constexpr size_t kIntroducedMax = 16;
 
 Duration ScanStepTime(const ProtocolOptions& options) {
   return options.probe_timeout / static_cast<int64_t>(kStepsPerPass);
@@ -41,9 +46,11 @@ void PartitionScan::Consider() {
   if (scan_ || ctx_.now < next_scan_ || !ctx_.options.quick_checks) return;
   if (others > kScanMembersMax || ctx_.options.indirect_probes == 0) return;
   next_scan_ = ctx_.now + ctx_.options.probe_interval * kIntervalsBetweenScans;
+  const Membership::Voters voters = members_.CountVoters();
   Scan scan{.started = ctx_.now,
             .relay_nonce = ctx_.nonce_rng.Next(),
-            .sends_refused = ctx_.counters.sends_refused};
+            .sends_refused = ctx_.counters.sends_refused,
+            .members = others + voters.known - voters.living};
   for (const MemberEntry* member : members_.PickLiving(others, nullptr)) {
     scan.silent.push_back({member->number, member->alive->incarnation});
   }
@@ -66,12 +73,22 @@ void PartitionScan::OnNack(const MemberEntry& from, uint64_t nonce) {
   scan_->unconfirmed.erase(from.number);
 }
 
+// The sender will sign no accusations, so a witness that missed the census must scan too.
+bool PartitionScan::TakeIntroduction(const IndirectPing& request) {
+  if (request.nonce != kIntroductionNonce) return false;
+  Consider();
+  const MemberEntry* member = members_.FindLiving(request.target);
+  if (scan_ && member) scan_->reached_by_others.insert(member->number);
+  return true;
+}
+
 std::vector<MemberEntry*> PartitionScan::OnTimer() {
   if (!scan_) return {};
   Scan& scan = *scan_;
   CollectWitnesses(scan);
   const bool is_plausible = IsPlausible(scan);
   if (is_plausible && scan.step < kScanSteps) {
+    IntroduceWitnesses(scan);
     SendStep(scan);
     Duration pause = ScanStepTime(ctx_.options);
     if (++scan.step == kWitnessSearchSteps) pause += ScanDelay(ctx_.options);
@@ -101,12 +118,16 @@ void PartitionScan::CollectWitnesses(Scan& scan) const {
       scan.witnesses.push_back(target.member);
       scan.unconfirmed.insert(target.member);
     }
-    return is_witness || !member;
+    const bool needs_relay =
+        scan.step >= kWitnessSearchSteps && scan.reached_by_others.contains(target.member);
+    return is_witness || needs_relay || !member;
   });
 }
 
 bool PartitionScan::IsPlausible(const Scan& scan) const {
-  if (scan.witnesses.size() >= std::min(scan.silent.size(), kWitnessesMax)) return false;
+  // Dead members count as silent, or the first verdicts of a partition would end the scan.
+  const size_t silent = scan.members - scan.witnesses.size();
+  if (scan.silent.empty() || scan.witnesses.size() >= std::min(silent, kWitnessesMax)) return false;
   if (scan.witnesses.empty() && scan.step >= kWitnessSearchSteps) return false;
   if (ctx_.counters.sends_refused != scan.sends_refused) return false;
   return std::ranges::none_of(scan.silent, [&](const Target& target) {
@@ -114,6 +135,23 @@ bool PartitionScan::IsPlausible(const Scan& scan) const {
     return member.alive->incarnation != target.incarnation || member.answered > scan.started ||
            (member.host->says == HostSays::kTakes && member.host->said_at > scan.started);
   });
+}
+
+// Two witnesses may reach each other only through this node. Their scans could miss that, because
+// they ask this node about only a sample of the silent members.
+void PartitionScan::IntroduceWitnesses(Scan& scan) {
+  // The first pass may still show that most members reply.
+  if (scan.step < kStepsPerPass) return;
+  if (scan.step == kStepsPerPass) ctx_.gossip_rng.Shuffle(std::span<uint32_t>(scan.witnesses));
+  for (; scan.introduced < std::min(scan.witnesses.size(), kIntroducedMax); ++scan.introduced) {
+    MemberEntry* added = members_.FindLiving(scan.witnesses[scan.introduced]);
+    for (size_t i = 0; i < scan.introduced; ++i) {
+      MemberEntry* earlier = members_.FindLiving(scan.witnesses[i]);
+      if (!added || !earlier) continue;
+      gossip_.Send(*added, {{IndirectPing{kIntroductionNonce, earlier->name}}, {}});
+      gossip_.Send(*earlier, {{IndirectPing{kIntroductionNonce, added->name}}, {}});
+    }
+  }
 }
 
 // The packets carry no broadcasts, which would be wasted on unreachable members.
@@ -134,14 +172,18 @@ void PartitionScan::SendStep(Scan& scan) {
   const size_t limit = scan.witnesses.size() * (Relays::kOfProberMax - 2);
   const size_t count = std::min(scan.witnesses.size() * 2, kRequestsPerStep);
   for (size_t i = 0; i < count && scan.requests < limit; ++i, ++scan.requests) {
-    MemberEntry* witness =
-        members_.FindLiving(scan.witnesses[scan.requests % scan.witnesses.size()]);
+    // Each witness goes through the silent members in order, from its own starting point.
+    const size_t turn = scan.requests % scan.witnesses.size();
+    const size_t index = (turn * scan.silent.size() + scan.requests - turn) / scan.witnesses.size();
+    MemberEntry* witness = members_.FindLiving(scan.witnesses[turn]);
     if (!witness) continue;
-    gossip_.Send(*witness, {{IndirectPing{scan.relay_nonce, silent(scan.requests).name}}, {}});
+    gossip_.Send(*witness, {{IndirectPing{scan.relay_nonce, silent(index).name}}, {}});
   }
 }
 
 void PartitionScan::OnMemberReturned() {
+  // The network has changed, so the last scan says nothing about the next partition.
+  next_scan_ = ctx_.now;
   if (cut_off_.empty() || ctx_.timers.IsArmed({TimerKind::kRecall, 0})) return;
   ctx_.Arm(TimerKind::kRecall, ctx_.now);
 }

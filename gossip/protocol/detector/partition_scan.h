@@ -1,8 +1,9 @@
 // Extends a census that few members answer to all members, so that the small side of a partition
 // need not probe the others one by one (docs/internals/protocol.md, Census).
 //
-// The members that reply are witnesses, and are asked to ping the silent ones. Any sign of a path
-// to a silent member cancels the scan, and leaves the decision to the ordinary probes.
+// The members that reply are witnesses, and are asked to ping the silent ones. The scan spares a
+// member that a witness introduces. Any other sign of a path to a silent member cancels the scan,
+// and leaves the decision to the ordinary probes.
 // Ownership: it owns the running scan. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PARTITION_SCAN_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PARTITION_SCAN_H_
@@ -33,6 +34,8 @@ class PartitionScan {
   std::vector<MemberEntry*> OnTimer();
   void OnAck(uint64_t nonce);
   void OnNack(const MemberEntry& from, uint64_t nonce);
+  // True if the request only introduces a member that its sender reaches.
+  bool TakeIntroduction(const IndirectPing& request);
 
   // A dead member has returned, so this pings the members that scans found to be cut off. They
   // were never accused, and learn only through their acks that they must refute.
@@ -50,6 +53,9 @@ class PartitionScan {
     uint64_t sends_refused = 0;  // the counter at the start
     std::vector<Target> silent;  // in random order
     std::vector<uint32_t> witnesses;
+    std::set<uint32_t> reached_by_others;
+    size_t introduced = 0;  // witnesses
+    size_t members = 0;     // the others at the start, live or dead
     size_t step = 0;
     size_t requests = 0;  // sent to witnesses
     size_t nacks = 0;
@@ -58,6 +64,7 @@ class PartitionScan {
 
   void CollectWitnesses(Scan& scan) const;
   bool IsPlausible(const Scan& scan) const;
+  void IntroduceWitnesses(Scan& scan);
   void SendStep(Scan& scan);
 
   ProtocolContext& ctx_;
