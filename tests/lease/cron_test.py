@@ -2,10 +2,13 @@
 """Runs the crontab line of docs/locks.md 200 times, with a 20 ms round trip and one voter down.
 
 The rounds overlap to save time, so each has its own lock. A late start stands for a slow clock.
+One of the two remaining voters also pauses for 2 s.
 """
 
+import os
 import re
 import sched
+import signal
 import sys
 import unittest
 
@@ -16,6 +19,8 @@ SKEWS_S = (0, 0, 0, 0, 0.02, 0.3, 30)
 
 
 class CronTest(NamespaceTest):
+    maxDiff = None
+
     def setUp(self):
         self.start_system(systems.SottoLock)
         self.system.cluster.kill(2)
@@ -40,6 +45,8 @@ class CronTest(NamespaceTest):
             for host in (0, 1):
                 skew = SKEWS_S[number % len(SKEWS_S)] if host == number % 2 else 0
                 cron.enter(number * 0.4 + skew, 0, start, (host, number))
+        for at_s, number in ((20, signal.SIGSTOP), (22, signal.SIGCONT)):
+            cron.enter(at_s, 0, os.kill, (self.system.daemon_pid(1), number))
         cron.run()
         codes = {job.wait(120) for job in jobs}
         output = "".join(log.read_text() for log in self.folder.glob("cron-*"))

@@ -345,6 +345,22 @@ TEST_F(LeaseMachineTest, ASplitVoteStillHasOneWinner) {
   }
 }
 
+TEST_F(LeaseMachineTest, ASplitVoteOnSlowDisksStillHasOneWinner) {
+  NameThree();
+  world_.Crash(2);
+  for (uint64_t round = 1; round <= 100; ++round) {
+    for (const size_t host : {0U, 1U}) {
+      world_.network().lags[host] = Duration::Millis(10);
+      world_.host(host).disk_delay = world_.rng().Between({}, kSecond * 2);
+      world_.Do(
+          host, [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kSecond * 10, {}); },
+          [](const Result& result) { EXPECT_NE(result.outcome, Outcome::kNoMajority); });
+    }
+    world_.RunFor(kSecond * 20);
+    ASSERT_EQ(world_.holdings(), round);
+  }
+}
+
 TEST_F(LeaseMachineTest, AnEvictedSoleVoterStopsHoldingAndGranting) {
   ASSERT_EQ(Name(0, {"a"}).outcome, Outcome::kOk);
   const auto holder = AcquireAndRenew(0);

@@ -21,6 +21,9 @@ constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
 constexpr Duration kServiceTimeout = Duration::Millis(200);  // it must not delay a renewal much
 constexpr Duration kRetryPause = Duration::Millis(50);
 constexpr Duration kConfirmationTime = Duration::Seconds(5);
+// With --if-held, the rivals exit before the voters have stored the grant, so the winner must wait
+// for slow disks. A much longer wait could start the job after a rival's --hold-at-least.
+constexpr Duration kSlowGrantTime = Duration::Seconds(10);
 
 double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
 
@@ -119,9 +122,11 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
     if (code == codes::kDaemonUnreachable) client_ = context_.Client().value_or(client_);
     notifier_.Enter(is_held ? "standby" : "fault");
     if (BootNow() >= give_up) {
-      // LOCK_HELD can also mean a split vote, or voters that wait after a change.
-      const bool confirms = is_held && terms.confirms_holder;
-      if (confirms && IsHeldElsewhere()) return {.status = status, .is_held_elsewhere = true};
+      // LOCK_HELD can also mean a split vote, or voters that wait after a change. A voter that
+      // pauses for a second causes LOCK_NO_MAJORITY. Neither may cost a scheduled run.
+      const bool confirms = terms.confirms_holder && (is_held || code == codes::kLockNoMajority);
+      if (confirms && is_held && IsHeldElsewhere())
+        return {.status = status, .is_held_elsewhere = true};
       if (!confirms || BootNow() >= give_up + kConfirmationTime) {
         return {.status = status, .has_timed_out = true};
       }
@@ -137,9 +142,9 @@ absl::Status LockCandidate::Attempt(const Terms& terms, Duration left) {
   const Duration wait = std::clamp(left, Duration(), kWaitPerCall);
   api::AcquireLeaseRequest request{flags_.name, InSeconds(flags_.ttl()), InSeconds(wait)};
   if (priority_ > 0) request.priority = static_cast<uint64_t>(priority_);
-  SOTTO_RETURN_IF_ERROR(
-      Ask(api::kPostLeaseAcquire, request,
-          wait + std::clamp(left, kWaitPerCall, flags_.ttl() / 2) + kCallTimeout));
+  Duration timeout = wait + std::clamp(left, kWaitPerCall, flags_.ttl() / 2) + kCallTimeout;
+  if (terms.confirms_holder) timeout = std::max(timeout, std::min(left, wait) + kSlowGrantTime);
+  SOTTO_RETURN_IF_ERROR(Ask(api::kPostLeaseAcquire, request, timeout));
   absl::Status status = CheckEligible(terms);  // it may have changed during the wait
   if (status.ok() && BootNow() >= deadline_ - terms.needed) {
     status =

@@ -29,6 +29,8 @@ Outcome OutcomeOf(const Round& round, const StoredState& state) {
   const size_t held = round.Count(Verdict::kHeld);
   const size_t waiting = round.Count(Verdict::kWaiting);
   const size_t full = round.Count(Verdict::kFull);
+  // A collision ends the round early, so a silent voter may only be waiting for its disk.
+  if (round.request().kind == Kind::kAcquire && held > 0) return Outcome::kHeld;
   if (round.Count(Verdict::kYes) + held + waiting + full < list.majority()) {
     return Outcome::kNoMajority;
   }
