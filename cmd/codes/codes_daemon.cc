@@ -33,7 +33,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "Find the process with `ss -xlp | grep admin.sock`. Stop it, or give each daemon its own "
      "admin.socket."},
     {"APP_SOCKET_CLOSED", "Applications cannot use this node.",
-     "sottod could not create admin.app_socket, or the group in admin.app_group cannot access it.",
+     "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "
+     "access it.",
      "Create the group, and add sottod's user to it. Put admin.app_socket in a separate directory "
      "owned by sottod's user. Then restart sottod."},
     {"ADMIN_SOCKET_UNUSABLE", "sottod cannot create the admin socket.",

@@ -13,6 +13,7 @@ A Client keeps no connection open between calls and is safe to share between thr
 
 import base64
 import contextlib
+import grp
 import http.client
 import json
 import os
@@ -225,7 +226,7 @@ class Client:
         if self._given_path is not None:
             return os.fspath(self._given_path)
         usable = (path for path in _DEFAULT_SOCKETS if os.access(path, os.W_OK))
-        return next(usable, _DEFAULT_SOCKETS[0])
+        return next(usable, None) or _DEFAULT_SOCKETS[1 if _is_in_app_group() else 0]
 
     def members(self, everyone: bool = False) -> list[Member]:
         """Returns the members. `everyone` includes those that died or left long ago."""
@@ -501,6 +502,11 @@ class Client:
         try:
             yield connection.send_when_accepted(method, path, body)
         except PermissionError as error:
+            # systemd creates the directory for sottod's own group, and sottod then changes that.
+            if self._path == _DEFAULT_SOCKETS[1] and _is_in_app_group():
+                raise SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
+                                 "sottod is starting, or admin.app_group is not sotto-app",
+                                 "systemctl status sottod") from error
             raise SottoError("DAEMON_FORBIDDEN", f"permission denied for {self._path}",
                              "only root, sottod's user and members of admin.group have access",
                              "run as sottod's user, or add this user to admin.group; an "
@@ -521,6 +527,13 @@ class Client:
                              "another program is listening on the socket", "ss -xlp") from error
         finally:
             connection.close()
+
+
+def _is_in_app_group() -> bool:
+    try:
+        return grp.getgrnam("sotto-app").gr_gid in (os.getegid(), *os.getgroups())
+    except KeyError:
+        return False
 
 
 def _uptime() -> float:

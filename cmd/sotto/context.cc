@@ -12,6 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/complaint.h"
@@ -265,8 +266,11 @@ absl::StatusOr<std::string> Context::SocketPath() const {
     const std::string own = DefaultSocketPath();
     path = SocketToAsk(own, kServiceSocket);
     const auto may_connect = [](const char* socket) { return access(socket, W_OK) == 0; };
-    if (!may_connect(path.c_str()) && may_connect(kServiceAppSocket)) return kServiceAppSocket;
     const std::string config(kDefaultConfigPath);
+    if (!may_connect(path.c_str()) &&
+        (may_connect(kServiceAppSocket) || (IsClosed(config) && api::IsInAppGroup()))) {
+      return kServiceAppSocket;
+    }
     if (path == own && !Exists(own) && IsClosed(config)) {
       return MayNotRead(config, codes::kDaemonForbidden);
     }

@@ -8,6 +8,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
@@ -167,7 +168,8 @@ class Daemon {
   asio::signal_set signals_;
   asio::steady_timer tick_;
   asio::steady_timer watchdog_{io_};
-  std::vector<SocketGroup> socket_groups_;  // constant after the start
+  std::vector<SocketGroup> socket_groups_;                          // constant after the start
+  std::vector<std::pair<std::string, const char*>> extra_sockets_;  // path and health code
   bool leaving_ = false;
   bool restarting_ = false;
   std::string health_ = "healthy";
@@ -224,6 +226,13 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   NodeBackend::Hooks hooks;
   hooks.stale = [this] { return stale_->Current(); };
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
+  hooks.add_notes = [this](std::vector<HealthNote>* notes) {
+    // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
+    for (const auto& [path, code] : extra_sockets_) {
+      if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;
+      notes->push_back({code, NoteLevel::kYellow, path + " was deleted; restart sottod"});
+    }
+  };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
   backend_ = std::make_unique<NodeBackend>(
       agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, sources_, loaded_,
@@ -259,6 +268,7 @@ std::shared_ptr<AdminSocket> Daemon::OpenExtraSocket(const std::string& path,
     note(std::string(socket.status().message()));
     return nullptr;
   }
+  extra_sockets_.emplace_back(path, code);
   if (!(*socket)->group_note().empty()) note((*socket)->group_note());
   return *std::move(socket);
 }

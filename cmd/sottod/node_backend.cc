@@ -82,6 +82,7 @@ DaemonSnapshot NodeBackend::Look() const {
              lost,
              " log lines were dropped because the log reader was too slow or the disk was full")});
   }
+  if (hooks_.add_notes) hooks_.add_notes(&out.lasting_notes);
   AddServiceFacts(state_, &out);
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
   out.flapping = admin_.Flapping();

@@ -28,6 +28,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   struct Hooks {
     std::function<void()> on_left;  // after `sotto leave`; must not block
     std::function<void()> before_reload;
+    std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
     StaleSource stale;
   };
 

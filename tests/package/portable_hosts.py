@@ -26,6 +26,22 @@ def _check_service(host: Host, program: str) -> None:
     expect(f"{host.name} runs {program} as sotto, not {found}", found == [program, "sotto"])
 
 
+def _check_application_restart(host: Host) -> None:
+    """An application waits while sottod is stopped, and while it starts slowly."""
+    host.run("useradd --groups sotto-app shop; systemctl stop sottod")
+    shop = "runuser -u shop -- env PYTHONPATH=/usr/share/sotto/python"
+    python = "python3 -c 'import sotto_client; sotto_client.Client().members()'"
+    for state in ("true", "install -d -m 750 -o sotto -g sotto /run/sotto /run/sotto-app"):
+        for command in ("sotto members", python):
+            output = host.run(f"{state}; ! {shop} {command} 2>&1")
+            expect(f"the error is temporary:\n{output}", "DAEMON_UNREACHABLE" in output)
+    host.run(f"{shop} sotto wait --members 2 --timeout 100s & systemctl start sottod; wait $!")
+    host.run("rm /run/sotto-app/app.sock")
+    expect("health reports the deleted socket",
+           "APP_SOCKET_CLOSED" in host.attempt("sotto status")[1])
+    host.run(f"systemctl restart sottod; {shop} {python}")
+
+
 def _check_tarball_upgrade(host: Host) -> None:
     before = _main_pid(host)
     host.run("unpacked/share/sotto/install")
@@ -74,7 +90,7 @@ def debian13_hosts(release: Release, count: int, packages: str = "") -> Iterator
 def check_hosts(release: Release) -> None:
     tool, web, library = (shared_path(release, f"{name}_*_amd64.deb")
                           for name in ("sotto", "sotto-web", "libsotto-dev"))
-    with debian13_hosts(release, 2) as (first, second):
+    with debian13_hosts(release, 2, "python3") as (first, second):
         refusal = second.run(f"! apt-get --simulate install {library} 2>&1")
         expect(f"apt refuses libsotto-dev for its Abseil:\n{refusal}", "libabsl-dev" in refusal)
         first.run(f"mkdir unpacked && tar -C unpacked --strip-components=1"
@@ -84,6 +100,7 @@ def check_hosts(release: Release) -> None:
         _check_service(first, "/usr/local/bin/sottod")
         _check_service(second, "/usr/bin/sottod")
         second.run("systemctl is-active sotto-web && sotto keys rotate")
+        _check_application_restart(second)
         _check_tarball_upgrade(first)
         _check_switch_to_package(first, tool)
         _check_switch_to_tarball(first)

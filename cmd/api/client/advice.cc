@@ -1,8 +1,10 @@
 #include "cmd/api/client/advice.h"
 
+#include <grp.h>
 #include <unistd.h>
 
 #include <cerrno>
+#include <vector>
 
 #include "cmd/config/config.h"
 #include "store/files/state_directory.h"
@@ -15,6 +17,14 @@ std::string LeftMarker() { return StateDirectory("/var/lib/sotto").PathOf(StateF
 
 }  // namespace
 
+bool IsInAppGroup() {
+  group entry{};
+  group* found = nullptr;
+  std::vector<char> buffer(size_t{64} << 10);
+  getgrnam_r("sotto-app", &entry, buffer.data(), buffer.size(), &found);
+  return found != nullptr && (entry.gr_gid == getegid() || group_member(entry.gr_gid) != 0);
+}
+
 HostFacts FactsOfThisHost() {
   const std::string config(kDefaultConfigPath);
   return {.default_socket = DefaultSocketPath(),
@@ -23,7 +33,7 @@ HostFacts FactsOfThisHost() {
 }
 
 DaemonSetup SetupOf(const std::string& socket, const HostFacts& host) {
-  const bool is_service_socket = socket == "/run/sotto/admin.sock";
+  const bool is_service_socket = socket == "/run/sotto/admin.sock" || socket == kServiceAppSocket;
   if (!is_service_socket && socket != host.default_socket) return DaemonSetup::kManual;
   if (!host.has_config) return DaemonSetup::kNone;
   // A stopped service has no socket, so other users end up with their own default socket.

@@ -20,6 +20,10 @@ struct HostFacts {
   bool has_systemd = false;
 };
 
+// Whether this process is in the group sotto-app. The socket's permissions tell that only while
+// sottod runs.
+bool IsInAppGroup();
+
 HostFacts FactsOfThisHost();
 DaemonSetup SetupOf(const std::string& socket, const HostFacts& host = FactsOfThisHost());
 

@@ -27,6 +27,7 @@
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/duration_text.h"
 #include "cmd/api/json_text.h"
+#include "cmd/config/config.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -50,6 +51,14 @@ Clock::time_point After(double seconds) {
 absl::Status Unreachable(const std::string& path, int error) {
   struct stat info {};
   const bool exists = lstat(path.c_str(), &info) == 0;
+  // systemd creates the directory for sottod's own group, and sottod then changes the group.
+  if (path == kServiceAppSocket && (error == EACCES || !exists) && IsInAppGroup()) {
+    return WithLine(
+        WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
+                            "cannot connect to sottod at " + path),
+                 "why", "sottod is stopped or starting, or it has no socket for sotto-app."),
+        "do", "Run `systemctl status sottod`. If it runs, check its unit and admin.app_group.");
+  }
   if (error == EACCES || error == EPERM) {
     return WithLine(
         WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kDaemonForbidden,
