@@ -1,6 +1,5 @@
 // The reconciler that stores what other members send: the cluster record, a renewed certificate,
-// the CA key and token revocations. It keeps their order, because a certificate of a new CA is
-// useless without the record that introduces that CA.
+// the CA key and token revocations. It runs the writes in the order of posting.
 //
 // Threads: safe. Ownership: the runner is borrowed.
 #ifndef SOTTO_CMD_AGENT_DISK_QUEUE_H_

@@ -256,14 +256,15 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
     if (state && state != IssuerState::kPending) wanted.state = IssuerState::kSent;
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
   }
-  if (CanReceiveKey(Facts(), receiver) && Transfer(issuer, receiver).ok()) {
-    return IssuerOutcome{true, ""};
-  }
+  const bool is_reachable = CanReceiveKey(Facts(), receiver);
+  if (is_reachable && Transfer(issuer, receiver).ok()) return IssuerOutcome{true, ""};
   if (state == IssuerState::kActive) {
     // The entry may be stale. This makes the daemons retry until the host confirms.
     IssuerEntry wanted = receiver;
     wanted.state = IssuerState::kSent;
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
+    // Scripts repeat this command. Health shows the missing confirmation.
+    if (!is_reachable) return IssuerOutcome{true, ""};
   }
   return IssuerOutcome{false, ExplainPending(Facts(), receiver)};
 }

@@ -37,7 +37,11 @@ std::vector<Endpoint> IssuerAddresses(const AgentEnv& env) {
   std::vector<Endpoint> addresses = view->advertised;
   if (addresses.empty()) return addresses;
   std::set<std::string> issuers;
-  for (const IssuerEntry& issuer : Issuers(env.Trust()->record())) issuers.insert(issuer.name);
+  const TrustStoreRef trust = env.Trust();
+  for (const IssuerEntry& issuer : Issuers(trust->record())) issuers.insert(issuer.name);
+  for (const IssuerEntry& issuer : PendingIssuers(trust->record())) {
+    if (issuer.state == IssuerState::kSent) issuers.insert(issuer.name);  // it may have the key
+  }
   for (const MemberInfo& member : view->members) {
     if (member.is_self || member.state != MemberState::kAlive) continue;
     if (!issuers.contains(member.name) || member.claims->addresses.empty()) continue;

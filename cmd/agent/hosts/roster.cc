@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "gossip/base/coded_error.h"
@@ -47,7 +48,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
 
 // Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
 // More marks can follow. A tombstone is "NAME forgotten BOOT AGE TIME". 0.2.0 ignores those marks
-// and the tombstones.
+// and the tombstones. It also skips an unverified host, because its STATE starts with "?".
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -61,7 +62,8 @@ void Roster::Parse(const std::string& body) {
     }
     Host host;
     uint32_t state = 0, keys = 0;
-    if (words.size() < 6 || !IsValidMemberName(words[0]) || !absl::SimpleAtoi(words[1], &state) ||
+    if (words.size() < 6 || !IsValidMemberName(words[0]) ||
+        !absl::SimpleAtoi(absl::StripPrefix(words[1], "?"), &state) ||
         !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.absent_ms) ||
         !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
         !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2) {
@@ -70,6 +72,7 @@ void Roster::Parse(const std::string& body) {
     host.state = static_cast<State>(state);
     host.keys = static_cast<Keys>(keys);
     host.last_boot = host.asked_boot;
+    host.is_unverified = words[1].starts_with('?');
     for (size_t i = 6; i < words.size(); ++i) ParseMark(words[i], &host);
     hosts_[words[0]] = host;
   }
@@ -80,7 +83,6 @@ void Roster::ParseMark(const std::string& mark, Host* host) {
   host->was_declared_dead |= mark == "dead";
   host->is_awaited |= mark == "live";
   host->is_unreported |= mark == "unreported";
-  host->is_unverified |= mark == "unverified";
   const std::pair<std::string, std::string> parts = absl::StrSplit(mark, '=');
   const auto& [key, value] = parts;
   if (uint32_t boot = 0; key == "boot" && absl::SimpleAtoi(value, &boot)) host->last_boot = boot;
@@ -97,7 +99,6 @@ void Roster::AppendMarks(const Host& host, std::string* text) {
   if (host.last_boot != host.asked_boot) absl::StrAppend(text, " boot=", host.last_boot);
   if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
   if (host.is_unreported) *text += " unreported";
-  if (host.is_unverified) *text += " unverified";
   if (host.was_declared_dead && host.died_unix_ms > 0) {
     absl::StrAppend(text, " died=", host.died_unix_ms);
   }
@@ -517,9 +518,10 @@ absl::Status Roster::Save() {
     for (const auto& [name, host] : hosts_) {
       const State state = host.state == State::kLive ? State::kDead : host.state;
       const char* mark = host.is_ephemeral ? " ephemeral" : host.was_declared_dead ? " dead" : "";
-      absl::StrAppend(&text, name, " ", static_cast<int>(state), " ", static_cast<int>(host.keys),
-                      " ", host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
-                      host.readmitted_ms, " ", host.asked_boot, mark);
+      absl::StrAppend(&text, name, host.is_unverified ? " ?" : " ", static_cast<int>(state), " ",
+                      static_cast<int>(host.keys), " ",
+                      host.absent_ms / kAbsenceStepMs * kAbsenceStepMs, " ", host.readmitted_ms,
+                      " ", host.asked_boot, mark);
       AppendMarks(host, &text);
       text += '\n';
     }

@@ -590,9 +590,11 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     RealValues advice = own;
     const Answer answer = RunHandler(binding, {request, backend, events, &advice});
     // Heartbeats would flood the log. The registry logs each change of health.
-    const bool is_heartbeat = binding.route == &api::kPostRenderReport ||
-                              (answer.ok() && (binding.route == &api::kPostServicePass ||
-                                               binding.route == &api::kPostServiceFail));
+    const bool is_repeated = binding.route == &api::kPostRenderReport ||
+                             binding.route == &api::kPostServicePass ||
+                             binding.route == &api::kPostServiceFail;
+    const bool is_heartbeat =
+        is_repeated && (answer.ok() || ErrorCode(answer.status()) == codes::kApiTooLarge);
     if (binding.route->HasBody() && !is_heartbeat)
       backend.Audit(target.path, request.peer_uid, request.peer_pid, answer.status());
     if (!answer.ok()) return Problem(answer.status(), advice);

@@ -149,7 +149,7 @@ boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts
                                                            StreamTarget target,
                                                            absl::Status* status);
 // Connects, and closes the stream after the peer's verdict on this node's certificate. It reports
-// only a revocation. No key or member list passes.
+// only a revocation. It sends no key or member list.
 boost::asio::awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target);
 // Counts what passed, and says goodbye.
 boost::asio::awaitable<void> Finish(std::shared_ptr<Conversation> talk);
