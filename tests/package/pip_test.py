@@ -8,14 +8,25 @@ from importlib import metadata
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(ROOT / "tools"))
+from package import python_wheel  # noqa: E402
 
 
 class Pip(unittest.TestCase):
-    def test_it_installs_only_the_client_with_the_version_of_sotto(self) -> None:
+    def test_the_source_tree_installs(self) -> None:
+        self.check_install("--no-build-isolation", ROOT / "cmd/python")
+
+    def test_the_wheel_of_the_release_installs(self) -> None:
+        entry = python_wheel.entry(str(ROOT))
+        wheel = Path(self.enterContext(tempfile.TemporaryDirectory()), Path(entry.path).name)
+        wheel.write_bytes(entry.data)
+        self.check_install(wheel)
+
+    def check_install(self, *arguments: str | Path) -> None:
+        """pip must install only the client, with the version of sotto."""
         target = self.enterContext(tempfile.TemporaryDirectory())
         subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-index",
-                        "--no-build-isolation", "--target", target, ROOT / "cmd/python"],
-                       check=True)
+                        "--target", target, *arguments], check=True)
         self.assertEqual([path.name for path in Path(target).rglob("*.py")], ["sotto_client.py"])
         subprocess.run([sys.executable, "-S", "-c", "from sotto_client import Client"],
                        cwd=target, check=True)

@@ -11,7 +11,7 @@ import subprocess
 import time
 from email.utils import formatdate
 
-from package import build, bundled, contents, elf, prefix
+from package import build, bundled, contents, elf, prefix, python_wheel
 from package.machine import Machine, is_debian_12, output
 
 TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "debian")
@@ -101,7 +101,7 @@ def _write(path: str, data: bytes, mode: int = 0o644) -> None:
 
 
 def _stage_tool(place: str, built: str, machine: Machine) -> None:
-    for entry in build.program_entries(built):
+    for entry in (*build.program_entries(built), python_wheel.entry(build.ROOT)):
         _write(f"{place}/usr/{entry.path}", entry.data, entry.mode)
     for pattern, folder in TREE:
         for path in glob.glob(os.path.join(build.ROOT, pattern)):
