@@ -76,6 +76,19 @@ TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
   EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
 }
 
+TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  for (const char* call : {"GET /v1/keys/status?ask=1", "GET /v1/reach?timeout_s=3.000000"}) {
+    daemon.Answer(call, R"({"status":403,"code":"NOT_PERMITTED","title":"t","detail":"d"})", 403);
+  }
+  const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
+                                     "doctor", "--only", "ports,key"});
+  EXPECT_EQ(result.exit, 0) << result.out;
+  EXPECT_TRUE(Has(result.out, "needs access to the admin socket")) << result.out;
+  EXPECT_TRUE(Has(result.out, "2 checks: 0 failures")) << result.out;
+}
+
 TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   EXPECT_EQ(Run({"doctor", "--only", "mtu"}).exit, 0);
   // The peer's socket drops packets of more than 1,200 bytes.

@@ -367,6 +367,9 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   const bool needs_daemon = check.name != std::string_view("clock");
   if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
   Finding finding = check.look();
+  if (finding.text.starts_with("NOT_PERMITTED:")) {
+    return {Level::kSkipped, "needs access to the admin socket", "Run the command with sudo."};
+  }
   for (const char* code : {"DAEMON_FORBIDDEN:", "DAEMON_UNREACHABLE:"}) {
     *is_daemon_lost = *is_daemon_lost || finding.text.starts_with(code);
   }
