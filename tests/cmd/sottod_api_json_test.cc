@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/diagnostics/reach_findings.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/api_json.h"
@@ -516,6 +517,19 @@ TEST(ApiRequest, BodiesThatMakeNoSenseAreRefused) {
   EXPECT_THAT(Parsed(api::kPostTags, "{\"set\":[\"k\"]}"), HasCode("API_BAD_REQUEST"));
   SOTTO_EXPECT_OK(Parsed(api::kPostLeave, ""));
   EXPECT_THAT(Parsed(api::kPostReload, "{\"x\":1}"), HasCode("API_BAD_REQUEST"));
+}
+
+TEST(ReachFindings, AnEarlierSuccessDoesNotProveAOneWayBlock) {
+  ReachReport report;
+  report.members = {"a", "b"};
+  report.rows["a"] = {Reach::kNotAsked, Reach::kNothing};
+  report.rows["b"] = {Reach::kDatagram, Reach::kNotAsked};
+  const std::vector<ReachFinding> findings = FindReachFaults(report, {});
+  ASSERT_EQ(findings.size(), 1U);
+  EXPECT_TRUE(
+      findings[0].text.ends_with("b -> a worked in a recent probe, but may have failed since"))
+      << findings[0].text;
+  EXPECT_TRUE(findings[0].fix.starts_with("on b: sotto ping a.")) << findings[0].fix;
 }
 
 }  // namespace

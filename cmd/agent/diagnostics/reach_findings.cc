@@ -108,9 +108,12 @@ class Finder {
       finding.fix = absl::StrCat("allow UDP port ", PortOf(address), " between ", AddressOf(from),
                                  " and ", address, " in both directions");
     } else if (back == Reach::kDatagram || back == Reach::kStream) {
-      finding.text = absl::StrCat(head, "no direct reply from ", address, " over UDP or TCP, but ",
-                                  to, " -> ", from, " works. Traffic is blocked in one direction");
-      finding.fix = absl::StrCat("check that the firewall of ", to,
+      // A report has no probe times, so the success can be older than the failure.
+      finding.text =
+          absl::StrCat(head, "no direct reply from ", address, " over UDP or TCP. ", to, " -> ",
+                       from, " worked in a recent probe, but may have failed since");
+      finding.fix = absl::StrCat("on ", to, ": sotto ping ", from,
+                                 ". If that works, check that the firewall of ", to,
                                  " allows new inbound traffic from ", AddressOf(from));
     } else if (back == Reach::kNothing) {
       finding.text =
