@@ -57,6 +57,15 @@ class Installer(unittest.TestCase):
         self.assertIn("systemctl enable --now sottod", self.host.run(INSTALL))
         self.assertNotIn("start sottod.service", self.host.read("calls").splitlines())
 
+    def test_it_reports_an_overriding_unit_without_the_application_socket(self) -> None:
+        unit = "/etc/systemd/system/sottod.service"
+        self.addCleanup(self.host.run, f"rm -r {unit} {unit}.d")
+        self.host.run(f"mkdir -p {unit}.d && echo RuntimeDirectory=sotto >{unit}")
+        self.assertRegex(self.host.run(INSTALL), f"(?s)lacks the application socket.*mv {unit} ")
+        output = self.host.run(f"echo RuntimeDirectory=sotto-app >{unit}.d/app.conf && {INSTALL}")
+        self.assertIn("overrides", output)
+        self.assertNotIn("application socket", output)
+
     def test_a_purge_keeps_the_node_and_its_log_rotation(self) -> None:
         self.leave_removed_package()
         self.host.run(INSTALL)
