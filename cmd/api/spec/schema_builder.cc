@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "cmd/api/spec/descriptions.h"
 
@@ -17,10 +18,14 @@ json::object StringSchema(const Rules& rules, bool is_open_api) {
   json::object schema{{"type", "string"}};
   if (!rules.values.empty()) {
     // A generated client would reject a value that a later release adds to an "enum".
-    if (is_open_api) schema["description"] = "Later releases can add values.";
     json::array& values = schema[is_open_api ? "x-extensible-enum" : "enum"].emplace_array();
     const Strings words = absl::StrSplit(std::string(rules.values), ' ');
     for (const std::string& word : words) values.emplace_back(word);
+    // Generators ignore the extension, but they copy the description.
+    if (is_open_api) {
+      schema["description"] =
+          "One of: " + absl::StrJoin(words, ", ") + ". Later releases can add values.";
+    }
   }
   if (!rules.pattern.empty()) schema["pattern"] = rules.pattern;
   // JSON Schema counts characters, so the daemon's limit in bytes can be stricter.
