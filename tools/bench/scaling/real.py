@@ -13,11 +13,12 @@ from comparing import common
 from discovering.cluster import ENVIRONMENT
 from faulting.clusters import Sotto
 from faulting.hosts import HostNetwork
-from scaling.cluster import Cluster, Daemon, Figures, Programs
+from scaling.cluster import FIRST_PORT, Cluster, Daemon, Figures, Programs
 
 DAEMONS_MAX = 250
 SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
 START_LIMIT_S = 120
+BATCH = 10  # daemons that start together
 
 
 def _check_neighbour_limit(hosts: int) -> None:
@@ -54,35 +55,47 @@ class Real(Cluster):
             raise common.Trouble(f"{name} has exited")
         return Daemon(name, pid, f"{self.directory}/{name}/admin.sock")
 
-    def _start(self, member: int) -> None:
-        def answers() -> bool:
+    def _start(self, members: range) -> None:
+        def answers(member: int) -> bool:
             with contextlib.suppress(OSError):
                 return bool(self._daemon(member).call("version"))
             return False
 
-        self._nodes.start_node(member)
-        if not Sotto.wait(answers, START_LIMIT_S):
-            raise common.Trouble(f"{self.name(member)} did not start within {START_LIMIT_S} s")
+        for member in members:
+            self._nodes.start_node(member)
+        for member in members:
+            if not Sotto.wait(lambda: answers(member), START_LIMIT_S):
+                raise common.Trouble(f"{self.name(member)} did not start within {START_LIMIT_S} s")
 
-    def _add(self, member: int) -> None:
+    def _enroll(self, member: int) -> None:
         name = self.name(member)
         setup = ("join", self._token) if member else ("init", "bench")
         common.run(self._network.command(member, [
             self.programs.sotto, *setup, "--dir", f"{self.directory}/{name}", "--name", name,
             "--bind", f"{HostNetwork.ip(member)}:7950", "--no-start"]),
             cwd=self.directory, env=ENVIRONMENT, input="")
-        self._start(member)
-        self._daemon(member).offer(self.ports[name])
+
+    def _start_new(self, members: range) -> None:
+        self._start(members)
+        for member in members:
+            self._daemon(member).offer(FIRST_PORT)
 
     def join(self) -> Figures:
         began = time.monotonic()
-        self._add(0)
+        self._enroll(0)
+        self._start_new(range(1))
         invitation = self.sotto("invite", "--hosts", str(self._network.count), "--valid", "1d")
         self._token = re.findall(r"sotto1-\w+", invitation)[0]
-        for member in range(1, len(self.states)):
-            self._add(member)
-        if not Sotto.wait(lambda: self._nodes.all_see(self.states), START_LIMIT_S, 0.2):
-            raise common.Trouble(f"the member lists differ {START_LIMIT_S} s after the last join")
+        names = list(self.states)
+        for member in range(1, len(names)):
+            self._enroll(member)
+        # All daemons share this machine's cores, so each batch waits for the one before it.
+        for first in range(1, len(names), BATCH):
+            running = names[:first + BATCH]
+            self._start_new(range(first, len(running)))
+            if not Sotto.wait(lambda: self._nodes.all_see(running), START_LIMIT_S, 0.2):
+                raise common.Trouble(f"{len(running)} daemons disagree after {START_LIMIT_S} s")
+            time.sleep(len(running) / 100)  # the gossip continues
         cpu_s = sum(common.cpu_seconds(daemon.pid) for daemon in self.daemons())
         return {"join_s": time.monotonic() - began, "join_cpu_s": cpu_s / len(self.states)}
 
@@ -109,12 +122,13 @@ class Real(Cluster):
     def _apply(self, kind: str, member: int) -> None:
         name = self.name(member)
         if kind == "join":
-            self._add(member)
+            self._enroll(member)
+            self._start_new(range(member, member + 1))
         elif kind == "move":
             self._daemon(member).offer(self.ports[name])
         elif kind == "restart":
             self._nodes.kill(member)  # collects the exit status
-            self._start(member)
+            self._start(range(member, member + 1))
             self._restarted_at[name] = time.monotonic()
         else:
             self._stopped_at[name] = time.monotonic()
