@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/config/toml_text.h"
 #include "cmd/sotto/render/template.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
@@ -56,8 +57,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   const auto output = source->Render(lists, MembersWith(value));
   SOTTO_CHECK(output.ok());
+  const std::string decoded = sotto::DecodeTextFile(text);
   for (const char syntax : std::string_view("\n\r\t ;#{}$\"'`\\<>&|")) {
-    SOTTO_CHECK(text.find(syntax) != text.npos || output->find(syntax) == text.npos);
+    SOTTO_CHECK(decoded.find(syntax) != text.npos || output->find(syntax) == text.npos);
   }
   return 0;
 }
