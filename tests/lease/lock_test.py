@@ -379,9 +379,9 @@ class LockTest(WaitingTest):
         cluster.daemons["x"].send_signal(signal.SIGSTOP)
         cluster.add("y", "--join", seed)
         lock = ("--target", f"unix:{cluster.path('y')}", "lock")
-        with self.assertRaisesRegex(AssertionError, "ls: 3"):
+        with self.assertRaisesRegex(AssertionError, "ls: exit 3"):
             cluster.run(*lock, "ls")
-        with self.assertRaisesRegex(AssertionError, "(?s): 75.*has not reached its cluster"):
+        with self.assertRaisesRegex(AssertionError, "(?s): exit 75.*has not reached its cluster"):
             cluster.run(*lock, "job", "--no-wait", "--", "true")
 
     def test_python_waits_through_a_restart_of_the_daemon(self):
@@ -417,7 +417,7 @@ class LockTest(WaitingTest):
         alone.start("x")
         self.expect(lambda: "LOCK_RESET_NEEDED" in
                     json.dumps(Client(alone.path("x")).call("GET", "/v1/status")))
-        with self.assertRaisesRegex(AssertionError, "(?s)ls: 3.*LOCK_RESET_NEEDED"):
+        with self.assertRaisesRegex(AssertionError, "(?s)ls: exit 3.*LOCK_RESET_NEEDED"):
             alone.run(*lock, "ls")
         with self.assertRaisesRegex(AssertionError, "LOCK_RESET_NEEDED"):
             alone.run(*lock, "job", "--", "true")
@@ -427,7 +427,7 @@ class LockTest(WaitingTest):
                       alone.run(*lock, "voters", "reset", "x", "--token-floor", "500", "--yes"))
         with self.assertRaisesRegex(AssertionError, "LOCK_HELD"):
             alone.run(*lock, "job", "--no-wait", "--", "true")
-        with self.assertRaisesRegex(AssertionError, "(?s): 75.*former voters"):
+        with self.assertRaisesRegex(AssertionError, "(?s): exit 75.*former voters"):
             alone.run(*lock, "job", "--no-wait", "--if-held", "0", "--", "true")
 
     def test_python_renews_and_notices_a_loss(self):
