@@ -226,7 +226,7 @@ class Client:
         if self._given_path is not None:
             return os.fspath(self._given_path)
         usable = (path for path in _DEFAULT_SOCKETS if os.access(path, os.W_OK))
-        return next(usable, None) or _DEFAULT_SOCKETS[1 if _is_in_app_group() else 0]
+        return next(usable, "") or _DEFAULT_SOCKETS[1 if _is_in_app_group() else 0]
 
     def members(self, everyone: bool = False) -> list[Member]:
         """Returns the members. `everyone` includes those that died or left long ago."""
