@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/invite.pb.h"
 #include "gossip/base/coded_error.h"
 #include "tests/sim/agent_checks.h"
@@ -128,6 +130,20 @@ TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
   EXPECT_EQ(HealthOf(first_), "MINORITY");
   ForgetThrough(cluster_, second_, fifth);
   EXPECT_EQ(HealthOf(first_), "");
+}
+
+TEST_F(AgentScenario, ARevocationNamesAnUnreachedHostThatMayHaveTheCaKey) {
+  cluster_.Run(5'000);
+  const Token& token = *Invite(cluster_, first_, {.group = "web"});
+  SimAgent& agent = AgentOf(first_);
+  const ClusterRecord& record = first_.node->record();
+  const IssuerEntry sent{db_.name, db_.admitted_ms, Issuers(record).at(0).ca, IssuerState::kSent};
+  first_.node->LearnRecord(
+      Issuer::Open(first_.directory)->SignEntry(kCluster, EntryFor(sent, record)).value());
+  db_.side = web_.side = 1;
+  UnconfirmedIssuers unconfirmed;
+  agent.Run([&] { unconfirmed = agent.tokens.Revoke(TokenIdOf(token.value)).value(); });
+  EXPECT_THAT(unconfirmed, ::testing::ElementsAre(db_.name));
 }
 
 TEST_F(AgentScenario, AnEvictionStopsAnAdmissionThatIsInProgress) {

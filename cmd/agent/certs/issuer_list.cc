@@ -93,6 +93,14 @@ std::vector<IssuerEntry> PendingIssuers(const ClusterRecord& record) {
   return issuers;
 }
 
+std::vector<IssuerEntry> PossibleIssuers(const ClusterRecord& record) {
+  std::vector<IssuerEntry> issuers = Issuers(record);
+  for (IssuerEntry& pending : PendingIssuers(record)) {
+    if (pending.state == IssuerState::kSent) issuers.push_back(std::move(pending));
+  }
+  return issuers;
+}
+
 bool IsIssuer(const ClusterRecord& record, std::string_view name, int64_t admitted_ms) {
   const std::vector<IssuerEntry> issuers = Issuers(record);
   return std::any_of(issuers.begin(), issuers.end(), [&](const IssuerEntry& one) {

@@ -52,6 +52,8 @@ std::vector<IssuerEntry> IssuerEntries(const ClusterRecord& record);
 std::vector<IssuerEntry> Issuers(const ClusterRecord& record);
 // The hosts that still have to receive or confirm a CA key, and are not evicted.
 std::vector<IssuerEntry> PendingIssuers(const ClusterRecord& record);
+// Issuers(), and the hosts that were sent a CA key but have not confirmed it.
+std::vector<IssuerEntry> PossibleIssuers(const ClusterRecord& record);
 // Whether this admission is among Issuers().
 bool IsIssuer(const ClusterRecord& record, std::string_view name, int64_t admitted_ms);
 // The names of the evicted hosts that may have a copy of a trusted CA key. Sorted, each once.

@@ -148,11 +148,7 @@ std::optional<int64_t> Admissions::AdmittedAgoMs(const std::string& name) const 
 
 // Another issuer may have revoked the token while this one was down.
 absl::Status Admissions::CheckSynced(const Applicant& applicant) const {
-  const TrustStoreRef trust = env_.Trust();
-  std::vector<IssuerEntry> issuers = Issuers(trust->record());
-  for (const IssuerEntry& unconfirmed : PendingIssuers(trust->record())) {
-    if (unconfirmed.state == IssuerState::kSent) issuers.push_back(unconfirmed);
-  }
+  const std::vector<IssuerEntry> issuers = PossibleIssuers(env_.Trust()->record());
   const auto down = std::ranges::find_if(
       issuers, [this](const IssuerEntry& other) { return DownState(other.name).has_value(); });
   if (down == issuers.end()) return absl::OkStatus();

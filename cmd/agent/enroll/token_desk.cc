@@ -39,9 +39,6 @@ std::vector<Endpoint> IssuerAddresses(const AgentEnv& env) {
   std::set<std::string> issuers;
   const TrustStoreRef trust = env.Trust();
   for (const IssuerEntry& issuer : Issuers(trust->record())) issuers.insert(issuer.name);
-  for (const IssuerEntry& issuer : PendingIssuers(trust->record())) {
-    if (issuer.state == IssuerState::kSent) issuers.insert(issuer.name);  // it may have the key
-  }
   for (const MemberInfo& member : view->members) {
     if (member.is_self || member.state != MemberState::kAlive) continue;
     if (!issuers.contains(member.name) || member.claims->addresses.empty()) continue;
@@ -80,7 +77,9 @@ absl::StatusOr<InviteToken> AddressedToken(const AgentEnv& env, const InvitePara
 absl::StatusOr<UnconfirmedIssuers> ConfirmRecord(AgentEnv& env, const std::string& lines) {
   SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env.SpreadRecord(lines, kIssuersConfirmWithin));
   std::set<std::string> issuers;
-  for (const IssuerEntry& issuer : Issuers(env.Trust()->record())) issuers.insert(issuer.name);
+  for (const IssuerEntry& issuer : PossibleIssuers(env.Trust()->record())) {
+    issuers.insert(issuer.name);
+  }
   const std::shared_ptr<const NodeView> view = env.View();
   for (const MemberInfo& member : view->members) {
     if (member.state == MemberState::kForgotten) issuers.erase(member.name);
