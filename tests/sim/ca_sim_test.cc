@@ -15,6 +15,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "crypto/sha256.h"
 #include "gossip/node/spread_record.h"
+#include "store/files/file_rules.h"
 #include "tests/sim/ca_cluster.h"
 
 namespace sotto::rotation_sim {
@@ -122,6 +123,63 @@ TEST(CaSim, TheLoserOfTwoRotationsKeepsTheWinnersKey) {
     EXPECT_EQ(Issuer::Open(directory)->authority().key_pem,
               (change == CaChange::kPlanned ? winner : loser).key_pem);
   }
+}
+
+TEST(CaSim, AFailedWriteLeavesAMatchingCaKeyAndCertificate) {
+  for (int flushes = 0; flushes < 7; ++flushes) {
+    CaCluster cluster(1, 1, 1);
+    Host& host = cluster.hosts[0];
+    const PemPair old = Issuer::Open(host.directory)->authority();
+    const PemPair next = *CreateAuthority(kCluster, SigningKeyKind::kP256, kStartMs / 1'000);
+    cluster.Crash(host);
+    {
+      Storage filling;
+      filling.writes_left = flushes;
+      const StorageScope disk(&filling);
+      EXPECT_EQ(InstallAuthority(host.directory, next).ok(), flushes == 6);
+    }
+    const PemPair& expected = flushes == 0 ? old : next;
+    const PemPair opened = Issuer::Open(host.directory)->authority();
+    EXPECT_EQ(opened.certificate_pem, expected.certificate_pem) << flushes;
+    EXPECT_EQ(opened.key_pem, expected.key_pem) << flushes;
+    cluster.Start(host);
+    EXPECT_EQ(*ReadPlainFile(CaCertificatePathIn(host.directory)), expected.certificate_pem);
+    EXPECT_EQ(*ReadPlainFile(CaKeyPathIn(host.directory)), expected.key_pem);
+  }
+}
+
+TEST(CaSim, AHostThatGetsAndLosesTheKeyOnAFullDiskDoesNotStayListed) {
+  CaCluster cluster(1, 2, 1);
+  Host& host = cluster.hosts[1];
+  const Issuer issuer = Issuer::Open(cluster.hosts[0].directory).value();
+  ASSERT_TRUE(InstallAuthority(host.directory, issuer.authority()).ok());
+  host.storage.writes_left = 0;
+  cluster.Wait(40'000);
+  cluster.DeleteKey(host);
+  cluster.Wait(100);
+  host.storage = {};
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
+TEST(CaSim, AddingAnIssuerThatIsDownSucceedsAndShowsInHealth) {
+  CaCluster cluster(1, 2, 2);
+  CaNode& node = *cluster.NodeOf("gw-0");
+  cluster.Crash(cluster.hosts[1]);
+  cluster.Wait(10'000);
+  const auto [is_done, reason] = node.issuers().Add("gw-1").value();
+  EXPECT_TRUE(is_done) << reason;
+  EXPECT_NE(node.Health().find("ISSUER_PENDING"), std::string::npos);
+}
+
+TEST(CaSim, AResetDuringARetirementNamesTheHostsThatMustRejoin) {
+  CaCluster cluster(1, 2, 1);
+  CaNode& node = *cluster.NodeOf("gw-0");
+  cluster.RotateCa(cluster.hosts[0]);
+  ASSERT_TRUE(cluster.Wait(60'000, [&] { return node.ca().Status().phase == CaPhase::kRetiring; }));
+  ASSERT_TRUE(node.ca().Rotate({node.ca().Prepare(true)->fingerprint, {}}).ok());
+  cluster.Wait(5'000, [&] { return node.ca().Status().phase != CaPhase::kResetting; });
+  EXPECT_EQ(node.ca().Status().phase, CaPhase::kRejoining);
 }
 
 TEST(CaSim, AnIssuerThatLostItsKeyInAPartitionCanBeAddedAgain) {

@@ -6,7 +6,6 @@
 #include <set>
 #include <utility>
 
-#include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
@@ -35,18 +34,6 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
   return a.phase == b.phase &&
          std::equal(a.hosts.begin(), a.hosts.end(), b.hosts.begin(), b.hosts.end(),
                     [](auto& x, auto& y) { return x.name == y.name && x.step == y.step; });
-}
-
-// Until the record with the new CA is stored, only the staged key shows that a rotation has begun.
-// If the write fails or hangs, the next step still continues from that key.
-void AwaitStoredCa(const CertContext& context, const std::string& fingerprint) {
-  AgentEnv& env = *context.env;
-  const std::string line = env.Trust()->record().LineOf("ca-new", fingerprint);
-  const Instant end = env.Now() + Duration::Seconds(2);
-  while (ReadEvicted(context.state_dir).find(line) == std::string::npos) {
-    if (!env.View()->record_status.ok() || env.Now() >= end) return;
-    if (!env.Sleep(std::chrono::milliseconds(10))) return;
-  }
 }
 
 }  // namespace
@@ -304,7 +291,7 @@ absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
     Publish(hosts);
     hurry_until_ = env_.Now() + kHurryFor;
   }
-  AwaitStoredCa(context_, order.fingerprint);
+  rotator_.AwaitStored(order.fingerprint);
   context_.wake(this);
   return locked_out;
 }
@@ -331,6 +318,7 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
     SOTTO_RETURN_IF_ERROR(
         to_rejoin_.Set(is_rejoining ? to_rejoin_.ca() : fingerprint, std::move(others)));
     SOTTO_RETURN_IF_ERROR(reset_.Begin(prepared_->ca));
+    rotator_.Abandon();
   } else {
     SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(hosts));
     SOTTO_RETURN_IF_ERROR(rotator_.Begin(prepared_->ca));

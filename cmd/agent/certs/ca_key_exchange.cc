@@ -176,7 +176,7 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
   const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
                          Certificate::FromPem(pair.certificate_pem));
-  // HeldCa is empty in the middle of a staged CA's installation.
+  // A staged CA may be installed at any moment.
   const bool is_staged = StagedCa(context_.state_dir, CaChange::kPlanned).Exists();
   const std::string ca = CaKeyId(*authority), held = HeldCa();
   const bool has_other = is_staged || (!held.empty() && held != ca);

@@ -95,6 +95,21 @@ absl::Status CaRotator::Introduce(const Certificate& successor) {
   return env_.MergeRecord(lines);
 }
 
+bool CaRotator::IsStored(const std::string& fingerprint) const {
+  const std::string line = env_.Trust()->record().LineOf("ca-new", fingerprint);
+  return ReadEvicted(context_.state_dir).find(line) != std::string::npos;
+}
+
+// Until the record with the new CA is stored, only the staged key shows that a rotation has begun.
+// If the write fails or hangs, the next step still continues from that key.
+void CaRotator::AwaitStored(const std::string& fingerprint) const {
+  const Instant end = env_.Now() + Duration::Seconds(2);
+  while (!IsStored(fingerprint)) {
+    if (!env_.View()->record_status.ok() || env_.Now() >= end) return;
+    if (!env_.Sleep(std::chrono::milliseconds(10))) return;
+  }
+}
+
 absl::Status CaRotator::LockOut(const std::vector<std::string>& names) {
   if (names.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
@@ -202,9 +217,7 @@ absl::Status CaRotator::ContinueStaged() {
   SOTTO_RETURN_IF_ERROR(SignAgain(*staged));
   SOTTO_RETURN_IF_ERROR(Spread().status());
   SOTTO_RETURN_IF_ERROR(env_.View()->record_status);
-  const std::string line = env_.Trust()->record().LineOf("ca-new", fingerprint);
-  const bool is_durable = ReadEvicted(context_.state_dir).find(line) != std::string::npos;
-  return is_durable ? staged_.Install() : absl::OkStatus();
+  return IsStored(fingerprint) ? staged_.Install() : absl::OkStatus();
 }
 
 absl::Status CaRotator::SignAgain(const Credentials& ca) {

@@ -39,9 +39,16 @@ class CaRotator {
   absl::Status CheckBegin(const CaHosts& hosts) const;
   // Stores `successor` and introduces it in this node's record.
   absl::Status Begin(const PemPair& successor);
+  // Waits briefly until the record on disk introduces that CA. It may run beside the other calls.
+  void AwaitStored(const std::string& fingerprint) const;
   absl::Status LockOut(const std::vector<std::string>& names);
   // Takes the steps that are possible now.
   absl::Status Continue(const CaHosts& hosts);
+  // Stops waiting for members, because `--compromised` has replaced every CA.
+  void Abandon() {
+    is_retiring_ = false;
+    lagging_.clear();
+  }
 
   bool has_staged_ca() const { return staged_.Exists(); }
   // The old CA is retired here, and some live members have not confirmed that.
@@ -51,6 +58,7 @@ class CaRotator {
 
  private:
   absl::Status Introduce(const Certificate& successor);
+  bool IsStored(const std::string& fingerprint) const;
   absl::Status ContinueStaged();
   absl::Status SignAgain(const Credentials& ca);
   // Whether all live members have stored this node's record.

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -36,6 +37,31 @@ std::string RecordLinesFor(const std::string& record, const std::string& name) {
   return lines;
 }
 
+// Two files cannot be replaced in one step. While the CA is replaced, ca.key therefore holds the new
+// key, this line and the new certificate. That certificate takes precedence over ca.crt.
+constexpr std::string_view kUnfinishedMarker = "\nsotto will move this certificate to ca.crt:\n";
+
+// The certificate is empty unless an installation is unfinished.
+absl::StatusOr<PemPair> ReadCaKeyFile(const std::string& state_dir,
+                                      std::optional<uid_t> also_owner = std::nullopt) {
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes file,
+                         ReadSecretFile(CaKeyPathIn(state_dir), {.also_owner = also_owner}));
+  const std::string_view text(reinterpret_cast<const char*>(file.view().data()), file.size());
+  const size_t marker = text.find(kUnfinishedMarker);
+  PemPair pair;
+  pair.key_pem = text.substr(0, marker);
+  if (marker != std::string_view::npos) {
+    pair.certificate_pem = text.substr(marker + kUnfinishedMarker.size());
+  }
+  return pair;
+}
+
+absl::Status WriteCaFiles(const std::string& state_dir, const PemPair& authority) {
+  SOTTO_RETURN_IF_ERROR(
+      AtomicWrite(CaCertificatePathIn(state_dir), authority.certificate_pem, 0644));
+  return AtomicWrite(CaKeyPathIn(state_dir), authority.key_pem, 0600);
+}
+
 }  // namespace
 
 std::string AuthorityFolderIn(const std::string& state_dir) {
@@ -53,10 +79,23 @@ std::string CaCertificatePathIn(const std::string& state_dir) {
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
   const std::string folder = AuthorityFolderIn(state_dir);
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
-  const AuthorityLock lock(folder);
-  SOTTO_RETURN_IF_ERROR(
-      AtomicWrite(CaCertificatePathIn(state_dir), authority.certificate_pem, 0644));
-  return AtomicWrite(CaKeyPathIn(state_dir), authority.key_pem, 0600);
+  return InstallAuthority(state_dir, authority, AuthorityLock(folder));
+}
+
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority,
+                              const AuthorityLock& /*lock*/) {
+  std::string both =
+      absl::StrCat(authority.key_pem, std::string(kUnfinishedMarker), authority.certificate_pem);
+  const absl::Status committed = AtomicWrite(CaKeyPathIn(state_dir), both, 0600);
+  WipeText(&both);
+  return committed.ok() ? WriteCaFiles(state_dir, authority) : committed;
+}
+
+absl::Status FinishInstallingAuthority(const std::string& state_dir) {
+  const AuthorityLock lock(AuthorityFolderIn(state_dir));
+  PemPair pair = ReadCaKeyFile(state_dir).value_or(PemPair());
+  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  return pair.certificate_pem.empty() ? absl::OkStatus() : WriteCaFiles(state_dir, pair);
 }
 
 absl::Status SetFormerAside(const std::string& folder, const std::string& name) {
@@ -96,19 +135,19 @@ AuthorityLock::AuthorityLock(const std::string& folder)
   }
 }
 
-Issuer::Issuer(std::string folder, std::string evicted, PemPair authority)
-    : folder_(std::move(folder)), evicted_(std::move(evicted)), authority_(std::move(authority)) {}
+Issuer::Issuer(std::string folder, PemPair authority)
+    : folder_(std::move(folder)), authority_(std::move(authority)) {}
 
 Issuer::~Issuer() { WipeText(&authority_.key_pem); }
 
 absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
-  const std::string folder = AuthorityFolderIn(state_dir);
-  SOTTO_ASSIGN_OR_RETURN(const SecretBytes key,
-                         ReadSecretFile(CaKeyPathIn(state_dir), {.also_owner = also_owner}));
-  PemPair authority;
-  SOTTO_ASSIGN_OR_RETURN(authority.certificate_pem, ReadPlainFile(CaCertificatePathIn(state_dir)));
-  authority.key_pem.assign(key.view().begin(), key.view().end());
-  return Issuer(folder, ReadEvicted(state_dir), std::move(authority));
+  SOTTO_ASSIGN_OR_RETURN(PemPair authority, ReadCaKeyFile(state_dir, also_owner));
+  Issuer issuer(AuthorityFolderIn(state_dir), std::move(authority));
+  if (std::string& certificate = issuer.authority_.certificate_pem; certificate.empty()) {
+    SOTTO_ASSIGN_OR_RETURN(certificate, ReadPlainFile(CaCertificatePathIn(state_dir)));
+  }
+  issuer.evicted_ = ReadEvicted(state_dir);
+  return issuer;
 }
 
 absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {

@@ -26,9 +26,6 @@ std::string AuthorityFolderIn(const std::string& state_dir);
 std::string CaKeyPathIn(const std::string& state_dir);
 std::string CaCertificatePathIn(const std::string& state_dir);
 
-// Makes this node an issuer, or replaces its CA. Codes of MakeFolders and AtomicWrite.
-absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);
-
 // Copies DIR/NAME.crt to DIR/former/NAME-SERIAL.crt, so that it can still be revoked. Does nothing
 // and returns OK if the file is missing or unreadable.
 absl::Status SetFormerAside(const std::string& folder, const std::string& name);
@@ -48,6 +45,14 @@ class AuthorityLock {
  private:
   const Descriptor fd_;
 };
+
+// Makes this node an issuer, or replaces its CA. After a failure or a crash, Issuer::Open gives
+// either the old CA or the new one. Codes of MakeFolders and AtomicWrite.
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);
+absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority,
+                              const AuthorityLock& lock);
+// Completes an interrupted InstallAuthority, if there is one. Codes of AtomicWrite.
+absl::Status FinishInstallingAuthority(const std::string& state_dir);
 
 // FAILED_PRECONDITION ISSUER_NOT_TRUSTED if members that trust `ca_pem` would reject this CA's
 // certificates.
@@ -109,7 +114,7 @@ class Issuer {
   const CredentialsRef& credentials() const { return credentials_; }
 
  private:
-  Issuer(std::string folder, std::string evicted, PemPair authority);
+  Issuer(std::string folder, PemPair authority);
   absl::StatusOr<CertificateRef> SignFor(const CertificateIdentity& member,
                                          std::string_view request, std::string_view challenge,
                                          const Certificate* present, const Admission& admission,

@@ -146,10 +146,11 @@ void IssuerService::SendToReceivers() {
 void IssuerService::Maintain() {
   const MutexLock maintaining(maintain_mutex_);
   keeper_.Repair();
+  absl::Status written = FinishInstallingAuthority(context_.state_dir);
   const auto issuer = context_.OpenIssuer();
   const bool has_no_key = !MayHaveCaKey(context_.state_dir);
   const absl::Status renewed = issuer.ok() ? RenewOwn(*issuer) : absl::OkStatus();
-  absl::Status written = Announce(issuer.ok() ? issuer->credentials().get() : nullptr);
+  written.Update(Announce(issuer.ok() ? issuer->credentials().get() : nullptr));
   const bool is_listed =
       IsIssuer(env_.Trust()->record(), context_.name, AdmittedMs(*keeper_.InUse()->certificate()));
   {
@@ -171,14 +172,21 @@ absl::Status IssuerService::Announce(const Credentials* authority) {
                        ReadIssuerWithdrawal(context_.state_dir));
   // An RSA key signs certificates, but no entries. Such an issuer works without being listed.
   if (!plan.ok()) return absl::OkStatus();
+  absl::Status written;
+  if (!plan->withdrawal.empty()) {
+    written = WriteIssuerWithdrawal(context_.state_dir, plan->withdrawal);
+    // Without a stored withdrawal, the node would stay listed after losing its key.
+    if (!written.ok() && ReadIssuerWithdrawal(context_.state_dir) != plan->withdrawal) {
+      return written;
+    }
+  }
   if (!plan->lines.empty() && env_.MergeRecord(plan->lines).ok()) {
     env_.Log({LogLevel::kInfo,
               authority != nullptr ? "issuer_announced" : "issuer_withdrawn",
               {{"node", context_.name}}});
     must_spread_ = true;
   }
-  if (plan->withdrawal.empty()) return absl::OkStatus();
-  return WriteIssuerWithdrawal(context_.state_dir, plan->withdrawal);
+  return written;
 }
 
 // Nobody hears a node whose certificate is not valid, not even the node itself.

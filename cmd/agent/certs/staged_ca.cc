@@ -19,8 +19,9 @@ namespace {
 constexpr char kPlannedCaFile[] = "/next-ca.pem";
 
 bool HasNewerCa(const std::string& state_dir, const Certificate& ca) {
-  const auto installed =
-      Certificate::AllFromPem(ReadPlainFile(CaCertificatePathIn(state_dir)).value_or(""));
+  const absl::StatusOr<Issuer> issuer = Issuer::Open(state_dir);
+  if (!issuer.ok()) return false;
+  const auto installed = Certificate::AllFromPem(issuer->authority().certificate_pem);
   return installed.ok() && !IsYoungest(ca, *installed);
 }
 
@@ -70,10 +71,9 @@ absl::Status StagedCa::Install() const {
     Discard();
     return absl::OkStatus();
   }
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaKeyPathIn(state_dir_), ca.key_pem, 0600));
+  SOTTO_RETURN_IF_ERROR(InstallAuthority(state_dir_, ca, lock));
   // The new CA cannot extend the old CA's revocation list. Most issuers have none.
   std::rename((directory_ + "/ca.crl").c_str(), (directory_ + "/former-ca.crl").c_str());
-  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaCertificatePathIn(state_dir_), ca.certificate_pem, 0644));
   Discard();
   return absl::OkStatus();
 }
