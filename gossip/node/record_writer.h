@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
+#include "gossip/base/time.h"
 
 namespace sotto {
 
@@ -18,16 +20,24 @@ class RecordWriter {
  public:
   void OnChanged() { is_dirty_ = true; }
   // Whether the caller must write the record now, and then call EndWrite.
-  bool BeginWrite() {
+  bool BeginWrite(Instant now) {
     if (!is_dirty_ || is_writing_) return false;
     is_dirty_ = false;
     is_writing_ = true;
+    deadline_ = now + kWriteTimeout;
     return true;
   }
   void EndWrite(absl::Status status) {
     is_writing_ = false;
     is_dirty_ = is_dirty_ || !status.ok();
     status_ = std::move(status);
+  }
+  // A write that hangs counts as failed until it ends. Returns true if status() has changed.
+  bool CheckTimeout(Instant now) {
+    if (!is_writing_ || now < deadline_ || !status_.ok()) return false;
+    status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
+                         "the disk has not finished a write of the cluster record within 10 s");
+    return true;
   }
 
   bool is_durable() const { return !is_dirty_ && !is_writing_; }
@@ -45,9 +55,11 @@ class RecordWriter {
 
  private:
   static constexpr size_t kHeldMax = 64;
+  static constexpr Duration kWriteTimeout = Duration::Seconds(10);
 
   bool is_dirty_ = false;
   bool is_writing_ = false;
+  Instant deadline_;
   absl::Status status_;
   std::vector<Hash256> held_;
 };

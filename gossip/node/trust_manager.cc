@@ -223,7 +223,9 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
 }
 
 void TrustManager::StoreRecord() {
-  if (!record_writer_.BeginWrite()) return;
+  const Instant now = SteadyNow();
+  if (record_writer_.CheckTimeout(now)) views_.Publish();
+  if (!record_writer_.BeginWrite(now)) return;
   context_.RunAsDiskWork([this, courier = courier_, record = material_.evicted] {
     return [this, status = courier->StoreRecord(record)] { OnRecordStored(status); };
   });

@@ -20,6 +20,7 @@
 #include "gossip/node/node_context.h"
 #include "gossip/node/node_core.h"
 #include "gossip/node/node_reporter.h"
+#include "gossip/node/record_writer.h"
 #include "gossip/node/rtt_estimator.h"
 #include "gossip/node/trust_manager.h"
 #include "gossip/node/view_publisher.h"
@@ -368,6 +369,20 @@ TEST_F(NodePartTest, CoroutinesKeepThePartsAliveAfterNodeCoreAndThenReleaseThem)
   EXPECT_FALSE(parts.expired());
   RunLoop();
   EXPECT_TRUE(parts.expired());
+}
+
+TEST(RecordWriter, AHungWriteCountsAsFailedUntilItEnds) {
+  const Instant start;
+  RecordWriter writer;
+  writer.OnChanged();
+  ASSERT_TRUE(writer.BeginWrite(start));
+  EXPECT_FALSE(writer.CheckTimeout(start + Duration::Seconds(9)));
+  EXPECT_TRUE(writer.CheckTimeout(start + Duration::Seconds(10)));
+  EXPECT_EQ(ErrorCode(writer.status()), "STATE_UNWRITABLE");
+  EXPECT_FALSE(writer.CheckTimeout(start + Duration::Seconds(11)));
+  writer.EndWrite(absl::OkStatus());
+  EXPECT_FALSE(writer.CheckTimeout(start + Duration::Seconds(12)));
+  EXPECT_TRUE(writer.status().ok() && writer.is_durable());
 }
 
 }  // namespace

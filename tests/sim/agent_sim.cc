@@ -144,13 +144,22 @@ class AgentRun {
       if (fate == 4) SayGoodbye(*host.node);
       if (fate >= 2) host.node = nullptr;
     }
-    cluster_.Run(kSettleMs);
+    AwaitQuiet();
     CheckHealth(cluster_);
     for (Host& host : world_.hosts) {
       if (host.node && world_.rng.Chance(1, 2) && IsQuiet(host)) CheckRestart(cluster_, host);
     }
-    cluster_.Run(kSettleMs);
+    AwaitQuiet();
     CheckHealth(cluster_);
+  }
+
+  // A write that has just begun gets time to end. One that keeps failing is left for the checks.
+  void AwaitQuiet() {
+    cluster_.Run(kSettleMs);
+    const auto is_writing = [](const Host& host) {
+      return host.node && !host.node->is_record_stored();
+    };
+    for (int i = 0; i < 5 && std::ranges::any_of(world_.hosts, is_writing); ++i) cluster_.Run(100);
   }
 
   // A routine sync can bring news at any time.

@@ -305,7 +305,7 @@ absl::Status SimNode::MergeRecord(std::string_view lines) {
 }
 
 void SimNode::StoreRecord() {
-  if (!writer_.BeginWrite()) return;
+  if (!writer_.BeginWrite(Instant() + Duration::Millis(world_.now_ms))) return;
   // The write runs on another thread, so the process can end before it.
   After(world_.Between(1, 80), [text = record_.Text()](SimNode& self) {
     const StorageScope scope(&self.host_.storage);
