@@ -36,6 +36,11 @@ DetectionCase MinorityCutOff(uint32_t minority, uint32_t nodes, uint64_t seeds) 
   return what;
 }
 
+DetectionCase WithBrokenLink(DetectionCase what) {
+  what.fault = Fault::kMinorityWithBrokenLink;
+  return what;
+}
+
 DetectionCase OnTheLargeSide(DetectionCase what) {
   what.awaits_minority = false;
   return what;
@@ -95,6 +100,8 @@ const Mark kMarks[] = {
     {"FiveOf32CutOff", MinorityCutOff(5, 32, 10), Duration::Seconds(7), Duration::Seconds(10)},
     {"FiveOf32CutOffOnTheLargeSide", OnTheLargeSide(MinorityCutOff(5, 32, 5)),
      Duration::Millis(4'700), Duration::Seconds(6)},
+    {"ThreeOf32CutOffWithABrokenLink", WithBrokenLink(MinorityCutOff(3, 32, 20)),
+     Duration::Seconds(7), Duration::Seconds(10)},
     // These faults must cause no deaths.
     {"UdpSendsRefusedWithSlowStreams", Case(Fault::kUdpSendsRefused, 6, 10), {}, {}},
     {"OutboundUdpDroppedWithSlowStreams", Case(Fault::kUdpOutboundDropped, 6, 10), {}, {}},

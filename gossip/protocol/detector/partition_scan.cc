@@ -46,6 +46,7 @@ void PartitionScan::Consider() {
   if (scan_ || ctx_.now < next_scan_ || !ctx_.options.quick_checks) return;
   if (others > kScanMembersMax || ctx_.options.indirect_probes == 0) return;
   next_scan_ = ctx_.now + ctx_.options.probe_interval * kIntervalsBetweenScans;
+  cancelled_start_.reset();
   const Membership::Voters voters = members_.CountVoters();
   Scan scan{.started = ctx_.now,
             .relay_nonce = ctx_.nonce_rng.Next(),
@@ -63,8 +64,13 @@ void PartitionScan::Cancel() {
   ctx_.Cancel(TimerKind::kScan);
 }
 
+void PartitionScan::CancelForPath() {
+  if (!scan_->is_retry) cancelled_start_ = scan_->started;
+  Cancel();
+}
+
 void PartitionScan::OnAck(uint64_t nonce) {
-  if (scan_ && nonce == scan_->relay_nonce) Cancel();
+  if (scan_ && nonce == scan_->relay_nonce) CancelForPath();
 }
 
 void PartitionScan::OnNack(const MemberEntry& from, uint64_t nonce) {
@@ -76,9 +82,14 @@ void PartitionScan::OnNack(const MemberEntry& from, uint64_t nonce) {
 // The sender will sign no accusations, so a witness that missed the census must scan too.
 bool PartitionScan::TakeIntroduction(const IndirectPing& request) {
   if (request.nonce != kIntroductionNonce) return false;
-  Consider();
   const MemberEntry* member = members_.FindLiving(request.target);
-  if (scan_ && member) scan_->reached_by_others.insert(member->number);
+  // This member may explain the path that cancelled the last scan. The sender will not repeat itself.
+  const bool is_retry = member && cancelled_start_ && member->heard <= *cancelled_start_;
+  if (is_retry) next_scan_ = ctx_.now;
+  Consider();
+  if (!scan_ || !member) return true;
+  scan_->reached_by_others.insert(member->number);
+  scan_->is_retry |= is_retry;
   return true;
 }
 
@@ -86,6 +97,10 @@ std::vector<MemberEntry*> PartitionScan::OnTimer() {
   if (!scan_) return {};
   Scan& scan = *scan_;
   CollectWitnesses(scan);
+  if (HasFoundPath(scan)) {
+    CancelForPath();
+    return {};
+  }
   const bool is_plausible = IsPlausible(scan);
   if (is_plausible && scan.step < kScanSteps) {
     IntroduceWitnesses(scan);
@@ -129,8 +144,12 @@ bool PartitionScan::IsPlausible(const Scan& scan) const {
   const size_t silent = scan.members - scan.witnesses.size();
   if (scan.silent.empty() || scan.witnesses.size() >= std::min(silent, kWitnessesMax)) return false;
   if (scan.witnesses.empty() && scan.step >= kWitnessSearchSteps) return false;
-  if (ctx_.counters.sends_refused != scan.sends_refused) return false;
-  return std::ranges::none_of(scan.silent, [&](const Target& target) {
+  return ctx_.counters.sends_refused == scan.sends_refused;
+}
+
+bool PartitionScan::HasFoundPath(const Scan& scan) const {
+  return std::ranges::any_of(scan.silent, [&](const Target& target) {
+    if (scan.reached_by_others.contains(target.member)) return false;
     const MemberEntry& member = *members_.Find(target.member);
     return member.alive->incarnation != target.incarnation || member.answered > scan.started ||
            (member.host->says == HostSays::kTakes && member.host->said_at > scan.started);

@@ -60,10 +60,14 @@ class PartitionScan {
     size_t requests = 0;  // sent to witnesses
     size_t nacks = 0;
     std::set<uint32_t> unconfirmed;  // witnesses that have sent no nack
+    bool is_retry = false;
   };
 
   void CollectWitnesses(Scan& scan) const;
   bool IsPlausible(const Scan& scan) const;
+  // Whether a silent member shows a sign of life that no introduction explains.
+  bool HasFoundPath(const Scan& scan) const;
+  void CancelForPath();
   void IntroduceWitnesses(Scan& scan);
   void SendStep(Scan& scan);
 
@@ -73,7 +77,8 @@ class PartitionScan {
   const HealthMonitor& health_;
   std::optional<Scan> scan_;
   Instant next_scan_;
-  std::vector<uint32_t> cut_off_;  // row numbers
+  std::optional<Instant> cancelled_start_;  // of the last scan, if it found a path
+  std::vector<uint32_t> cut_off_;           // row numbers
 };
 
 }  // namespace sotto
