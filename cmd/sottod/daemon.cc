@@ -194,6 +194,8 @@ class Daemon {
   std::thread reloader_;
   std::atomic<bool> reload_wanted_{false};
   std::atomic<bool> reloading_{false};
+  std::atomic<bool> is_update_queued_{false};
+  std::atomic<bool> has_urgent_event_{false};
 };
 
 absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
@@ -312,11 +314,15 @@ AgentOptions Daemon::OptionsOfAgent() {
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
+    if (IsUrgent(event)) has_urgent_event_ = true;
+    // Each update reads all members, so a burst of events shares one.
+    if (is_update_queued_.exchange(true)) return;
     asio::post(io_, [this] {
+      is_update_queued_ = false;
       if (stale_ != nullptr) stale_->Update();
       if (consul_ != nullptr) consul_->Wake();
+      if (has_urgent_event_.exchange(false)) Tick();
     });
-    if (IsUrgent(event)) asio::post(io_, [this] { Tick(); });
   };
   options.on_user_event = [this](Agent&, const UserEvent& event) { output_.OnUserEvent(event); };
   options.on_query = std::bind_front(&EventOutput::OnQuery, &output_);
