@@ -162,6 +162,19 @@ class StoredState(unittest.TestCase):
         cluster.local(0, "join", token, "--dir", "late", "--name", "late", "--no-start",
                       "--bind", f"{cluster.addresses[0]}:7960")
 
+    def test_0_2_starts_with_a_render_report(self):
+        cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
+        self.switch((0, 1))
+        home = cluster.home(0)
+        (home / "template").write_text("text")
+        with subprocess.Popen(cluster.cli(0, "render", "--template", home / "template",
+                                          "--to", home / "out")) as render:
+            try:
+                wait_for("the report is stored", (home / "state/renders").exists)
+            finally:
+                render.kill()
+        self.switch(())
+
     def test_0_2_with_rollbacks_and_backups(self):
         cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
         cluster.run(0, "services", "add", "web", "8080")
