@@ -56,6 +56,17 @@ class HostNetwork:
                       f"link set dev lo up\naddr add {self.ip(host)}/24 dev eth0\n"
                       "link set dev eth0 up")
 
+    def use_static_arp(self) -> None:
+        """Otherwise this machine copies each ARP request to every host, which costs much CPU."""
+        def mac(host: int) -> str:
+            return f"02:00:00:00:00:{host:02x}"
+
+        for host in range(self.count):
+            lines = [f"link set dev eth0 address {mac(host)}"]
+            lines += [f"neigh replace {self.ip(other)} lladdr {mac(other)} dev eth0 nud permanent"
+                      for other in range(self.count) if other != host]
+            self._run(self._holders[host].pid, ["ip", "-batch", "-"], "\n".join(lines))
+
     def close(self):
         for holder in self._holders:
             holder.kill()

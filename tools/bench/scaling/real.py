@@ -8,6 +8,7 @@ import pathlib
 import re
 import signal
 import time
+from collections.abc import Iterable
 
 from comparing import common
 from discovering.cluster import ENVIRONMENT
@@ -18,15 +19,8 @@ from scaling.cluster import FIRST_PORT, Cluster, Daemon, Figures, Programs
 DAEMONS_MAX = 250
 SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
 START_LIMIT_S = 120
-BATCH = 10  # daemons that start together
-
-
-def _check_neighbour_limit(hosts: int) -> None:
-    """All namespaces share one ARP table. If it is full, sends fail."""
-    limit = pathlib.Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3")
-    if limit.exists() and int(limit.read_text()) < hosts * hosts:
-        raise common.Trouble(f"the kernel's ARP table is too small for {hosts} hosts. Run: sysctl "
-                             f"net.ipv4.neigh.default.gc_thresh{{2,3}}={2 * hosts * hosts}")
+BATCH = 3  # daemons that start together
+QUIET_SHARE = 0.3  # of the cores
 
 
 class Real(Cluster):
@@ -36,8 +30,8 @@ class Real(Cluster):
                  stack: contextlib.ExitStack) -> None:
         super().__init__(programs, directory, members)
         hosts = members + SPARE_HOSTS
-        _check_neighbour_limit(hosts)
         self._network = stack.enter_context(contextlib.closing(HostNetwork(hosts)))
+        self._network.use_static_arp()
         self._nodes = stack.enter_context(contextlib.closing(Sotto(
             str(directory), [HostNetwork.ip(host) for host in range(hosts)],
             self._network.command)))
@@ -80,6 +74,19 @@ class Real(Cluster):
         for member in members:
             self._daemon(member).offer(FIRST_PORT)
 
+    def _await_quiet(self, members: Iterable[int]) -> None:
+        """Waits until the gossip about the last change no longer keeps the shared cores busy."""
+        pids = [self._nodes.pid(member) for member in members]
+
+        def is_quiet() -> bool:
+            began, before = time.monotonic(), sum(map(common.cpu_seconds, pids))
+            time.sleep(0.4)
+            cores = (sum(map(common.cpu_seconds, pids)) - before) / (time.monotonic() - began)
+            return cores < QUIET_SHARE * len(os.sched_getaffinity(0))
+
+        if not Sotto.wait(is_quiet, START_LIMIT_S):
+            raise common.Trouble(f"{len(pids)} daemons are still busy after {START_LIMIT_S} s")
+
     def join(self) -> Figures:
         began = time.monotonic()
         self._enroll(0)
@@ -95,7 +102,7 @@ class Real(Cluster):
             self._start_new(range(first, len(running)))
             if not Sotto.wait(lambda: self._nodes.all_see(running), START_LIMIT_S, 0.2):
                 raise common.Trouble(f"{len(running)} daemons disagree after {START_LIMIT_S} s")
-            time.sleep(len(running) / 100)  # the gossip continues
+            self._await_quiet(range(len(running)))
         cpu_s = sum(common.cpu_seconds(daemon.pid) for daemon in self.daemons())
         return {"join_s": time.monotonic() - began, "join_cpu_s": cpu_s / len(self.states)}
 
@@ -133,3 +140,5 @@ class Real(Cluster):
         else:
             self._stopped_at[name] = time.monotonic()
             os.kill(self._nodes.pid(member), signal.SIGKILL if kind == "crash" else signal.SIGTERM)
+        self._await_quiet(index for index, state in enumerate(self.states.values())
+                          if state == "alive")
