@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/events/event_store.h"
 #include "gossip/protocol/events/query_tables.h"
 #include "gossip/testing/fake_signer.h"
@@ -163,6 +164,15 @@ TEST(AnswerOutbox, SendsAgainUntilConfirmed) {
   outbox.Confirm(PrefixOf(answer->hash), "a");
   EXPECT_EQ(outbox.size(), 0u);
   EXPECT_EQ(outbox.NextDue(), Instant::Never());
+}
+
+TEST(AnswerOutbox, TheFirstRetryFitsIntoAShortQuery) {
+  SaidQuery query;
+  query.timeout_ms = 2'000;
+  EXPECT_EQ(AnswerRetryAfter(query, Duration::Seconds(3)).millis(), 500);
+  EXPECT_EQ(AnswerRetryAfter(query, Duration::Millis(200)).millis(), 200);
+  query.timeout_ms = 24'000;
+  EXPECT_EQ(AnswerRetryAfter(query, Duration::Seconds(3)).millis(), 3'000);
 }
 
 TEST(AnswerOutbox, EndsAtTheDeadline) {

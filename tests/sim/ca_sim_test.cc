@@ -262,8 +262,7 @@ TEST(CaSim, FewMembersOfALargeClusterFetchTheRecordFromTheIssuer) {
 }
 
 // One real issuer among members that only answer. The limit is one hour for 10,000 members.
-TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
-  const uint64_t size = Setting("SIM_MEMBERS", 300);
+void ExpectReplacementInTime(uint64_t size, uint32_t loss_percent) {
   CaCluster cluster(1, 1, 1);
   CaNode& issuer = *cluster.NodeOf("gw-0");
   for (uint64_t i = 1; i < size; ++i) {
@@ -273,7 +272,7 @@ TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
   }
   const std::string request = *CreateCertificateRequest(*CreatePrivateKey(SigningKeyKind::kP256));
   std::set<std::string> renewed;
-  cluster.loss_percent = 1;
+  cluster.loss_percent = loss_percent;
   cluster.answer_for_crowd = [&](const std::string& member, const QueryParams& query) {
     if (query.name == kCertificateQueryName) {
       const std::vector<uint8_t> der(query.payload.begin(), query.payload.end());
@@ -293,6 +292,12 @@ TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
   EXPECT_EQ(cluster.result.counts["rate_limited"], 0u) << "other queries must still pass";
   std::cout << size << " members took " << (cluster.now_ms - kStartMs) / 1'000 << " s\n";
 }
+
+TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
+  ExpectReplacementInTime(Setting("SIM_MEMBERS", 300), 1);
+}
+
+TEST(CaSim, AReplacementFinishesAlthoughEveryQueryLosesAnswers) { ExpectReplacementInTime(100, 5); }
 
 }  // namespace
 }  // namespace sotto::rotation_sim

@@ -14,7 +14,6 @@
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/node/ask_and_wait.h"
 #include "gossip/node/spread_record.h"
 
 namespace sotto {
@@ -175,6 +174,7 @@ bool CaRotator::HaveRenewalsSpread(const CaHosts& hosts) {
   if (compare_until_ == Instant::Never()) {
     compare_until_ = env_.Now() + kCompareViewsMax;
     views_.clear();
+    confirmed_.clear();  // until now, a member could still get a line from the old CA
   }
   if (env_.Now() >= compare_until_) return true;
   AgentEnv::Answers answers =
@@ -233,9 +233,8 @@ absl::StatusOr<bool> CaRotator::Spread() {
   const uint64_t digest = env_.Trust()->record().Digest();
   SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord("", kAskWithin));
   lagging_.clear();
-  // In a large cluster, some answer is lost in every query. An earlier answer then counts.
-  if (std::exchange(spread_digest_, digest) != digest || !IsLargeCluster(*env_.View()))
-    confirmed_.clear();
+  // With packet loss, some answer can be missing in every query. An earlier answer then counts.
+  if (std::exchange(spread_digest_, digest) != digest) confirmed_.clear();
   confirmed_.insert(spread.stored.begin(), spread.stored.end());
   for (const std::string& name : spread.pending) {
     if (!confirmed_.contains(name)) lagging_[name] = CaStep::kStoring;

@@ -45,6 +45,13 @@ inline Duration AnswerDelay(const SaidQuery& query, size_t members, const Statem
   return window * static_cast<int64_t>(PrefixOf(alive.hash) % kSlots) / kSlots;
 }
 
+// When an answer without a receipt is first repeated. The probe timeout of the profile `wan` is
+// longer than many queries last.
+inline Duration AnswerRetryAfter(const SaidQuery& query, Duration probe_timeout) {
+  return std::min(probe_timeout,
+                  std::max(Duration::Millis(query.timeout_ms / 4), Duration::Millis(500)));
+}
+
 }  // namespace sotto
 
 #endif  // SOTTO_GOSSIP_PROTOCOL_EVENTS_ANSWER_PACE_H_

@@ -279,7 +279,7 @@ void Queries::OnAnswerSigned(const StatementRef& statement) {
   const Instant arrived = open->deadline - Duration::Millis(query.timeout_ms);
   const Duration delay = AnswerDelay(query, host_.members().LivingCount(), *host_.self().alive);
   outbox_.Add(std::max(host_.now(), arrived + delay), statement, query.relays, open->deadline,
-              host_.options().probe_timeout);
+              AnswerRetryAfter(query, host_.options().probe_timeout));
   if (!answer.is_ack) received_.Close(answer.query);
   SendAnswers();
 }
