@@ -13,7 +13,7 @@ CertificateFetcher::Requests CertificateFetcher::Request(Instant now, const std:
     if (it == wanted_.end()) {
       if (!HasRoomFor(member)) continue;
       it = wanted_.emplace(hash, Wanted{member, now, now, 0}).first;
-    } else if (now - it->second.last_request < kRetryAfter) {
+    } else if (now - it->second.last_request < retry_after_) {
       continue;
     }
     it->second.last_request = now;

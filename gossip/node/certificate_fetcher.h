@@ -6,6 +6,7 @@
 #ifndef SOTTO_GOSSIP_NODE_CERTIFICATE_FETCHER_H_
 #define SOTTO_GOSSIP_NODE_CERTIFICATE_FETCHER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <map>
@@ -23,9 +24,14 @@ class CertificateFetcher {
   static constexpr size_t kWantedMax = 1'024;
   static constexpr std::ptrdiff_t kWantedPerMemberMax = 16;
   static constexpr int kDatagramTriesMax = 2;
-  static constexpr size_t kStreamsMax = 8;  // and one for each member
-  static constexpr Duration kRetryAfter = Duration::Millis(500);
+  static constexpr size_t kStreamsMax = 8;                        // and one for each member
+  static constexpr Duration kRetryAfter = Duration::Millis(500);  // at least
   static constexpr Duration kForgetAfter = Duration::Seconds(60);
+
+  // A request waits as long as a probe. If it gave up sooner, a slow network or busy hosts would
+  // turn each new certificate into TLS handshakes on every member.
+  explicit CertificateFetcher(Duration probe_timeout = kRetryAfter)
+      : retry_after_(std::max(probe_timeout, kRetryAfter)) {}
 
   struct Requests {
     std::vector<Hash256> by_datagram;
@@ -50,6 +56,7 @@ class CertificateFetcher {
 
   bool HasRoomFor(const std::string& member) const;
 
+  const Duration retry_after_;
   std::map<Hash256, Wanted> wanted_;
   std::set<std::string> streams_;  // members with a stream request in progress
 };

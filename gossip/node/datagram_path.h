@@ -22,6 +22,7 @@
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/node/certificate_fetcher.h"
+#include "gossip/node/node_context.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"
 
@@ -30,7 +31,6 @@ namespace sotto {
 class Dialer;
 class KeyExchange;
 class NodeCipher;
-class NodeContext;
 class RttEstimator;
 class StatementSigner;
 class UdpTransport;
@@ -81,7 +81,7 @@ class DatagramPath {
   KeyExchange& keys_;
   RttEstimator& rtt_;
   Dialer& dialer_;
-  CertificateFetcher fetcher_;
+  CertificateFetcher fetcher_{context_.options().probe_timeout};
   // Members that sent a forged statement. Their statements are ignored until the given time.
   std::map<std::string, Instant> distrusted_;
   std::array<DropLog, kDropReasons> drop_logs_;

@@ -51,6 +51,14 @@ TEST(CertificateFetcherTest, RequestsTwiceByDatagramAndThenOverAStream) {
   EXPECT_EQ(third.by_stream, missing);
 }
 
+TEST(CertificateFetcherTest, WaitsAsLongAsAProbe) {
+  CertificateFetcher fetcher(CertificateFetcher::kRetryAfter * 6);
+  const std::vector<Hash256> missing = CertificateHashes(0, 1);
+  fetcher.Request(FetchRound(0), "a", missing);
+  EXPECT_TRUE(fetcher.Request(FetchRound(5), "a", missing).by_datagram.empty());
+  EXPECT_EQ(fetcher.Request(FetchRound(6), "a", missing).by_datagram, missing);
+}
+
 TEST(CertificateFetcherTest, LimitsStreamsForEachMemberAndInTotal) {
   CertificateFetcher fetcher;
   const std::vector<Hash256> missing = CertificateHashes(0, 1);

@@ -154,6 +154,16 @@ TEST_F(CertificateKeeperTest, RejectsCertificatesThatPeersWouldReject) {
   EXPECT_TRUE(keeper_->Take(good, Used()).has_value());
 }
 
+TEST_F(CertificateKeeperTest, IgnoresARepeatOfTheCertificateInUse) {
+  const std::string der = Sign(pki_, keeper_->Request(*due_, false), "gw-1", 700);
+  const TlsMaterial next = keeper_->Take(der, Used()).value();
+  ASSERT_NE(keeper_->Request(*due_, false), "");  // the node has not loaded the new pair yet
+  keeper_->SetInUse(next.cert_pem, next.key_pem);
+  log_.clear();
+  EXPECT_FALSE(keeper_->Take(der, next).has_value());
+  EXPECT_TRUE(log_.empty());
+}
+
 TEST_F(CertificateKeeperTest, PausesRequestsIfTheCaOffersNoLaterExpiry) {
   for (const int64_t days : {29, 30}) {
     const auto keeper = Keeper(folder_.path());

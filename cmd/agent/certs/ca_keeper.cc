@@ -23,6 +23,8 @@ namespace {
 
 // Steps follow each other quickly while hosts make progress. Otherwise there is one at each tick.
 constexpr Duration kHurryFor = Duration::Seconds(10);
+// Each step reads all hosts. With more than these, only the issuers take quick steps.
+constexpr size_t kAllHurryHostsMax = 32;
 
 std::string TrustedCas(const TrustStore& trust) {
   std::string names;
@@ -75,8 +77,10 @@ bool CaKeeper::Step() {
               {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
   }
   problem_ = status;
-  const CaPhase phase = Publish(Hosts()).phase;
-  const bool is_moving = phase == CaPhase::kRotating || phase == CaPhase::kRetiring;
+  const CaStatus published = Publish(Hosts());
+  if (!published.has_key && published.hosts.size() > kAllHurryHostsMax) return false;
+  const bool is_moving =
+      published.phase == CaPhase::kRotating || published.phase == CaPhase::kRetiring;
   return is_moving && env_.Now() < hurry_until_ && !IsLargeCluster(*env_.View());
 }
 

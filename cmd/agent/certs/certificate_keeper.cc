@@ -176,6 +176,8 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
     const MutexLock lock(mutex_);
     // Another issuer may have answered first.
     if (request_.empty()) return std::nullopt;
+    // An issuer repeats a certificate until it sees the node use it.
+    if (credentials_ && credentials_->certificate()->der() == certificate) return std::nullopt;
     key_pem = key_pem_;
     configured = configured_;
   }
