@@ -19,7 +19,9 @@ from scaling.cluster import FIRST_PORT, Cluster, Daemon, Figures, Programs
 DAEMONS_MAX = 250
 SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
 START_LIMIT_S = 120
-BATCH = 3  # daemons that start together
+BATCH = 10  # daemons that start together
+# With more, a daemon waits longer for a core than the profile lan waits for an ack.
+LAN_DAEMONS_PER_CORE = 50
 QUIET_SHARE = 0.3  # of the cores
 
 
@@ -34,14 +36,20 @@ class Real(Cluster):
         self._network.use_static_arp()
         self._nodes = stack.enter_context(contextlib.closing(Sotto(
             str(directory), [HostNetwork.ip(host) for host in range(hosts)],
-            self._network.command)))
+            self._command)))
         self._nodes.programs = programs[:2]
+        self._cores = len(os.sched_getaffinity(0))
+        self._profile = "lan" if members <= LAN_DAEMONS_PER_CORE * self._cores else "wan"
         self._token = ""
         self._stopped_at: dict[str, float] = {}
         self._restarted_at: dict[str, float] = {}
 
     def name(self, member: int) -> str:
         return f"n{member + 1}"
+
+    def _command(self, member: int, argv: list[str]) -> list[str]:
+        """Member 0 serves all the others, so it needs more than an equal share of the cores."""
+        return ["nice", "-n", "0" if member == 0 else "19", *self._network.command(member, argv)]
 
     def _daemon(self, member: int) -> Daemon:
         name, pid = self.name(member), self._nodes.pid(member)
@@ -63,7 +71,7 @@ class Real(Cluster):
 
     def _enroll(self, member: int) -> None:
         name = self.name(member)
-        setup = ("join", self._token) if member else ("init", "bench")
+        setup = ("join", self._token) if member else ("init", "bench", "--profile", self._profile)
         common.run(self._network.command(member, [
             self.programs.sotto, *setup, "--dir", f"{self.directory}/{name}", "--name", name,
             "--bind", f"{HostNetwork.ip(member)}:7950", "--no-start"]),
@@ -82,7 +90,7 @@ class Real(Cluster):
             began, before = time.monotonic(), sum(map(common.cpu_seconds, pids))
             time.sleep(0.4)
             cores = (sum(map(common.cpu_seconds, pids)) - before) / (time.monotonic() - began)
-            return cores < QUIET_SHARE * len(os.sched_getaffinity(0))
+            return cores < QUIET_SHARE * self._cores
 
         if not Sotto.wait(is_quiet, START_LIMIT_S):
             raise common.Trouble(f"{len(pids)} daemons are still busy after {START_LIMIT_S} s")
