@@ -46,7 +46,7 @@ void PartitionScan::Consider() {
   if (scan_ || ctx_.now < next_scan_ || !ctx_.options.quick_checks) return;
   if (others > kScanMembersMax || ctx_.options.indirect_probes == 0) return;
   next_scan_ = ctx_.now + ctx_.options.probe_interval * kIntervalsBetweenScans;
-  cancelled_start_.reset();
+  cancelled_.reset();
   const Membership::Voters voters = members_.CountVoters();
   Scan scan{.started = ctx_.now,
             .relay_nonce = ctx_.nonce_rng.Next(),
@@ -65,8 +65,17 @@ void PartitionScan::Cancel() {
 }
 
 void PartitionScan::CancelForPath() {
-  if (!scan_->is_retry) cancelled_start_ = scan_->started;
+  if (!scan_->is_retry) cancelled_ = std::move(scan_);
   Cancel();
+}
+
+void PartitionScan::Retry() {
+  std::set<uint32_t> introduced = std::exchange(cancelled_->reached_by_others, {});
+  next_scan_ = ctx_.now;
+  Consider();
+  if (!scan_) return;
+  scan_->reached_by_others = std::move(introduced);
+  scan_->is_retry = true;
 }
 
 void PartitionScan::OnAck(uint64_t nonce) {
@@ -84,12 +93,10 @@ bool PartitionScan::TakeIntroduction(const IndirectPing& request) {
   if (request.nonce != kIntroductionNonce) return false;
   const MemberEntry* member = members_.FindLiving(request.target);
   // This member may explain the path that cancelled the last scan. The sender will not repeat itself.
-  const bool is_retry = member && cancelled_start_ && member->heard <= *cancelled_start_;
-  if (is_retry) next_scan_ = ctx_.now;
+  if (member && cancelled_ && ctx_.now < next_scan_ && member->heard <= cancelled_->started)
+    Retry();
   Consider();
-  if (!scan_ || !member) return true;
-  scan_->reached_by_others.insert(member->number);
-  scan_->is_retry |= is_retry;
+  if (scan_ && member) scan_->reached_by_others.insert(member->number);
   return true;
 }
 

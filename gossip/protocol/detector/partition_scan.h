@@ -68,6 +68,7 @@ class PartitionScan {
   // Whether a silent member shows a sign of life that no introduction explains.
   bool HasFoundPath(const Scan& scan) const;
   void CancelForPath();
+  void Retry();
   void IntroduceWitnesses(Scan& scan);
   void SendStep(Scan& scan);
 
@@ -77,8 +78,8 @@ class PartitionScan {
   const HealthMonitor& health_;
   std::optional<Scan> scan_;
   Instant next_scan_;
-  std::optional<Instant> cancelled_start_;  // of the last scan, if it found a path
-  std::vector<uint32_t> cut_off_;           // row numbers
+  std::optional<Scan> cancelled_;  // the last scan, if it found a path
+  std::vector<uint32_t> cut_off_;  // row numbers
 };
 
 }  // namespace sotto
