@@ -132,6 +132,24 @@ TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
   EXPECT_EQ(HealthOf(first_), "");
 }
 
+TEST_F(AgentScenario, ANewHostListsADeadHostThatHadJoinedWithAToken) {
+  Host& lost = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {.name = "lost"}), "lost");
+  cluster_.Run(5'000);
+  lost.node = nullptr;
+  cluster_.Run(kSettleMs);
+  for (Host* host : {&first_, &second_, &db_, &web_}) {
+    KillAndStart(*host);
+    cluster_.Run(5'000);
+  }
+  const Host& late = *JoinAs(cluster_, first_, *Invite(cluster_, first_, {}), "late");
+  cluster_.Run(kSettleMs);
+  EXPECT_THAT(AgentOf(late).hosts.Dead(),
+              ::testing::ElementsAre(::testing::Field(&MemberInfo::name, "lost")));
+  EvictThrough(cluster_, first_, lost);
+  cluster_.Run(kSettleMs);
+  EXPECT_TRUE(AgentOf(late).hosts.Dead().empty());
+}
+
 TEST_F(AgentScenario, ARevocationNamesAnUnreachedHostThatMayHaveTheCaKey) {
   cluster_.Run(5'000);
   const Token& token = *Invite(cluster_, first_, {.group = "web"});

@@ -74,6 +74,12 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
                                                               : member->state;
 }
 
+// A token for one name also revokes the name's earlier certificates. That alone is no eviction.
+bool IsEvictedByOperator(const ClusterRecord& record, const std::string& name) {
+  const std::optional<Removal> removal = FindRemoval(record, name);
+  return removal && removal->until_ms >= record.evictions().UntilMs(name);
+}
+
 }  // namespace
 
 KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
@@ -194,7 +200,9 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   mutex_.lock();
   const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
   mutex_.unlock();
-  const bool has_changed = roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict));
+  const bool has_changed = roster_.Merge(verdict) ||
+                           (may_add && !IsEvictedByOperator(env_.Trust()->record(), verdict.name) &&
+                            roster_.AddUnverified(verdict));
   if (has_changed) {
     env_.Log({LogLevel::kInfo,
               "host_verdict",

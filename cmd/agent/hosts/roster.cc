@@ -469,8 +469,7 @@ bool Roster::AddUnverified(const Verdict& verdict) {
       verdict.dead_ms > options_.keep_dead_ms) {
     return false;
   }
-  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name) ||
-      IsEvictedLocked(name)) {
+  if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
     return false;
   }
   const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
@@ -480,6 +479,9 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   }
   Host& host = hosts_[name];
   host.is_unverified = true;
+  if (const auto until = evicted_until_.find(name); until != evicted_until_.end()) {
+    host.readmitted_ms = until->second;
+  }
   host.last_boot = verdict.boot;
   host.absent_ms = verdict.dead_ms;
   DeclareDead(host, verdict.dead_ms);

@@ -127,7 +127,8 @@ class Roster {
   // Applies a member's verdict on a known host. Returns whether it changed the host's state.
   bool Merge(const Verdict& verdict);
   // Adds a dead host that this node never met, and returns whether it did. The only evidence is one
-  // member's verdict, so the host is listed as dead but is not part of the census.
+  // member's verdict, so the host is listed as dead but is not part of the census. The caller
+  // checks that it is not evicted.
   bool AddUnverified(const Verdict& verdict);
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
