@@ -23,6 +23,7 @@
 #include "gossip/protocol/event.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
+#include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
 
@@ -231,6 +232,13 @@ AgentStatus AgentAdmin::Status() const {
   }
   for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
     out.lasting_notes.push_back(std::move(note));
+  }
+  if (const std::optional<std::string> path = PendingWrite::FindOlderThan(
+          PendingWrite::Clock::now() - std::chrono::seconds(10), parts_.config.node.state_dir)) {
+    out.lasting_notes.push_back(
+        {codes::kStateUnwritable, NoteLevel::kYellow,
+         "a write of " + *path +
+             " has not finished within 10 s. Check the disk and the kernel log"});
   }
   const int64_t trouble_ns = parts_.events->key_failure_ns();
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;

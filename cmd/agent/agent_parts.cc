@@ -23,6 +23,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
@@ -35,6 +36,8 @@ absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
   SOTTO_ASSIGN_OR_RETURN(
       std::unique_ptr<NodeState> state,
       NodeState::Open(config.node.state_dir, config.node.cluster, config.node.name));
+  RemoveTemporaryFiles(config.node.state_dir);
+  RemoveTemporaryFiles(AuthorityFolderIn(config.node.state_dir));
   if (!state->recovered().ok()) {
     log({LogLevel::kWarn,
          "state_recovered",

@@ -153,8 +153,8 @@ constexpr CodeInfo kKeysPages[] = {
      "Check the permissions with `namei -l PATH`. If sottod needs the file, run `chown sotto: "
      "PATH`."},
     {"FILE_UNWRITABLE", "The file cannot be written.",
-     "This user cannot write to the directory, or the file system is read-only.",
-     "Check the permissions with `namei -l PATH`."},
+     "This user cannot write to the directory, or the file system is read-only or failing.",
+     "Check the permissions with `namei -l PATH`. After an I/O error, check the disk."},
     {"FILE_WRITABLE", "The file is world-writable.",
      "The file controls which nodes are trusted, so other users must not be able to change it.",
      "Run `chmod o-w PATH`."},

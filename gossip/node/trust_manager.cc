@@ -224,7 +224,7 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
 
 void TrustManager::StoreRecord() {
   const Instant now = SteadyNow();
-  if (record_writer_.CheckTimeout(now)) views_.Publish();
+  if (record_writer_.CheckTimeout(now)) ReportRecordStatus(/*has_changed=*/true);
   if (!record_writer_.BeginWrite(now)) return;
   context_.RunAsDiskWork([this, courier = courier_, record = material_.evicted] {
     return [this, status = courier->StoreRecord(record)] { OnRecordStored(status); };
@@ -232,8 +232,15 @@ void TrustManager::StoreRecord() {
 }
 
 void TrustManager::OnRecordStored(const absl::Status& status) {
-  const bool has_changed = status.ok() != record_writer_.status().ok();
+  const bool has_changed = status != record_writer_.status();
   record_writer_.EndWrite(status);
+  ReportRecordStatus(has_changed);
+  // After a failure, the periodic call retries.
+  if (status.ok()) StoreRecord();
+}
+
+void TrustManager::ReportRecordStatus(bool has_changed) {
+  const absl::Status status = record_writer_.status();
   if (has_changed && !status.ok()) {
     context_.reporter().Log(
         LogLevel::kWarn, "evictions_not_kept",
@@ -243,8 +250,6 @@ void TrustManager::OnRecordStored(const absl::Status& status) {
   for (const Hash256& query : record_writer_.TakeHeld()) {
     events_.Answer(query, status.ok() ? kEvictedAnswer : kRecordUnwritableAnswer).IgnoreError();
   }
-  // After a failure, the periodic call retries.
-  if (status.ok()) StoreRecord();
 }
 
 // ---- streams ------------------------------------------------------------------------------------

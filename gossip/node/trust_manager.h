@@ -75,6 +75,7 @@ class TrustManager {
   void Apply(const TlsMaterial& material, const LoadedTls& loaded);
   void CloseUntrustedStreams();
   void OnRecordStored(const absl::Status& status);
+  void ReportRecordStatus(bool has_changed);
   void UseRenewed(TlsMaterial renewed);
 
   NodeContext& context_;

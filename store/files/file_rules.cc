@@ -16,6 +16,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_judge.h"
+#include "store/files/pending_writes.h"
 #include "store/files/secret_walk.h"
 
 namespace sotto {
@@ -122,6 +123,7 @@ int FillTemp(Descriptor* fd, std::string_view bytes, mode_t mode, const struct s
 
 absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t mode,
                         bool replace) {
+  const PendingWrite pending(path);
   const Descriptor folder(open(FolderOf(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!folder.ok()) return WriteError(path, errno);
   struct stat folder_info {};

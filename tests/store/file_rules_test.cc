@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
+#include "store/files/pending_writes.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -412,6 +413,28 @@ TEST(MakeFolders, MakesThemAllOrSaysWhatIsInTheWay) {
   EXPECT_THAT(MakeFolders(dir.File("file/x"), 0700), HasCode("FILE_NOT_REGULAR"));
   ASSERT_EQ(symlink("/nonexistent", dir.File("dangling").c_str()), 0);
   EXPECT_THAT(MakeFolders(dir.File("dangling"), 0700), HasCode("FILE_NOT_REGULAR"));
+}
+
+TEST(PendingWrite, IsFoundByAgeAndDirectoryWhileItRuns) {
+  const auto before = PendingWrite::Clock::now(), later = before + std::chrono::hours(1);
+  {
+    const PendingWrite write("/state/authority/ca.key");
+    EXPECT_EQ(PendingWrite::FindOlderThan(later, "/state"), "/state/authority/ca.key");
+    EXPECT_FALSE(PendingWrite::FindOlderThan(before, "/state"));
+    EXPECT_FALSE(PendingWrite::FindOlderThan(later, "/sta"));
+  }
+  EXPECT_FALSE(PendingWrite::FindOlderThan(later, "/state"));
+}
+
+TEST(RemoveTemporaryFiles, KeepsOtherFilesAndThoseOfRunningProcesses) {
+  const TempDir dir;
+  const std::string abandoned = ".ca.key.2000000000.7.new";
+  const std::string names[] = {abandoned, ".ca.key.1.7.new", ".ca.key.new", "ca.key"};
+  for (const std::string& name : names) ASSERT_TRUE(AtomicWrite(dir.File(name), "key", 0600).ok());
+  RemoveTemporaryFiles(dir.path());
+  for (const std::string& name : names) {
+    EXPECT_EQ(std::filesystem::exists(dir.File(name)), name != abandoned) << name;
+  }
 }
 
 TEST(FolderOf, Table) {

@@ -59,7 +59,8 @@ std::string StartAdvice(DaemonSetup setup) {
 }
 
 std::string TimeoutAdvice(DaemonSetup setup) {
-  const std::string advice = "Try again with --timeout 30s. If that fails too, read sottod's log";
+  const std::string advice =
+      "Try again with a longer --timeout. If that fails too, read sottod's log";
   return advice + (setup == DaemonSetup::kService ? ": journalctl -u sottod -n 20" : ".");
 }
 

@@ -8,24 +8,12 @@
 #include <string_view>
 
 #include "store/files/file_rules.h"
+#include "store/files/pending_writes.h"
 
 namespace sotto::cli {
 namespace {
 
 namespace fs = std::filesystem;
-
-// NAME for ".NAME.PID.COUNT.new", and empty for any other file name.
-std::string_view TargetOf(std::string_view name) {
-  constexpr std::string_view kSuffix = ".new";
-  if (!name.ends_with(kSuffix)) return {};
-  name.remove_suffix(kSuffix.size());
-  for (int numbers = 0; numbers < 2; ++numbers) {
-    const size_t dot = name.find_last_not_of("0123456789");
-    if (dot == std::string_view::npos || dot + 1 == name.size() || name[dot] != '.') return {};
-    name = name.substr(0, dot);
-  }
-  return name.starts_with('.') ? name.substr(1) : std::string_view();
-}
 
 void Collect(const std::string& directory, const std::function<bool(std::string_view)>& is_wanted,
              std::vector<std::string>* paths) {
@@ -33,7 +21,7 @@ void Collect(const std::string& directory, const std::function<bool(std::string_
   for (fs::directory_iterator entry(directory, error); !error && entry != fs::directory_iterator();
        entry.increment(error)) {
     const std::string name = entry->path().filename();
-    const std::string_view target = TargetOf(name);
+    const std::string_view target = TargetOfTemporaryFile(name);
     if (!target.empty() && is_wanted(target)) paths->push_back(entry->path());
   }
 }
