@@ -175,6 +175,8 @@ class Daemon {
   std::string health_ = "healthy";
   std::string manager_status_;            // as the service manager was last told
   std::vector<HealthNote> socket_notes_;  // of OpenExtraSocket
+  std::atomic<bool> is_update_queued_{false};
+  std::atomic<bool> has_urgent_event_{false};
 
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
@@ -194,8 +196,6 @@ class Daemon {
   std::thread reloader_;
   std::atomic<bool> reload_wanted_{false};
   std::atomic<bool> reloading_{false};
-  std::atomic<bool> is_update_queued_{false};
-  std::atomic<bool> has_urgent_event_{false};
 };
 
 absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {

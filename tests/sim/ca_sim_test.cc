@@ -82,6 +82,18 @@ TEST(CaSim, AReplacementThatMeetsADiskErrorFinishesOrChangesNothing) {
   }
 }
 
+TEST(CaSim, AResetThatWaitsForTheDiskReplacesTheClusterKeyOnce) {
+  CaCluster cluster(1, 2, 1);
+  CaKeeper& ca = cluster.NodeOf("gw-0")->ca();
+  ASSERT_TRUE(ca.Rotate({ca.Prepare(true)->fingerprint, {}}).ok());
+  cluster.hosts[0].storage.writes_left = 0;
+  cluster.Wait(30'000);
+  cluster.hosts[0].storage = {};
+  cluster.CheckReset(cluster.hosts[0]);
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+  EXPECT_EQ(cluster.result.counts["secrets_replaced"], 1u);
+}
+
 TEST(CaSim, ASecondResetKeepsNamingTheHostsOfTheFirstEvenIfItFails) {
   for (int flushes = 0; flushes < 7; ++flushes) {
     CaCluster cluster(1, 2, 1);
@@ -142,19 +154,21 @@ TEST(CaSim, AFailedWriteLeavesAMatchingCaKeyAndCertificate) {
     const PemPair opened = Issuer::Open(host.directory)->authority();
     EXPECT_EQ(opened.certificate_pem, expected.certificate_pem) << flushes;
     EXPECT_EQ(opened.key_pem, expected.key_pem) << flushes;
+    EXPECT_EQ(*ReadCaCertificate(host.directory), expected.certificate_pem) << flushes;
     cluster.Start(host);
     EXPECT_EQ(*ReadPlainFile(CaCertificatePathIn(host.directory)), expected.certificate_pem);
     EXPECT_EQ(*ReadPlainFile(CaKeyPathIn(host.directory)), expected.key_pem);
   }
 }
 
-TEST(CaSim, AHostThatGetsAndLosesTheKeyOnAFullDiskDoesNotStayListed) {
+TEST(CaSim, TheIssuerListStaysTrueIfAHostGetsAndLosesTheKeyOnAFullDisk) {
   CaCluster cluster(1, 2, 1);
   Host& host = cluster.hosts[1];
   const Issuer issuer = Issuer::Open(cluster.hosts[0].directory).value();
   ASSERT_TRUE(InstallAuthority(host.directory, issuer.authority()).ok());
   host.storage.writes_left = 0;
   cluster.Wait(40'000);
+  EXPECT_EQ(PossibleIssuers(cluster.NodeOf("gw-0")->Trust()->record()).size(), 2u);
   cluster.DeleteKey(host);
   cluster.Wait(100);
   host.storage = {};

@@ -23,7 +23,7 @@ namespace {
 
 // Steps follow each other quickly while hosts make progress. Otherwise there is one at each tick.
 constexpr Duration kHurryFor = Duration::Seconds(10);
-// Each step reads all hosts. With more than these, only the issuers take quick steps.
+// Each step reads all hosts. Above this many hosts, only the issuers take quick steps.
 constexpr size_t kAllHurryHostsMax = 32;
 
 std::string TrustedCas(const TrustStore& trust) {
@@ -295,7 +295,7 @@ absl::Status CaKeeper::Rotate(const CaRotateOrder& order) {
     Publish(hosts);
     hurry_until_ = env_.Now() + kHurryFor;
   }
-  rotator_.AwaitStored(order.fingerprint);
+  AwaitStoredCa(context_, order.fingerprint);
   context_.wake(this);
   return locked_out;
 }

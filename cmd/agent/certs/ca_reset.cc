@@ -36,6 +36,7 @@ absl::Status CaReset::Begin(const PemPair& ca) {
   WipeText(&configured.key_pem);
   SOTTO_ASSIGN_OR_RETURN(PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
   const absl::Cleanup wipe = [&own] { WipeText(&own.key_pem); };
+  are_secrets_replaced_ = false;
   if (absl::Status written = staged_.Write(ca); !written.ok()) {
     staged_.Discard();
     return written;
@@ -63,7 +64,8 @@ absl::Status CaReset::Finish() {
     return absl::OkStatus();
   }
   StagedCa(parts_.config.node.state_dir, CaChange::kPlanned).Discard();
-  SOTTO_RETURN_IF_ERROR(parts_.replace_secrets());
+  if (!are_secrets_replaced_) SOTTO_RETURN_IF_ERROR(parts_.replace_secrets());
+  are_secrets_replaced_ = true;
   return staged_.Install();
 }
 

@@ -40,6 +40,7 @@ class CaReset {
   AgentEnv& env_;
   const Parts parts_;
   const StagedCa staged_;
+  bool are_secrets_replaced_ = false;  // for the staged CA
 };
 
 }  // namespace sotto

@@ -32,7 +32,22 @@ bool IsNewest(const Credentials& ca, const TrustStore& trust) {
   return ca.certificate()->der() == NewestCa(trust)->der();
 }
 
+bool IsCaStored(const CertContext& context, const std::string& fingerprint) {
+  const std::string line = context.env->Trust()->record().LineOf("ca-new", fingerprint);
+  return ReadEvicted(context.state_dir).find(line) != std::string::npos;
+}
+
 }  // namespace
+
+// Until the record with the new CA is stored, only the staged key shows that a rotation has begun.
+// If the write fails or hangs, the next step still continues from that key.
+void AwaitStoredCa(const CertContext& context, const std::string& fingerprint) {
+  const Instant end = context.env->Now() + Duration::Seconds(2);
+  while (!IsCaStored(context, fingerprint)) {
+    if (!context.env->View()->record_status.ok() || context.env->Now() >= end) return;
+    if (!context.env->Sleep(std::chrono::milliseconds(10))) return;
+  }
+}
 
 CaRotator::CaRotator(CertContext context, std::function<void()> renew_soon)
     : context_(std::move(context)),
@@ -92,21 +107,6 @@ absl::Status CaRotator::Introduce(const Certificate& successor) {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef ca, OwnCa());
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignSuccession(*ca, *env_.Trust(), successor));
   return env_.MergeRecord(lines);
-}
-
-bool CaRotator::IsStored(const std::string& fingerprint) const {
-  const std::string line = env_.Trust()->record().LineOf("ca-new", fingerprint);
-  return ReadEvicted(context_.state_dir).find(line) != std::string::npos;
-}
-
-// Until the record with the new CA is stored, only the staged key shows that a rotation has begun.
-// If the write fails or hangs, the next step still continues from that key.
-void CaRotator::AwaitStored(const std::string& fingerprint) const {
-  const Instant end = env_.Now() + Duration::Seconds(2);
-  while (!IsStored(fingerprint)) {
-    if (!env_.View()->record_status.ok() || env_.Now() >= end) return;
-    if (!env_.Sleep(std::chrono::milliseconds(10))) return;
-  }
 }
 
 absl::Status CaRotator::LockOut(const std::vector<std::string>& names) {
@@ -217,7 +217,7 @@ absl::Status CaRotator::ContinueStaged() {
   SOTTO_RETURN_IF_ERROR(SignAgain(*staged));
   SOTTO_RETURN_IF_ERROR(Spread().status());
   SOTTO_RETURN_IF_ERROR(env_.View()->record_status);
-  return IsStored(fingerprint) ? staged_.Install() : absl::OkStatus();
+  return IsCaStored(context_, fingerprint) ? staged_.Install() : absl::OkStatus();
 }
 
 absl::Status CaRotator::SignAgain(const Credentials& ca) {

@@ -39,8 +39,6 @@ class CaRotator {
   absl::Status CheckBegin(const CaHosts& hosts) const;
   // Stores `successor` and introduces it in this node's record.
   absl::Status Begin(const PemPair& successor);
-  // Waits briefly until the record on disk introduces that CA. It may run beside the other calls.
-  void AwaitStored(const std::string& fingerprint) const;
   absl::Status LockOut(const std::vector<std::string>& names);
   // Takes the steps that are possible now.
   absl::Status Continue(const CaHosts& hosts);
@@ -58,7 +56,6 @@ class CaRotator {
 
  private:
   absl::Status Introduce(const Certificate& successor);
-  bool IsStored(const std::string& fingerprint) const;
   absl::Status ContinueStaged();
   absl::Status SignAgain(const Credentials& ca);
   // Whether all live members have stored this node's record.
@@ -82,6 +79,9 @@ class CaRotator {
   AgentEnv::Answers views_;  // the last answer of each member to kViewTopic
   std::map<std::string, CaStep> lagging_;
 };
+
+// Waits briefly until the record on disk introduces that CA.
+void AwaitStoredCa(const CertContext& context, const std::string& fingerprint);
 
 }  // namespace sotto
 

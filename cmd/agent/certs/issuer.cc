@@ -18,6 +18,7 @@
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 
@@ -41,19 +42,18 @@ std::string RecordLinesFor(const std::string& record, const std::string& name) {
 // key, this line and the new certificate. That certificate takes precedence over ca.crt.
 constexpr std::string_view kUnfinishedMarker = "\nsotto will move this certificate to ca.crt:\n";
 
-// The certificate is empty unless an installation is unfinished.
 absl::StatusOr<PemPair> ReadCaKeyFile(const std::string& state_dir,
                                       std::optional<uid_t> also_owner = std::nullopt) {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes file,
                          ReadSecretFile(CaKeyPathIn(state_dir), {.also_owner = also_owner}));
   const std::string_view text(reinterpret_cast<const char*>(file.view().data()), file.size());
-  const size_t marker = text.find(kUnfinishedMarker);
-  PemPair pair;
-  pair.key_pem = text.substr(0, marker);
-  if (marker != std::string_view::npos) {
-    pair.certificate_pem = text.substr(marker + kUnfinishedMarker.size());
-  }
-  return pair;
+  return ParseCaKeyFile(text);
+}
+
+std::string ReadUnfinishedCertificate(const std::string& state_dir) {
+  PemPair pair = ReadCaKeyFile(state_dir, FolderOwner(state_dir)).value_or(PemPair());
+  WipeText(&pair.key_pem);
+  return pair.certificate_pem;
 }
 
 absl::Status WriteCaFiles(const std::string& state_dir, const PemPair& authority) {
@@ -76,6 +76,22 @@ std::string CaCertificatePathIn(const std::string& state_dir) {
   return AuthorityFolderIn(state_dir) + "/ca.crt";
 }
 
+PemPair ParseCaKeyFile(std::string_view text) {
+  const size_t marker = text.find(kUnfinishedMarker);
+  PemPair pair;
+  pair.key_pem = text.substr(0, marker);
+  if (marker != std::string_view::npos) {
+    pair.certificate_pem = text.substr(marker + kUnfinishedMarker.size());
+  }
+  return pair;
+}
+
+absl::StatusOr<std::string> ReadCaCertificate(const std::string& state_dir) {
+  std::string unfinished = ReadUnfinishedCertificate(state_dir);
+  if (unfinished.empty()) return ReadPlainFile(CaCertificatePathIn(state_dir));
+  return unfinished;
+}
+
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority) {
   const std::string folder = AuthorityFolderIn(state_dir);
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
@@ -92,6 +108,7 @@ absl::Status InstallAuthority(const std::string& state_dir, const PemPair& autho
 }
 
 absl::Status FinishInstallingAuthority(const std::string& state_dir) {
+  if (ReadUnfinishedCertificate(state_dir).empty()) return absl::OkStatus();
   const AuthorityLock lock(AuthorityFolderIn(state_dir));
   PemPair pair = ReadCaKeyFile(state_dir).value_or(PemPair());
   const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
@@ -141,13 +158,17 @@ Issuer::Issuer(std::string folder, PemPair authority)
 Issuer::~Issuer() { WipeText(&authority_.key_pem); }
 
 absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
-  SOTTO_ASSIGN_OR_RETURN(PemPair authority, ReadCaKeyFile(state_dir, also_owner));
-  Issuer issuer(AuthorityFolderIn(state_dir), std::move(authority));
-  if (std::string& certificate = issuer.authority_.certificate_pem; certificate.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(certificate, ReadPlainFile(CaCertificatePathIn(state_dir)));
+  while (true) {
+    const std::string stamp = FileStamp(CaKeyPathIn(state_dir));
+    SOTTO_ASSIGN_OR_RETURN(PemPair authority, ReadCaKeyFile(state_dir, also_owner));
+    Issuer issuer(AuthorityFolderIn(state_dir), std::move(authority));
+    if (std::string& certificate = issuer.authority_.certificate_pem; certificate.empty()) {
+      SOTTO_ASSIGN_OR_RETURN(certificate, ReadPlainFile(CaCertificatePathIn(state_dir)));
+    }
+    if (FileStamp(CaKeyPathIn(state_dir)) != stamp) continue;  // the CA was replaced meanwhile
+    issuer.evicted_ = ReadEvicted(state_dir);
+    return issuer;
   }
-  issuer.evicted_ = ReadEvicted(state_dir);
-  return issuer;
 }
 
 absl::StatusOr<Issuer> Issuer::OpenTrusted(const std::string& state_dir, std::string_view ca_pem) {

@@ -51,6 +51,10 @@ class AuthorityLock {
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority);
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority,
                               const AuthorityLock& lock);
+// Splits the text of ca.key. It has a certificate only while an installation is unfinished.
+PemPair ParseCaKeyFile(std::string_view text);
+// The certificate that belongs to the CA key, also while an installation is unfinished.
+absl::StatusOr<std::string> ReadCaCertificate(const std::string& state_dir);
 // Completes an interrupted InstallAuthority, if there is one. Codes of AtomicWrite.
 absl::Status FinishInstallingAuthority(const std::string& state_dir);
 

@@ -64,7 +64,14 @@ absl::StatusOr<Announcement> PlanAnnouncement(const Credentials* authority, cons
     out.lines = stored_withdrawal;
   }
   RecordEntry active = EntryFor(self, record);
-  if (StateOf(self, record) == IssuerState::kActive) {
+  const std::optional<IssuerState> state = StateOf(self, record);
+  out.unconfirmed_lines = out.lines;
+  if (state != IssuerState::kActive && state != IssuerState::kSent) {
+    self.state = IssuerState::kSent;
+    SOTTO_ASSIGN_OR_RETURN(const std::string line, sign(EntryFor(self, record)));
+    out.unconfirmed_lines += line;
+  }
+  if (state == IssuerState::kActive) {
     active = *record.Find(kIssuerKind, active.subject);
   } else {
     SOTTO_ASSIGN_OR_RETURN(const std::string line, sign(active));

@@ -18,6 +18,8 @@ namespace sotto {
 struct Announcement {
   std::string lines;       // to merge into the record; empty: the record is correct
   std::string withdrawal;  // to store for the next call; empty: keep the stored one
+  // Replaces `lines` if the withdrawal cannot be stored. It says only that the node may have the key.
+  std::string unconfirmed_lines;
 };
 
 // `authority` is the CA key that the node holds, or null. `own` is the node's certificate. A CA

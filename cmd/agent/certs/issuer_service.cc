@@ -172,15 +172,14 @@ absl::Status IssuerService::Announce(const Credentials* authority) {
                        ReadIssuerWithdrawal(context_.state_dir));
   // An RSA key signs certificates, but no entries. Such an issuer works without being listed.
   if (!plan.ok()) return absl::OkStatus();
-  absl::Status written;
-  if (!plan->withdrawal.empty()) {
-    written = WriteIssuerWithdrawal(context_.state_dir, plan->withdrawal);
-    // Without a stored withdrawal, the node would stay listed after losing its key.
-    if (!written.ok() && ReadIssuerWithdrawal(context_.state_dir) != plan->withdrawal) {
-      return written;
-    }
-  }
-  if (!plan->lines.empty() && env_.MergeRecord(plan->lines).ok()) {
+  const absl::Status written = plan->withdrawal.empty()
+                                   ? absl::OkStatus()
+                                   : WriteIssuerWithdrawal(context_.state_dir, plan->withdrawal);
+  // Without a stored withdrawal, the node would stay listed after losing its key.
+  const bool can_withdraw =
+      written.ok() || ReadIssuerWithdrawal(context_.state_dir) == plan->withdrawal;
+  const std::string& lines = can_withdraw ? plan->lines : plan->unconfirmed_lines;
+  if (!lines.empty() && env_.MergeRecord(lines).ok()) {
     env_.Log({LogLevel::kInfo,
               authority != nullptr ? "issuer_announced" : "issuer_withdrawn",
               {{"node", context_.name}}});

@@ -19,9 +19,7 @@ namespace {
 constexpr char kPlannedCaFile[] = "/next-ca.pem";
 
 bool HasNewerCa(const std::string& state_dir, const Certificate& ca) {
-  const absl::StatusOr<Issuer> issuer = Issuer::Open(state_dir);
-  if (!issuer.ok()) return false;
-  const auto installed = Certificate::AllFromPem(issuer->authority().certificate_pem);
+  const auto installed = Certificate::AllFromPem(ReadCaCertificate(state_dir).value_or(""));
   return installed.ok() && !IsYoungest(ca, *installed);
 }
 

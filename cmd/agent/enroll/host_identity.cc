@@ -132,7 +132,7 @@ absl::Status AddPeers(const AgentConfig& config, const Joined& joined) {
 // The key of a CA that the cluster no longer trusts would only cause warnings.
 absl::Status SetUntrustedCaAside(const AgentConfig& config, const Joined& joined) {
   const std::string folder = AuthorityFolderIn(config.node.state_dir);
-  const absl::StatusOr<std::string> own = ReadPlainFile(CaCertificatePathIn(config.node.state_dir));
+  const absl::StatusOr<std::string> own = ReadCaCertificate(config.node.state_dir);
   if (!own.ok() || CheckTrustedAuthority(*own, joined.authority_pem).ok()) return absl::OkStatus();
   const std::string aside = absl::StrCat(folder, ".replaced-", UnixSeconds());
   return rename(folder.c_str(), aside.c_str()) == 0 ? absl::OkStatus() : FileError("move", folder);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/agent/certs/evicted_file.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/enroll/invitations.h"
@@ -47,8 +48,13 @@ bool HasDamagedCa(const Archive& archive, const Config& config) {
   const auto certificate = archive.find(EntryOf(StateFile::kAuthority) + "/ca.crt");
   const auto key = archive.find(EntryOf(StateFile::kAuthority) + "/ca.key");
   if (key == archive.end()) return certificate != archive.end() && !HasOnlyOtherIssuers(config);
-  return certificate == archive.end() ||
-         !Credentials::FromPem(certificate->second, key->second).ok();
+  PemPair pair = ParseCaKeyFile(key->second);
+  if (pair.certificate_pem.empty() && certificate != archive.end()) {
+    pair.certificate_pem = certificate->second;
+  }
+  const bool is_usable = Credentials::FromPem(pair.certificate_pem, pair.key_pem).ok();
+  WipeText(&pair.key_pem);
+  return !is_usable;
 }
 
 }  // namespace

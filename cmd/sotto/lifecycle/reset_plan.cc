@@ -48,9 +48,8 @@ void Rename(const std::string& path, const std::string& reason, ResetPlan* plan)
 // The recovery file may be the last copy of the CA key, but `sotto init` needs its name.
 void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* plan) {
   const std::string directory = RecoveryDirectory(place);
-  const std::string own_cas =
-      ReadPemFile(config.tls.ca).value_or("") +
-      ReadPlainFile(CaCertificatePathIn(config.node.state_dir)).value_or("");
+  const std::string own_cas = ReadPemFile(config.tls.ca).value_or("") +
+                              ReadCaCertificate(config.node.state_dir).value_or("");
   for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
     if (!name.ends_with(".recovery")) continue;
     const std::string path = absl::StrCat(directory, "/", name);

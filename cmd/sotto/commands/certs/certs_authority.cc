@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -119,9 +120,10 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
         key.status(), "do",
         "run this on the host that has the CA key, and give its directory with --dir PATH");
   }
-  authority->pem.pair.certificate_pem = *certificate;
-  authority->pem.pair.key_pem.assign(key->view().begin(), key->view().end());
-  SOTTO_ASSIGN_OR_RETURN(authority->certificate, Certificate::FromPem(*certificate));
+  PemPair& pair = authority->pem.pair;
+  pair = ParseCaKeyFile({reinterpret_cast<const char*>(key->view().data()), key->size()});
+  if (pair.certificate_pem.empty()) pair.certificate_pem = *certificate;
+  SOTTO_ASSIGN_OR_RETURN(authority->certificate, Certificate::FromPem(pair.certificate_pem));
   SOTTO_ASSIGN_OR_RETURN(authority->cluster, ClusterOf(*authority->certificate));
   return absl::OkStatus();
 }
