@@ -22,6 +22,9 @@ START_LIMIT_S = 120
 BATCH = 10  # daemons that start together
 # With more, a daemon waits longer for a core than the profile lan waits for an ack.
 LAN_DAEMONS_PER_CORE = 50
+# Every daemon works on each false suspicion. On shared cores, that delay causes the next one.
+SLOW_TIMERS = ("--set", "gossip.profile=wan", "--set", "gossip.probe_interval=20s",
+               "--set", "gossip.probe_timeout=12s")
 QUIET_SHARE = 0.3  # of the cores
 
 
@@ -39,7 +42,7 @@ class Real(Cluster):
             self._command)))
         self._nodes.programs = programs[:2]
         self._cores = len(os.sched_getaffinity(0))
-        self._profile = "lan" if members <= LAN_DAEMONS_PER_CORE * self._cores else "wan"
+        self._timers = SLOW_TIMERS if members > LAN_DAEMONS_PER_CORE * self._cores else ()
         self._token = ""
         self._stopped_at: dict[str, float] = {}
         self._restarted_at: dict[str, float] = {}
@@ -49,7 +52,8 @@ class Real(Cluster):
 
     def _command(self, member: int, argv: list[str]) -> list[str]:
         """Member 0 serves all the others, so it needs more than an equal share of the cores."""
-        return ["nice", "-n", "0" if member == 0 else "19", *self._network.command(member, argv)]
+        return ["nice", "-n", "-15" if member == 0 else "0",
+                *self._network.command(member, argv), *self._timers]
 
     def _daemon(self, member: int) -> Daemon:
         name, pid = self.name(member), self._nodes.pid(member)
@@ -71,7 +75,7 @@ class Real(Cluster):
 
     def _enroll(self, member: int) -> None:
         name = self.name(member)
-        setup = ("join", self._token) if member else ("init", "bench", "--profile", self._profile)
+        setup = ("join", self._token) if member else ("init", "bench")
         common.run(self._network.command(member, [
             self.programs.sotto, *setup, "--dir", f"{self.directory}/{name}", "--name", name,
             "--bind", f"{HostNetwork.ip(member)}:7950", "--no-start"]),

@@ -63,5 +63,7 @@ def lines(runs: list[Run]) -> list[str]:
             *([title, *(_cell(column, kind, text) for column in columns.values())]
               for title, kind, text in ROWS),
             ["Runs that passed", *map(_passed, columns.values())]]
-    footer = "Medians at commit {commit:.7} on {date}, with {cores} cores of {cpu}."
-    return [*(f"| {' | '.join(row)} |" for row in rows), "", footer.format_map(runs[0]["machine"])]
+    footer = "Medians on {date}, with {cores} cores of {cpu}. ".format_map(runs[0]["machine"])
+    commits = sorted({f"`{run['kind']}` at {run['machine']['commit']:.7}" for run in runs})
+    footer += f"Commits: {', '.join(commits)}."
+    return [*(f"| {' | '.join(row)} |" for row in rows), "", footer]
