@@ -38,7 +38,7 @@ std::string RecordLinesFor(const std::string& record, const std::string& name) {
   return lines;
 }
 
-// Two files cannot be replaced in one step. While the CA is replaced, ca.key therefore holds the new
+// Two files cannot be replaced in one step. While the CA is replaced, ca.key holds the new
 // key, this line and the new certificate. That certificate takes precedence over ca.crt.
 constexpr std::string_view kUnfinishedMarker = "\nsotto will move this certificate to ca.crt:\n";
 
