@@ -142,7 +142,7 @@ class MariadbServer : public DatabaseServer {
     out.close();
     RunTool({Program(), "--no-defaults", "--bootstrap", absl::StrCat("--datadir=", Data()),
              "--debug-no-sync", "--innodb-log-file-size=4M", "--innodb-flush-method=nosync",
-             "--innodb-buffer-pool-size=32M"},
+             "--innodb-buffer-pool-size=32M", absl::StrCat("--tmpdir=", folder_.path())},
             120, script);
   }
 
