@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
@@ -76,8 +77,7 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
 
 // A token for one name also revokes the name's earlier certificates. That alone is no eviction.
 bool IsEvictedByOperator(const ClusterRecord& record, const std::string& name) {
-  const std::optional<Removal> removal = FindRemoval(record, name);
-  return removal && removal->until_ms >= record.evictions().UntilMs(name);
+  return EvictedUntilMs(record, name) >= record.evictions().UntilMs(name);
 }
 
 }  // namespace
@@ -200,9 +200,12 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   mutex_.lock();
   const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
   mutex_.unlock();
-  const bool has_changed = roster_.Merge(verdict) ||
-                           (may_add && !IsEvictedByOperator(env_.Trust()->record(), verdict.name) &&
-                            roster_.AddUnverified(verdict));
+  const auto is_evicted = [&] {
+    return roster_.IsEvicted(verdict.name) &&
+           IsEvictedByOperator(env_.Trust()->record(), verdict.name);
+  };
+  const bool has_changed =
+      roster_.Merge(verdict) || (may_add && !is_evicted() && roster_.AddUnverified(verdict));
   if (has_changed) {
     env_.Log({LogLevel::kInfo,
               "host_verdict",

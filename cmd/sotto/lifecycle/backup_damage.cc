@@ -14,6 +14,7 @@
 #include "crypto/pki/certificate.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
+#include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
