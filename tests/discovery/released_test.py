@@ -166,7 +166,7 @@ class StoredState(unittest.TestCase):
         cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
         self.switch((0, 1))
         home = cluster.home(0)
-        (home / "template").write_text("text")
+        (home / "template").write_text("{{#members}}member {{/members}}")
         with subprocess.Popen(cluster.cli(0, "render", "--template", home / "template",
                                           "--to", home / "out")) as render:
             try:
