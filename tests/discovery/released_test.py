@@ -5,12 +5,15 @@
 
 SOTTO_RELEASED_FIRST, SOTTO_RELEASED and SOTTO_RELEASED_0_2 name directories with the sotto and
 sottod of the three releases.
-Without them, this test builds the programs, which takes minutes.
+Without them, this test builds each release once from its commit, which takes minutes.
 """
 
+import functools
 import os
 import pathlib
 import re
+import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,25 +24,36 @@ from examples import PROGRAMS, ROOT
 sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/package"]
 from discovering.cluster import JoinedCluster, ServiceCluster, wait_for  # noqa: E402
 from first_week import PREVIOUS_RELEASE  # noqa: E402
-from fresh_debian import pack_older  # noqa: E402
+from fresh_debian import older_tree  # noqa: E402
 
 # Neither new node is a seed, so they learn of each other only through old nodes.
 OLD, NEW = [0, 1, 2, 3], [4, 5]
 
 
-def released_programs(work, variable="SOTTO_RELEASED", commit=PREVIOUS_RELEASE):
-    directory = os.environ.get(variable)
-    if not directory:
-        package = pack_older(work, "fastbuild", commit)
-        subprocess.run(["dpkg-deb", "--extract", package, f"{work}/released"], check=True)
-        directory = f"{work}/released/usr/bin"
+@functools.cache
+def build_release(commit):
+    """Returns a directory with the commit's programs. The first release has no packaging."""
+    directory = tempfile.mkdtemp(prefix="sotto-released-")
+    unittest.addModuleCleanup(shutil.rmtree, directory)
+    startup = shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", ""))
+    with tempfile.TemporaryDirectory(prefix="sotto-old-") as work, \
+            older_tree(work, commit) as (tree, base):
+        subprocess.run(["bazel", *startup, base, "build", "--noshow_progress", "//cmd/sotto",
+                        "//cmd/sottod"], cwd=tree, check=True)
+        for name in ("sotto", "sottod"):
+            shutil.copy(f"{tree}/bazel-bin/cmd/{name}/{name}", directory)
+    return directory
+
+
+def released_programs(variable="SOTTO_RELEASED", commit=PREVIOUS_RELEASE):
+    directory = os.environ.get(variable) or build_release(commit)
     return f"{directory}/sottod", f"{directory}/sotto"
 
 
 class AmongReleasedNodes(unittest.TestCase):
     def setUp(self):
         work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
-        self.cluster = ServiceCluster(f"{work}/c", 6, PROGRAMS, released_programs(work), tuple(NEW))
+        self.cluster = ServiceCluster(f"{work}/c", 6, PROGRAMS, released_programs(), tuple(NEW))
         self.addCleanup(self.cluster.close)
         self.cluster.start()
         self.assertEqual(self.cluster.attempt(0, "state", "ls").returncode, 2, "not a release")
@@ -89,7 +103,7 @@ class AmongReleasedNodes(unittest.TestCase):
 class BesideRelease020(unittest.TestCase):
     def test_it_sees_a_tagged_instance_and_keeps_it_after_a_rollback(self):
         work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
-        released = released_programs(work, "SOTTO_RELEASED_0_2", "eec99be")
+        released = released_programs("SOTTO_RELEASED_0_2", "eec99be")
         cluster = ServiceCluster(f"{work}/c", 2, PROGRAMS, released, (1,))
         self.addCleanup(cluster.close)
         cluster.start()
@@ -131,7 +145,7 @@ class StoredState(unittest.TestCase):
 
     def start(self, kind, *release):
         work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
-        self.cluster = kind(f"{work}/c", 2, PROGRAMS, released_programs(work, *release))
+        self.cluster = kind(f"{work}/c", 2, PROGRAMS, released_programs(*release))
         self.addCleanup(self.cluster.close)
         self.cluster.start()
         return self.cluster

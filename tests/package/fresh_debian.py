@@ -13,6 +13,7 @@ the unit's commands itself. The unit's restrictions are not tested.
 """
 
 import argparse
+import contextlib
 import glob
 import os
 import re
@@ -21,6 +22,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import Iterator
 
 from debian_host import LIMIT_S, Debian, Failure, run, wait_for
 from founding import Founding
@@ -53,13 +55,9 @@ def pack(tree: str, folder: str, config: str, *version: str, startup: str = "") 
     return found
 
 
-def pack_older(work: str, config: str, commit: str) -> str:
-    version = ("--version", f"0.0+{commit}")  # lower than every other
-    there = subprocess.run(["git", "cat-file", "-e", f"{commit}:tools/package/deb"], cwd=ROOT,
-                           check=False, stderr=subprocess.DEVNULL)
-    if there.returncode != 0:
-        print(f"no packages of {commit} in this clone: the older one is of this tree", flush=True)
-        return pack(ROOT, f"{work}/older", config, *version)
+@contextlib.contextmanager
+def older_tree(work: str, commit: str) -> Iterator[tuple[str, str]]:
+    """Yields the commit's tree and the startup option for its Bazel, which stops at the end."""
     tree, base = f"{work}/tree", f"--output_base={work}/base"
     os.mkdir(tree)
     run("git", "-C", ROOT, "archive", f"--output={tree}.tar", commit)
@@ -67,10 +65,21 @@ def pack_older(work: str, config: str, commit: str) -> str:
     if os.path.exists(f"{ROOT}/.user.bazelrc"):  # this machine's settings
         shutil.copy(f"{ROOT}/.user.bazelrc", tree)
     try:
-        return pack(tree, f"{work}/older", config, *version, startup=base)
+        yield tree, base
     finally:
         run("sh", "-c", 'cd "$1" && bazel "$2" shutdown', "sh", tree, base)
         run("chmod", "-R", "u+w", f"{work}/base")
+
+
+def pack_older(work: str, config: str, commit: str) -> str:
+    version = ("--version", f"0.0+{commit}")  # lower than every other
+    there = subprocess.run(["git", "cat-file", "-e", f"{commit}:tools/package/deb"], cwd=ROOT,
+                           check=False, stderr=subprocess.DEVNULL)
+    if there.returncode != 0:
+        print(f"no packages of {commit} in this clone: the older one is of this tree", flush=True)
+        return pack(ROOT, f"{work}/older", config, *version)
+    with older_tree(work, commit) as (tree, base):
+        return pack(tree, f"{work}/older", config, *version, startup=base)
 
 
 def as_sotto(command: str) -> str:
