@@ -58,6 +58,7 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
   AskAndWait(node, std::move(ask), on_answer, all_answered.get_token(), extra).IgnoreError();
   RecordSpread spread;
   for (std::string& name : LiveMembers(node)) {
+    if (answers.contains(name) && answers[name].empty()) spread.differing.push_back(name);
     const std::string answer = answers[name];
     (answer == kEvictedAnswer            ? spread.stored
      : answer == kRecordUnwritableAnswer ? spread.unwritable

@@ -21,6 +21,7 @@ struct RecordSpread {
   std::vector<std::string> stored;      // apply the lines and have them on disk
   std::vector<std::string> unwritable;  // apply the lines but cannot write them
   std::vector<std::string> pending;     // did not confirm in time
+  std::vector<std::string> differing;   // the pending members that reported a different record
 };
 
 // Merges `lines` into this node's record, then asks the members once. Empty `lines`, or more than

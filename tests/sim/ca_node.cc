@@ -428,6 +428,7 @@ absl::StatusOr<RecordSpread> CaNode::SpreadRecord(std::string_view lines,
   RecordSpread spread;
   for (const auto& [name, member] : members_) {
     if (!member.is_alive) continue;
+    if (answers.contains(name) && answers[name].empty()) spread.differing.push_back(name);
     const std::string& answer = answers[name];
     (answer == kEvictedAnswer ? spread.stored
      : answer.empty()         ? spread.pending

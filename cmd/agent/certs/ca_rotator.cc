@@ -236,6 +236,8 @@ absl::StatusOr<bool> CaRotator::Spread() {
   // With packet loss, some answer can be missing in every query. An earlier answer then counts.
   if (std::exchange(spread_digest_, digest) != digest) confirmed_.clear();
   confirmed_.insert(spread.stored.begin(), spread.stored.end());
+  for (const std::string& name : spread.differing) confirmed_.erase(name);
+  for (const std::string& name : spread.unwritable) confirmed_.erase(name);
   for (const std::string& name : spread.pending) {
     if (!confirmed_.contains(name)) lagging_[name] = CaStep::kStoring;
   }

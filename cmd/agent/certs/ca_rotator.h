@@ -80,7 +80,7 @@ class CaRotator {
   std::map<std::string, CaStep> lagging_;
 };
 
-// Waits briefly until the record on disk introduces that CA.
+// Waits up to 2 s until the stored record contains the CA with `fingerprint`.
 void AwaitStoredCa(const CertContext& context, const std::string& fingerprint);
 
 }  // namespace sotto
