@@ -161,7 +161,7 @@ TEST(CaSim, AFailedWriteLeavesAMatchingCaKeyAndCertificate) {
   }
 }
 
-TEST(CaSim, TheIssuerListStaysTrueIfAHostGetsAndLosesTheKeyOnAFullDisk) {
+TEST(CaSim, AHostThatGetsAndLosesTheKeyOnAFullDiskDoesNotStayListed) {
   CaCluster cluster(1, 2, 1);
   Host& host = cluster.hosts[1];
   const Issuer issuer = Issuer::Open(cluster.hosts[0].directory).value();
@@ -173,6 +173,8 @@ TEST(CaSim, TheIssuerListStaysTrueIfAHostGetsAndLosesTheKeyOnAFullDisk) {
   cluster.Wait(100);
   host.storage = {};
   cluster.CheckFinishes();
+  EXPECT_EQ(PossibleIssuers(cluster.NodeOf("gw-0")->Trust()->record()).size(), 1u);
+  EXPECT_FALSE(MayHaveCaKey(host.directory));
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
@@ -305,6 +307,35 @@ void ExpectReplacementInTime(uint64_t size, uint32_t loss_percent) {
   EXPECT_FALSE(IsRotatingCa(*issuer.Trust()));
   EXPECT_EQ(cluster.result.counts["rate_limited"], 0u) << "other queries must still pass";
   std::cout << size << " members took " << (cluster.now_ms - kStartMs) / 1'000 << " s\n";
+}
+
+TEST(CaSim, AMemberWithADifferentRecordLosesItsEarlierConfirmation) {
+  CaCluster cluster(1, 1, 1);
+  CaNode& issuer = *cluster.NodeOf("gw-0");
+  std::map<std::string, bool> has_same_record = {{"web-1", true}, {"web-2", false}};
+  for (const auto& [name, unused] : has_same_record) {
+    issuer.SetMember(name,
+                     {true, 1, *Certificate::FromPem(cluster.Issue(name, 0).certificate_pem)});
+  }
+  const std::string request = *CreateCertificateRequest(*CreatePrivateKey(SigningKeyKind::kP256));
+  std::set<std::string> renewed;
+  cluster.answer_for_crowd = [&](const std::string& member, const QueryParams& query) {
+    if (query.name == kCertificateQueryName) {
+      const std::vector<uint8_t> der(query.payload.begin(), query.payload.end());
+      issuer.SetMember(member, {true, 1, *Certificate::FromDer(der)});
+      renewed.insert(member);
+    }
+    if (query.name != kEvictedQueryName) return renewed.contains(member) ? "" : request;
+    return std::string(has_same_record[member] ? kEvictedAnswer : "");
+  };
+  cluster.RotateCa(cluster.hosts[0]);
+  cluster.Wait(120'000);
+  ASSERT_EQ(renewed.size(), 2u);
+  has_same_record = {{"web-1", false}, {"web-2", true}};
+  const auto is_retired = [&] { return !IsRotatingCa(*issuer.Trust()); };
+  EXPECT_FALSE(cluster.Wait(120'000, is_retired));
+  has_same_record["web-1"] = true;
+  EXPECT_TRUE(cluster.Wait(120'000, is_retired));
 }
 
 TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {

@@ -165,6 +165,12 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
   if (FindTrustedCa(*env_.Trust(), ca) == nullptr) {
     return Pending("it does not trust this CA");
   }
+  // An operator may have deleted the key since the last step. The answer is then the withdrawal.
+  const IssuerEntry self{context_.name, AdmittedMs(*keeper_.InUse()->certificate()), ca};
+  if (StateOf(self, env_.Trust()->record()) == IssuerState::kSent) {
+    absl::StatusOr<std::string> entry = Confirmation(ca);
+    if (StateOf(self, env_.Trust()->record()) == IssuerState::kWithdrawn) return entry;
+  }
   SOTTO_ASSIGN_OR_RETURN(const std::string offer, receiver_.Offer(*keeper_.InUse()));
   return kOffer + offer;
 }

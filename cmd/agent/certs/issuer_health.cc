@@ -173,7 +173,10 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   for (const IssuerEntry& issuer : PendingIssuers(record)) {
     if (FindMember(facts, issuer) == nullptr) continue;
     out.push_back({codes::kIssuerPending, NoteLevel::kYellow,
-                   absl::StrCat(issuer.name, " has not received the CA key yet. ",
+                   absl::StrCat(issuer.name,
+                                issuer.state == IssuerState::kSent
+                                    ? " has not confirmed that it has the CA key. "
+                                    : " has not received the CA key yet. ",
                                 ExplainPending(facts, issuer))});
   }
   return out;

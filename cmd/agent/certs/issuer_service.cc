@@ -136,7 +136,7 @@ void IssuerService::OnMemberAlive() {
 
 void IssuerService::SendToReceivers() {
   for (const IssuerEntry& receiver : PendingIssuers(env_.Trust()->record())) {
-    if (!CanReceiveKey(Facts(), receiver)) continue;
+    if (receiver.name == context_.name || !CanReceiveKey(Facts(), receiver)) continue;
     const auto issuer = context_.OpenIssuer();
     if (!issuer.ok() || CaKeyId(*issuer->credentials()->certificate()) != receiver.ca) continue;
     Transfer(*issuer, receiver).IgnoreError();  // reported as ISSUER_PENDING
@@ -167,9 +167,11 @@ void IssuerService::Maintain() {
 
 // Returns the result of the write.
 absl::Status IssuerService::Announce(const Credentials* authority) {
+  const std::string withdrawal = authority == nullptr && !unwritten_withdrawal_.empty()
+                                     ? unwritten_withdrawal_
+                                     : ReadIssuerWithdrawal(context_.state_dir);
   const absl::StatusOr<Announcement> plan =
-      PlanAnnouncement(authority, *keeper_.InUse()->certificate(), *env_.Trust(),
-                       ReadIssuerWithdrawal(context_.state_dir));
+      PlanAnnouncement(authority, *keeper_.InUse()->certificate(), *env_.Trust(), withdrawal);
   // An RSA key signs certificates, but no entries. Such an issuer works without being listed.
   if (!plan.ok()) return absl::OkStatus();
   const absl::Status written = plan->withdrawal.empty()
@@ -178,6 +180,7 @@ absl::Status IssuerService::Announce(const Credentials* authority) {
   // Without a stored withdrawal, the node would stay listed after losing its key.
   const bool can_withdraw =
       written.ok() || ReadIssuerWithdrawal(context_.state_dir) == plan->withdrawal;
+  if (authority != nullptr) unwritten_withdrawal_ = can_withdraw ? "" : plan->withdrawal;
   const std::string& lines = can_withdraw ? plan->lines : plan->unconfirmed_lines;
   if (!lines.empty() && env_.MergeRecord(lines).ok()) {
     env_.Log({LogLevel::kInfo,

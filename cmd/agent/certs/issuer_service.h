@@ -64,7 +64,8 @@ class IssuerService final : public Reconciler {
   std::string Fingerprint() const;
   void SendToReceivers();
   void Maintain() ABSL_LOCKS_EXCLUDED(maintain_mutex_);
-  absl::Status Announce(const Credentials* authority);
+  absl::Status Announce(const Credentials* authority)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(maintain_mutex_);
   absl::Status RenewOwn(const Issuer& issuer);
   absl::Status StoreContact();
   absl::Status Transfer(const Issuer& issuer, const IssuerEntry& receiver);
@@ -86,6 +87,8 @@ class IssuerService final : public Reconciler {
   Instant next_check_;
 
   Mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
+  // Without it, the other issuers would send the key again after an operator deleted it.
+  std::string unwritten_withdrawal_ ABSL_GUARDED_BY(maintain_mutex_);
 
   mutable Mutex mutex_;  // never held during I/O
   IssuerContact contact_ ABSL_GUARDED_BY(mutex_);
