@@ -75,9 +75,11 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
                                                               : member->state;
 }
 
-// A token for one name also revokes the name's earlier certificates. That alone is no eviction.
-bool IsEvictedByOperator(const ClusterRecord& record, const std::string& name) {
-  return EvictedUntilMs(record, name) >= record.evictions().UntilMs(name);
+// A token for one name also revokes the name's earlier certificates, but does not evict the host.
+// Returns the time of that revocation, or 0 if the latest one is an eviction.
+int64_t ReplacedAtMs(const ClusterRecord& record, const std::string& name) {
+  const int64_t until_ms = record.evictions().UntilMs(name);
+  return EvictedUntilMs(record, name) < until_ms ? until_ms : 0;
 }
 
 }  // namespace
@@ -200,12 +202,11 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   mutex_.lock();
   const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
   mutex_.unlock();
-  const auto is_evicted = [&] {
-    return roster_.IsEvicted(verdict.name) &&
-           IsEvictedByOperator(env_.Trust()->record(), verdict.name);
+  const auto replaced_ms = [&]() -> int64_t {
+    return roster_.IsEvicted(verdict.name) ? ReplacedAtMs(env_.Trust()->record(), verdict.name) : 0;
   };
   const bool has_changed =
-      roster_.Merge(verdict) || (may_add && !is_evicted() && roster_.AddUnverified(verdict));
+      roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict, replaced_ms()));
   if (has_changed) {
     env_.Log({LogLevel::kInfo,
               "host_verdict",

@@ -462,7 +462,7 @@ bool Roster::Merge(const Verdict& verdict) {
   return true;
 }
 
-bool Roster::AddUnverified(const Verdict& verdict) {
+bool Roster::AddUnverified(const Verdict& verdict, int64_t replaced_ms) {
   const std::lock_guard lock(mutex_);
   const std::string& name = verdict.name;
   if (verdict.kind != Verdict::kDead || verdict.boot == Verdict::kAnyBoot || verdict.dead_ms < 0 ||
@@ -472,6 +472,8 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
     return false;
   }
+  const auto revoked = evicted_until_.find(name);
+  if (revoked != evicted_until_.end() && revoked->second > replaced_ms) return false;
   const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
   if (hosts_.size() >= kHostsMax ||
       std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
@@ -479,9 +481,7 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   }
   Host& host = hosts_[name];
   host.is_unverified = true;
-  if (const auto until = evicted_until_.find(name); until != evicted_until_.end()) {
-    host.readmitted_ms = until->second;
-  }
+  host.readmitted_ms = replaced_ms;
   host.last_boot = verdict.boot;
   host.absent_ms = verdict.dead_ms;
   DeclareDead(host, verdict.dead_ms);

@@ -127,9 +127,9 @@ class Roster {
   // Applies a member's verdict on a known host. Returns whether it changed the host's state.
   bool Merge(const Verdict& verdict);
   // Adds a dead host that this node never met, and returns whether it did. The only evidence is one
-  // member's verdict, so the host is listed as dead but is not part of the census. The caller
-  // checks that it is not evicted.
-  bool AddUnverified(const Verdict& verdict);
+  // member's verdict, so the host is listed as dead but is not part of the census. A host whose
+  // certificates were revoked after `replaced_ms` counts as evicted, and is not added.
+  bool AddUnverified(const Verdict& verdict, int64_t replaced_ms);
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
