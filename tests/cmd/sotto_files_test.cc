@@ -366,6 +366,16 @@ TEST_F(Certs, RenewingReplacesThePairAndKeepsTheFormerCertificate) {
   EXPECT_EQ(ReadFile(Pki() + "/ca.key"), ca);
 }
 
+TEST_F(Certs, AnUnfinishedFirstCaInstallationCanIssue) {
+  Create();
+  std::ofstream(Pki() + "/ca.key", std::ios::app)
+      << "\nsotto will move this certificate to ca.crt:\n"
+      << ReadFile(Pki() + "/ca.crt");
+  std::filesystem::remove(Pki() + "/ca.crt");
+  const RunResult issued = Sotto({"certs", "issue", "gw-1"});
+  EXPECT_EQ(issued.exit, 0) << issued.err;
+}
+
 TEST_F(Certs, RevokingANameTakesAllThatWasIssuedToItAndKeepsTheRest) {
   Create();
   ASSERT_EQ(Sotto({"certs", "issue", "gw", "gw-1", "gw-2", "gw-3"}).exit, 0);

@@ -105,23 +105,25 @@ int RunCreateCa(Context& context, const CertsFlags& flags) {
 
 absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   const std::string stem = dir + "/ca";
+  FileRules rules;
+  rules.also_owner = FolderOwner(dir);
+  const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
+  PemPair& pair = authority->pem.pair;
+  if (key.ok()) {
+    pair = ParseCaKeyFile({reinterpret_cast<const char*>(key->view().data()), key->size()});
+  }
   const auto certificate = ReadPemFile(stem + ".crt");
-  if (!certificate.ok()) {
+  if (!certificate.ok() && pair.certificate_pem.empty()) {
     return WithLine(
         WithLine(certificate.status(), "do", "give the directory of your CA with --dir PATH"), "do",
         "for a new cluster: sotto certs ca create --cluster NAME --dir " + ShellQuote(dir));
   }
-  FileRules rules;
-  rules.also_owner = FolderOwner(dir);
-  const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
   if (!key.ok()) {
     if (ErrorCode(key.status()) != codes::kFileMissing) return key.status();
     return WithLine(
         key.status(), "do",
         "run this on the host that has the CA key, and give its directory with --dir PATH");
   }
-  PemPair& pair = authority->pem.pair;
-  pair = ParseCaKeyFile({reinterpret_cast<const char*>(key->view().data()), key->size()});
   if (pair.certificate_pem.empty()) pair.certificate_pem = *certificate;
   SOTTO_ASSIGN_OR_RETURN(authority->certificate, Certificate::FromPem(pair.certificate_pem));
   SOTTO_ASSIGN_OR_RETURN(authority->cluster, ClusterOf(*authority->certificate));
