@@ -2,14 +2,20 @@
 
 #include <algorithm>
 #include <exception>
+#include <map>
 #include <utility>
 
+#include "absl/base/config.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "tests/sim/cached_openssl.h"
+
+#ifdef ABSL_HAVE_THREAD_SANITIZER
+#include <sanitizer/tsan_interface.h>
+#endif
 
 namespace sotto::rotation_sim {
 namespace {
@@ -151,7 +157,18 @@ void CaNode::Tick() {
 
 void CaNode::Wait(int64_t timeout_ms, const std::function<bool()>& is_done) {
   LosePowerIfDue();
+#ifdef ABSL_HAVE_THREAD_SANITIZER
+  // The other hosts run inside this call. A fiber tells TSan that they do not hold this host's locks.
+  static std::map<void*, void*> inner_fibers;
+  void* const outer = __tsan_get_current_fiber();
+  void*& inner = inner_fibers[outer];
+  if (inner == nullptr) inner = __tsan_create_fiber(0);
+  __tsan_switch_to_fiber(inner, 0);
   world_.Wait(timeout_ms, is_done);
+  __tsan_switch_to_fiber(outer, 0);
+#else
+  world_.Wait(timeout_ms, is_done);
+#endif
   if (world_.NodeOf(host_.name) != this || world_.has_failed()) throw ProcessEnded();
 }
 
