@@ -20,9 +20,9 @@ DAEMONS_MAX = 250
 SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
 START_LIMIT_S = 120
 BATCH = 10  # daemons that start together
-# With more, a daemon waits longer for a core than the profile lan waits for an ack.
+# Above this, a daemon waits longer for a core than the profile lan waits for an ack.
 LAN_DAEMONS_PER_CORE = 50
-# Every daemon works on each false suspicion. On shared cores, that delay causes the next one.
+# Every daemon works on each false suspicion. On shared cores, late acks then cause more.
 SLOW_TIMERS = ("--set", "gossip.profile=wan", "--set", "gossip.probe_interval=20s",
                "--set", "gossip.probe_timeout=12s")
 QUIET_SHARE = 0.3  # of the cores
