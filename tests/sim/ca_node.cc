@@ -158,7 +158,7 @@ void CaNode::Tick() {
 void CaNode::Wait(int64_t timeout_ms, const std::function<bool()>& is_done) {
   LosePowerIfDue();
 #ifdef ABSL_HAVE_THREAD_SANITIZER
-  // The other hosts run inside this call. A fiber tells TSan that they do not hold this host's locks.
+  // Other hosts run inside this call. A fiber tells TSan that they do not hold this host's locks.
   static std::map<void*, void*> inner_fibers;
   void* const outer = __tsan_get_current_fiber();
   void*& inner = inner_fibers[outer];
