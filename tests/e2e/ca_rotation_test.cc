@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 
@@ -70,6 +71,15 @@ class CaRotation : public DaemonTest {
     return boost::json::serialize(lab_->Get(node, "/v1/status").value_or(nullptr));
   }
 
+  // Occupies the names of the temporary files, which also stops root. The old key stays in place.
+  void BlockCaKeyWrites(int node) {
+    const std::string prefix = lab_->File(node, "state/authority/.ca.key.");
+    for (int write = 0; write < 2'000; ++write) {
+      std::filesystem::create_directory(
+          absl::StrCat(prefix, lab_->process(node)->pid(), ".", write, ".new"));
+    }
+  }
+
   std::string said_;
 };
 
@@ -124,14 +134,15 @@ TEST_F(CaRotation, LocksOutOnlyANamedHost) {
 TEST_F(CaRotation, WaitsForAnAbsentIssuerThatHasANewCertificateButTheOldKey) {
   const std::vector<std::string> old = Cas(0);
   ASSERT_EQ(Sotto(0, {"issuer", "add", lab_->name(1)}), 0) << said_;
-  std::filesystem::remove_all(lab_->File(1, "state/authority"));
-  std::ofstream(lab_->File(1, "state/authority")) << "a file, so that no key can be stored";
+  BlockCaKeyWrites(1);
   ASSERT_NE(Sotto(0, {"ca", "rotate", "--timeout", "2s"}), 0) << said_;
   const auto says = [&](const std::string& text) {
     return lab_->WaitUntil(Seconds(60),
                            [&] { return StatusOf(0).find(text) != std::string::npos; });
   };
   ASSERT_TRUE(says("No new CA key yet: " + lab_->name(1))) << StatusOf(0);
+  ASSERT_TRUE(says(lab_->name(1) + " reports: " + lab_->File(1, "state/authority/ca.key")))
+      << StatusOf(0);
   lab_->Kill(1);
   ASSERT_TRUE(says("Down: " + lab_->name(1))) << StatusOf(0);
   EXPECT_EQ(Cas(0).size(), 2u);
