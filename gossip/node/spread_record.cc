@@ -56,14 +56,24 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
   };
   // If the query is refused, for example by the rate limit, every member counts as pending.
   AskAndWait(node, std::move(ask), on_answer, all_answered.get_token(), extra).IgnoreError();
+  return ClassifyRecordAnswers(LiveMembers(node), answers);
+}
+
+RecordSpread ClassifyRecordAnswers(const std::vector<std::string>& members,
+                                   const std::map<std::string, std::string>& answers) {
   RecordSpread spread;
-  for (std::string& name : LiveMembers(node)) {
-    if (answers.contains(name) && answers[name].empty()) spread.differing.push_back(name);
-    const std::string answer = answers[name];
-    (answer == kEvictedAnswer            ? spread.stored
-     : answer == kRecordUnwritableAnswer ? spread.unwritable
-                                         : spread.pending)
-        .push_back(std::move(name));
+  for (const std::string& name : members) {
+    const auto answer = answers.find(name);
+    if (answer == answers.end()) {
+      spread.pending.push_back(name);
+    } else if (answer->second == kEvictedAnswer) {
+      spread.stored.push_back(name);
+    } else if (answer->second == kRecordUnwritableAnswer) {
+      spread.unwritable.push_back(name);
+    } else {
+      spread.pending.push_back(name);
+      if (answer->second.empty()) spread.differing.push_back(name);
+    }
   }
   return spread;
 }

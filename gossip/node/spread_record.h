@@ -6,6 +6,7 @@
 #define SOTTO_GOSSIP_NODE_SPREAD_RECORD_H_
 
 #include <chrono>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,6 +31,10 @@ struct RecordSpread {
 absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
                                           std::chrono::milliseconds timeout,
                                           ExtraTime extra = ExtraTime::kAwaited);
+
+// Groups `members` by their answers to a record query.
+RecordSpread ClassifyRecordAnswers(const std::vector<std::string>& members,
+                                   const std::map<std::string, std::string>& answers);
 
 // Whether `member` fetches a different record from the sender of `query`. In a large cluster about
 // 128 members do. The others sync with a random member, so the holders multiply with each query.

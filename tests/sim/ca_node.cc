@@ -441,18 +441,12 @@ absl::StatusOr<RecordSpread> CaNode::SpreadRecord(std::string_view lines,
   query.name = kEvictedQueryName;
   query.payload = std::string(lines) + DigestLine(*trust_);
   query.timeout = timeout;
-  Answers answers = Ask(query).value_or(Answers());
-  RecordSpread spread;
+  const Answers answers = Ask(query).value_or(Answers());
+  std::vector<std::string> live;
   for (const auto& [name, member] : members_) {
-    if (!member.is_alive) continue;
-    if (answers.contains(name) && answers[name].empty()) spread.differing.push_back(name);
-    const std::string& answer = answers[name];
-    (answer == kEvictedAnswer ? spread.stored
-     : answer.empty()         ? spread.pending
-                              : spread.unwritable)
-        .push_back(name);
+    if (member.is_alive) live.push_back(name);
   }
-  return spread;
+  return ClassifyRecordAnswers(live, answers);
 }
 
 }  // namespace sotto::rotation_sim
