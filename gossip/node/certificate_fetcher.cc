@@ -36,7 +36,7 @@ bool CertificateFetcher::HasRoomFor(const std::string& member) const {
 
 bool CertificateFetcher::IsOverdue(Instant now, const Hash256& certificate) const {
   const auto it = wanted_.find(certificate);
-  return it != wanted_.end() && now - it->second.first_request >= kRetryAfter;
+  return it != wanted_.end() && now - it->second.first_request >= retry_after_;
 }
 
 void CertificateFetcher::Expire(Instant now,

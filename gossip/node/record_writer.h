@@ -32,9 +32,10 @@ class RecordWriter {
     is_dirty_ = is_dirty_ || !status.ok();
     status_ = std::move(status);
   }
+  bool IsOverdue(Instant now) const { return is_writing_ && now >= deadline_; }
   // A write that hangs counts as failed until it ends. Returns true if status() has changed.
   bool CheckTimeout(Instant now) {
-    if (!is_writing_ || now < deadline_ || !status_.ok()) return false;
+    if (!IsOverdue(now) || !status_.ok()) return false;
     status_ = CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
                          "the disk has not finished a write of the cluster record within 10 s");
     return true;

@@ -217,6 +217,7 @@ std::optional<std::string> TrustManager::AnswerRecordQuery(const ReceivedQuery& 
   }
   if (!is_covered) return std::string();
   if (record_writer_.is_durable()) return std::string(kEvictedAnswer);
+  if (record_writer_.IsOverdue(SteadyNow())) return std::string(kRecordUnwritableAnswer);
   record_writer_.Hold(query.id);
   StoreRecord();
   return std::nullopt;

@@ -56,7 +56,9 @@ TEST(CertificateFetcherTest, WaitsAsLongAsAProbe) {
   const std::vector<Hash256> missing = CertificateHashes(0, 1);
   fetcher.Request(FetchRound(0), "a", missing);
   EXPECT_TRUE(fetcher.Request(FetchRound(5), "a", missing).by_datagram.empty());
+  EXPECT_FALSE(fetcher.IsOverdue(FetchRound(5), missing[0]));
   EXPECT_EQ(fetcher.Request(FetchRound(6), "a", missing).by_datagram, missing);
+  EXPECT_TRUE(fetcher.IsOverdue(FetchRound(6), missing[0]));
 }
 
 TEST(CertificateFetcherTest, LimitsStreamsForEachMemberAndInTotal) {
@@ -388,7 +390,9 @@ TEST(RecordWriter, AHungWriteCountsAsFailedUntilItEnds) {
   EXPECT_TRUE(writer.CheckTimeout(start + Duration::Seconds(10)));
   EXPECT_EQ(ErrorCode(writer.status()), "STATE_UNWRITABLE");
   EXPECT_FALSE(writer.CheckTimeout(start + Duration::Seconds(11)));
+  EXPECT_TRUE(writer.IsOverdue(start + Duration::Seconds(11)));
   writer.EndWrite(absl::OkStatus());
+  EXPECT_FALSE(writer.IsOverdue(start + Duration::Seconds(12)));
   EXPECT_FALSE(writer.CheckTimeout(start + Duration::Seconds(12)));
   EXPECT_TRUE(writer.status().ok() && writer.is_durable());
 }
