@@ -87,7 +87,7 @@ class IssuerService final : public Reconciler {
   Instant next_check_;
 
   Mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
-  // Without it, the other issuers would send the key again after an operator deleted it.
+  // Stops the other issuers from sending a deleted CA key again while the disk is unwritable.
   std::string unwritten_withdrawal_ ABSL_GUARDED_BY(maintain_mutex_);
 
   mutable Mutex mutex_;  // never held during I/O
