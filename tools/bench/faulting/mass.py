@@ -3,6 +3,7 @@
 import os
 import random
 import signal
+import threading
 import time
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
@@ -12,7 +13,9 @@ from comparing.results import Figure, Run, over, rank
 from faulting import lasting
 from faulting.troubles import POLL_S, Event
 
-_STAGGER_S = 10  # keeps the clusters of a batch from needing the CPU at the same moment
+# Each fault causes a burst of CPU load, so the clusters of a batch start their faults in turn.
+_TURN = threading.Lock()
+_TURN_S = 5
 
 
 class Split(NamedTuple):
@@ -50,7 +53,8 @@ def time_until_correct(side: Sequence[str], names: Sequence[str], events: Iterab
 def measure(split: Split, plan: Plan, cluster: Any, network: Any) -> Run:
     names, large = cluster.names, split.hosts - split.small
     sides = [names[large:]] if split.is_rest_lost else [names[large:], names[:large]]
-    time.sleep(random.uniform(0, _STAGGER_S))
+    with _TURN:
+        time.sleep(_TURN_S + random.random())
     if not cluster.wait(lambda: cluster.all_see(names), LIMIT_S, POLL_S):
         raise OSError("the cluster was incomplete before the fault")
     network.partition(range(large), range(large, split.hosts))
