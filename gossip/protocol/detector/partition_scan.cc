@@ -92,7 +92,7 @@ void PartitionScan::OnNack(const MemberEntry& from, uint64_t nonce) {
 bool PartitionScan::TakeIntroduction(const IndirectPing& request) {
   if (request.nonce != kIntroductionNonce) return false;
   const MemberEntry* member = members_.FindLiving(request.target);
-  // This member may explain the path that cancelled the last scan. Its introduction is not repeated.
+  // This member may explain the path that cancelled the last scan. Introductions are sent once.
   if (member && cancelled_ && ctx_.now < next_scan_ && member->heard <= cancelled_->started)
     Retry();
   Consider();
