@@ -50,15 +50,15 @@ _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
     ("Idle CPU per node", "steady_cpu_ms_per_node_s", "ms/s"),
     ("Idle traffic per node", "steady_bytes_per_node_s", "B/s"),
     ("Idle packets per node", "steady_packets_per_node_s", "a second"),
-    ("A broadcast reaches 99% of the nodes", "broadcast_p99_s", "s"),
-    ("A broadcast reaches all nodes", "broadcast_all_median_s", "s"),
+    ("Broadcast delay, p99 of all deliveries", "broadcast_p99_s", "s"),
+    ("The median broadcast reaches all nodes", "broadcast_all_median_s", "s"),
     ("The first node detects a crash", "crash_first_dead_median_s", "s"),
     ("All nodes detect a crash", "crash_all_dead_median_s", "s"),
     ("The crashed node restarts and rejoins", "return_all_s", "s"),
     ("False deaths", "false_dead_events", ""))]
 _LARGE_COLUMNS = (("Join", "join_converge_s", "s"), ("CPU time of the join", "join_cpu_s", "s"),
                   ("Resident memory per node", "rss_bytes_per_node", "KB"),
-                  ("Broadcast to 99%", "broadcast_p99_s", "s"),
+                  ("Broadcast delay, p99", "broadcast_p99_s", "s"),
                   ("False deaths", "false_dead_events", ""))
 
 

@@ -63,7 +63,8 @@ def lines(runs: list[Run]) -> list[str]:
             *([title, *(_cell(column, kind, text) for column in columns.values())]
               for title, kind, text in ROWS),
             ["Runs that passed", *map(_passed, columns.values())]]
-    footer = "Medians on {date}, with {cores} cores of {cpu}. ".format_map(runs[0]["machine"])
+    footer = "Repeated runs show their median. The first ran on {date}, on {cores} cores of {cpu}. "
+    footer = footer.format_map(runs[0]["machine"])
     commits = sorted({f"`{run['kind']}` at {run['machine']['commit']:.7}" for run in runs})
     footer += f"Commits: {', '.join(commits)}."
     return [*(f"| {' | '.join(row)} |" for row in rows), "", footer]
