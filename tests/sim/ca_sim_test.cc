@@ -212,6 +212,25 @@ TEST(CaSim, AnIssuerThatLostItsKeyInAPartitionCanBeAddedAgain) {
   }
 }
 
+TEST(CaSim, AHostThatHasWithdrawnRefusesTheKeyUntilItIsAddedAgain) {
+  CaCluster cluster(1, 2, 2);
+  Host& host = cluster.hosts[1];
+  CaNode& node = *cluster.NodeOf(host.name);
+  const IssuerEntry entry = Issuers(node.Trust()->record()).at(1);
+  host.side = 1;
+  cluster.DeleteKey(host);
+  ASSERT_TRUE(cluster.Wait(
+      10'000, [&] { return StateOf(entry, node.Trust()->record()) == IssuerState::kWithdrawn; }));
+  ASSERT_EQ(StateOf(entry, cluster.NodeOf("gw-0")->Trust()->record()), IssuerState::kActive);
+  EXPECT_EQ(node.queries().Answer({"gw-0", "_sotto/agent", "issuer-offer\n" + entry.ca, {}, {}}),
+            "c" + node.Trust()->record().LineOf(kIssuerKind, SubjectOf(entry)));
+  host.side = 0;
+  cluster.AddIssuer(cluster.hosts[0], host);
+  EXPECT_TRUE(cluster.Wait(20'000, [&] { return MayHaveCaKey(host.directory); }));
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
 TEST(CaSim, AnAcceptedRotationSurvivesACrashAndTheLossOfTheKey) {
   CaCluster cluster(1, 2, 1);
   cluster.RotateCa(cluster.hosts[0]);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
@@ -32,6 +33,10 @@ constexpr size_t kErrorBytesMax = 400;
 
 absl::Status Pending(std::string_view why) {
   return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerPending, why);
+}
+
+absl::Status KeyWasDeleted(const IssuerEntry& receiver) {
+  return Pending(receiver.name + " no longer has the CA key");
 }
 
 std::string AnswerOf(const absl::StatusOr<std::string>& result) {
@@ -110,7 +115,9 @@ absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiv
   }
   for (int retries = 0; answer.front() == kConfirmation; ++retries) {
     SOTTO_RETURN_IF_ERROR(env_.SpreadRecord(answer.substr(1), kTimeout).status());
-    if (StateOf(receiver, env_.Trust()->record()) == IssuerState::kActive) return absl::OkStatus();
+    const std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
+    if (state == IssuerState::kActive) return absl::OkStatus();
+    if (state == IssuerState::kWithdrawn) return KeyWasDeleted(receiver);
     if (retries == kConfirmationRetriesMax) break;
     // A crashed member delays each record past the deadline, so the first retry ignores it.
     if (!(retries == 0 ? env_.Sleep(kRetryPause) : PauseForRetry(deadline))) break;
@@ -132,7 +139,9 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   // From here on, evicting the receiver must warn that it may have the key.
   const TrustStoreRef trust = env_.Trust();
   std::string line = trust->record().LineOf(kIssuerKind, SubjectOf(receiver));
-  if (StateOf(receiver, trust->record()) != IssuerState::kSent) {
+  const std::optional<IssuerState> state = StateOf(receiver, trust->record());
+  if (state == IssuerState::kWithdrawn) return KeyWasDeleted(receiver);
+  if (state != IssuerState::kSent) {
     IssuerEntry sent = receiver;
     sent.state = IssuerState::kSent;
     SOTTO_ASSIGN_OR_RETURN(line, Sign(issuer, sent));
@@ -165,9 +174,11 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
   if (FindTrustedCa(*env_.Trust(), ca) == nullptr) {
     return Pending("it does not trust this CA");
   }
-  // An operator may have deleted the key since the last step. The answer is then the withdrawal.
+  // An operator may have deleted the key without the sender knowing. The answer is then the
+  // withdrawal, which only `sotto issuer add` replaces.
   const IssuerEntry self{context_.name, AdmittedMs(*keeper_.InUse()->certificate()), ca};
-  if (StateOf(self, env_.Trust()->record()) == IssuerState::kSent) {
+  const std::optional<IssuerState> state = StateOf(self, env_.Trust()->record());
+  if (state == IssuerState::kSent || state == IssuerState::kWithdrawn) {
     absl::StatusOr<std::string> entry = Confirmation(ca);
     if (StateOf(self, env_.Trust()->record()) == IssuerState::kWithdrawn) return entry;
   }

@@ -18,7 +18,7 @@ namespace sotto {
 struct Announcement {
   std::string lines;       // to merge into the record; empty: the record is correct
   std::string withdrawal;  // to store for the next call; empty: keep the stored one
-  // Replaces `lines` if the withdrawal cannot be stored. They mark a possible key holder.
+  // Replaces `lines` if the withdrawal cannot be stored. Lists the node as a possible key holder.
   std::string unconfirmed_lines;
 };
 

@@ -268,13 +268,17 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
   }
   const bool is_reachable = CanReceiveKey(Facts(), receiver);
   if (is_reachable && Transfer(issuer, receiver).ok()) return IssuerOutcome{true, ""};
-  if (state == IssuerState::kActive) {
+  const bool has_withdrawn = StateOf(receiver, env_.Trust()->record()) == IssuerState::kWithdrawn;
+  if (state == IssuerState::kActive || has_withdrawn) {
     // The entry may be stale. This makes the daemons retry until the host confirms.
     IssuerEntry wanted = receiver;
     wanted.state = IssuerState::kSent;
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
     // Scripts repeat this command. Health shows the missing confirmation.
-    if (!is_reachable) return IssuerOutcome{true, ""};
+    if (!is_reachable && !has_withdrawn) return IssuerOutcome{true, ""};
+    if (is_reachable && has_withdrawn && Transfer(issuer, receiver).ok()) {
+      return IssuerOutcome{true, ""};
+    }
   }
   return IssuerOutcome{false, ExplainPending(Facts(), receiver)};
 }
