@@ -536,6 +536,13 @@ TEST_F(RosterTest, TellsAnEvictedHostFromItsSuccessor) {
   EXPECT_THAT(See({}).dead, ElementsAre("x"));
 }
 
+TEST_F(RosterTest, DoesNotListAnEvictedHostOnAnotherMembersVerdict) {
+  roster_->OnEvictions(Evicting("x", false).evictions());
+  const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
+  EXPECT_FALSE(roster_->AddUnverified(dead, /*replaced_ms=*/kNow - 1));
+  EXPECT_TRUE(roster_->AddUnverified(dead, /*replaced_ms=*/kNow));
+}
+
 TEST(KeyQuery, RoundTripsAndSkipsJunk) {
   KeyQuery query{7, Id(1), std::nullopt, Id(2), 99, {Id(3)}, {"a", "b", "c", "d"}};
   const KeyQuery read = DecodeKeyQuery(EncodeKeyQuery(query) + " use=x = waits=\x1b[0m new=1");
