@@ -51,7 +51,7 @@ _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
     ("Idle traffic per node", "steady_bytes_per_node_s", "B/s"),
     ("Idle packets per node", "steady_packets_per_node_s", "a second"),
     ("Broadcast delay, p99 of all deliveries", "broadcast_p99_s", "s"),
-    ("The median broadcast reaches all nodes", "broadcast_all_median_s", "s"),
+    ("A broadcast reaches all nodes, median", "broadcast_all_median_s", "s"),
     ("The first node detects a crash", "crash_first_dead_median_s", "s"),
     ("All nodes detect a crash", "crash_all_dead_median_s", "s"),
     ("The crashed node restarts and rejoins", "return_all_s", "s"),

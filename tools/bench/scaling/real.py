@@ -22,7 +22,7 @@ START_LIMIT_S = 120
 BATCH = 10  # daemons that start together
 # Above this, a daemon waits longer for a core than the profile lan waits for an ack.
 LAN_DAEMONS_PER_CORE = 50
-# Every daemon works on each false suspicion. On shared cores, late acks then cause more.
+# Every daemon works on each false suspicion. On shared cores, late acks then cause new suspicions.
 SLOW_TIMERS = ("--set", "gossip.profile=wan", "--set", "gossip.probe_interval=20s",
                "--set", "gossip.probe_timeout=12s")
 QUIET_SHARE = 0.3  # of the cores
