@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/protocol/reach.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::sim {
@@ -103,6 +104,32 @@ TEST(BrokenLink, BothEndsNameEachOtherUntilItHeals) {
     world.RunFor(Duration::Seconds(2));
     EXPECT_TRUE(world.core(0).standing().relayed.empty());
     EXPECT_TRUE(world.core(1).standing().relayed.empty());
+  });
+}
+
+// How n0 reaches n1, as n2 learns it from the query behind `sotto reach`.
+Reach AskReach(World& world) {
+  std::string answer;
+  world.WatchSaid([&](uint32_t, const Action& action) {
+    const auto* replied = std::get_if<QueryReplied>(&action);
+    if (replied && replied->reply.from == "n0") answer = replied->reply.payload;
+  });
+  world.Query(2, {.name = "_sotto/reach"});
+  world.RunUntil([&] { return !answer.empty(); }, kTenSeconds);
+  world.WatchSaid([](uint32_t, const Action&) {});
+  const auto reach = DecodeReach(answer, std::vector<std::string>{"n0", "n1", "n2", "n3"});
+  return reach ? reach->at(1) : Reach::kNotAsked;
+}
+
+TEST(BrokenLink, TheReachQueryAgreesWithTheWarning) {
+  ForEachSeed(4, 10, [](World& world) {
+    const auto warns = [&] { return !world.core(0).standing().relayed.empty(); };
+    world.network().CutBoth(0, 1);
+    ASSERT_TRUE(world.RunUntil(warns, Duration::Minutes(1)));
+    EXPECT_EQ(AskReach(world), Reach::kNothing);
+    world.network().MendAll();
+    ASSERT_TRUE(world.RunUntil([&] { return !warns(); }, kTenSeconds));
+    EXPECT_EQ(AskReach(world), Reach::kDatagram);
   });
 }
 

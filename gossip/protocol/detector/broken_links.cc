@@ -18,6 +18,11 @@ bool BrokenLinks::IsConfirmed(const Link& link) {
   return link.relay && link.unanswered >= kPingsToConfirmLink;
 }
 
+bool BrokenLinks::IsConfirmed(const MemberEntry& member) const {
+  const auto found = links_.find(member.number);
+  return found != links_.end() && IsConfirmed(found->second);
+}
+
 bool BrokenLinks::AreAllConfirmed() const {
   return std::ranges::all_of(links_, [](const auto& entry) { return IsConfirmed(entry.second); });
 }
@@ -52,7 +57,13 @@ void BrokenLinks::NoteUnanswered(const MemberEntry& member, Incarnation incarnat
   if (link && !link->failed_at) link->failed_at = incarnation;
 }
 
-void BrokenLinks::OnAck(const MemberEntry& from, uint64_t nonce) {
+void BrokenLinks::OnStreamAck(MemberEntry& from) {
+  if (IsConfirmed(from)) from.probes_since_stream = 0;
+  Clear(from);
+}
+
+void BrokenLinks::OnAck(MemberEntry& from, uint64_t nonce) {
+  if (IsConfirmed(from)) from.probes_since_datagram = 0;
   const bool has_healed = links_.contains(from.number) && AreAllConfirmed();
   Clear(from);
   // Links often heal together.
@@ -75,6 +86,11 @@ void BrokenLinks::Retest() {
     gossip_.Send(member, {{Ping{nonce}}, {}});
     if (++link.unanswered % kPingsBetweenDials == kPingsBeforeDial) {
       ctx_.actions.push_back(SendStreamPing{member.alive, nonce});
+    }
+    if (IsConfirmed(link)) {
+      // `_sotto/reach` would otherwise report the link as working for three more probes.
+      member.asked = true;
+      member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
     }
     if (!may_search || link.unanswered == 1 || LivingRelay(link.relay)) continue;
     may_search = false;

@@ -31,7 +31,8 @@ class BrokenLinks {
   // The member has replied directly, or is no longer live.
   void Clear(const MemberEntry& member) { links_.erase(member.number); }
   // Takes every ack that arrives in a datagram.
-  void OnAck(const MemberEntry& from, uint64_t nonce);
+  void OnAck(MemberEntry& from, uint64_t nonce);
+  void OnStreamAck(MemberEntry& from);
   // Pings the next few members, to confirm the fault or to notice its end.
   void Retest();
 
@@ -49,6 +50,7 @@ class BrokenLinks {
   };
 
   static bool IsConfirmed(const Link& link);
+  bool IsConfirmed(const MemberEntry& member) const;
   bool AreAllConfirmed() const;
   // Null if there is no room.
   Link* FindOrAdd(uint32_t member);
