@@ -249,7 +249,7 @@ class Doctor {
     Finding finding = LookAtKernelMtu(all);
     if (finding.level != Level::kOk) return finding;
     if (reached == 0) return {Level::kSkipped, "no member accepted a TCP connection", {}};
-    finding.text += "; full-size packets reached " + Plural(reached, "member");
+    finding.text += "; full-size packets reached " + Plural(reached, "member") + " (outbound only)";
     return finding;
   }
 

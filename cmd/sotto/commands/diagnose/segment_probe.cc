@@ -37,9 +37,7 @@ FullSegments SendAndAwaitAck(int fd, std::string_view bytes, std::chrono::millis
   return FullSegments::kLost;
 }
 
-}  // namespace
-
-FullSegments ProbeFullSegments(const Endpoint& to, std::chrono::milliseconds timeout) {
+FullSegments ProbeSegmentsOnce(const Endpoint& to, std::chrono::milliseconds timeout) {
   const boost::asio::ip::tcp::endpoint address = ToTcp(to);
   const Descriptor stream(
       socket(address.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
@@ -52,6 +50,14 @@ FullSegments ProbeFullSegments(const Endpoint& to, std::chrono::milliseconds tim
     return FullSegments::kUntested;
   }
   return SendAndAwaitAck(stream.get(), std::string(kSegmentProbeBytes, '\0'), timeout);
+}
+
+}  // namespace
+
+FullSegments ProbeFullSegments(const Endpoint& to, std::chrono::milliseconds timeout) {
+  // Random packet loss can stall one connection too.
+  const FullSegments first = ProbeSegmentsOnce(to, timeout);
+  return first == FullSegments::kLost ? ProbeSegmentsOnce(to, timeout) : first;
 }
 
 }  // namespace sotto::cli

@@ -20,7 +20,7 @@ enum class FullSegments : uint8_t {
   kLost,
 };
 
-// Blocks for at most three times `timeout`.
+// Tests only the outbound direction. Blocks for at most six times `timeout`.
 FullSegments ProbeFullSegments(const Endpoint& to, std::chrono::milliseconds timeout);
 
 }  // namespace sotto::cli
