@@ -71,9 +71,10 @@ constexpr CodeInfo kJoiningPages[] = {
      "TCP.",
      "Open port 7950 for UDP and TCP between the hosts, then check `sotto status`."},
     {"JOIN_UNREACHABLE", "This host cannot connect to the inviting host.",
-     "The inviting host is down, a firewall blocks its port, or its address has changed.",
+     "The inviting host is down, a firewall blocks its port, its address has changed, or the path "
+     "drops large packets.",
      "Open the inviting host's gossip port for TCP and UDP. If its address has changed, create a "
-     "new token there with `sotto invite`."},
+     "new token there with `sotto invite`. If the port is open, check the path's MTU."},
     {"JOIN_VERSION", "The two hosts use incompatible versions of the join protocol.",
      "Their versions of sotto are too far apart.",
      "Compare `sotto version` on both hosts and install the same version."},

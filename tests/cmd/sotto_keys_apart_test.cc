@@ -108,6 +108,21 @@ class KeysApart : public ::testing::Test {
   FakeDaemon daemon_;
 };
 
+TEST_F(KeysApart, StatusDoesNotClaimThatASilentMemberUsesAnotherKey) {
+  json::value status = json::parse(StatusApart({}));
+  status.at("data").at("key_agreed") = false;
+  json::object& member = status.at("data").at("members").at(1).as_object();
+  for (const char* field : {"held", "held_id", "sealing", "sealing_id"}) member[field] = nullptr;
+  daemon_.Answer(kAsk, json::serialize(status));
+  const std::string silent = Ask({"status"}).out;
+  EXPECT_THAT(silent, HasSubstr("SOME KEYS ARE UNKNOWN"));
+  EXPECT_THAT(silent, HasSubstr("check UDP"));
+
+  member["sealing_id"] = "41d0-77be";
+  daemon_.Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("MEMBERS USE DIFFERENT KEYS"));
+}
+
 TEST_F(KeysApart, StatusComparesSeparateDatabasesByFingerprint) {
   daemon_.Answer(kAsk,
                  StatusApart({.gw3_held = nullptr, .gw2_held_id = "41d0-77be", .gw3_held_id = ""}));

@@ -119,10 +119,10 @@ RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>
   plan.waits_for = Lacking(rows, living, next.generation);
   if (!plan.waits_for.empty()) {
     if (now_ms - next.created_ms > kSpreadPatienceMs) {
-      plan.blocked =
-          Blocked(codes::kKeySpreadStalled,
-                  absl::StrCat("the new key (generation ", next.generation, ") has not reached ",
-                               NameList(plan.waits_for), ". Run `sotto keys status` to see why"));
+      plan.blocked = Blocked(
+          codes::kKeySpreadStalled,
+          absl::StrCat("the new key (generation ", next.generation, ") is not confirmed by ",
+                       NameList(plan.waits_for), ". See the NOTE column of `sotto keys status`"));
     }
     return plan;
   }

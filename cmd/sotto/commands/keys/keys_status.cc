@@ -45,6 +45,7 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
   }
   if (!member.in_store && !member.held && member.held_id.empty()) {
     notes.emplace_back("has not reported its keys");
+    if (member.living) notes.back() += " (check UDP with `sotto ping`)";
   } else if (status.next.generation != 0 && member.held.value_or(0) < status.next.generation) {
     notes.push_back("lacks generation " + std::to_string(status.next.generation));
   } else if (member.held.value_or(0) < status.active.generation) {
@@ -119,6 +120,16 @@ std::string ScheduleText(const KeyStatus& status) {
          HumanDuration(static_cast<double>(status.retire_after_s));
 }
 
+const char* DisagreementText(const KeyStatus& status) {
+  if (status.key_agreed) return "";
+  const auto differs = [&](const KeyHolder& member) {
+    const bool has_reported = member.sealing || !member.sealing_id.empty();
+    return member.living && has_reported && member.sealing != status.active.generation;
+  };
+  return std::ranges::any_of(status.members, differs) ? "   MEMBERS USE DIFFERENT KEYS"
+                                                      : "   SOME KEYS ARE UNKNOWN";
+}
+
 void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
   const auto line = [&](const char* label, const std::string& text) {
     std::string head = std::string("  ") + label;
@@ -127,7 +138,7 @@ void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
   };
   std::string head = "Keys of " + status.cluster + ", as seen by " + status.observer;
   if (ParseUtc(status.as_of)) head += " at " + status.as_of.substr(11, 8);
-  out << Escape(head) << (status.key_agreed ? "" : "   MEMBERS USE DIFFERENT KEYS") << '\n';
+  out << Escape(head) << DisagreementText(status) << '\n';
   if (status.active.generation == 0) {
     line("active", "unknown");
   } else {
