@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/bus/topic.h"
@@ -141,7 +142,7 @@ std::string_view EncodeFrame(const Frame& frame, std::string* out) {
   const std::string_view data = std::visit(HeaderEncoder{&header}, frame);
   AppendSize(header.ByteSizeLong(), out);
   AppendSize(data.size(), out);
-  header.AppendToString(out);
+  SOTTO_CHECK(header.AppendToString(out));  // fails only above 2 GiB
   return data;
 }
 
