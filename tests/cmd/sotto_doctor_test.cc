@@ -1,6 +1,7 @@
 // Tests the operator commands `sotto doctor`, `sotto debug bundle` and `sotto mkpasswd`.
 #include <gtest/gtest.h>
 #include <linux/filter.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -11,6 +12,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <thread>
 
 #include "absl/strings/str_replace.h"
 #include "cmd/web/accounts.h"
@@ -29,12 +31,13 @@ class DoctorTest : public ::testing::Test {
  protected:
   DoctorTest() {
     daemon_.Answer("GET /v1/status", kStatusJson);
-    // The mtu check connects to each member.
+    // The mtu check connects to each member. Only gw-2 listens.
+    const std::string refused = "127.0.0.1:" + std::to_string(closed_.local_endpoint().port());
     const std::string address = "127.0.0.1:" + std::to_string(peer_.local_endpoint().port());
     daemon_.Answer("GET /v1/members",
                    absl::StrReplaceAll(std::string(kMembersJson), {{"10.0.3.12:7950", address},
-                                                                   {"10.0.4.13:7950", address},
-                                                                   {"10.0.4.14:7950", address}}));
+                                                                   {"10.0.4.13:7950", refused},
+                                                                   {"10.0.4.14:7950", refused}}));
     daemon_.Answer("GET /v1/reach?timeout_s=3.000000", kReachJson);
     daemon_.Answer("GET /v1/keys/status?ask=1", kKeyStatusJson);
     daemon_.Answer("GET /v1/certs/members", kMemberCertsJson);
@@ -43,6 +46,16 @@ class DoctorTest : public ::testing::Test {
     words.insert(words.begin(), {"--target", "unix:" + dir_.File("admin.sock"), "--config",
                                  dir_.File("none.toml")});
     return RunSotto(words);
+  }
+  // The peer's socket drops packets of more than 1,200 bytes.
+  void DropLargePackets() {
+    std::array<sock_filter, 4> rules = {{{BPF_LD | BPF_LEN, 0, 0, 0},
+                                         {BPF_JMP | BPF_JGT, 0, 1, 1'200},
+                                         {BPF_RET, 0, 0, 0},
+                                         {BPF_RET, 0, 0, 1'200}}};
+    const sock_fprog filter{4, rules.data()};
+    ASSERT_EQ(
+        setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
   }
   std::string Shell(const std::string& command) {
     std::string out;
@@ -55,6 +68,7 @@ class DoctorTest : public ::testing::Test {
 
   boost::asio::io_context io_;
   boost::asio::ip::tcp::acceptor peer_{io_, {boost::asio::ip::address_v4::loopback(), 0}};
+  boost::asio::ip::tcp::socket closed_{io_, {boost::asio::ip::address_v4::loopback(), 0}};
   TempDir dir_;
   FakeDaemon daemon_{dir_.File("admin.sock")};
 };
@@ -91,17 +105,42 @@ TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {
 
 TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   EXPECT_EQ(Run({"doctor", "--only", "mtu"}).exit, 0);
-  // The peer's socket drops packets of more than 1,200 bytes.
-  std::array<sock_filter, 4> rules = {{{BPF_LD | BPF_LEN, 0, 0, 0},
-                                       {BPF_JMP | BPF_JGT, 0, 1, 1'200},
-                                       {BPF_RET, 0, 0, 0},
-                                       {BPF_RET, 0, 0, 1'200}}};
-  const sock_fprog filter{4, rules.data()};
-  ASSERT_EQ(setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter),
-            0);
+  DropLargePackets();
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
+}
+
+TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
+  DropLargePackets();
+  // The first connection keeps the filter that it has inherited.
+  const std::jthread repair([listener = peer_.native_handle()] {
+    pollfd first{listener, POLLIN, 0};
+    ASSERT_EQ(poll(&first, 1, 60'000), 1);
+    const int unused = 0;
+    EXPECT_EQ(setsockopt(listener, SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused), 0);
+  });
+  const RunResult result = Run({"doctor", "--only", "mtu"});
+  EXPECT_EQ(result.exit, 0);
+  EXPECT_TRUE(Has(result.out, "full-size packets reached 1 member")) << result.out;
+}
+
+TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
+  DropLargePackets();
+  // The queue holds two connections: this one and the first probe.
+  peer_.listen(1);
+  boost::asio::ip::tcp::socket filler(io_);
+  filler.connect(peer_.local_endpoint());
+  // A host that cannot join lists only dead members.
+  FakeDaemon alone(dir_.File("s"));
+  alone.Answer("GET /v1/members",
+               R"({"schema":"sotto.members/1","data":[{"name":"gw-2","state":"dead",)"
+               R"("addresses":["127.0.0.1:)" +
+                   std::to_string(peer_.local_endpoint().port()) + R"("]}]})");
+  const RunResult result = RunSotto(
+      {"--target", dir_.File("s"), "--config", dir_.File("none.toml"), "doctor", "--only", "mtu"});
+  EXPECT_TRUE(Has(result.out, "full-size packets to gw-2 were lost")) << result.out;
+  EXPECT_TRUE(Has(result.out, "0 failures, 1 warning")) << result.out;
 }
 
 TEST(Doctor, FindsBlockedTcpInEitherDirection) {

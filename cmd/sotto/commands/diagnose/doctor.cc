@@ -232,11 +232,12 @@ class Doctor {
       probes.emplace_back(member.name, std::async(ProbeFullSegments, *address, kSegmentTimeout));
     }
     size_t reached = 0;
-    std::vector<std::string> lost;
+    std::vector<std::string> lost, unconfirmed;
     for (auto& [name, probe] : probes) {
       const FullSegments result = probe.get();
       reached += result == FullSegments::kArrive;
       if (result == FullSegments::kLost) lost.push_back(name);
+      if (result == FullSegments::kUnconfirmed) unconfirmed.push_back(name);
     }
     if (!lost.empty()) {
       std::ranges::sort(lost);
@@ -245,6 +246,15 @@ class Doctor {
                   ", but full-size packets are lost (an MTU black hole). Joins and syncs can hang",
               "Lower the MTU of this host's interface to that of the path, or allow the ICMP "
               "messages \"fragmentation needed\" and \"packet too big\""};
+    }
+    if (!unconfirmed.empty()) {
+      std::ranges::sort(unconfirmed);
+      return {Level::kWarning,
+              "full-size packets to " + JoinWords(unconfirmed) +
+                  " were lost, and a second connection failed. The cause can be packet loss or an "
+                  "MTU black hole",
+              "Run `sotto doctor --only mtu` again. If the warning repeats, check the path for "
+              "packet loss and a small MTU"};
     }
     Finding finding = LookAtKernelMtu(all);
     if (finding.level != Level::kOk) return finding;

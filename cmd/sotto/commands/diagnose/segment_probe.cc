@@ -57,7 +57,9 @@ FullSegments ProbeSegmentsOnce(const Endpoint& to, std::chrono::milliseconds tim
 FullSegments ProbeFullSegments(const Endpoint& to, std::chrono::milliseconds timeout) {
   // Random packet loss can stall one connection too.
   const FullSegments first = ProbeSegmentsOnce(to, timeout);
-  return first == FullSegments::kLost ? ProbeSegmentsOnce(to, timeout) : first;
+  if (first != FullSegments::kLost) return first;
+  const FullSegments second = ProbeSegmentsOnce(to, timeout);
+  return second == FullSegments::kUntested ? FullSegments::kUnconfirmed : second;
 }
 
 }  // namespace sotto::cli

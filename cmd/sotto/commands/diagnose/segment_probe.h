@@ -3,7 +3,7 @@
 //
 // The probe connects to a gossip port and sends the beginning of a TLS record. It needs only the
 // TCP acknowledgements of the other host, so it works with any release and without credentials.
-// Threads: any. Errors: a failure gives kUntested.
+// Threads: any. Errors: a failure gives kUntested or kUnconfirmed.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_SEGMENT_PROBE_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_DIAGNOSE_SEGMENT_PROBE_H_
 
@@ -18,6 +18,7 @@ enum class FullSegments : uint8_t {
   kUntested,  // small packets do not arrive either, or the peer closed the connection
   kArrive,
   kLost,
+  kUnconfirmed,  // the first connection lost them, and the second gave no result
 };
 
 // Tests only the outbound direction. Blocks for at most six times `timeout`.
