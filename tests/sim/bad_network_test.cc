@@ -133,6 +133,21 @@ TEST(BrokenLink, TheReachQueryAgreesWithTheWarning) {
   });
 }
 
+TEST(BrokenLink, TheReachQueryShowsALinkThatHealsOnlyForTcp) {
+  ForEachSeed(4, 10, [](World& world) {
+    const auto warns = [&] { return !world.core(0).standing().relayed.empty(); };
+    world.network().CutBoth(0, 1);
+    ASSERT_TRUE(world.RunUntil(warns, Duration::Minutes(1)));
+    LinkQuality only_tcp;
+    only_tcp.drops_datagrams = true;
+    world.network().Set(0, 1, only_tcp);
+    world.network().Set(1, 0, only_tcp);
+    world.network().MendAll();
+    ASSERT_TRUE(world.RunUntil([&] { return !warns(); }, Duration::Minutes(1)));
+    EXPECT_EQ(AskReach(world), Reach::kStream);
+  });
+}
+
 TEST(BrokenLink, APartialPartitionSettlesAndBlamesNoAddress) {
   ForEachSeed(16, 3, [](World& world) {
     CutOffFirst(world, 7, 1);

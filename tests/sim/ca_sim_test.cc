@@ -231,6 +231,23 @@ TEST(CaSim, AHostThatHasWithdrawnRefusesTheKeyUntilItIsAddedAgain) {
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
+TEST(CaSim, AddingAnIssuerWhoseWithdrawalWasMissedSendsTheKeyAtOnce) {
+  CaCluster cluster(1, 2, 2);
+  Host& host = cluster.hosts[1];
+  CaNode& sender = *cluster.NodeOf("gw-0");
+  const IssuerEntry entry = Issuers(sender.Trust()->record()).at(1);
+  host.side = 1;
+  cluster.DeleteKey(host);
+  ASSERT_TRUE(cluster.Wait(10'000, [&] {
+    return StateOf(entry, cluster.NodeOf(host.name)->Trust()->record()) == IssuerState::kWithdrawn;
+  }));
+  host.side = 0;
+  ASSERT_EQ(StateOf(entry, sender.Trust()->record()), IssuerState::kActive);
+  const auto [is_done, reason] = sender.issuers().Add(host.name).value();
+  EXPECT_TRUE(is_done) << reason;
+  EXPECT_TRUE(cluster.HasKey(host));
+}
+
 TEST(CaSim, AnAcceptedRotationSurvivesACrashAndTheLossOfTheKey) {
   CaCluster cluster(1, 2, 1);
   cluster.RotateCa(cluster.hosts[0]);
