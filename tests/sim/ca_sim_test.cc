@@ -242,6 +242,8 @@ TEST(CaSim, AddingAnIssuerWhoseWithdrawalWasMissedSendsTheKeyAtOnce) {
     return StateOf(entry, cluster.NodeOf(host.name)->Trust()->record()) == IssuerState::kWithdrawn;
   }));
   host.side = 0;
+  // The sender sees the host again before their records have been synced.
+  sender.SetMember(host.name, {.certificate = cluster.NodeOf(host.name)->certificate()});
   ASSERT_EQ(StateOf(entry, sender.Trust()->record()), IssuerState::kActive);
   const auto [is_done, reason] = sender.issuers().Add(host.name).value();
   EXPECT_TRUE(is_done) << reason;
