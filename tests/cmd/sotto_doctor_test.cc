@@ -111,6 +111,11 @@ TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
 }
 
+TEST_F(DoctorTest, NamesTheMembersWhoseMtuItCouldNotTest) {
+  const RunResult result = Run({"doctor", "--only", "mtu"});
+  EXPECT_TRUE(Has(result.out, "could not test gw-3")) << result.out;
+}
+
 TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
   DropLargePackets();
   // The first connection keeps the filter that it has inherited.

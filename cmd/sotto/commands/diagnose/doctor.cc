@@ -232,12 +232,13 @@ class Doctor {
       probes.emplace_back(member.name, std::async(ProbeFullSegments, *address, kSegmentTimeout));
     }
     size_t reached = 0;
-    std::vector<std::string> lost, unconfirmed;
+    std::vector<std::string> lost, unconfirmed, untested;
     for (auto& [name, probe] : probes) {
       const FullSegments result = probe.get();
       reached += result == FullSegments::kArrive;
       if (result == FullSegments::kLost) lost.push_back(name);
       if (result == FullSegments::kUnconfirmed) unconfirmed.push_back(name);
+      if (result == FullSegments::kUntested) untested.push_back(name);
     }
     if (!lost.empty()) {
       std::ranges::sort(lost);
@@ -260,6 +261,8 @@ class Doctor {
     if (finding.level != Level::kOk) return finding;
     if (reached == 0) return {Level::kSkipped, "no member accepted a TCP connection", {}};
     finding.text += "; full-size packets reached " + Plural(reached, "member") + " (outbound only)";
+    std::ranges::sort(untested);
+    if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);
     return finding;
   }
 
@@ -267,7 +270,7 @@ class Doctor {
     int least = 65'536;
     std::string where;
     for (const api::Member& member : members) {
-      if (member.self || member.state == "dead") continue;
+      if (member.self || member.state == "dead" || member.state == "left") continue;
       for (const std::string& address : member.addresses) {
         const int mtu = MtuTo(address);
         if (mtu == 0 || mtu >= least) continue;
