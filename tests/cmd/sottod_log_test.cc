@@ -238,8 +238,10 @@ TEST_F(LogTest, AHintHasTheValuesOfThisNode) {
   config.gossip.bind = {"127.0.0.1:7952"};
   config.admin.socket = "/srv/a/admin.sock";
   const RealValues values = RealValuesOf(config);
-  EXPECT_EQ(Advise(FindCode("ADDRESS_IN_USE")->fix, values),
-            "Find the process with `ss -lntup sport = :7952`.");
+  EXPECT_THAT(Advise(FindCode("STREAMS_EXHAUSTED")->fix, values),
+              HasSubstr("`ss -tn sport = :7952`"));
+  // The port in use can also be that of DNS or HTTP.
+  EXPECT_THAT(Advise(FindCode("ADDRESS_IN_USE")->fix, values), Not(HasSubstr("7952")));
   EXPECT_THAT(Advise(FindCode("DAEMON_UNREACHABLE")->fix, values),
               HasSubstr("unix:/srv/a/admin.sock"));
   EXPECT_THAT(Advise(FindCode("ADMIN_FOLDER_UNSAFE")->fix, values), HasSubstr(" /srv/a"));
