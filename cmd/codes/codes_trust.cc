@@ -19,7 +19,7 @@ constexpr CodeInfo kTrustPages[] = {
      "Use the form 10.0.3.11:7950 or [fd00::1]:7950."},
     {"ADDRESS_IN_USE", "Another process is already using the port.",
      "Another sottod is running, or the previous one has not exited yet.",
-     "Run `ss -lntup`, and find the process on the port that the message names."},
+     "Find the process with `ss -lntup`. Stop it, or configure another port."},
     {"ADDRESS_LOOPBACK", "The advertised address is a loopback address.",
      "Only nodes on the same host can reach a loopback address.",
      "This is fine for a test on one host. Otherwise, set gossip.advertise to an address from `ip "
