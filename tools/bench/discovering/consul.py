@@ -16,7 +16,7 @@ from discovering.cluster import ServiceCluster, wait_for
 from faulting.clusters import Cluster
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tests/examples"))
-import conda  # type: ignore[import]  # noqa: E402
+import conda  # noqa: E402
 
 ADAPTER_PORT = 8501
 CONSUL_PORT = 8500
