@@ -33,6 +33,7 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
 #include "store/files/state_directory.h"
 
