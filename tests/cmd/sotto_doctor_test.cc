@@ -27,6 +27,16 @@ bool Has(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
+// A member list in which gw-1 is this node. gw-2, gw-3 and so on have the given states.
+std::string MembersAt(const std::string& address, const std::vector<std::string>& states) {
+  std::string json = R"({"schema":"sotto.members/1","data":[{"name":"gw-1","self":true})";
+  for (size_t i = 0; i < states.size(); ++i) {
+    json += R"(,{"name":"gw-)" + std::to_string(i + 2) + R"(","state":")" + states[i] +
+            R"(","addresses":[")" + address + R"("]})";
+  }
+  return json + "]}";
+}
+
 class DoctorTest : public ::testing::Test {
  protected:
   DoctorTest() {
@@ -46,6 +56,15 @@ class DoctorTest : public ::testing::Test {
     words.insert(words.begin(), {"--target", "unix:" + dir_.File("admin.sock"), "--config",
                                  dir_.File("none.toml")});
     return RunSotto(words);
+  }
+  // Runs the mtu check for members with these states. They all have the peer's address.
+  RunResult CheckMtuOf(const std::vector<std::string>& states) {
+    const TempDir dir;
+    FakeDaemon daemon(dir.File("s"));
+    daemon.Answer("GET /v1/members",
+                  MembersAt("127.0.0.1:" + std::to_string(peer_.local_endpoint().port()), states));
+    return RunSotto(
+        {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "mtu"});
   }
   // The peer's socket drops packets of more than 1,200 bytes.
   void DropLargePackets() {
@@ -109,11 +128,25 @@ TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
+  EXPECT_TRUE(Has(result.out, "could not test gw-3")) << result.out;
+}
+
+TEST_F(DoctorTest, NamesEachMemberBehindAnMtuBlackHoleUnlessItHasLeft) {
+  DropLargePackets();
+  const RunResult result = CheckMtuOf({"alive", "dead", "left"});
+  EXPECT_EQ(result.exit, 1);
+  EXPECT_TRUE(Has(result.out, "gw-2") && Has(result.out, "gw-3")) << result.out;
+  EXPECT_FALSE(Has(result.out, "could not")) << result.out;
+  EXPECT_FALSE(Has(result.out, "gw-4")) << result.out;
 }
 
 TEST_F(DoctorTest, NamesTheMembersWhoseMtuItCouldNotTest) {
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_TRUE(Has(result.out, "could not test gw-3")) << result.out;
+  EXPECT_FALSE(Has(result.out, "gw-4")) << "gw-4 is dead: " << result.out;
+  peer_.close();
+  const RunResult none = Run({"doctor", "--only", "mtu"});
+  EXPECT_TRUE(Has(none.out, "could not test gw-2")) << none.out;
 }
 
 TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
@@ -137,13 +170,7 @@ TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
   boost::asio::ip::tcp::socket filler(io_);
   filler.connect(peer_.local_endpoint());
   // A host that cannot join lists only dead members.
-  FakeDaemon alone(dir_.File("s"));
-  alone.Answer("GET /v1/members",
-               R"({"schema":"sotto.members/1","data":[{"name":"gw-2","state":"dead",)"
-               R"("addresses":["127.0.0.1:)" +
-                   std::to_string(peer_.local_endpoint().port()) + R"("]}]})");
-  const RunResult result = RunSotto(
-      {"--target", dir_.File("s"), "--config", dir_.File("none.toml"), "doctor", "--only", "mtu"});
+  const RunResult result = CheckMtuOf({"dead"});
   EXPECT_TRUE(Has(result.out, "full-size packets to gw-2 were lost")) << result.out;
   EXPECT_TRUE(Has(result.out, "0 failures, 1 warning")) << result.out;
 }
@@ -175,6 +202,32 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
   const RunResult outbound = ports("0.002", "null");
   EXPECT_EQ(outbound.exit, 1);
   EXPECT_TRUE(Has(outbound.out, "gw-1 -> gw-2: UDP reaches 10.0.3.12:7950")) << outbound.out;
+  const RunResult both = ports("null", "null");
+  for (const char* const part : {"gw-2 -> gw-1", "gw-1 -> gw-2", "10.0.3.11", "10.0.3.12"}) {
+    EXPECT_TRUE(Has(both.out, part)) << both.out;
+  }
+}
+
+TEST(Doctor, NamesSeveralBlockedTcpPaths) {
+  const auto ports = [](size_t others) {
+    const TempDir dir;
+    FakeDaemon daemon(dir.File("s"));
+    daemon.Answer("GET /v1/members",
+                  MembersAt("127.0.0.1:7950", std::vector<std::string>(others, "alive")));
+    daemon.Answer("GET /v1/reach?timeout_s=3.000000",
+                  R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
+    for (size_t i = 0; i < others; ++i) {
+      daemon.Answer("GET /v1/ping/gw-" + std::to_string(i + 2) + "?timeout_s=3.000000",
+                    R"({"schema":"sotto.ping/1","data":{"udp_s":0.001,"tcp_s":null}})");
+    }
+    return RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor",
+                     "--only", "ports"});
+  };
+  const RunResult two = ports(2);
+  EXPECT_EQ(two.exit, 1);
+  EXPECT_TRUE(Has(two.out, "gw-1 -> gw-2") && Has(two.out, "gw-1 -> gw-3")) << two.out;
+  EXPECT_FALSE(Has(ports(4).out, "not tested"));
+  EXPECT_TRUE(Has(ports(5).out, "The remaining members were not tested"));
 }
 
 TEST(Doctor, AMemberWithoutAReportIsNotCalledReachable) {

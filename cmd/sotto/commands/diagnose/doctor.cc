@@ -46,6 +46,8 @@ constexpr double kCertificateSoonS = 14 * 86'400.0;
 // How many members the ports check pings, and how many it may ask to ping this node.
 constexpr size_t kTcpPingsMax = 16;
 constexpr size_t kReversePingsMax = 3;
+// Each blocked path costs a ping timeout, so the ports check stops after this many.
+constexpr size_t kBlockedPathsMax = 4;
 // Long enough for three retransmissions, so that ordinary packet loss is not a black hole.
 constexpr std::chrono::seconds kSegmentTimeout{2};
 
@@ -56,6 +58,11 @@ enum class Level { kOk, kWarning, kFailure, kSkipped };
 struct Finding {
   Level level = Level::kOk;
   std::string text, fix;
+};
+
+struct TcpPath {
+  const api::Member* from;
+  const api::Member* to;
 };
 
 struct Check {
@@ -183,15 +190,19 @@ class Doctor {
     }
     std::shuffle(others.begin(), others.end(), std::mt19937(std::random_device()()));
     others.resize(std::min(others.size(), kTcpPingsMax));
+    std::vector<TcpPath> blocked;
     bool is_inbound_tested = false;
     for (size_t i = 0; i < std::min(others.size(), kReversePingsMax) && !is_inbound_tested; ++i) {
       const TcpPing inbound = PingTcp(others[i], /*reverse=*/true);
-      if (inbound == TcpPing::kBlocked) return TcpBlocked(others[i], self);
-      is_inbound_tested = inbound == TcpPing::kAnswered;
+      if (inbound == TcpPing::kBlocked) blocked.push_back({&others[i], &self});
+      is_inbound_tested = inbound != TcpPing::kUnknown;
     }
     for (const api::Member& other : others) {
-      if (PingTcp(other, /*reverse=*/false) == TcpPing::kBlocked) return TcpBlocked(self, other);
+      if (blocked.size() == kBlockedPathsMax) return TcpBlocked(blocked, /*stopped_early=*/true);
+      const TcpPing outbound = PingTcp(other, /*reverse=*/false);
+      if (outbound == TcpPing::kBlocked) blocked.push_back({&self, &other});
     }
+    if (!blocked.empty()) return TcpBlocked(blocked, /*stopped_early=*/false);
     if (is_inbound_tested) return {Level::kOk, reach_text, {}};
     return {Level::kOk, reach_text + "; inbound TCP to this node was not tested",
             "On another member, run: sotto ping " + ShellQuote(self.name)};
@@ -206,14 +217,23 @@ class Doctor {
     return data.udp_s ? TcpPing::kBlocked : TcpPing::kUnknown;
   }
 
-  static Finding TcpBlocked(const api::Member& from, const api::Member& to) {
-    const std::string& name = to.name;
-    const api::Strings& addresses = to.addresses;
-    const std::string address = addresses.empty() ? name : addresses[0];
-    return {Level::kFailure,
-            from.name + " -> " + name + ": UDP reaches " + address +
-                ", but TCP gets no reply. Joins, syncs and key transfers need TCP",
-            "Allow new inbound TCP connections to " + address + " in the firewall of " + name};
+  static Finding TcpBlocked(const std::vector<TcpPath>& paths, bool stopped_early) {
+    const auto address_of = [](const api::Member& member) {
+      return member.addresses.empty() ? member.name : member.addresses[0];
+    };
+    std::vector<std::string> names, rules;
+    for (const auto& [from, to] : paths) {
+      names.push_back(from->name + " -> " + to->name);
+      rules.push_back("to " + address_of(*to) + " in the firewall of " + to->name);
+    }
+    Finding finding{Level::kFailure,
+                    names[0] + ": UDP reaches " + address_of(*paths[0].to) +
+                        ", but TCP gets no reply. Joins, syncs and key transfers need TCP",
+                    "Allow new inbound TCP connections " + JoinWords(rules)};
+    names.erase(names.begin());
+    if (!names.empty()) finding.text += ". Also blocked: " + JoinWords(names);
+    if (stopped_early) finding.text += ". The remaining members were not tested";
+    return finding;
   }
 
   // Dead members are tested too, because a black hole can prevent a join.
@@ -224,32 +244,44 @@ class Doctor {
     std::shuffle(all.begin(), all.end(), std::mt19937(std::random_device()()));
     std::stable_partition(all.begin(), all.end(),
                           [](const api::Member& one) { return one.state != "dead"; });
-    std::vector<std::pair<std::string, std::future<FullSegments>>> probes;
+    std::vector<std::pair<const api::Member*, std::future<FullSegments>>> probes;
     for (const api::Member& member : all) {
       if (member.self || member.state == "left" || member.addresses.empty()) continue;
       const absl::StatusOr<Endpoint> address = ParseEndpoint(member.addresses[0]);
       if (!address.ok() || probes.size() == kTcpPingsMax) continue;
-      probes.emplace_back(member.name, std::async(ProbeFullSegments, *address, kSegmentTimeout));
+      probes.emplace_back(&member, std::async(ProbeFullSegments, *address, kSegmentTimeout));
     }
     size_t reached = 0;
     std::vector<std::string> lost, unconfirmed, untested;
-    for (auto& [name, probe] : probes) {
+    for (auto& [member, probe] : probes) {
       const FullSegments result = probe.get();
       reached += result == FullSegments::kArrive;
-      if (result == FullSegments::kLost) lost.push_back(name);
-      if (result == FullSegments::kUnconfirmed) unconfirmed.push_back(name);
-      if (result == FullSegments::kUntested) untested.push_back(name);
+      if (result == FullSegments::kLost) lost.push_back(member->name);
+      if (result == FullSegments::kUnconfirmed) unconfirmed.push_back(member->name);
+      // Dead members usually refuse connections, so they are not listed.
+      if (result == FullSegments::kUntested && member->state != "dead") {
+        untested.push_back(member->name);
+      }
     }
-    if (!lost.empty()) {
-      std::ranges::sort(lost);
-      return {Level::kFailure,
-              "small TCP packets reach " + JoinWords(lost) +
-                  ", but full-size packets are lost (an MTU black hole). Joins and syncs can hang",
-              "Lower the MTU of this host's interface to that of the path, or allow the ICMP "
-              "messages \"fragmentation needed\" and \"packet too big\""};
+    Finding finding = LookAtKernelMtu(all);
+    if (!lost.empty() || !unconfirmed.empty()) {
+      finding = FullSegmentsLost(std::move(lost), std::move(unconfirmed));
+    } else if (finding.level == Level::kOk && reached == 0) {
+      finding = {Level::kSkipped, "no member accepted a TCP connection", {}};
+    } else if (finding.level == Level::kOk) {
+      finding.text +=
+          "; full-size packets reached " + Plural(reached, "member") + " (outbound only)";
     }
-    if (!unconfirmed.empty()) {
-      std::ranges::sort(unconfirmed);
+    std::ranges::sort(untested);
+    if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);
+    return finding;
+  }
+
+  static Finding FullSegmentsLost(std::vector<std::string> lost,
+                                  std::vector<std::string> unconfirmed) {
+    std::ranges::sort(lost);
+    std::ranges::sort(unconfirmed);
+    if (lost.empty()) {
       return {Level::kWarning,
               "full-size packets to " + JoinWords(unconfirmed) +
                   " were lost, and a second connection failed. The cause can be packet loss or an "
@@ -257,13 +289,11 @@ class Doctor {
               "Run `sotto doctor --only mtu` again. If the warning repeats, check the path for "
               "packet loss and a small MTU"};
     }
-    Finding finding = LookAtKernelMtu(all);
-    if (finding.level != Level::kOk) return finding;
-    if (reached == 0) return {Level::kSkipped, "no member accepted a TCP connection", {}};
-    finding.text += "; full-size packets reached " + Plural(reached, "member") + " (outbound only)";
-    std::ranges::sort(untested);
-    if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);
-    return finding;
+    return {Level::kFailure,
+            "small TCP packets reach " + JoinWords(lost) +
+                ", but full-size packets are lost (an MTU black hole). Joins and syncs can hang",
+            "Lower the MTU of this host's interface to that of the path, or allow the ICMP "
+            "messages \"fragmentation needed\" and \"packet too big\""};
   }
 
   static Finding LookAtKernelMtu(const std::vector<api::Member>& members) {
@@ -279,7 +309,7 @@ class Doctor {
       }
     }
     if (where.empty())
-      return {Level::kSkipped, "there is no other live member to check the path MTU to", {}};
+      return {Level::kSkipped, "there is no other live member that this host has a route to", {}};
     const std::string text =
         "the smallest path MTU, to " + where + ", is " + std::to_string(least) + " bytes";
     if (least >= kWholeFrameBytes) return {Level::kOk, text, {}};
