@@ -198,6 +198,27 @@ TEST(CaSim, AResetDuringARetirementNamesTheHostsThatMustRejoin) {
   EXPECT_EQ(node.ca().Status().phase, CaPhase::kRejoining);
 }
 
+TEST(CaSim, OverlappingCommandsAllRestoreADeletedKey) {
+  // In seeds 785 and 845, a "sent" entry replaces the withdrawal that a command has just received.
+  const uint64_t first = Setting("SIM_SEED", 780);
+  for (uint64_t seed = first; seed < first + Setting("SIM_SEEDS", 70); ++seed) {
+    CaCluster cluster(seed, 3, 3);
+    cluster.DeleteKey(cluster.hosts[2]);
+    ASSERT_TRUE(cluster.Wait(10'000, [&] { return !cluster.HasKey(cluster.hosts[2]); }));
+    int finished = 0;
+    for (const char* const issuer : {"gw-0", "gw-1", "gw-0", "gw-1"}) {
+      CaNode* const node = cluster.NodeOf(issuer);
+      node->After(cluster.Between(0, 1'000), [&, node] {
+        const auto [is_done, reason] = node->issuers().Add("gw-2").value();
+        EXPECT_TRUE(is_done) << "SIM_SEED=" << seed << ": " << reason;
+        EXPECT_TRUE(cluster.HasKey(cluster.hosts[2])) << "SIM_SEED=" << seed;
+        ++finished;
+      });
+    }
+    ASSERT_TRUE(cluster.Wait(60'000, [&] { return finished == 4; }));
+  }
+}
+
 TEST(CaSim, AnIssuerThatLostItsKeyInAPartitionCanBeAddedAgain) {
   for (const int64_t cut_off_ms : {100, 10'000}) {  // it looks alive, or dead
     CaCluster cluster(1, 2, 2);

@@ -36,7 +36,8 @@ absl::Status Pending(std::string_view why) {
 }
 
 absl::Status KeyWasDeleted(const IssuerEntry& receiver) {
-  return Pending(receiver.name + " no longer has the CA key");
+  return CodedError(absl::StatusCode::kAborted, codes::kIssuerPending,
+                    receiver.name + " no longer has the CA key");
 }
 
 std::string AnswerOf(const absl::StatusOr<std::string>& result) {
@@ -99,29 +100,40 @@ absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::str
   return answer;
 }
 
-// Several transfers to one receiver can overlap. The first key that arrives uses up the offer, and
-// a late "sent" entry replaces the confirmation. In both cases the receiver has the key, so it
-// answers another request for an offer with a confirmation.
-absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
-  const Instant deadline = env_.Now() + kRetryWithin;
+// Overlapping transfers share one offer, and the first key that arrives uses it up. The receiver
+// then has the key, so it answers another request for an offer with a confirmation.
+absl::StatusOr<std::string> CaKeyExchange::Exchange(const Issuer& issuer,
+                                                    const IssuerEntry& receiver, Instant deadline) {
   const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
   SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
-  if (answer.front() == kOffer) {
-    SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
-    if (answer.front() == kError && env_.Sleep(kRetryPause)) {
-      const absl::StatusOr<std::string> again = ask_for_offer();
-      if (again.ok() && again->front() == kConfirmation) answer = *again;
-    }
+  if (answer.front() != kOffer) return answer;
+  SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
+  if (answer.front() == kError && env_.Sleep(kRetryPause)) {
+    absl::StatusOr<std::string> again = ask_for_offer();
+    if (again.ok() && again->front() == kConfirmation) return again;
   }
+  return answer;
+}
+
+// A "sent" entry of an overlapping transfer can replace the receiver's confirmation or its
+// withdrawal. Send then repeats the exchange, which sends the key if the receiver lacks it.
+absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
+  const Instant deadline = env_.Now() + kRetryWithin;
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Exchange(issuer, receiver, deadline));
   for (int retries = 0; answer.front() == kConfirmation; ++retries) {
-    SOTTO_RETURN_IF_ERROR(env_.SpreadRecord(answer.substr(1), kTimeout).status());
-    const std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
+    if (answer.size() > 1) SOTTO_RETURN_IF_ERROR(env_.MergeRecord(answer.substr(1)));
+    const TrustStoreRef trust = env_.Trust();
+    // Spreads the newest entry. The receiver must see a "sent" entry before it can replace it.
+    Store(trust->record().LineOf(kIssuerKind, SubjectOf(receiver)), deadline).IgnoreError();
+    std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
+    // A "sent" entry that arrived meanwhile is another transfer's, and does not undo the answer.
+    if (state == IssuerState::kSent) state = StateOf(receiver, trust->record());
     if (state == IssuerState::kActive) return absl::OkStatus();
     if (state == IssuerState::kWithdrawn) return KeyWasDeleted(receiver);
     if (retries == kConfirmationRetriesMax) break;
     // A crashed member delays each record past the deadline, so the first retry ignores it.
     if (!(retries == 0 ? env_.Sleep(kRetryPause) : PauseForRetry(deadline))) break;
-    SOTTO_ASSIGN_OR_RETURN(answer, ask_for_offer());
+    SOTTO_ASSIGN_OR_RETURN(answer, Exchange(issuer, receiver, deadline));
   }
   return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
                                                            : " has not confirmed the key yet"));

@@ -33,6 +33,7 @@ class CaKeyExchange {
   // Signs `entry` and spreads it. STATE_UNWRITABLE: no member confirmed that it is on disk.
   absl::Status Record(const Issuer& issuer, const IssuerEntry& entry);
   // OK: `receiver` has the key on disk. CA_KEY_REJECTED, ISSUER_PENDING, and the codes of Record.
+  // The status is ABORTED if the receiver has withdrawn.
   absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
 
  private:
@@ -41,9 +42,12 @@ class CaKeyExchange {
   absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
   // OK: at least one member has `line` on disk.
   absl::Status Store(const std::string& line, Instant deadline);
-  // Both return the receiver's answer, which is not empty. It may be a refusal.
+  // These return the receiver's answer, which is not empty. It may be a refusal.
   absl::StatusOr<std::string> Ask(const std::string& name, std::string_view topic,
                                   std::string_view body, Instant deadline);
+  // Asks for an offer, and sends the key if the receiver makes one.
+  absl::StatusOr<std::string> Exchange(const Issuer& issuer, const IssuerEntry& receiver,
+                                       Instant deadline);
   absl::StatusOr<std::string> SendKey(const Issuer& issuer, const IssuerEntry& receiver,
                                       const std::string& offer, Instant deadline);
 

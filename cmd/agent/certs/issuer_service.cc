@@ -267,8 +267,14 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
   }
   const bool is_reachable = CanReceiveKey(Facts(), receiver);
-  if (is_reachable && Transfer(issuer, receiver).ok()) return IssuerOutcome{true, ""};
-  const bool has_withdrawn = StateOf(receiver, env_.Trust()->record()) == IssuerState::kWithdrawn;
+  bool has_withdrawn = false;
+  if (is_reachable) {
+    const absl::Status status = Transfer(issuer, receiver);
+    if (status.ok()) return IssuerOutcome{true, ""};
+    // Another command may already have replaced the withdrawal in the record.
+    has_withdrawn = absl::IsAborted(status);
+  }
+  has_withdrawn |= StateOf(receiver, env_.Trust()->record()) == IssuerState::kWithdrawn;
   if (state == IssuerState::kActive || has_withdrawn) {
     // The entry may be stale. This makes the daemons retry until the host confirms.
     IssuerEntry wanted = receiver;

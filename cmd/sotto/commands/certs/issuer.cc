@@ -30,8 +30,8 @@ struct IssuerFlags {
   bool replace = false;
 };
 
-// The daemon waits for up to seven answers of 3 s each.
-constexpr double kTransferTimeoutS = 30;
+// If a member has crashed, the daemon can wait 3 s at each of about ten steps.
+constexpr double kTransferTimeoutS = 60;
 
 // The recovery file as PEM. "-" is standard input.
 absl::StatusOr<SecretBytes> ReadRecovery(Context& context, const std::string& path) {
