@@ -2,6 +2,7 @@
 // them.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <vector>
@@ -501,6 +502,26 @@ TEST(ProtocolQueries, ReachTellsHowEachMemberWasHeard) {
   EXPECT_EQ(*reach, (std::vector<Reach>{Reach::kDatagram, Reach::kStream, Reach::kNothing,
                                         Reach::kNotAsked, Reach::kDatagram}));
   EXPECT_FALSE(DecodeReach(payload, std::vector<std::string>{"a", "b", "c", "me", "x"}));
+}
+
+TEST(ProtocolQueries, ReachReportsNoFaultWhileTheFirstProbeIsOpen) {
+  CoreDriver me;
+  me.Meet({"a", "b"});
+  me.Answer("a");
+  // The stream ping follows an unanswered datagram, so the probe of "b" has started.
+  const auto probes_b = [](const SendStreamPing& ping) { return ping.to->subject == "b"; };
+  for (int step = 0; step < 1'000 && std::ranges::none_of(me.stream_pings, probes_b); ++step) {
+    me.RunFor(Duration::Millis(10));
+  }
+  ASSERT_TRUE(std::ranges::any_of(me.stream_pings, probes_b));
+  me.Forget();
+  me.Tell("a", QueryOf("a", 1, "_sotto/reach"));
+  const auto answers = me.SentStatements(StatementKind::kAnswer, "me", "a");
+  ASSERT_EQ(answers.size(), 1u);
+  const auto reach = DecodeReach(std::get<SaidAnswer>(*answers[0]->said).payload,
+                                 std::vector<std::string>{"a", "b", "me"});
+  ASSERT_TRUE(reach);
+  EXPECT_EQ(reach->at(1), Reach::kNotAsked);
 }
 
 TEST(Reach, HoldsAsManyAsAnAnswer) {

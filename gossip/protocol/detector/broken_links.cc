@@ -89,7 +89,7 @@ void BrokenLinks::Retest() {
     }
     if (IsConfirmed(link)) {
       // `_sotto/reach` would otherwise report the link as working for three more probes.
-      member.asked = true;
+      member.first_probe = MemberEntry::FirstProbe::kEnded;
       member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
     }
     if (!may_search || link.unanswered == 1 || LivingRelay(link.relay)) continue;

@@ -20,9 +20,11 @@ constexpr int kRepeatsPerTimeout = 8;
 // again gives the probe's nonce.
 uint64_t RepeatNonce(uint64_t nonce) { return ~nonce; }
 
+using FirstProbe = MemberEntry::FirstProbe;
+
 // Updates what `_sotto/reach` reports.
 void NoteProbed(MemberEntry& member) {
-  member.asked = true;
+  if (member.first_probe == FirstProbe::kNone) member.first_probe = FirstProbe::kOpen;
   if (member.probes_since_datagram < UINT8_MAX) ++member.probes_since_datagram;
   if (member.probes_since_stream < UINT8_MAX) ++member.probes_since_stream;
 }
@@ -116,7 +118,10 @@ Probe Prober::Close(uint64_t nonce) {
   ctx_.Cancel(TimerKind::kProbeEnd, nonce);
   ctx_.Cancel(TimerKind::kProbeRepeat, nonce);
   ctx_.Cancel(TimerKind::kLookAhead, nonce);
-  return probes_.Take(nonce).value();
+  Probe probe = probes_.Take(nonce).value();
+  MemberEntry* member = members_.Find(probe.member);
+  if (member && member->first_probe == FirstProbe::kOpen) member->first_probe = FirstProbe::kEnded;
+  return probe;
 }
 
 Duration Prober::TimeoutOf(const MemberEntry& member) const {

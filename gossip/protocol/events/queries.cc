@@ -26,7 +26,7 @@ constexpr int kReceiptsPerS = 64;
 Reach ReachOf(const MemberEntry& member) {
   constexpr uint8_t kRecentProbes = 3;
   if (member.probes_since_datagram <= kRecentProbes) return Reach::kDatagram;
-  if (!member.asked) return Reach::kNotAsked;
+  if (member.first_probe != MemberEntry::FirstProbe::kEnded) return Reach::kNotAsked;
   return member.probes_since_stream <= kRecentProbes ? Reach::kStream : Reach::kNothing;
 }
 

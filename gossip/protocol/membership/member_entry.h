@@ -89,7 +89,8 @@ struct MemberEntry {
   bool must_hello = false;  // it has not answered although it should know us: it may not
 
   // Probes of it since it acked a datagram, or at least a stream reached it; for `_sotto/reach`.
-  bool asked = false;
+  enum class FirstProbe : uint8_t { kNone, kOpen, kEnded };
+  FirstProbe first_probe = FirstProbe::kNone;
   uint8_t probes_since_datagram = UINT8_MAX;
   uint8_t probes_since_stream = UINT8_MAX;
 

@@ -160,7 +160,7 @@ void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
     member.hello_after = ctx_.now;
     member.rtt.reset();
     member.view.reset();
-    member.asked = false;
+    member.first_probe = MemberEntry::FirstProbe::kNone;
     member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
   }
   member.alive = alive;
