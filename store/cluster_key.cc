@@ -50,7 +50,7 @@ absl::StatusOr<RowValue> ReadRow(SystemsTable& table, std::string_view cluster) 
                                  ". Import the cluster key with `sotto keys import --from FILE`"));
 }
 
-absl::StatusOr<StoredKey> KeyOfRow(SystemsTable& table, RowValue row, std::string_view cluster,
+absl::StatusOr<StoredKey> ParseRow(SystemsTable& table, RowValue row, std::string_view cluster,
                                    const KeyPolicy& policy) {
   absl::StatusOr<ClusterKeyRef> key = ParseClusterKey(row.value, cluster, policy);
   const std::optional<KekId> kek = WrappingKekOf(row.value);
@@ -186,7 +186,7 @@ absl::StatusOr<ClusterKeyRef> ParseClusterKeyText(std::string_view text, std::st
 absl::StatusOr<StoredKey> LoadClusterKey(SystemsTable& table, std::string_view cluster,
                                          const KeyPolicy& policy) {
   SOTTO_ASSIGN_OR_RETURN(RowValue row, ReadRow(table, cluster));
-  return KeyOfRow(table, std::move(row), cluster, policy);
+  return ParseRow(table, std::move(row), cluster, policy);
 }
 
 absl::StatusOr<StoredKey> LoadOrCreateClusterKey(SystemsTable& table, std::string_view cluster,
@@ -202,7 +202,7 @@ absl::StatusOr<StoredKey> LoadOrCreateClusterKey(SystemsTable& table, std::strin
   if (!held.ok()) return held.status();
   // What the table holds counts, not what we drew: another process may have been first.
   SOTTO_ASSIGN_OR_RETURN(StoredKey stored,
-                         KeyOfRow(table, {row, *std::move(held)}, cluster, policy));
+                         ParseRow(table, {row, *std::move(held)}, cluster, policy));
   stored.created = created;
   return stored;
 }

@@ -22,10 +22,10 @@ SOTTO_COPTS = [
 })
 
 # For the core, which simulations run through millions of steps: optimised in every build.
-SOTTO_CORE_COPTS = SOTTO_COPTS + [
-    "-O2",
-    "-Wno-restrict",
-]
+SOTTO_CORE_COPTS = SOTTO_COPTS + ["-Wno-restrict"] + select({
+    "//tools:optimised": ["-O2"],
+    "//conditions:default": ["-O1"],
+})
 
 # For the shipped programs. GNU ld lacks the option, so only sotto's own .bazelrc turns it on.
 SOTTO_PROGRAM_LINKOPTS = select({

@@ -19,7 +19,7 @@ class _Quiet(dict):
         return lambda *args, **kwargs: []
 
 
-def _targets_of(root, package):
+def _targets_of(root, package, found_units=None):
     found = {}
     folder = os.path.join(root, package)
 
@@ -37,8 +37,13 @@ def _targets_of(root, package):
     def cc_library(name, srcs=(), hdrs=(), deps=(), **_):
         found[name] = (list(srcs) + list(hdrs), list(deps))
 
-    def sotto_library(name, files=("**/*.cc", "**/*.h"), exclude=(), deps=(), **_):
-        cc_library(name, srcs=glob(files, exclude), deps=deps)
+    def sotto_library(name, files=("**/*.cc", "**/*.h"), exclude=(), deps=(), units=(), **_):
+        rest = glob(files, exclude)
+        cc_library(name, srcs=rest, deps=deps)
+        if found_units is not None:
+            for matches in map(glob, [*units, ["**"]]):
+                found_units.append([f"{package}/{file}" for file in rest if file in matches])
+                rest = [file for file in rest if file not in matches]
 
     scope = _Quiet(cc_library=cc_library, cc_binary=cc_library, sotto_proto_library=cc_library,
                    sotto_library=sotto_library, glob=glob,
@@ -48,6 +53,13 @@ def _targets_of(root, package):
     with open(path, encoding="utf-8") as file:
         exec(compile(file.read(), path, "exec"), scope)  # pylint: disable=exec-used
     return found
+
+
+def unity_units(root, package):
+    """The files of each unit that tools/library.bzl compiles for the package."""
+    units = []
+    _targets_of(root, package, units)
+    return units
 
 
 def _absolute(label, package):

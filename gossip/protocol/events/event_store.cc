@@ -21,7 +21,7 @@ const SaidEvent& EventOf(const Statement& statement) {
   return std::get<SaidEvent>(*statement.said);
 }
 
-bool IsNewer(const UserEvent& a, const UserEvent& b) {
+bool IsLater(const UserEvent& a, const UserEvent& b) {
   return std::tie(a.lamport, a.from, a.id) > std::tie(b.lamport, b.from, b.id);
 }
 
@@ -110,7 +110,7 @@ std::optional<UserEvent> EventCoalescer::Add(Instant now, UserEvent event) {
   const auto key = std::pair(event.name, event.replayed);
   const auto it = held_.find(key);
   if (it != held_.end()) {
-    if (IsNewer(event, it->second.event)) it->second.event = std::move(event);
+    if (IsLater(event, it->second.event)) it->second.event = std::move(event);
     return std::nullopt;
   }
   if (held_.size() >= kHeldMax) return event;

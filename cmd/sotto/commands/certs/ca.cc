@@ -238,7 +238,7 @@ bool IsFinished(const api::CaStatus& data) {
 }
 
 // The status once the rotation has finished or is stuck, or at the timeout.
-absl::StatusOr<api::Response<api::CaStatus>> Follow(Context& context, const ApiClient& client) {
+absl::StatusOr<api::Response<api::CaStatus>> WatchCa(Context& context, const ApiClient& client) {
   const auto deadline = Clock::now() + std::chrono::duration<double>(context.TimeoutOr(kWaitS));
   Clock::time_point moving = Clock::now();
   std::map<std::string, std::string> shown;
@@ -346,7 +346,7 @@ int RunRotate(Context& context, const CaFlags& flags) {
   }
   absl::StatusOr<RecoveryFile> file = Begin(context, *client, flags);
   if (!file.ok()) return context.Fail(file.status());
-  const auto envelope = Follow(context, *client);
+  const auto envelope = WatchCa(context, *client);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const api::CaStatus& data = envelope->data;
   if (!file->path.empty() && file->fingerprint != NewestOf(data) && data.phase != "resetting") {

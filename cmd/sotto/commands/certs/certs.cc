@@ -188,7 +188,7 @@ int RunList(Context& context, const CertsFlags& flags) {
 }
 
 // What FILE means: a path, a file here, or a name in one of the folders.
-std::string PathOf(const std::string& file, const CertsPlaces& places) {
+std::string CertificatePath(const std::string& file, const CertsPlaces& places) {
   std::error_code ignored;
   if (file.find('/') != std::string::npos || std::filesystem::is_regular_file(file, ignored)) {
     return file;
@@ -220,7 +220,7 @@ void PrintCertificate(std::ostream& out, const json::object& one) {
 int RunShow(Context& context, const CertsFlags& flags) {
   const auto places = PlacesOf(context, flags);
   if (!places.ok()) return context.Fail(places.status());
-  const std::string path = PathOf(flags.file, *places);
+  const std::string path = CertificatePath(flags.file, *places);
   // A path means exactly that file.
   const bool is_path = path == flags.file;
   if (is_path && IsReplaced(path, *places)) {

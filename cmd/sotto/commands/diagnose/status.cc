@@ -39,7 +39,7 @@ uint64_t SumOf(const api::Map<uint64_t>& counters) {
 }
 
 // "0 dropped", or "31 dropped (bad_tag 30, decode 1)".
-std::string DropsText(const api::Map<uint64_t>& dropped) {
+std::string DropsLine(const api::Map<uint64_t>& dropped) {
   std::string reasons;
   for (const auto& [key, value] : dropped) {
     if (value == 0) continue;
@@ -122,7 +122,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   line("members", MembersText(data));
   line("key", KeyInUseText(data.key));
   line("messages", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
-                       DropsText(frames.dropped));
+                       DropsLine(frames.dropped));
   line("database", StoreText(data.store));
   line("TLS", CertificateText(data.certificate));
   const std::vector<api::Handler>& handlers = data.handlers;

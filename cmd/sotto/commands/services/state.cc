@@ -29,6 +29,8 @@
 namespace sotto::cli {
 namespace {
 
+using Clock = std::chrono::steady_clock;
+
 // No argument can contain a NUL byte, so this differs from an empty value.
 constexpr std::string_view kNoValue("\0", 1);
 
@@ -240,7 +242,6 @@ class StateWatcher {
 };
 
 absl::Status WatchState(Context& context, const StateFlags& flags) {
-  using Clock = std::chrono::steady_clock;
   SOTTO_ASSIGN_OR_RETURN(const api::StateRequest request, StateRequestOf(flags));
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   StateWatcher watcher(context, flags.count);
