@@ -10,7 +10,7 @@
 #include "cmd/config/reference.h"
 #include "cmd/manual/man_page.h"
 #include "cmd/manual/pages.h"
-#include "tests/cmd/fake_daemon.h"
+#include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/read_file.h"
 
 namespace sotto {

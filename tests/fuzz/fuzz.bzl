@@ -1,5 +1,6 @@
 """Fuzz targets that are plain tests too."""
 
+load("@rules_cc//cc:defs.bzl", "cc_test")
 load("//tools:copts.bzl", "SOTTO_COPTS")
 
 def sotto_fuzz(name, srcs, deps = [], size = "small", **kwargs):
@@ -11,7 +12,7 @@ def sotto_fuzz(name, srcs, deps = [], size = "small", **kwargs):
     Otherwise it replays the seeds and a fixed number of seeded mutations of them, as a test.
     """
     folder = native.package_name() + "/corpus/" + name
-    native.cc_test(
+    cc_test(
         name = name,
         size = size,
         srcs = srcs,
@@ -27,6 +28,7 @@ def sotto_fuzz(name, srcs, deps = [], size = "small", **kwargs):
             "//conditions:default": [],
         }),
         linkstatic = True,
+        tags = ["extended"],
         deps = deps + select({
             "//tests/fuzz:fuzzing": [],
             "//conditions:default": ["//tests/fuzz:replay_main"],

@@ -4,14 +4,16 @@ Most of a test file's compile time goes to headers and templates that its neighb
 group of thirteen files compiles four times faster than the files do one by one.
 """
 
+load("@rules_cc//cc:defs.bzl", "cc_binary")
 load("//tools:copts.bzl", "SOTTO_COPTS")
+load(":command_test.bzl", "command_test", "suite_tags")
 
 # Each file's unnamed namespace gets an inner namespace, so two files can define the same name.
 _JOIN = """
 for source in $(SRCS); do
   echo "#line 1 \\"$$source\\""
-  sed -e "s/^namespace {\\$$/namespace { namespace $$(basename $$source .cc) {/" \\
-      -e 's|^}  // namespace$$|} }|' $$source
+  inner=$$(echo $$source | tr /. __)
+  sed -e "s/^namespace {\\$$/namespace { namespace $$inner {/" -e 's|^}  // namespace$$|} }|' $$source
 done >$@
 """
 
@@ -28,43 +30,52 @@ def joined_tests(name, tests):
 def test_group(
         name,
         deps,
-        small = [],
+        files = ["**/*_test.cc"],
+        exclude = [],
         medium = [],
         large = [],
         shards = {},
-        copts = SOTTO_COPTS,
         data = [],
-        tags = []):
+        tags = [],
+        tagged = {}):
     """Each test runs in its own process. A test that replaces a library function needs a cc_test.
+
+    The target of `dir/x_test.cc` is `dir/x_test`. A file that an earlier target of the package is
+    named after is left out, so the last group takes all remaining files, including new ones.
 
     Args:
       name: the shared program.
-      deps: the libraries of all files.
-      small: the tests of this size. The source of `x_test` is `x_test.cc`.
-      medium: likewise.
+      deps: the libraries of all files, besides //tests/support.
+      files: glob patterns of the test files.
+      exclude: glob patterns of files to leave out.
+      medium: the tests of this size. A test is small unless it is listed.
       large: likewise.
       shards: the shard count of each test that has one.
-      copts: the compiler flags.
       data: the files that the tests read or run.
-      tags: the tags of each test.
+      tags: the tags of all tests (command_test.bzl).
+      tagged: maps a further tag to the tests that have it.
     """
-    joined_tests(name, small + medium + large)
-    native.cc_binary(
+    tests = [file[:-len(".cc")] for file in native.glob(files, exclude, allow_empty = False)]
+    tests = [test for test in tests if not native.existing_rule(test)]
+    for listed in [medium, large, shards] + tagged.values():
+        for test in listed:
+            if test not in tests:
+                fail("%s.cc is not a file of the group %s" % (test, name))
+    joined_tests(name, tests)
+    cc_binary(
         name = name,
         testonly = True,
         srcs = [name + ".cc"],
-        copts = copts,
+        copts = SOTTO_COPTS,
         data = data,
-        deps = deps + ["//tests/support:group_main"],
+        deps = deps + ["//tests/support", "//tests/support:group_main"],
     )
-    for size, tests in [("small", small), ("medium", medium), ("large", large)]:
-        for test in tests:
-            native.sh_test(
-                name = test,
-                size = size,
-                srcs = [name],
-                args = ["--source=%s/%s.cc" % (native.package_name(), test)],
-                data = [name],
-                shard_count = shards.get(test),
-                tags = tags,
-            )
+    for test in tests:
+        command_test(
+            name = test,
+            size = "large" if test in large else "medium" if test in medium else "small",
+            command = "exec {0}/{1} --source={0}/{2}.cc".format(native.package_name(), name, test),
+            data = [name],
+            shard_count = shards.get(test),
+            tags = suite_tags(tags + [tag for tag in tagged if test in tagged[tag]]),
+        )

@@ -1,0 +1,35 @@
+"""Runs a file of Python unittest cases, and reports each case to Bazel."""
+
+load(":command_test.bzl", "command_test", "suite_tags")
+
+PROGRAMS = ["//cmd/sotto", "//cmd/sottod"]
+
+# Debian's Python packages are for /usr/bin/python3, which may not be the first on PATH.
+_RUN = """\
+export SOTTO_BIN="$PWD/cmd" PYTHONDONTWRITEBYTECODE=1
+{enter}
+exec /usr/bin/python3 tests/support/run_unittest.py {source}"""
+
+def python_test(name, data = [], tags = [], size = "medium", reads_whole_tree = False, **kwargs):
+    """A test of the cases in <name>.py. It can import its package's modules and tests/support.
+
+    Args:
+      name: the test.
+      data: the other files that it imports, reads or runs, such as PROGRAMS.
+      tags: `extended`, or what it needs (command_test.bzl).
+      size: decides the timeout.
+      reads_whole_tree: the test runs in the source tree, and its result is never cached.
+      **kwargs: passed to the test rule.
+    """
+    command_test(
+        name = name,
+        size = size,
+        command = _RUN.format(
+            enter = 'cd "$(dirname "$(realpath WORKSPACE)")"' if reads_whole_tree else "",
+            source = "%s/%s.py" % (native.package_name(), name),
+        ),
+        data = [name + ".py", "//:WORKSPACE", "//tests/support:python"] + data +
+               native.glob(["*.py"], exclude = ["*_test.py"], allow_empty = True),
+        tags = suite_tags(tags) + ["python"] + (["external"] if reads_whole_tree else []),
+        **kwargs
+    )
