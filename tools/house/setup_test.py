@@ -98,6 +98,10 @@ class Setup(unittest.TestCase):
         self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-16"})
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
 
+    def test_the_default_suite_needs_no_server_or_browser(self) -> None:
+        self.assertFalse(set(self.run_setup("check", "--list")[1].split())
+                         & {"postgresql", "mariadb-server", "prometheus", "chromium", "systemd"})
+
     def test_only_ci_installs_linters_and_packaging_tools(self) -> None:
         check, package, ci, release, everything = (
             set(self.run_setup(name, "--list")[1].split())
@@ -120,7 +124,7 @@ class Setup(unittest.TestCase):
         self.assertEqual(self.run_setup("build", "--missing"), (1, "libabsl-dev\nlibpq-dev\n"))
         self.write("absent", "tcpdump\n")
         self.assertEqual(self.run_setup("build", "--missing"), (0, ""))
-        self.assertEqual(self.run_setup("check", "--missing"), (1, "tcpdump\n"))
+        self.assertEqual(self.run_setup("ci", "--missing"), (1, "tcpdump\n"))
 
     def test_nothing_is_asked_for_when_all_is_there(self) -> None:
         self.write("absent", "tcpdump\n")

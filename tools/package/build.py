@@ -26,8 +26,8 @@ def bazel(verb: str, *rest: str) -> list[str]:
 
 def build(config: str, targets: Iterable[str], more_flags: Iterable[str] = ()) -> str:
     """Builds the targets and returns the output directory."""
-    if snapshot := os.environ.get("SOTTO_BUILT"):  # see snapshot.py
-        return snapshot
+    if built := os.environ.get("SOTTO_BUILT"):  # tools/check has built the packages' targets there
+        return built
     # Otherwise an optimised build compiles everything twice, for the programs and for the archive.
     flags = [] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
     flags += [*stamp.bazel_flags(ROOT), *more_flags]

@@ -164,10 +164,10 @@ def _stage_portable(staged: str, machine: Machine) -> None:
            bundled.notices(machine, bundled.IN_PROGRAMS))
 
 
-def build_all(config: str, machine: Machine, *more_targets: str) -> str:
+def build_all(config: str, machine: Machine) -> str:
     """Builds what the packages hold, and returns Bazel's output directory."""
     flags = bundled.bazel_flags(machine) if is_debian_12() else []
-    return build.build(config, [*TARGETS, *more_targets], flags)
+    return build.build(config, TARGETS, flags)
 
 
 def stage(folder: str, built: str, number: str, machine: Machine) -> None:

@@ -1,4 +1,4 @@
-"""The Bazel flags that put the git commit into the programs. Run as a script, it prints them.
+"""The Bazel flags that put the git commit into the programs.
 
 Only builds for users pass them. Test builds do not, so a new commit invalidates no cached test.
 """
@@ -25,8 +25,3 @@ def commit(root: str) -> str:
 def bazel_flags(root: str) -> list[str]:
     found = commit(root)
     return [f'--per_file_copt=^cmd/version.cc@-DSOTTO_COMMIT="{found}"'] if found else []
-
-
-if __name__ == "__main__":
-    for flag in bazel_flags(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../..")):
-        print(flag)

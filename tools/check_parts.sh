@@ -1,0 +1,166 @@
+# The parts of tools/check, which sources this file and defines run, step, build and tests.
+
+all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
+all_parts+=(autoscaling leases portable kubernetes embedding toolchains debian13 consul)
+
+# The set of tools/setup that a part needs.
+packages_of() {
+  case $1 in
+    default | quick) echo check ;;
+    lint) echo lint ;;
+    extended | packaging) echo ci ;;
+    *) echo all ;;
+  esac
+}
+
+describe_left_out() {
+  cat <<'END'
+
+This was the default suite. It leaves out:
+  tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the browser,
+                         the key, CA, bus and lease simulators, fuzz inputs, examples and tools
+  .ci/run                both suites, lint and the packages
+  tools/check --all      also the sanitizers, long simulations and other systems (takes hours)
+END
+}
+
+query() { "${bazel[@]}" query --noshow_progress "$1" </dev/null; }
+clang_flag() { echo "--repo_env=CC=$(tools/setup ci --list | grep -x 'clang-[0-9]*')"; }
+
+check_default() { tests "default suite" 3600 --config=default //...; }
+
+check_quick() { tests "small tests" 3600 --config=default --test_size_filters=small //...; }
+
+check_extended() {
+  # Uses the CPU while the tests wait. The part lint then skips the files that have passed.
+  if is_selected lint; then
+    timeout 3600 nice -n 19 tools/lint >/dev/null 2>&1 </dev/null &
+    background=$!
+  fi
+  tests "extended suite" 5400 --config=extended //...
+  step "generated reference" 600 tools/reference --check
+  step "purity of the core: the dependency graph" 600 tools/purity --query
+  wait
+  background=
+}
+
+check_lint() {
+  local good skips
+  run lint 2400 tools/lint | tee "$work/lint" || failures+=(lint)
+  read -r good _ _ _ skips _ < <(grep -E '^[0-9]+ passed, ' "$work/lint")
+  passed=$((passed + good)) skipped=$((skipped + skips))
+}
+
+# The packages have other link flags than the tests, so they are built first, and only once.
+check_packaging() {
+  local -x SOTTO_DEBS=$work/debs
+  step "build the packages" 3600 tools/package/deb --out "$SOTTO_DEBS" --config fastbuild || return
+  SOTTO_BUILT=$("${bazel[@]}" info bazel-bin 2>/dev/null </dev/null) \
+    step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
+  tests "the packages and the Helm chart" 1800 --config=manual //tests/package:deb_test \
+    //tests/container:chart_test
+}
+
+check_packages() {
+  step "the packages in a fresh Debian" 5400 tests/package/fresh_debian.py
+  step "the first week on three systemd hosts" 7200 tests/package/first_week.py
+  tests "earlier releases and DNS resolvers" 7200 --config=manual //tests/e2e:released_test \
+    //tests/discovery:resolvers_test
+}
+
+# In a unity build, a source sees the headers of its neighbours.
+check_includes() { build "build each source alone" --define=sotto_unity=0 //cmd/... //gossip/...; }
+
+# Some faults only an optimising compiler sees, and it builds what is shipped.
+check_optimised() {
+  build "build, optimised" --config=opt --force_pic //...
+  step "examples out of tree, optimised" 1800 tests/examples/out_of_tree.py --config opt
+}
+
+check_asan() {
+  tests "tests, asan and ubsan" 7200 --config=asan --build_tests_only --test_tag_filters=-python \
+    //tests/...
+}
+
+# A race takes two threads: those of a node, or of the HTTP server.
+check_tsan() {
+  local threaded
+  mapfile -t threaded < <(query 'kind(_test, rdeps(//tests/..., set(//gossip:node //cmd/http)))
+    except attr(tags, "notsan|python", //tests/...)')
+  tests "tests, tsan" 7200 --config=tsan "$(clang_flag)" "${threaded[@]}"
+}
+
+# The commit picks the seeds, so that each commit sees others.
+check_simulation() {
+  local seed=${SIM_SEED:-$((16#$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)))}
+  local flags=(--config=opt --force_pic --build_tests_only --test_timeout=1800)
+  local -x SIM_SEED=$seed
+  SIM_SEEDS=50 tests "simulation, from seed $seed" 3600 "${flags[@]}" //tests/sim/...
+  step "member state, 2,000 seeds" 1800 bash -o pipefail -c \
+    "tools/sim --scenario=state_chaos --seed=$seed --seeds=2000 | sed '/^ok /d'"
+  SIM_SEEDS=5000 tests "the bus, 5,000 seeds" 1800 "${flags[@]}" //tests/sim:bus_sim_test
+}
+
+# Runs each fuzzer from its corpus. A finding is a crash.
+check_fuzz() {
+  local name bin targets
+  mapfile -t targets < <(query 'kind(cc_test, //tests/fuzz:*)')
+  [ ${#targets[@]} -gt 0 ] || { failures+=("fuzz (no fuzzer found)") && return; }
+  build "build the fuzzers" --config=fuzz "$(clang_flag)" "${targets[@]}" || return
+  bin=$("${bazel[@]}" info --config=fuzz bazel-bin </dev/null 2>/dev/null)
+  for name in "${targets[@]##*:}"; do
+    mkdir -p "$work/corpus/$name"
+    step "fuzz $name for 60 s" 180 "$bin/tests/fuzz/$name" -max_total_time=60 -timeout=10 \
+      -rss_limit_mb=2048 -print_final_stats=1 -verbosity=0 -artifact_prefix="${TMPDIR:-/tmp}/" \
+      "$work/corpus/$name" "tests/fuzz/corpus/$name"
+  done
+}
+
+check_autoscaling() {
+  build "build the programs" //cmd/sotto //cmd/sottod &&
+    step "autoscaling: 300 short-lived hosts" 3600 tests/package/autoscaling.py
+}
+
+check_leases() {
+  tests "the lease model, 10,000 seeds, sotto vip and the crontab line" 7200 --config=manual \
+    --test_env=SOTTO_LONG=1 //tests/lease:{model,simulation,vip,cron}_test
+  step "locks and the virtual IP under faults" 1800 tools/bench/locks
+}
+
+check_portable() {
+  tests "the install script" 1800 --config=manual //tests/package:installer_test
+  step "build the release" 14400 tools/package/release --out "$work/release" &&
+    step "the release on Debian 13, glibc 2.34, arm64 and podman" 5400 tests/package/portable.py \
+      "$work/release"
+}
+
+# SOTTO_RELEASE names a directory from tools/package/release, whose image is then tested.
+check_kubernetes() {
+  [ -n "${SOTTO_RELEASE:-}" ] ||
+    build "build the programs" //cmd/sotto //cmd/sottod //cmd/web:sotto-web || return
+  step "the Helm chart on a kubelet" 3600 tests/container/kubernetes.py \
+    ${SOTTO_RELEASE:+--release "$SOTTO_RELEASE"}
+}
+
+check_embedding() {
+  step "examples from a git URL: Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
+    tests/examples/from_git.py
+}
+
+check_toolchains() {
+  step "current compilers and libraries" 7200 tests/examples/current_libraries.py
+}
+
+# Runs on a clone of the last commit. Bazel cannot tell the compilers of two releases apart, so the
+# clone must not get this machine's .user.bazelrc with its disk cache.
+check_debian13() {
+  local debian=(tests/package/debian_root.py --keep check --mount "$work/debian13:/src" trixie)
+  step "clone" 300 git clone --quiet . "$work/debian13" &&
+    step "setup on Debian 13" 3600 "${debian[@]}" --online "/src/tools/setup ci" &&
+    step "tools/demo on Debian 13" 3600 "${debian[@]}" "/src/tools/demo --once" &&
+    step ".ci/run on Debian 13" 7200 "${debian[@]}" /src/.ci/run
+}
+
+check_consul() {
+  tests "Consul's clients" 3600 --config=manual //tests/discovery:consul_clients_test
+}
