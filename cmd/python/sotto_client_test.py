@@ -10,7 +10,6 @@ import os
 import pathlib
 import socket
 import sys
-import tempfile
 import threading
 import time
 import unittest
@@ -19,7 +18,8 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from sotto_client import Client, SottoError  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../../tests/support"))
-from local_cluster import LIMIT_S, Cluster  # noqa: E402
+from local_cluster import Cluster, temporary_directory  # noqa: E402
+from waiting import LIMIT_S, wait_for  # noqa: E402
 
 
 class Told:
@@ -27,44 +27,34 @@ class Told:
 
     def __init__(self, client, **options):
         self.events, self.error = [], None
-        self.changed = threading.Condition()
         threading.Thread(target=self._read, args=(client, options), daemon=True).start()
 
     def _read(self, client, options):
         try:
             for event in client.watch(**options):
-                with self.changed:
-                    self.events.append(event)
-                    self.changed.notify_all()
+                self.events.append(event)
         except SottoError as error:
-            with self.changed:
-                self.error = error
-                self.changed.notify_all()
-
-    def expect(self, what, condition):
-        with self.changed:
-            if not self.changed.wait_for(lambda: condition(self), LIMIT_S):
-                raise AssertionError(f"never {what}: {self.events} {self.error}")
+            self.error = error
 
     def expect_event(self, **fields):
-        self.expect(fields, lambda told: any(fields.items() <= event.items()
-                                             for event in told.events))
+        wait_for(f"an event with {fields}",
+                 lambda: any(fields.items() <= event.items() for event in self.events),
+                 details=lambda: (self.events, self.error))
 
 
 class RealDaemons(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory(prefix="sotto-py-")
+        folder = temporary_directory()
         cls.addClassCleanup(folder.cleanup)
-        cls.cluster = Cluster(folder.name)
-        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster = Cluster(folder.name, profile="local")
+        cls.addClassCleanup(cls.cluster.close)
         cls.cluster.add("gw-1")
-        cls.one = Client(cls.cluster.path("gw-1"))
+        cls.one = Client(cls.cluster.socket_path("gw-1"))
         address = next(row for row in cls.one.members() if row["self"])["addresses"][0]
         cls.cluster.add("gw-2", "--join", address)
-        cls.cluster.run("--target", f"unix:{cls.cluster.path('gw-1')}", "wait", "--members", "2",
-                        "--timeout", f"{LIMIT_S}s")
-        cls.two = Client(cls.cluster.path("gw-2"))
+        cls.cluster.wait_for_members()
+        cls.two = Client(cls.cluster.socket_path("gw-2"))
 
     def test_members_and_tags(self):
         self.assertEqual([(row["name"], row["state"], row["self"]) for row in self.one.members()],
@@ -104,7 +94,7 @@ class RealDaemons(unittest.TestCase):
                          ["gw-1"])
 
     def test_many_threads_share_a_client(self):
-        client = Client(pathlib.Path(self.cluster.path("gw-1")), timeout=LIMIT_S)
+        client = Client(pathlib.Path(self.cluster.socket_path("gw-1")), timeout=LIMIT_S)
         with concurrent.futures.ThreadPoolExecutor(200) as pool:
             counts = list(pool.map(lambda _: len(client.members()), range(1000)))
         self.assertEqual(counts, [2] * 1000)
@@ -153,7 +143,7 @@ class RealDaemons(unittest.TestCase):
 
 class NoDaemon(unittest.TestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory(prefix="sotto-py-")
+        folder = temporary_directory()
         self.addCleanup(folder.cleanup)
         self.path = f"{folder.name}/s"
 

@@ -12,12 +12,15 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 import unittest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-CLUSTER = os.environ.get("SOTTO_CLUSTER", f"{ROOT}/bazel-bin/tools/bench/cluster")
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import BIN  # noqa: E402
+
+CLUSTER = os.environ.get("SOTTO_CLUSTER", f"{BIN.parent}/tools/bench/cluster")
 MEASURED_S = 10
 WINDOW_S = 5
 SETTLE_S = 2

@@ -13,10 +13,12 @@ from typing import Any
 
 import yaml
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "tools"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
+sys.path.insert(0, f"{ROOT}/tools")
 from package import deployment  # noqa: E402
 
-CHART = Path(__file__).resolve().parents[2] / "tools/package/helm/sotto"
+CHART = ROOT / "tools/package/helm/sotto"
 PREFIX = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "sotto/helm")
 os.environ["PATH"] += f":{PREFIX}/bin"
 

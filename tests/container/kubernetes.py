@@ -20,8 +20,11 @@ import time
 from pathlib import Path
 from typing import Any, Callable
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parents[1]
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
+from waiting import Failure, wait_for  # noqa: E402
+
+HERE = ROOT / "tests/container"
 CHART = ROOT / "tools/package/helm/sotto"
 IMAGE = "localhost/sotto:test"
 CONDA_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet",
@@ -32,10 +35,6 @@ LIMIT_S = 300
 VOLUMES = 24
 # More than the 64 rotations that a stopped node can catch up with.
 MANY_ROTATIONS = 70
-
-
-class Failure(Exception):
-    """An expectation that does not hold."""
 
 
 def expect(holds: object, what: str) -> None:
@@ -53,15 +52,11 @@ def run(*words: str | Path, stdin: str = "") -> str:
 
 def eventually(check: Callable[[], object]) -> None:
     """Repeats `check` until it raises no Failure."""
-    end = time.monotonic() + LIMIT_S
-    while True:
-        try:
-            check()
-            return
-        except Failure:
-            if time.monotonic() > end:
-                raise
-            time.sleep(2)
+    def passes() -> bool:
+        check()
+        return True
+
+    wait_for("the check passes", passes, LIMIT_S, 2, retry_on=(Failure,))
 
 
 def get(kind: str, *words: str) -> Any:

@@ -6,7 +6,6 @@
 
 import http.client
 import io
-import itertools
 import json
 import os
 import re
@@ -17,18 +16,21 @@ import socket
 import subprocess
 import sys
 import tarfile
-import tempfile
 import time
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from typing import Any, Callable
 
-ROOT = Path(__file__).resolve().parents[2]
-SOTTO = Path(os.environ.get("SOTTO_BIN", ROOT / "bazel-bin/cmd")) / "sotto/sotto"
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import Cluster, loopback_addresses, temporary_directory  # noqa: E402
+from side_by_side import load_tests  # noqa: E402, F401
+from source_tree import ROOT, program  # noqa: E402
+from waiting import wait_for  # noqa: E402
+
+SOTTO = program("sotto")
 LIMIT_S = 90
-NETWORKS = itertools.count(1)
+PORT = 17950
 NODES = ("a", "b", "c", "m", "n")
 # Runs its arguments under a seccomp filter that answers ENOSYS to pidfd_open and close_range.
 OLD_KERNEL = """
@@ -46,15 +48,17 @@ os.execv(sys.argv[1], sys.argv[1:])
 
 class RunTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.network = f"127.{20 + os.getpid() % 70}.{next(NETWORKS)}"
-        self.port = 10_000 + os.getpid() % 20_000
+        self.directory = Path(self.enterContext(temporary_directory()))
+        self.cluster = self.enterContext(Cluster(str(self.directory), limit_s=LIMIT_S))
+        self.cluster.environment = {}  # as in a container
+        self.processes, self.log = self.cluster.processes, self.cluster.log
+        self.ips = dict(zip(NODES, loopback_addresses(len(NODES))))
         self.issuer_secret, self.member_secret = secrets.token_hex(32), secrets.token_hex(32)
-        self.processes: dict[str, subprocess.Popen[bytes]] = {}
 
     def tearDown(self) -> None:
-        for name in list(self.processes):
-            self.stop(name, signal.SIGKILL)
+        for name in self.processes:
+            if self.cluster.exit_code(name) is None:
+                self.stop(name, signal.SIGKILL)
         for name in NODES:
             self.assert_no_secret(self.log(name))
 
@@ -63,7 +67,7 @@ class RunTest(unittest.TestCase):
             self.assertNotIn(secret, text)
 
     def address(self, name: str) -> str:
-        return f"{self.network}.{NODES.index(name) + 1}:{self.port}"
+        return f"{self.ips[name]}:{PORT}"
 
     def member(self, issuers: str) -> dict[str, str]:
         return {"SOTTO_ISSUERS": ",".join(map(self.address, issuers)),
@@ -74,19 +78,15 @@ class RunTest(unittest.TestCase):
                                        "SOTTO_ISSUER_SECRET": self.issuer_secret} | more
 
     def node(self, name: str) -> dict[str, str]:
-        return {"SOTTO_CONFIG": f"{self.directory}/{name}/sottod.toml", "SOTTO_NAME": name,
+        return {"SOTTO_CONFIG": self.cluster.config(name), "SOTTO_NAME": name,
                 "SOTTO_BIND": self.address(name), "SOTTO_GOSSIP__PROFILE": "local"}
 
     def start(self, name: str, variables: dict[str, str], *wrapper: str) -> None:
-        with open(self.directory / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen([*wrapper, SOTTO, "run"], stdout=log,
-                                                    stderr=log, env=self.node(name) | variables)
+        self.cluster.spawn(name, [*wrapper, SOTTO, "run"], self.node(name) | variables)
 
     def stop(self, name: str, how: signal.Signals = signal.SIGTERM) -> int:
-        process = self.processes.pop(name)
-        children = self.children(process.pid)
-        process.send_signal(how)
-        code = process.wait(LIMIT_S)
+        children = self.children(self.cluster.pid(name))
+        code = self.cluster.stop(name, how)
         self.wait_for("the child has ended", lambda: not any(map(self.is_running, children)))
         return code
 
@@ -105,28 +105,18 @@ class RunTest(unittest.TestCase):
     def is_running(self, pid: int) -> bool:
         return self.status_of(pid)[:1] not in ([], ["Z"])
 
-    def log(self, name: str) -> str:
-        path = self.directory / f"{name}.log"
-        return path.read_text() if path.exists() else ""
-
     def sotto(self, variables: dict[str, str], *words: str) -> tuple[int, str]:
-        done = subprocess.run([SOTTO, *words], env=variables, text=True, timeout=LIMIT_S,
-                              stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        done = self.cluster.execute([SOTTO, *words], variables)
         return done.returncode, done.stdout + done.stderr
 
     def ask(self, name: str, *words: str) -> Any:
         """The `data` of a command's JSON output, or an empty dict."""
-        done = subprocess.run([SOTTO, *words, "-o", "json"], timeout=LIMIT_S, capture_output=True,
-                              env={"SOTTO_CONFIG": self.node(name)["SOTTO_CONFIG"]}, check=False)
+        done = self.cluster.execute([SOTTO, *words, "-o", "json"],
+                                    {"SOTTO_CONFIG": self.cluster.config(name)})
         return json.loads(done.stdout).get("data", {})
 
     def wait_for(self, what: str, holds: Callable[[], object]) -> None:
-        end = time.monotonic() + LIMIT_S
-        while not holds():
-            if time.monotonic() > end:
-                logs = "".join(f"\n-- {name}\n{self.log(name)[-2500:]}" for name in NODES)
-                self.fail(f"timed out waiting until {what}{logs}")
-            time.sleep(0.2)
+        wait_for(what, holds, LIMIT_S, 0.2, details=self.cluster.log_tails)
 
     def wait_for_cluster(self, observer: str, issuers: str, members: str = "") -> None:
         wanted = {name: "yes" for name in issuers} | {name: "no" for name in members}
@@ -218,7 +208,7 @@ class RunTest(unittest.TestCase):
         self.start("a", self.issuer("ab"))
         self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
         for _ in range(20):
-            self.enterContext(socket.create_connection((f"{self.network}.1", self.port)))
+            self.enterContext(socket.create_connection((self.ips["a"], PORT)))
         text = self.sotto(self.issuer("ab"), "bootstrap", "--timeout", "1ms")[1]
         self.assertIn(self.address("b"), text)
         self.assertNotIn(self.address("a"), text)
@@ -370,13 +360,13 @@ class RunTest(unittest.TestCase):
 
     def test_an_issuer_is_ready_only_with_the_ca_key(self) -> None:
         def probe(path: str) -> int:
-            with closing(http.client.HTTPConnection(f"{self.network}.4", self.port + 1)) as client:
+            with closing(http.client.HTTPConnection(self.ips["m"], PORT + 1)) as client:
                 client.request("GET", path)
                 return client.getresponse().status
 
         self.start_single_issuer()
         self.start("m", self.member("a") | {
-            "SOTTO_HTTP__BIND": f"{self.network}.4:{self.port + 1}"})
+            "SOTTO_HTTP__BIND": f"{self.ips['m']}:{PORT + 1}"})
         self.wait_for_cluster("m", "a", "m")
         obstacle = self.directory / "m/state/authority"
         obstacle.touch()
@@ -413,11 +403,9 @@ class RunTest(unittest.TestCase):
         def kill_at(name: str, variables: dict[str, str], files: list[str]) -> None:
             for file in files:
                 self.start(name, variables)
-                end = time.monotonic() + LIMIT_S
-                while not any((self.directory / name / one).exists()
-                              for one in (file, "sottod.toml")):
-                    self.assertLess(time.monotonic(), end, self.log(name))
-                    time.sleep(0.001)
+                paths = [self.directory / name / one for one in (file, "sottod.toml")]
+                wait_for(f"{name} writes {file}", lambda: any(map(Path.exists, paths)), LIMIT_S,
+                         0.001, details=self.cluster.log_tails)
                 self.processes[name].kill()
                 self.stop(name, signal.SIGKILL)
             self.start(name, variables)
@@ -502,7 +490,7 @@ class RunTest(unittest.TestCase):
         os.kill(orphan, signal.SIGKILL)
         self.wait_for("the orphan is reaped", lambda: not self.status_of(orphan))
         os.kill(daemon, signal.SIGKILL)
-        self.assertEqual(self.processes.pop("a").wait(LIMIT_S), 128 + signal.SIGKILL)
+        self.assertEqual(self.processes["a"].wait(LIMIT_S), 128 + signal.SIGKILL)
 
     def test_a_node_with_another_cluster_name_is_not_admitted(self) -> None:
         self.start_single_issuer()
@@ -612,19 +600,6 @@ class RunTest(unittest.TestCase):
                      "docs/examples/kubernetes/sidecar.yaml"):
             named = re.findall(r"(?:[vV]ersion: |sotto:)(\d[\d.]+)", (ROOT / file).read_text())
             self.assertEqual(set(named), {version}, file)
-
-
-class SideBySide(unittest.TestSuite):
-    """The cases mostly wait, so they run at the same time."""
-
-    def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
-        with ThreadPoolExecutor(self.countTestCases()) as pool:
-            list(pool.map(lambda case: case.run(result), self))
-        return result
-
-
-def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
-    return SideBySide(loader.loadTestsFromTestCase(RunTest))
 
 
 if __name__ == "__main__":

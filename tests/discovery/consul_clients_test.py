@@ -19,29 +19,40 @@ import unittest
 
 import consul as python_consul
 
-import discovery_test
-from discovery_test import ALL, FAST_CHECK, get, read
-from examples import PROGRAMS, ROOT
+from discovery_case import ALL, FAST_CHECK, DiscoveryCase, read
 from web_traffic import Client, WebServer
 
-sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/support"]
-from local_cluster import free_port  # noqa: E402
-from discovering.cluster import wait_for  # noqa: E402
-from discovering.consul import (  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from consul_cluster import (  # noqa: E402
     ADAPTER_PORT, CONSUL_PORT, AdapterCluster, ConsulCluster, conda_program, receive, send)
+from local_cluster import (  # noqa: E402
+    ENVIRONMENT, enter_private_network, free_port, skip_without_root)
+from service_cluster import get  # noqa: E402
+from waiting import holds_within, wait_for  # noqa: E402
 
 TRAEFIK_TAGS = ("--tag", "traefik.enable=true",
                 "--tag", "traefik.http.routers.web.rule=PathPrefix(`/`) && Method(`GET`)")
 
 
-class Hosts(discovery_test.Processes):
+def setUpModule():
+    skip_without_root()
+    for program in ("consul", "traefik", "prometheus"):
+        conda_program(program)
+    # No proxy and no setting of another Consul reaches the clients.
+    for name in list(ENVIRONMENT):
+        if name.startswith("CONSUL_") or name.lower().endswith("_proxy"):
+            del os.environ[name], ENVIRONMENT[name]
+    enter_private_network()
+
+
+class Hosts(DiscoveryCase):
     """Three nodes, each with a web server that is not registered yet. Clients run on n1."""
 
     def setUp(self):
         super().setUp()
-        self.cluster = AdapterCluster(self.folder, 3, PROGRAMS)
+        self.cluster = AdapterCluster(self.folder, 3)
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form()
         self.webs = [self.enterContext(contextlib.closing(WebServer(name, address)))
                      for name, address in zip(self.cluster.names, self.cluster.addresses)]
         self.host = self.cluster.addresses[0]
@@ -163,8 +174,6 @@ class Clients(Hosts):
 
 
 class Traffic(Hosts):
-    start_balancer = discovery_test.ThreeHosts.start_balancer
-
     def start_traffic(self):
         """The balancers' host has no backend, which would hide an empty list."""
         self.add(1, 2)
@@ -195,7 +204,7 @@ class Traffic(Hosts):
             for node in nodes:
                 self.cluster.stop_for_restart(node)
             for node in nodes:
-                self.cluster.start_node(node)
+                self.cluster.launch(node)
                 time.sleep(pause)
             self.cluster.wait_for_addresses("web", [1, 2])
             self.expect("n2", "n3")
@@ -261,7 +270,7 @@ class BesideConsul(Hosts):
                 ours, theirs = replies()
                 return ours == theirs
 
-            self.cluster.wait(are_equal, 60, 0.2)
+            holds_within(are_equal, 60, 0.2)
             self.assertEqual(*replies(), path)
 
     def test_the_replies_equal_those_of_consul(self):
@@ -269,7 +278,7 @@ class BesideConsul(Hosts):
         cluster = self.cluster
         real = ConsulCluster(f"{self.folder}/consul", cluster.addresses, conda_program("consul"))
         self.addCleanup(real.close)
-        real.start()
+        real.form()
         for node, tag in enumerate(("blue", "blue", "rule=Host(`a`)")):
             cluster.run(node, "services", "add", "web", "8080", "--id", "web-1", "--ttl", "1h",
                         "--tag", tag, "--tag", "all", "--label", "zone=a", "--weight", "3")
@@ -303,13 +312,4 @@ class BesideConsul(Hosts):
 
 
 if __name__ == "__main__":
-    if "SOTTO_IN_NAMESPACE" not in os.environ:
-        for program in ("consul", "traefik", "prometheus"):
-            conda_program(program)
-        # No proxy and no setting of another Consul reaches the clients.
-        kept = {name: value for name, value in os.environ.items()
-                if not name.startswith("CONSUL_") and not name.lower().endswith("_proxy")}
-        os.execvpe("unshare", ["unshare", "--net", sys.executable, *sys.argv],
-                   {**kept, "SOTTO_IN_NAMESPACE": "1"})
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     unittest.main()

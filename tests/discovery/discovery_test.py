@@ -13,76 +13,26 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import unittest
-import urllib.error
-import urllib.request
 
-from examples import PROGRAMS, ROOT, Installation
+from discovery_case import ALL, FAST_CHECK, DiscoveryCase, read
+from examples import Installation
 from web_traffic import Client, WebServer
 
-sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/examples", f"{ROOT}/tests/support"]
-from local_cluster import free_port  # noqa: E402
-import quick_start_test  # noqa: E402
-from discovering.cluster import (  # noqa: E402
-    DNS_PORT, ENVIRONMENT, HTTP_PORT, ServiceCluster, wait_for)
-from faulting.hosts import die_with_us  # noqa: E402
-
-ALL = [0, 1, 2]
-FAST_CHECK = ("--http", "/", "--interval", "500ms", "--check-timeout", "5s", "--rise", "1")
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+import doc_commands  # noqa: E402
+from local_cluster import BUILT, free_port  # noqa: E402
+from service_cluster import DNS_PORT, HTTP_PORT, ServiceCluster, get  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 
-def read(path):
-    return pathlib.Path(path).read_text() if os.path.exists(path) else ""
-
-
-def get(url):
-    """The status and the body. The status is 0 if nothing listens."""
-    direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    try:
-        with direct.open(url, timeout=20) as page:
-            return page.status, page.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
-    except OSError:
-        return 0, ""
-
-
-class Processes(unittest.TestCase):
-    def setUp(self):
-        self.folder = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-sd-"))
-
-    def spawn(self, name, argv, environment=None):
-        """Its output goes to self.log(name)."""
-        with open(f"{self.folder}/{name}.out", "ab") as log:
-            process = subprocess.Popen(argv, env={**ENVIRONMENT, **(environment or {})}, stdout=log,
-                                       stderr=log, stdin=subprocess.DEVNULL,
-                                       start_new_session=True, preexec_fn=die_with_us)
-        self.addCleanup(self.end, process)
-        return process
-
-    @staticmethod
-    def end(process):
-        if process.poll() is None:
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
-
-    def log(self, name):
-        return read(f"{self.folder}/{name}.out")
-
-    def wait_for_log(self, name, text, count=1):
-        try:
-            wait_for(f"{name} prints {text!r}", lambda: self.log(name).count(text) >= count)
-        except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.log(name)}") from None
-
-
-class ThreeHosts(Processes):
+class ThreeHosts(DiscoveryCase):
     def setUp(self):
         super().setUp()
-        self.cluster = ServiceCluster(self.folder, 3, PROGRAMS)
+        self.cluster = ServiceCluster(self.folder, 3)
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form()
         self.webs = []
         for node, name in enumerate(self.cluster.names):
             self.webs.append(WebServer(name, self.cluster.addresses[node]))
@@ -99,25 +49,6 @@ class ThreeHosts(Processes):
 
     def targets(self, query=""):
         return get(f"http://{self.host}:{HTTP_PORT}/sd{query}")
-
-    def start_balancer(self, name):
-        """Starts an example on n1, and returns its port once it answers."""
-        port = free_port(self.host)
-        place = Installation(f"{self.folder}/{name}", f"{self.host}:{port}",
-                             f"{self.host}:{DNS_PORT}")
-        if name == "haproxy-dns":
-            self.spawn(name, place.haproxy(place.example("haproxy-dns.cfg")))
-        else:
-            words, environment = place.unit(name, "true")
-            once = self.spawn("once", self.cluster.cli(0, *words),
-                              {**environment, "SOTTO_ONCE": "1"})
-            self.assertEqual(once.wait(60), 0, self.log("once"))
-            process = self.spawn(name, getattr(place, name)())
-            reload_signal = "HUP" if name == "nginx" else "USR2"
-            words, _ = place.unit(name, f"kill -{reload_signal} {process.pid}")
-            self.spawn(f"render-{name}", self.cluster.cli(0, *words), environment)
-        wait_for(f"{name} answers", lambda: get(f"http://{self.host}:{port}/")[0] == 200)
-        return port
 
     def test_a_rolling_restart_and_a_drain_fail_no_request(self):
         cluster = self.cluster
@@ -143,7 +74,7 @@ class ThreeHosts(Processes):
             logs = [self.log("render-nginx"), self.log("render-haproxy")]
             for node in ALL:
                 cluster.stop_for_restart(node)
-                cluster.start_node(node)
+                cluster.launch(node)
                 wait_for(f"node {node} is ready", lambda: is_back(node))
                 counts = {client: client.count for client in clients.values()}
                 wait_for("30 more requests", lambda: is_back(node) and all(
@@ -204,17 +135,16 @@ class ThreeHosts(Processes):
                          ("alive", "dead", "alive"), ("z0", "z1", "z2")))
         wait_for(f"Prometheus has {wanted}", lambda: discovered() == wanted)
 
-    def restart_first_node(self, *settings):
-        cluster, argv = self.cluster, self.cluster.argv
-        cluster.argv = lambda node: argv(node) + [f"--set={setting}" for setting in settings]
+    def restart_first_node(self, settings):
+        cluster = self.cluster
+        cluster.host(0).settings.update(settings)
         cluster.stop_for_restart(0)
-        cluster.start_node(0)
-        cluster.argv = argv
+        cluster.launch(0)
         cluster.wait_for_addresses("web", ALL)
 
     def test_a_cut_off_node_serves_the_backends_that_accept_connections(self):
         cluster, port = self.cluster, str(self.webs[1].port)
-        self.restart_first_node("catalog.never_stale=db", "dns.ttl=7s")
+        self.restart_first_node({"catalog.never_stale": "db", "dns.ttl": "7s"})
         self.assertRegex(self.dig("web.sotto.internal"), r"\s7\sIN\sA")
         cluster.run(1, "services", "add", "db", port)
         cluster.run(2, "services", "add", "other", port, "--address", cluster.addresses[1])
@@ -237,7 +167,7 @@ class ThreeHosts(Processes):
             self.assertIn("SERVFAIL", self.dig(f"{name}.sotto.internal"))
         self.webs[2].close()
         wait_for("the file drops n3", lambda: read(output) == "n1n2")
-        cluster.start_node(2)
+        cluster.launch(2)
         wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
         self.assertEqual(stale(), [])
 
@@ -247,7 +177,7 @@ class ThreeHosts(Processes):
         cluster.kill(2)
         wait_for("both are dead", lambda: "2 dead" in cluster.attempt(0, "members").stdout)
         cluster.stop_for_restart(0)
-        cluster.start_node(0)
+        cluster.launch(0)
         cluster.wait_for_addresses("web", ALL, [0])
         self.assertEqual(self.targets("?service=web")[0], 503)
 
@@ -262,7 +192,7 @@ class ThreeHosts(Processes):
         cluster.stop_for_restart(0)
         cluster.kill(1)
         cluster.kill(2)
-        cluster.start_node(0)
+        cluster.launch(0)
         wait_for("the node is ready", lambda: cluster.resolve(0, "own"))
         self.assertEqual(cluster.resolve(0, "web"), set(cluster.addresses))
         self.assertEqual([row["reason"] for row in cluster.data(0, "services", "web")],
@@ -276,7 +206,7 @@ class ThreeHosts(Processes):
         wait_for("both are dead", lambda: json.loads(  # an isolated node's status exits 1
             cluster.attempt(0, "-o", "json", "status").stdout)["data"]["members"]["dead"] == 2)
         self.assertIn("SERVFAIL", self.dig("db.sotto.internal"))
-        cluster.start_node(2)
+        cluster.launch(2)
         wait_for("gossip decides again", lambda: "NXDOMAIN" in self.dig("db.sotto.internal"))
         wait_for("the file drops db", lambda: read(output) == "web ")
 
@@ -305,7 +235,7 @@ class ThreeHosts(Processes):
         (folder / "checks.toml").write_text("".join(
             f'[[service]]\nname = "{name}"\nport = 1\ncheck = {{ run = {json.dumps(run)} }}\n'
             for name, run in commands.items()))
-        self.restart_first_node()
+        self.restart_first_node({})
         self.cluster.wait_for_addresses("verbose", [0])
         self.assertEqual(self.cluster.resolve(0, "missing"), set())
         wait_for("the output is shown",
@@ -391,7 +321,7 @@ class ThreeHosts(Processes):
         template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
         template.write_text("{{#services.web}}{{member}}{{/services.web}}")
         argv = cluster.cli(0, "render", "--template", template, "--to", output, "--min", "3")
-        process = self.spawn("render", argv)
+        self.spawn("render", argv)
         wait_for("the file is complete", lambda: read(output) == "n1n2n3")
         cluster.run(2, "services", "drain", "web")
         self.wait_for_log("render", "RENDER_BELOW_MIN")
@@ -405,10 +335,10 @@ class ThreeHosts(Processes):
 
         cluster.run(0, "services", "add", "web", str(self.webs[0].port), "--id", "third")
         wait_for("the file is up to date", lambda: "RENDER_HELD" not in status())
-        self.end(process)
+        self.others.kill("render")
         wait_for("health shows the kill", lambda: "was killed" in status())
         cluster.stop_for_restart(0)
-        cluster.start_node(0)
+        cluster.launch(0)
         wait_for("a restart keeps the finding", lambda: "has not reported" in status())
         self.spawn("render", argv)
         wait_for("a new process ends the finding", lambda: "RENDER_HELD" not in status())
@@ -503,27 +433,27 @@ class ThreeHosts(Processes):
         # A node that starts while its peers are down is not ready at first.
         for node in ALL:
             cluster.kill(node)
-        cluster.start_node(0)
+        cluster.launch(0)
         self.wait_for_log("render", "STATE_NOT_READY")
         self.assertEqual(self.targets()[0], 503)
         self.assertIn("SERVFAIL", self.dig("web.sotto.internal"))
         self.assertEqual(cluster.attempt(0, *render[:3], "--min", "0").returncode, 75)
         self.assertEqual(read(output), "z0 z1 ")
-        cluster.start_node(2)
+        cluster.launch(2)
         wait_for("n3 runs", lambda: not cluster.attempt(2, "services", "undrain", "web").returncode)
         wait_for("the file follows again", lambda: read(output) == "z0 z2 ")
         process.terminate()
         self.assertEqual(process.wait(30), 0)
 
 
-class Guide(Processes):
+class Guide(DiscoveryCase):
     """Runs docs/load-balancing.md on loopback. tests/package/first_week.py runs it with systemd."""
 
     def test_the_commands_balance_three_servers(self):
         page = (ROOT / "docs/load-balancing.md").read_text()
-        commands = [command for command in quick_start_test.commands_of(page) if command.host]
+        commands = [command for command in doc_commands.commands_of(page) if command.host]
         self.assertLessEqual(len(commands), 10)
-        reader = self.enterContext(contextlib.closing(quick_start_test.Reader(self.folder)))
+        reader = self.enterContext(contextlib.closing(doc_commands.Reader(self.folder)))
         port = free_port("127.0.0.1")
         place = Installation(f"{self.folder}/root", f"127.0.0.1:{port}")
         webs = {host: self.enterContext(contextlib.closing(WebServer(host, "127.0.0.1")))
@@ -536,7 +466,7 @@ class Guide(Processes):
             elif unit := re.fullmatch(r"systemctl enable --now sotto-render@(\w+)", command.text):
                 words, environment = place.unit(unit[1], f"kill -HUP {nginx.pid}")
                 environment["SOTTO_CONFIG"] = f"{self.folder}/hosts/{command.host}/sottod.toml"
-                self.spawn("render", [PROGRAMS[1], *words], environment)
+                self.spawn("render", [BUILT.sotto, *words], environment)
             elif command.text == "curl http://localhost:8000/":
                 wait_for("each server answers", lambda: seen.add(
                     get(f"http://127.0.0.1:{port}/")[1]) or seen >= set(webs))

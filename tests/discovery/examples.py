@@ -4,10 +4,10 @@ import os
 import pathlib
 import re
 import shlex
+import sys
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-BIN = os.environ.get("SOTTO_BIN", f"{ROOT}/bazel-bin/cmd")
-PROGRAMS = (f"{BIN}/sottod/sottod", f"{BIN}/sotto/sotto")
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
 
 _NGINX = """\
 pid nginx.pid;

@@ -7,6 +7,7 @@ It runs in its own network and mount namespaces. It unpacks systemd-resolved int
 directory, because installing that package replaces the machine's /etc/resolv.conf.
 """
 
+import functools
 import glob
 import os
 import pathlib
@@ -16,13 +17,17 @@ import sys
 import tempfile
 import unittest
 
-from discovery_test import Processes, ServiceCluster, wait_for
-from examples import PROGRAMS, ROOT
+from discovery_case import DiscoveryCase
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import enter_private_network, skip_without_root  # noqa: E402
+from service_cluster import ServiceCluster  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 RESOLVER = "127.0.0.53"
 # systemd-resolved sends no query while only loopback is up.
 NETWORK = """\
-link set lo up
 link add lan type veth peer name lan2
 address add 10.0.3.10/24 dev lan
 link set lan up
@@ -44,18 +49,35 @@ int main(void) {
 """
 
 
+@functools.cache
+def unpacked_resolved():
+    root = unittest.enterModuleContext(tempfile.TemporaryDirectory(prefix="resolved-"))
+    subprocess.run(["apt-get", "-qq", "download", "systemd-resolved", "libsystemd-shared"],
+                   cwd=root, check=True)
+    for package in glob.glob(f"{root}/*.deb"):
+        subprocess.run(["dpkg-deb", "--extract", package, root], check=True)
+    return root
+
+
+def setUpModule():
+    skip_without_root()
+    unpacked_resolved()  # the download needs this machine's network
+    enter_private_network()
+    subprocess.run(["ip", "-batch", "-"], input=NETWORK, text=True, check=True)
+
+
 def resolve(name, kind="A"):
     return subprocess.run(["dig", "-r", "+short", "+time=1", "+tries=1", f"@{RESOLVER}",
                            f"{name}.sotto.internal", kind],
                           capture_output=True, text=True, check=False).stdout.split()
 
 
-class Recipes(Processes):
+class Recipes(DiscoveryCase):
     def setUp(self):
         super().setUp()
-        self.cluster = ServiceCluster(self.folder, 1, PROGRAMS)
+        self.cluster = ServiceCluster(self.folder, 1)
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form()
         self.cluster.run(0, "wait", "--members", "1")
         self.cluster.run(0, "services", "add", "web", "80", "--address", "10.0.0.1", "--tag", "a")
         self.file = pathlib.Path(f"{self.folder}/sotto.conf")
@@ -68,10 +90,8 @@ class Recipes(Processes):
 
     def check(self, argv, environment=None):
         self.spawn("resolver", argv, environment)
-        try:
-            wait_for("the service resolves", lambda: resolve("web") == ["10.0.0.1"], 20)
-        except AssertionError:
-            self.fail(self.log("resolver"))
+        wait_for("the service resolves", lambda: resolve("web") == ["10.0.0.1"], 20,
+                 details=self.others.log_tails)
         self.assertEqual(resolve("a.web"), ["10.0.0.1"])
         self.assertEqual(resolve("n1.node"), self.cluster.addresses)
         self.assertIn("80", resolve("_web._tcp", "SRV"))
@@ -94,7 +114,7 @@ class Recipes(Processes):
 
     def test_systemd_resolved(self):
         self.write_recipe("[Resolve]")
-        root = os.environ["UNPACKED_RESOLVED"]
+        root = unpacked_resolved()
         pathlib.Path(self.folder, "passwd").write_text("systemd-resolve:x:990:990::/:/bin/false\n")
         script = f"""mount -t tmpfs none /run && mount -t tmpfs none /etc &&
             mkdir -p /run/systemd /etc/systemd/resolved.conf.d && cp {self.folder}/passwd /etc &&
@@ -105,14 +125,12 @@ class Recipes(Processes):
                     "SYSTEMD_LOG_TARGET": "console"})
 
 
-class AddressLimit(Processes):
+class AddressLimit(DiscoveryCase):
     def test_glibc_and_musl_use_all_of_40_instances_in_their_subnet(self):
-        cluster = ServiceCluster(self.folder, 1, PROGRAMS)
-        argv = cluster.argv
-        cluster.argv = lambda node: [*argv(node), "--set", f"dns.bind={RESOLVER}:53",
-                                     "--set", "dns.addresses_max=1"]
+        cluster = ServiceCluster(self.folder, 1)
+        cluster.host(0).settings = {"dns.bind": f"{RESOLVER}:53", "dns.addresses_max": "1"}
         self.addCleanup(cluster.close)
-        cluster.start()
+        cluster.form()
         cluster.run(0, "wait", "--members", "1")
         addresses = {f"10.0.3.{number}" for number in range(11, 51)}
         for address in addresses:
@@ -129,19 +147,5 @@ class AddressLimit(Processes):
             self.assertEqual(set(found.split()), addresses, compiler)
 
 
-def run_in_namespace():
-    with tempfile.TemporaryDirectory(prefix="sotto-resolved-") as root:
-        subprocess.run(["apt-get", "-qq", "download", "systemd-resolved", "libsystemd-shared"],
-                       cwd=root, check=True)
-        for package in glob.glob(f"{root}/*.deb"):
-            subprocess.run(["dpkg-deb", "--extract", package, root], check=True)
-        return subprocess.run(
-            ["unshare", "--net", sys.executable, *sys.argv],
-            env={**os.environ, "UNPACKED_RESOLVED": root}, check=False).returncode
-
-
 if __name__ == "__main__":
-    if "UNPACKED_RESOLVED" not in os.environ:
-        sys.exit(run_in_namespace())
-    subprocess.run(["ip", "-batch", "-"], input=NETWORK, text=True, check=True)
     unittest.main()

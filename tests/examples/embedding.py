@@ -1,6 +1,5 @@
 """Helpers for the embedding checks: commands, a cluster, and programs that join it."""
 
-import json
 import os
 import re
 import select
@@ -11,17 +10,16 @@ import time
 from typing import Mapping, Optional
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import LIMIT_S, ROOT as ROOT, Cluster as ManualCluster, wait_for  # noqa: E402
+import source_tree  # noqa: E402
+from local_cluster import Cluster as ManualCluster, Programs  # noqa: E402
+from waiting import LIMIT_S, Failure as Failure, wait_for  # noqa: E402
 
+ROOT = str(source_tree.ROOT)
 EXAMPLES = os.path.join(ROOT, "docs/examples")
 PAGE = os.path.join(ROOT, "docs/library.md")
 
 # A .bazelrc line that keeps a test from contacting other hosts.
 NO_DOWNLOADS = "build --experimental_repository_disable_download\n"
-
-
-class Failure(AssertionError):
-    """An expectation of the check was not met."""
 
 
 def run(*command: str, cwd: Optional[str] = None, env: Optional[Mapping[str, str]] = None,
@@ -90,12 +88,12 @@ class Cluster(ManualCluster):
 
     def __init__(self, prefix: str, folder: str) -> None:
         os.mkdir(folder, 0o700)
-        super().__init__(folder, lambda name: f"{prefix}/bin/{name}")
+        super().__init__(folder, Programs.at(f"{prefix}/bin"), profile="local")
 
     def members(self) -> dict[str, tuple[str, str]]:
         """{name: (state, address)} as the node `daemon` sees them."""
-        answer = json.loads(self.run("--target", self.path("daemon"), "members", "-o", "json"))
-        return {row["name"]: (row["state"], row["addresses"][0]) for row in answer["data"]}
+        return {row["name"]: (row["state"], row["addresses"][0])
+                for row in self.data("daemon", "members")}
 
 
 class Member:

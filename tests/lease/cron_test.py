@@ -12,13 +12,13 @@ import signal
 import sys
 import unittest
 
-from namespace_test import NamespaceTest, systems
+from namespace_case import NamespaceCase, systems
 
 ROUNDS = 200
 SKEWS_S = (0, 0, 0, 0, 0.02, 0.3, 30)
 
 
-class CronTest(NamespaceTest):
+class CronTest(NamespaceCase):
     maxDiff = None
 
     def setUp(self):

@@ -16,17 +16,17 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
-import time
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "cmd/python"))
-from sotto_client import Client, SottoError  # noqa: E402
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import LIMIT_S, Cluster, program  # noqa: E402
+from local_cluster import Cluster, temporary_directory  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import LIMIT_S, wait_for  # noqa: E402
+sys.path.append(f"{ROOT}/cmd/python")
+from sotto_client import Client, SottoError  # noqa: E402
 
 NAMES = ("a", "b", "c")
-VIP = pathlib.Path(__file__).resolve().parents[2] / "docs/examples/vip"
+VIP = ROOT / "docs/examples/vip"
 needs_root = unittest.skipUnless(os.geteuid() == 0, "needs root")
 
 
@@ -39,54 +39,43 @@ def is_running(pid):
 
 class WaitingTest(unittest.TestCase):
     def expect(self, condition):
-        deadline = time.monotonic() + LIMIT_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.1)
+        wait_for("the condition", condition, interval_s=0.1, details=self.cluster.log_tails)
 
 
 class LockTest(WaitingTest):
     @classmethod
     def setUpClass(cls):
-        directory = tempfile.TemporaryDirectory(prefix="sotto-lock-")
+        directory = temporary_directory()
         cls.addClassCleanup(directory.cleanup)
         cls.folder = pathlib.Path(directory.name)
-        cls.cluster = Cluster(directory.name)
-        cls.addClassCleanup(cls.cluster.stop)
+        cls.cluster = Cluster(directory.name, profile="local")
+        cls.addClassCleanup(cls.cluster.close)
         cls.cluster.add("a")
-        seed = Client(cls.cluster.path("a")).members()[0]["addresses"][0]
+        seed = Client(cls.cluster.socket_path("a")).members()[0]["addresses"][0]
         for name in NAMES[1:]:
             cls.cluster.add(name, "--join", seed)
-        for name in NAMES:
-            cls.cluster.run("--target", f"unix:{cls.cluster.path(name)}", "wait", "--members", "3")
+        cls.cluster.wait_for_members()
         cls.before_voters = cls.sotto("a", "lock", "job", "--", "true")
         cls.files_before_voters = list(cls.folder.glob("*/state/leases"))
-        cls.cluster.run("--target", f"unix:{cls.cluster.path('a')}", "lock", "voters", "set",
-                        *NAMES)
-
-    @classmethod
-    def argv(cls, node, *words):
-        return [program("sotto"), "--target", f"unix:{cls.cluster.path(node)}", *words]
+        cls.cluster.run("a", "lock", "voters", "set", *NAMES)
 
     @classmethod
     def sotto(cls, node, *words, under=()):
-        return subprocess.run([*under, *cls.argv(node, *words)], env=cls.cluster.clean,
-                              capture_output=True, text=True, timeout=LIMIT_S, check=False,
-                              stdin=subprocess.DEVNULL)
+        return cls.cluster.execute([*under, *cls.cluster.cli(node, *words)])
 
     def hold(self, node, name, script="", ttl="20s", options=()):
         """Returns the wrapper, and the ID of a process that its command has started."""
         script += "timeout 600 sh -c 'echo $$; exec sleep 600'; true"  # in another process group
         wrapper = subprocess.Popen(
-            self.argv(node, "lock", name, "--ttl", ttl, "--grace", "0.5s", *options, "--", "sh",
-                      "-c", script),
-            env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            self.cluster.cli(node, "lock", name, "--ttl", ttl, "--grace", "0.5s", *options,
+                             "--", "sh", "-c", script),
+            env=self.cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(wrapper.communicate)
         self.addCleanup(wrapper.kill)
         return wrapper, int(wrapper.stdout.readline())
 
     def client(self, node):
-        return Client(self.cluster.path(node), LIMIT_S)
+        return Client(self.cluster.socket_path(node), LIMIT_S)
 
     def holders(self):
         return {lease["name"]: lease["member"] for lease in self.client("a").leases()["leases"]}
@@ -147,7 +136,7 @@ class LockTest(WaitingTest):
         body = '{"name":"abandoned","ttl_s":60,"wait_s":30}'
         wrapper, _ = self.hold("b", "abandoned")
         with socket.socket(socket.AF_UNIX) as client:
-            client.connect(self.cluster.path("a"))
+            client.connect(self.cluster.socket_path("a"))
             client.sendall(f"POST /v1/leases/acquire HTTP/1.1\r\nHost: sotto\r\n"
                            f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
         wrapper.terminate()
@@ -194,14 +183,13 @@ class LockTest(WaitingTest):
         (drop_ins / "app.toml").write_text(f'[admin]\napp_socket = "{app_socket}"\n'
                                            f'app_group = "{grp.getgrgid(os.getegid()).gr_name}"\n')
         cluster.add("x")
-        operator = ("--target", f"unix:{cluster.path('x')}")
-        cluster.run(*operator, "lock", "voters", "set", "x")
-        cluster.run(*operator, "services", "add", "db", "5432")
+        cluster.run("x", "lock", "voters", "set", "x")
+        cluster.run("x", "services", "add", "db", "5432")
         lock = ("--target", f"unix:{app_socket}", "lock", "job", "--while-service", "db")
-        cluster.run(*lock, "--wait", "20s", "--", "true")
-        cluster.run(*operator, "services", "drain", "--all")
+        cluster.local("x", *lock, "--wait", "20s", "--", "true")
+        cluster.run("x", "services", "drain", "--all")
         with self.assertRaisesRegex(AssertionError, "service db is draining"):
-            cluster.run(*lock, "--no-wait", "--", "true")
+            cluster.local("x", *lock, "--no-wait", "--", "true")
 
     def test_a_holder_yields_to_a_higher_priority(self):
         wrapper, child = self.hold("a", "ranked", "", "5s",
@@ -214,19 +202,18 @@ class LockTest(WaitingTest):
     def test_waiters_and_streams_leave_room_for_other_commands(self):
         cluster = self.new_cluster("crowded")
         cluster.add("x")
-        target = ("--target", f"unix:{cluster.path('x')}")
-        cluster.run(*target, "lock", "voters", "set", "x")
+        cluster.run("x", "lock", "voters", "set", "x")
         body = json.dumps({"name": "job", "ttl_s": 60, "wait_s": 60})
         waiter = (f"POST /v1/leases/acquire HTTP/1.1\r\nHost: s\r\nContent-Length: {len(body)}\r\n"
                   f"Content-Type: application/json\r\n\r\n{body}")
         for request in ["GET /v1/stream HTTP/1.1\r\nHost: s\r\n\r\n"] * 40 + [waiter] * 250:
             connection = self.enterContext(socket.socket(socket.AF_UNIX))
-            connection.connect(cluster.path("x"))
+            connection.connect(cluster.socket_path("x"))
             connection.sendall(request.encode())
-            self.assertEqual(len(Client(cluster.path("x"), LIMIT_S).members()), 1)
+            self.assertEqual(len(Client(cluster.socket_path("x"), LIMIT_S).members()), 1)
         self.assertIn(b"API_BUSY", connection.recv(9000))
-        self.assertRegex(cluster.run(*target, "lock", "ls"), "job +x")
-        cluster.run(*target, "query", "load")
+        self.assertRegex(cluster.run("x", "lock", "ls"), "job +x")
+        cluster.run("x", "query", "load")
 
     def test_a_killed_command_is_not_released(self):
         done = self.sotto("a", "lock", "crashed", "--ttl", "20s", "--", "sh", "-c", "kill -9 $$")
@@ -304,8 +291,9 @@ class LockTest(WaitingTest):
         script = "(setpriv --reuid=65534 sh -c 'echo $$; exec sleep 60' &) | head -1"
         with subprocess.Popen(
                 ["setpriv", "--bounding-set=-kill", "--inh-caps=-kill",
-                 *self.argv("a", "lock", "survivor", "--grace", "0.1s", "--", "sh", "-c", script)],
-                env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                 *self.cluster.cli("a", "lock", "survivor", "--grace", "0.1s",
+                                   "--", "sh", "-c", script)],
+                env=self.cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                 text=True) as wrapper:
             survivor = int(wrapper.stdout.readline())
             try:
@@ -346,19 +334,20 @@ class LockTest(WaitingTest):
         reader, writer = os.pipe()
         os.close(reader)
         self.addCleanup(os.close, writer)
-        done = subprocess.run(self.argv("a", "lock", "pipe", "--", "sh", "-c", "exit 7"),
-                              env=self.cluster.clean, stderr=writer, timeout=LIMIT_S, check=False)
+        done = subprocess.run(self.cluster.cli("a", "lock", "pipe", "--", "sh", "-c", "exit 7"),
+                              env=self.cluster.environment, stderr=writer, timeout=LIMIT_S,
+                              check=False)
         self.assertEqual(done.returncode, 7)
 
     def test_only_a_foreground_command_reads_the_terminal(self):
-        argv = self.argv("a", "lock", "terminal", "--", "test", "-t", "0")
+        argv = self.cluster.cli("a", "lock", "terminal", "--", "test", "-t", "0")
         for script, code in (('"$@"', 0), ('"$@" & wait $!', 1)):
             ends = pty.openpty()
             for end in ends:
                 self.addCleanup(os.close, end)
             shell = ["setsid", "--wait", "--ctty", "bash", "-mc", script, "sh", *argv]
-            done = subprocess.run(shell, env=self.cluster.clean, stdin=ends[1], stderr=ends[1],
-                                  timeout=LIMIT_S, check=False)
+            done = subprocess.run(shell, env=self.cluster.environment, stdin=ends[1],
+                                  stderr=ends[1], timeout=LIMIT_S, check=False)
             self.assertEqual(done.returncode, code)
 
     def test_a_limited_wait_also_waits_for_the_daemon(self):
@@ -368,17 +357,15 @@ class LockTest(WaitingTest):
 
     def new_cluster(self, name):
         (self.folder / name).mkdir()
-        cluster = Cluster(str(self.folder / name))
-        self.addCleanup(cluster.stop)
-        return cluster
+        return self.enterContext(Cluster(str(self.folder / name), profile="local"))
 
     def test_a_node_that_has_not_reached_its_cluster_waits(self):
         cluster = self.new_cluster("cut-off")
         cluster.add("x")
-        seed = Client(cluster.path("x")).members()[0]["addresses"][0]
-        cluster.daemons["x"].send_signal(signal.SIGSTOP)
+        seed = Client(cluster.socket_path("x")).members()[0]["addresses"][0]
+        cluster.processes["x"].send_signal(signal.SIGSTOP)
         cluster.add("y", "--join", seed)
-        lock = ("--target", f"unix:{cluster.path('y')}", "lock")
+        lock = ("y", "lock")
         with self.assertRaisesRegex(AssertionError, "ls: exit 3"):
             cluster.run(*lock, "ls")
         with self.assertRaisesRegex(AssertionError, "(?s): exit 75.*has not reached its cluster"):
@@ -387,8 +374,8 @@ class LockTest(WaitingTest):
     def test_python_waits_through_a_restart_of_the_daemon(self):
         cluster = self.new_cluster("restarted")
         cluster.add("x")
-        cluster.run("--target", f"unix:{cluster.path('x')}", "lock", "voters", "set", "x")
-        client, calls = Client(cluster.path("x"), LIMIT_S), []
+        cluster.run("x", "lock", "voters", "set", "x")
+        client, calls = Client(cluster.socket_path("x"), LIMIT_S), []
         client.call("POST", "/v1/leases/acquire", {"name": "job", "ttl_s": 3})
         real_open = client._open
 
@@ -406,17 +393,17 @@ class LockTest(WaitingTest):
     def test_a_restored_only_voter_needs_a_reset(self):
         alone = self.new_cluster("alone")
         alone.add("x")
-        lock = ("--target", f"unix:{alone.path('x')}", "lock")
+        lock = ("x", "lock")
         alone.run(*lock, "voters", "set", "x")
         os.truncate(self.folder / "alone/x/state/lock-voters", 3)  # a backup must still have it
-        alone.run("--config", "x/sottod.toml", "backup", "x.backup")
+        alone.local("x", "--config", "x/sottod.toml", "backup", "x.backup")
         alone.kill("x")
-        alone.run("restore", "x.backup", "--dir", "y", "--no-start")
+        alone.local("x", "restore", "x.backup", "--dir", "y", "--no-start")
         (self.folder / "alone/x/state").rename(self.folder / "alone/lost")
         (self.folder / "alone/y/state").rename(self.folder / "alone/x/state")
         alone.start("x")
         self.expect(lambda: "LOCK_RESET_NEEDED" in
-                    json.dumps(Client(alone.path("x")).call("GET", "/v1/status")))
+                    json.dumps(Client(alone.socket_path("x")).call("GET", "/v1/status")))
         with self.assertRaisesRegex(AssertionError, "(?s)ls: exit 3.*LOCK_RESET_NEEDED"):
             alone.run(*lock, "ls")
         with self.assertRaisesRegex(AssertionError, "LOCK_RESET_NEEDED"):
@@ -424,7 +411,8 @@ class LockTest(WaitingTest):
         with self.assertRaisesRegex(AssertionError, "LOCK_RESET_NEEDED"):
             alone.run(*lock, "voters", "set", "x")
         self.assertIn("no new lease for the next 60 s",
-                      alone.run(*lock, "voters", "reset", "x", "--token-floor", "500", "--yes"))
+                      alone.run(*lock, "voters", "reset", "x", "--token-floor", "500", "--yes",
+                                with_stderr=True))
         with self.assertRaisesRegex(AssertionError, "LOCK_HELD"):
             alone.run(*lock, "job", "--no-wait", "--", "true")
         with self.assertRaisesRegex(AssertionError, "(?s): exit 75.*former voters"):
@@ -437,13 +425,13 @@ class LockTest(WaitingTest):
             with self.assertRaisesRegex(SottoError, "LOCK_HELD"):
                 with self.client("a").lock("python", wait=0):
                     pass
-            self.cluster.daemons["c"].send_signal(signal.SIGSTOP)
+            self.cluster.processes["c"].send_signal(signal.SIGSTOP)
             try:
                 with self.client("a").lock("python", wait=LIMIT_S) as later:
                     self.assertFalse(lease.valid())
                     self.assertGreater(later.token, lease.token)
             finally:
-                self.cluster.daemons["c"].send_signal(signal.SIGCONT)
+                self.cluster.processes["c"].send_signal(signal.SIGCONT)
         self.assertFalse(later.valid())
 
     def test_python_keeps_a_lease_from_a_forked_child(self) -> None:
@@ -490,7 +478,7 @@ class LockTest(WaitingTest):
     def test_a_voter_with_a_damaged_file_must_be_named_again(self):
         wrapper, _ = self.hold("b", "kept")
         backup = self.folder / "c.backup"
-        self.cluster.run("--config", "c/sottod.toml", "backup", str(backup))
+        self.cluster.local("c", "--config", "c/sottod.toml", "backup", str(backup))
         self.assertIn(b"node.state", backup.read_bytes())
         self.assertNotIn(b"sotto-leases", backup.read_bytes())
         self.cluster.kill("c")
@@ -509,56 +497,41 @@ class VoterRemovalTest(WaitingTest):
     """Three voters that were set up with `sotto init` and `sotto join`."""
 
     def setUp(self):
-        directory = tempfile.TemporaryDirectory(prefix="sotto-lock-")
-        self.addCleanup(directory.cleanup)
-        self.cluster = Cluster(directory.name)
-        self.addCleanup(self.cluster.stop)
-        self.cluster.path = lambda name: f"{directory.name}/{name}/admin.sock"
-        self.cluster.run("init", "edge", "--profile", "local", *self.setup_words("a"))
-        self.cluster.start("a")
+        folder = self.enterContext(temporary_directory())
+        self.cluster = self.enterContext(Cluster(folder, profile="local"))
+        self.cluster.init("a")
         for name in NAMES[1:]:
             self.join(name)
-        for name in NAMES:
-            self.on(name, "wait", "--members", "3")
+        self.cluster.wait_for_members()
         self.on("a", "lock", "voters", "set", *NAMES)
 
-    def setup_words(self, name):
-        """A rejoined node must keep its port, so each node gets a free one and not port 0."""
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        return "--dir", name, "--name", name, "--bind", f"127.0.0.1:{port}", "--no-start"
-
     def on(self, name, *words):
-        return self.cluster.run("--config", f"{name}/sottod.toml", "--target",
-                                f"unix:{self.cluster.path(name)}", "--yes", *words)
+        return self.cluster.run(name, "--config", self.cluster.config(name), "--yes", *words,
+                                with_stderr=True)
 
     def join(self, name):
-        token = re.findall(r"sotto1-\S+", self.on("a", "invite", name))[0]
-        output = self.cluster.run("join", token, *self.setup_words(name))
-        self.cluster.start(name)
-        return output
+        return self.cluster.join(name, self.cluster.invite("a", name, "--yes"))
 
     def hold(self, name):
         wrapper = subprocess.Popen(
-            [program("sotto"), "--target", f"unix:{self.cluster.path(name)}", "lock", "job",
-             "--ttl", "5s", "--", "sh", "-c", "trap '' TERM; echo $$; exec sleep 600"],
-            env=self.cluster.clean, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+            self.cluster.cli(name, "lock", "job", "--ttl", "5s", "--", "sh", "-c",
+                             "trap '' TERM; echo $$; exec sleep 600"),
+            env=self.cluster.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.addCleanup(wrapper.communicate)
         self.addCleanup(wrapper.kill)
         return wrapper, int(wrapper.stdout.readline())
 
     def status(self):
-        return json.dumps(Client(self.cluster.path("a"), LIMIT_S).call("GET", "/v1/status"))
+        return json.dumps(Client(self.cluster.socket_path("a"), LIMIT_S).call("GET", "/v1/status"))
 
     def voters(self):
-        voters = Client(self.cluster.path("a"), LIMIT_S).leases()["voters"]
+        voters = Client(self.cluster.socket_path("a"), LIMIT_S).leases()["voters"]
         return [voter["state"] for voter in voters]
 
     def test_an_evicted_voter_loses_its_lock_and_does_not_vote_after_a_rejoin(self):
         wrapper, child = self.hold("c")
         self.assertIn("c is a lock voter", self.on("a", "evict", "c"))
-        with Client(self.cluster.path("b"), LIMIT_S).lock("job", wait=LIMIT_S):
+        with Client(self.cluster.socket_path("b"), LIMIT_S).lock("job", wait=LIMIT_S):
             self.assertFalse(is_running(child))
         self.assertEqual(wrapper.wait(LIMIT_S), 75)
         self.assertIn("no majority of the lock voters", wrapper.stderr.read())
@@ -575,22 +548,22 @@ class VoterRemovalTest(WaitingTest):
             self.on("c", "lock", "voters", "set", voter)
         for name in NAMES[1:]:
             self.cluster.kill(name)
-        client = Client(self.cluster.path("a"), LIMIT_S)
+        client = Client(self.cluster.socket_path("a"), LIMIT_S)
         age = client.leases()["leases"][0]["age_s"]
         self.expect(lambda: client.leases()["leases"][0]["age_s"] > age + 5)
         self.assertIsNone(wrapper.poll())
 
     def test_a_lost_majority_shows_in_health_and_a_reset_needs_the_former_voters(self):
         self.assertIn("b is a lock voter", self.on("b", "leave"))
-        self.assertIn("this host is a lock voter", self.cluster.run("reset", "--dir", "c", "--yes"))
+        self.assertIn("this host is a lock voter",
+                      self.cluster.local("c", "reset", "--dir", "c", "--yes", with_stderr=True))
         self.expect(lambda: "LOCK_NO_MAJORITY" in self.status())
         reset = ("lock", "voters", "reset", "a", "--token-floor", "9")
         self.on("a", "forget", "b")
         with self.assertRaisesRegex(AssertionError, "LOCK_MEMBER_.*: c does not answer"):
             self.on("a", *reset)
         self.on("a", *reset, "--gone", "c")
-        self.expect(lambda: "lock_voters_reset" in
-                    pathlib.Path(self.cluster.folder, "a/log").read_text())
+        self.expect(lambda: "lock_voters_reset" in self.cluster.log("a"))
 
     def test_a_reset_is_logged_after_every_list_was_lost(self):
         for name in NAMES:
@@ -600,8 +573,7 @@ class VoterRemovalTest(WaitingTest):
             self.cluster.start(name)
         self.on("a", "wait", "--members", "3")
         self.on("a", "lock", "voters", "reset", "a", "--token-floor", "9")
-        self.expect(lambda: "lock_voters_reset" in
-                    pathlib.Path(self.cluster.folder, "a/log").read_text())
+        self.expect(lambda: "lock_voters_reset" in self.cluster.log("a"))
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import subprocess
 import tempfile
 import unittest
 
-MODEL = pathlib.Path(__file__).resolve().with_name("lease.pml")
+MODEL = pathlib.Path(__file__).absolute().with_name("lease.pml")
 LONG = bool(os.environ.get("SOTTO_LONG"))
 CONSTANTS = dict(re.findall(r"^#define (\w+) (\d+)$", MODEL.read_text(), re.MULTILINE))
 

@@ -8,10 +8,13 @@
 import os
 import pathlib
 import subprocess
+import sys
 import tempfile
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
+
 CORE = ROOT / "gossip/protocol/lease"
 LONG = bool(os.environ.get("SOTTO_LONG"))
 SAFETY = "overlap|does not rise|after its deadline|two successors"
@@ -57,7 +60,7 @@ class SimulationTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        directory = tempfile.TemporaryDirectory(prefix="sotto-lease-")
+        directory = tempfile.TemporaryDirectory(prefix="lease-sim-")
         cls.addClassCleanup(directory.cleanup)
         cls.work = pathlib.Path(directory.name)
         mutated = {file for file, _, _ in (MUTATIONS | MORE_MUTATIONS).values()}

@@ -4,13 +4,13 @@
 import signal
 import unittest
 
-from namespace_test import NamespaceTest, systems
+from namespace_case import NamespaceCase, systems
 
 PAIR = (systems.ADDRESS, "fd77::100")
 GROUP = (f"{PAIR[0]}/24@eth0", f"{PAIR[1]}/64@eth0")
 
 
-class VipTest(NamespaceTest):
+class VipTest(NamespaceCase):
     def setUp(self):
         self.start_system(systems.SottoVip)
 

@@ -8,19 +8,22 @@ permanent hosts' files and memory must stop growing. All traffic is on loopback.
 """
 
 import argparse
-import json
 import os
 import re
+import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Callable
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+import local_cluster  # noqa: E402
+from local_cluster import BUILT, GOSSIP_PORT, Host, Programs, loopback_addresses  # noqa: E402
+from waiting import Failure, wait_for  # noqa: E402
+
+LIMIT_S = 180
 PERMANENT = ("gw-1", "gw-2", "gw-3")
 ROTATION_S = 20
 # A rotation waits for a killed host until it is declared dead.
@@ -30,62 +33,28 @@ BYTES_GROWTH_MAX = 64 * 1024
 MEMORY_GROWTH_MAX = 1.25
 
 
-class Failure(Exception):
-    """An expectation that does not hold."""
-
-
 def expect(holds: bool, what: str) -> None:
     if not holds:
         raise Failure(what)
 
 
-def wait_for(what: str, holds: Callable[[], bool], timeout_s: float = 180) -> None:
-    end = time.monotonic() + timeout_s
-    while not holds():
-        expect(time.monotonic() < end, f"timed out waiting until {what}")
-        time.sleep(0.5)
+class Cluster(local_cluster.Cluster):
+    """Each host has its own loopback address, and rotates the key often."""
 
+    def __init__(self, folder: str, programs: Programs) -> None:
+        super().__init__(folder, programs, limit_s=700)
+        self._pool = loopback_addresses(254)
 
-class Cluster:
-    """The hosts, each with a directory and a loopback address of its own."""
-
-    def __init__(self, directory: Path, programs: Path | None) -> None:
-        self.directory = directory
-        self.sotto = (programs or ROOT / "bazel-bin/cmd/sotto") / "sotto"
-        self.sottod = (programs or ROOT / "bazel-bin/cmd/sottod") / "sottod"
-        self.network = f"127.{100 + os.getpid() % 100}.{os.getpid() // 100 % 250}"
-        self.daemons: dict[str, subprocess.Popen[bytes]] = {}
-
-    def run(self, *words: str) -> str:
-        done = subprocess.run([self.sotto, *words], cwd=self.directory, text=True, timeout=700,
-                              capture_output=True, check=False)
-        shown = re.sub(r"sotto1-\w+", "TOKEN", " ".join(words))
-        expect(done.returncode == 0, f"sotto {shown}: exit {done.returncode}\n{done.stderr}")
-        return done.stdout
-
-    def ask(self, name: str, *words: str) -> str:
-        return self.run("--config", f"{self.directory}/{name}/sottod.toml", *words)
-
-    def data(self, name: str, *words: str) -> Any:
-        return json.loads(self.ask(name, *words, "-o", "json"))["data"]
-
-    def set_up(self, name: str, number: int, *command: str) -> None:
-        """Runs `sotto init` or `sotto join` in an empty directory, and starts the daemon."""
-        home = self.directory / name
-        subprocess.run(["rm", "-rf", home], check=True)
-        self.run(*command, "--dir", str(home), "--name", name, "--no-start",
-                 "--bind", f"{self.network}.{number}:7950")
-        settings = {"SOTTO_ROTATION__INTERVAL": f"{ROTATION_S}s", "SOTTO_STORE__POLL": "1s",
-                    "SOTTO_ROTATION__RETIRE_AFTER": f"{ROTATION_S}s"}
-        with open(self.directory / f"{name}.log", "ab") as log:
-            self.daemons[name] = subprocess.Popen([self.sottod, "--config", home / "sottod.toml"],
-                                                  stderr=log, env=os.environ | settings)
-        wait_for(f"{name} has started", (home / "admin.sock").exists)
-
-    def stop(self, name: str, how: signal.Signals) -> None:
-        daemon = self.daemons.pop(name)
-        daemon.send_signal(how)
-        daemon.wait()
+    def set_up(self, name: str, number: int, token: str = "") -> None:
+        """Starts a node with an empty directory. Without a token, it creates the cluster."""
+        shutil.rmtree(self.home(name), ignore_errors=True)
+        self.place(name, Host(self._pool[number], GOSSIP_PORT, settings={
+            "rotation.interval": f"{ROTATION_S}s", "rotation.retire_after": f"{ROTATION_S}s",
+            "store.poll": "1s"}))
+        if token:
+            self.join(name, token)
+        else:
+            self.init(name)
 
     def states(self, observer: str) -> dict[str, str]:
         return {row["name"]: row["state"] for row in self.data(observer, "members")}
@@ -94,14 +63,14 @@ class Cluster:
         """Waits until the permanent hosts list exactly these others, all alive."""
         wanted = dict.fromkeys({*PERMANENT, *names}, "alive")
         wait_for(f"the members are {sorted(wanted)}",
-                 lambda: all(self.states(host) == wanted for host in PERMANENT))
+                 lambda: all(self.states(host) == wanted for host in PERMANENT), LIMIT_S, 0.5)
 
     def usage(self, name: str) -> tuple[int, int, int]:
         """The number of files, their bytes, and the daemon's resident bytes."""
-        files = [path for path in (self.directory / name).rglob("*") if path.is_file()]
+        files = [path for path in self.home(name).rglob("*") if path.is_file()]
         # SQLite bounds its write-ahead log itself, at about 4 MB.
         size = sum(path.stat().st_size for path in files if not path.name.endswith("-wal"))
-        pages = Path(f"/proc/{self.daemons[name].pid}/statm").read_text().split()[1]
+        pages = Path(f"/proc/{self.pid(name)}/statm").read_text().split()[1]
         return len(files), size, int(pages) * os.sysconf("SC_PAGE_SIZE")
 
 
@@ -130,11 +99,11 @@ class Rotations:
 
 def start_permanent_hosts(cluster: Cluster) -> str:
     """Returns the group token, which leads to two issuers."""
-    cluster.set_up("gw-1", 1, "init", "edge")
+    cluster.set_up("gw-1", 1)
     for number, name in enumerate(PERMANENT[1:], 2):
-        cluster.set_up(name, number, "join", cluster.data("gw-1", "invite")["token"])
+        cluster.set_up(name, number, cluster.data("gw-1", "invite")["token"])
     cluster.wait_until_listed(set())
-    cluster.ask("gw-1", "issuer", "add", "gw-2")
+    cluster.run("gw-1", "issuer", "add", "gw-2")
     return str(cluster.data("gw-1", "invite", "--group", "web", "--valid", "3650d", "--ephemeral",
                             "1s")["token"])
 
@@ -142,7 +111,7 @@ def start_permanent_hosts(cluster: Cluster) -> str:
 def run_wave(cluster: Cluster, token: str, size: int, wave: int) -> None:
     names = [f"web-{i}" for i in range(size)]
     with ThreadPoolExecutor(size) as pool:
-        list(pool.map(lambda i: cluster.set_up(names[i], 10 + i, "join", token), range(size)))
+        list(pool.map(lambda i: cluster.set_up(names[i], 10 + i, token), range(size)))
     cluster.wait_until_listed(set(names))
     for i, name in enumerate(names):
         cluster.stop(name, signal.SIGKILL if (i + wave) % 2 else signal.SIGTERM)
@@ -152,12 +121,12 @@ def run_wave(cluster: Cluster, token: str, size: int, wave: int) -> None:
 def check_lock_out(cluster: Cluster, token: str) -> None:
     """A dead ephemeral host that is still listed does not hold up `keys rotate --now`."""
     slow = cluster.data("gw-2", "invite", "--group", "web", "--valid", "1h", "--ephemeral", "1h")
-    cluster.set_up("web-0", 10, "join", slow["token"])
+    cluster.set_up("web-0", 10, slow["token"])
     cluster.wait_until_listed({"web-0"})
     cluster.stop("web-0", signal.SIGKILL)
-    wait_for("web-0 is dead", lambda: cluster.states("gw-1")["web-0"] == "dead")
-    cluster.ask("gw-1", "keys", "rotate", "--now", "--yes")
-    cluster.ask("gw-1", "invite", "--revoke", token)
+    wait_for("web-0 is dead", lambda: cluster.states("gw-1")["web-0"] == "dead", LIMIT_S, 0.5)
+    cluster.run("gw-1", "keys", "rotate", "--now", "--yes")
+    cluster.run("gw-1", "invite", "--revoke", token)
     states = sorted(row["state"] for row in cluster.data("gw-2", "invite", "--list"))
     expect(states == ["revoked", "valid"], f"the tokens on gw-2 are {states}")
 
@@ -187,7 +156,7 @@ def check(cluster: Cluster, hosts: int, size: int) -> None:
         expect(files <= early[name][0] + FILES_GROWTH_MAX, f"{name} has more and more files")
         expect(size_bytes <= early[name][1] + BYTES_GROWTH_MAX, f"the files of {name} keep growing")
         expect(memory <= early[name][2] * MEMORY_GROWTH_MAX, f"the memory of {name} keeps growing")
-    record = next((cluster.directory / "gw-3").rglob("evicted")).read_text()
+    record = next(cluster.home("gw-3").rglob("evicted")).read_text()
     expect(not re.search(r"^web-", record, re.M), "a reused name was evicted")
     expect(record.count("+superseded ") == size, "not every reused name was revoked")
     check_lock_out(cluster, token)
@@ -202,7 +171,7 @@ def main() -> int:
     if not 2 <= options.wave <= min(200, options.hosts // 3):
         parser.error("--wave must be from 2 to 200, and at most a third of --hosts")
     with tempfile.TemporaryDirectory(prefix="sotto-scale.") as directory:
-        cluster = Cluster(Path(directory), options.bin and options.bin.resolve())
+        cluster = Cluster(directory, Programs.at(options.bin.resolve()) if options.bin else BUILT)
         try:
             check(cluster, options.hosts, options.wave)
         except Failure as failure:
@@ -211,8 +180,7 @@ def main() -> int:
             print(f"FAILED: {failure}")
             return 1
         finally:
-            for name in list(cluster.daemons):
-                cluster.stop(name, signal.SIGKILL)
+            cluster.close()
     print("passed")
     return 0
 

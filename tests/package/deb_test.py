@@ -8,7 +8,8 @@ import sys
 import tempfile
 import unittest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
 sys.path.insert(0, os.path.join(ROOT, "tools"))
 from package.machine import is_debian_12  # noqa: E402
 

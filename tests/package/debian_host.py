@@ -9,22 +9,20 @@ import os
 import shlex
 import shutil
 import subprocess
+import sys
 import tempfile
-import time
 from types import TracebackType
-from typing import Callable, Self
+from typing import Self
 
-LIMIT_S = 60
+# The modules that import this one also find tests/support through this line.
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from waiting import Failure as Failure  # noqa: E402
 
 # Paths that are not part of an installation: the lists, caches and logs of apt, dpkg and man, and
 # directories that are mounted or recreated at each start.
 _PASSING = ("dev", "proc", "run", "sys", "var/cache", "var/lib/apt", "var/lib/dpkg", "var/log")
 # Backup files that useradd and userdel create.
 _COPIES = ("etc/group-", "etc/gshadow-", "etc/passwd-", "etc/shadow-")
-
-
-class Failure(Exception):
-    """An expectation of the check was not met."""
 
 
 def run(*command: str, limit: float = 300, env: dict[str, str] | None = None) -> str:
@@ -35,14 +33,6 @@ def run(*command: str, limit: float = 300, env: dict[str, str] | None = None) ->
     if done.returncode != 0:
         raise Failure(f"{shlex.join(command)} ended with {done.returncode}:\n{done.stdout[-4000:]}")
     return done.stdout
-
-
-def wait_for(what: str, condition: Callable[[], object]) -> None:
-    end = time.monotonic() + LIMIT_S
-    while not condition():
-        if time.monotonic() > end:
-            raise Failure(f"not within {LIMIT_S} s: {what}")
-        time.sleep(0.1)
 
 
 def mirror() -> str:

@@ -2,7 +2,8 @@
 
 import re
 
-from debian_host import Debian, Failure, wait_for
+from debian_host import Debian, Failure
+from waiting import wait_for
 
 
 class Founding:

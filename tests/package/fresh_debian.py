@@ -24,10 +24,12 @@ import tempfile
 import time
 from typing import Iterator
 
-from debian_host import LIMIT_S, Debian, Failure, run, wait_for
+from debian_host import Debian, Failure, run
 from founding import Founding
+from source_tree import ROOT as SOURCE_ROOT
+from waiting import LIMIT_S, wait_for
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+ROOT = str(SOURCE_ROOT)
 
 OLDER = "0dfed7a"  # the first commit whose packages install
 AUTHORITY = "/etc/sotto/ca"

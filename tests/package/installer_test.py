@@ -8,8 +8,9 @@ import shutil
 import unittest
 
 from debian_root import DebianRoot
+from source_tree import ROOT
 
-SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../tools/package")
+SOURCE = ROOT / "tools/package"
 POSTRM = "/var/lib/dpkg/info/sotto.postrm"
 
 SET_UP = f"""set -e
@@ -26,6 +27,7 @@ chmod 755 /bin/systemctl
 INSTALL = "sh /unpacked/share/sotto/install"
 
 
+@unittest.skipUnless(os.geteuid() == 0, "needs root")
 class Installer(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:

@@ -1,5 +1,6 @@
 """Installs the Python client with pip, without network access."""
 
+import os
 import subprocess
 import sys
 import tempfile
@@ -7,7 +8,8 @@ import unittest
 from importlib import metadata
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from source_tree import ROOT  # noqa: E402
 sys.path.insert(0, str(ROOT / "tools"))
 from package import python_wheel  # noqa: E402
 

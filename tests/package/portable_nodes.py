@@ -5,9 +5,10 @@ import os
 import re
 import shutil
 
-from debian_host import Debian, Failure, run, wait_for
+from debian_host import Debian, Failure, run
 from debian_root import CACHE, DebianRoot
 from fresh_debian import expect
+from local_cluster import GOSSIP_PORT, Cluster, Host, Programs, temporary_directory
 from portable_release import Release
 
 # Each precedes the name of a program. The root sees this machine's /usr, for qemu, as /outer.
@@ -69,64 +70,68 @@ def old_glibc() -> str:
     return directory
 
 
-class Cluster:
-    """Nodes on the loopback of one root. gw-1 is the service that `sotto init` sets up."""
+class PlatformCluster(Cluster):
+    """Nodes on the loopback of one root, which must have `folder` mounted at the same path."""
 
-    def __init__(self, host: Debian, sotto: str) -> None:
-        self._host = host
-        self._tools = {"gw-1": "/usr/local/bin/sotto"}
-        self._token = re.findall(r"sotto1-\S+", host.run(
+    def __init__(self, folder: str, root: Debian) -> None:
+        super().__init__(folder, limit_s=400)
+        self._root, self._token = root, ""
+
+    def init_service(self, sotto: str) -> None:
+        """Starts gw-1. `sotto init` installs and starts it, so the fixture does not."""
+        self._token = re.findall(r"sotto1-\S+", self._root.run(
             f"{sotto} init edge --name gw-1 --bind 127.0.0.11:7950"))[0]
 
-    def join(self, platform: str) -> str:
+    def add_platform(self, platform: str) -> str:
         """Starts a node, and returns its name."""
-        number = len(self._tools) + 1
-        name, directory = f"gw-{number}", f"/srv/gw-{number}"
-        self._host.run(f"{platform}sotto join {self._token} --dir {directory} --name {name}"
-                       f" --bind 127.0.0.{10 + number}:7950 --no-start")
-        self._host.run(f"{platform}sottod --config {directory}/sottod.toml"
-                       f" </dev/null >{directory}/log 2>&1 &")
-        wait_for(f"{name} starts",
-                 lambda: os.path.exists(f"{self._host.root}{directory}/admin.sock"))
-        self._tools[name] = f"{platform}sotto --target unix:{directory}/admin.sock"
+        number = len(self.names) + 2
+        name, (*loader, directory) = f"gw-{number}", platform.split()
+        prefix = [*self._root.command('exec "$@"'), "sh", *loader]
+        self.place(name, Host(f"127.0.0.{10 + number}", GOSSIP_PORT, prefix,
+                              Programs.at(directory)))
+        self.join(name, self._token)
         return name
 
+    def _on_all(self, words: str) -> list[str]:
+        return [self._root.run(f"/usr/local/bin/sotto {words}"),
+                *(self.run(name, *words.split()) for name in self.names)]
+
     def _agreed_key(self) -> str:
-        keys = set()
-        for tool in self._tools.values():
-            self._host.run(f"{tool} wait --members {len(self._tools)} --views-agree --key-agreed"
-                           " --timeout 100s")
-            status = json.loads(self._host.run(f"{tool} keys status -o json"))
-            keys.add(str(status["data"]["active"]["id"]))
+        self._on_all(f"wait --members {len(self.names) + 1} --views-agree --key-agreed"
+                     " --timeout 100s")
+        keys = {str(json.loads(status)["data"]["active"]["id"])
+                for status in self._on_all("keys status -o json")}
         expect(f"all nodes use one key, not {keys}", len(keys) == 1)
         return keys.pop()
 
     def rotate(self, name: str) -> None:
         before = self._agreed_key()
-        self._host.run(f"{self._tools[name]} keys rotate --timeout 100s", limit=400)
+        self.run(name, "keys", "rotate", "--timeout", "100s")
         expect(f"the rotation on {name} changes the key", self._agreed_key() != before)
 
 
 def check_cluster(release: Release) -> None:
     mounts = {release.work: "/files", old_glibc(): "/glibc", "/usr": "/outer"}
-    with DebianRoot("trixie", mounts=mounts) as host:
+    with temporary_directory() as folder, \
+            DebianRoot("trixie", mounts={**mounts, folder: folder}) as host, \
+            PlatformCluster(folder, host) as cluster:
         expect("the old loader is glibc 2.34",
                "version 2.34" in host.run(f"{OLD_GLIBC.split()[0]} --version"))
         os.makedirs(f"{host.root}/usr/lib/ssl", exist_ok=True)
         host.write("usr/lib/ssl/openssl.cnf", _FOREIGN_OPENSSL_CONFIG)
         # The user sotto has no access to root's home directory.
         host.run("cp -r /files/amd64 ~/unpacked && chmod 700 ~")
-        cluster = Cluster(host, "~/unpacked/bin/sotto")
+        cluster.init_service("~/unpacked/bin/sotto")
         host.run("rm -r ~/unpacked")
         owner = host.run("stat -c %U /proc/$(pidof sottod) /etc/sotto /var/lib/sotto").split()
         expect(f"the service runs as sotto, not {owner}", owner == ["sotto"] * 3)
-        cluster.rotate([cluster.join(NATIVE) for _ in range(2)][0])
+        cluster.rotate([cluster.add_platform(NATIVE) for _ in range(2)][0])
         print("three nodes rotated their key on Debian 13", flush=True)
-        cluster.rotate([cluster.join(OLD_GLIBC) for _ in range(3)][0])
+        cluster.rotate([cluster.add_platform(OLD_GLIBC) for _ in range(3)][0])
         host.run(f"{OLD_GLIBC}sotto-web --version")
         print("three more joined under glibc 2.34, and rotated", flush=True)
         if "arm64" in release.architectures:
-            cluster.rotate(cluster.join(ARM64))
+            cluster.rotate(cluster.add_platform(ARM64))
             host.run(f"{ARM64}sotto-web --version")
             print("an arm64 node joined under qemu-user, and rotated", flush=True)
 

@@ -6,10 +6,10 @@ Needs root, but no systemd on this machine. The hosts can reach only each other.
 import contextlib
 import os
 import subprocess
-import time
 from typing import Callable, Iterator
 
 from debian_host import Failure, run
+from waiting import wait_for as wait_with_options
 
 LIMIT_S = 240
 GATEWAY = "10.77.0.1"
@@ -40,15 +40,7 @@ _REBOOT_STATUS = 133
 
 def wait_for(what: str, condition: Callable[[], object]) -> None:
     """A Failure of `condition` counts as "not yet"."""
-    end, last = time.monotonic() + LIMIT_S, ""
-    while time.monotonic() < end:
-        try:
-            if condition():
-                return
-        except Failure as failure:
-            last = f"\n{failure}"
-        time.sleep(0.5)
-    raise Failure(f"not within {LIMIT_S} s: {what}{last}")
+    wait_with_options(what, condition, LIMIT_S, 0.5, retry_on=(Failure,))
 
 
 class Host:

@@ -9,7 +9,6 @@ import select
 import shutil
 import socket
 import socketserver
-import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -21,7 +20,9 @@ from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.chrome.webdriver import WebDriver
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import free_port, program, wait_for  # noqa: E402
+from local_cluster import Processes, free_port  # noqa: E402
+from source_tree import program  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 WEB = program("sotto-web")
 HOSTILE = "<img src=x onerror=document.title='hacked'>"
@@ -97,10 +98,7 @@ class Browser:
         def has_all() -> bool:
             found = self.text(selector)
             return all(text in found for text in texts)
-        try:
-            wait_for(selector, has_all)
-        except AssertionError:
-            raise AssertionError(f"{selector} lacks {texts}: {self.text(selector)!r}") from None
+        wait_for(f"{selector} has {texts}", has_all, details=lambda: self.text(selector))
 
     def click(self, selector: str, text: str = "") -> None:
         wait_for(f"a {selector} with {text!r}", lambda: bool(self.run(
@@ -125,15 +123,6 @@ def shared_browser() -> Browser:
     return browser
 
 
-@contextlib.contextmanager
-def running(*command: str) -> Iterator["subprocess.Popen[bytes]"]:
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        try:
-            yield process
-        finally:
-            process.terminate()
-
-
 class FakeSite(contextlib.ExitStack):
     """sotto-web without authentication, on a fake node that `prepare` has set up."""
 
@@ -147,7 +136,8 @@ class FakeSite(contextlib.ExitStack):
         self.url = f"http://127.0.0.1:{self.port}/"
         config = stem.with_suffix(".toml")
         config.write_text(f'[web]\nbind = "127.0.0.1:{self.port}"\nnodes = ["{stem}.sock"]\n')
-        self.web = self.enter_context(running(WEB, "--config", str(config)))
+        self.processes = self.enter_context(Processes(str(stem.parent)))
+        self.web = self.processes.spawn(stem.name, [WEB, "--config", str(config)])
         wait_for("sotto-web listens", lambda: listens(self.port))
 
 

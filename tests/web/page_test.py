@@ -13,13 +13,11 @@ import json
 import os
 import pathlib
 import re
-import shutil
 import signal
 import socket
 import ssl
 import subprocess
 import sys
-import tempfile
 import textwrap
 import threading
 import time
@@ -29,11 +27,11 @@ import urllib.request
 
 from page_support import HOSTILE, WEB, Browser, listens, relay, shared_browser
 from selenium.webdriver.common.by import By
-# unittest runs the imported classes too.
-from views_test import LiveUpdatesTest, ViewsAtScaleTest, ViewsTest  # noqa: F401
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import ROOT, Daemons, free_port, program, wait_for  # noqa: E402
+from local_cluster import Cluster, free_port, temporary_directory  # noqa: E402
+from source_tree import ROOT, program  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 SOTTO, SOTTOD = program("sotto"), program("sottod")
 PASSWORD = "correct horse"
@@ -41,17 +39,17 @@ VIEWS = ["", "members", "members/gw-2", "services", "services/web", "keys", "net
          "locks"]
 
 
-class Cluster(Daemons):
+class WebCluster(Cluster):
     """Three nodes on loopback, and a sotto-web that reads from the first."""
 
     def __init__(self, folder):
         super().__init__(folder)
-        self.add("gw-1", "init", "edge")
-        os.environ["SOTTO_CONFIG"] = self.clean["SOTTO_CONFIG"] = f"{folder}/gw-1/sottod.toml"
-        token = re.search(r"sotto1-\S+", self.sotto("invite", "--hosts", "2"))[0]
+        self.init("gw-1")
+        self.host("gw-1").environment["SOTTO_CONFIG"] = self.config("gw-1")
+        token = self.invite("gw-1", "--hosts", "2")
         for name in ("gw-2", "gw-3"):
-            self.add(name, "join", token)
-        self.sotto("wait", "--members", "3", "--timeout", "30s")
+            self.join(name, token)
+        self.wait_for_members()
         self.port = free_port()
         user = self.sotto("mkpasswd", "alice", stdin=PASSWORD)
         token = json.loads(self.sotto("mkpasswd", "--token", "grafana", "-o", "json"))["data"]
@@ -66,7 +64,7 @@ cookie_secret = "{folder}/cookie.secret"
 grafana = "{token["hash"]}"
 """)
         self.url = f"http://127.0.0.1:{self.port}"
-        self.spawn("web", WEB, "--config", f"{folder}/web.toml")
+        self.spawn("web", [WEB, "--config", f"{folder}/web.toml"])
         wait_for("the page is served", self.answers)
 
     def answers(self):
@@ -75,13 +73,8 @@ grafana = "{token["hash"]}"
         except OSError:
             return False
 
-    def add(self, name, *setup):
-        self.run(*setup, "--dir", f"{self.folder}/{name}", "--name", name,
-                 "--bind", f"127.0.0.1:{free_port()}", "--no-start")
-        self.start(name)
-
     def sotto(self, *words, stdin=""):
-        return self.run(*words, stdin=stdin, with_stderr=False)
+        return self.local("gw-1", *words, stdin=stdin)
 
 
 class PageTest(unittest.TestCase):
@@ -89,8 +82,8 @@ class PageTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.folder = tempfile.mkdtemp(prefix="sotto-page-")
-        cls.cluster = Cluster(cls.folder)
+        cls.folder = cls.enterClassContext(temporary_directory())
+        cls.cluster = cls.enterClassContext(WebCluster(cls.folder))
         cls.page = shared_browser()
         cls.driver = cls.page.driver
         cls.page.log_requests(True)
@@ -102,7 +95,6 @@ class PageTest(unittest.TestCase):
     def tearDownClass(cls):
         cls.driver.get("about:blank")
         cls.cluster.terminate()
-        shutil.rmtree(cls.folder)
 
     def log_in(self, url, password=PASSWORD):
         self.driver.get(url + "/#/members")
@@ -182,7 +174,7 @@ class PageTest(unittest.TestCase):
         for command in commands:
             # -f would follow events until it is stopped.
             words = [word for word in command.split()[1:] if word != "-f"]
-            done = subprocess.run([SOTTO, *words], check=False, text=True, capture_output=True)
+            done = self.cluster.execute([SOTTO, *words], self.cluster.host("gw-1").environment)
             self.assertIn(done.returncode, (0, 1), f"{command}: {done.stderr}")  # 2: usage error
 
     def test_3_untrusted_text_from_members_is_escaped(self):
@@ -203,7 +195,7 @@ class PageTest(unittest.TestCase):
 
     def test_4_a_killed_member_is_shown_dead_as_soon_as_the_node_knows(self):
         self.page.go("members")
-        self.cluster.daemons["gw-3"].send_signal(signal.SIGKILL)
+        self.cluster.processes["gw-3"].send_signal(signal.SIGKILL)
 
         def node_knows():
             told = json.loads(self.cluster.sotto("members", "--all", "-o", "json"))
@@ -226,8 +218,8 @@ class PageTest(unittest.TestCase):
         self.page.go("events")
         wait_for("the events are shown", told)
         self.assertEqual(told(), 1)
-        self.cluster.daemons["gw-1"].send_signal(signal.SIGUSR1)
-        wait_for("gw-1 has ended", lambda: self.cluster.daemons["gw-1"].poll() is not None)
+        self.cluster.processes["gw-1"].send_signal(signal.SIGUSR1)
+        wait_for("gw-1 has ended", lambda: self.cluster.processes["gw-1"].poll() is not None)
         self.page.expect("#banner", "No updates")
         self.page.expect("#health", "Unknown")
         self.cluster.start("gw-1")
@@ -331,7 +323,7 @@ class PageTest(unittest.TestCase):
         with open(f"{self.folder}/nginx.conf", "w", encoding="utf-8") as file:
             file.write(f"daemon off; pid {self.folder}/nginx.pid; error_log stderr;\nevents {{}}\n"
                        f"http {{ access_log off; {server} }}\n")
-        self.cluster.spawn("nginx", "nginx", "-c", f"{self.folder}/nginx.conf")
+        self.cluster.spawn("nginx", ["nginx", "-c", f"{self.folder}/nginx.conf"])
         wait_for("nginx listens", lambda: listens(port))
         self.log_in(f"https://localhost:{port}")
         wait_for("events come through", lambda: self.state_of("gw-1") == "alive")
@@ -362,7 +354,7 @@ nodes = ["{self.folder}/gw-1/admin.sock"]
 certificate = "{self.folder}/own.crt"
 key = "{self.folder}/own.key"
 """)
-        self.cluster.spawn("own", WEB, "--config", f"{self.folder}/own.toml")
+        self.cluster.spawn("own", [WEB, "--config", f"{self.folder}/own.toml"])
         wait_for("HTTPS listens", lambda: listens(port))
 
         def shown():
@@ -370,7 +362,7 @@ key = "{self.folder}/own.key"
         self.assertEqual(shown(), first)
         second = self.make_certificate("own")
         self.assertNotEqual(first, second)
-        self.cluster.daemons["own"].send_signal(signal.SIGHUP)
+        self.cluster.processes["own"].send_signal(signal.SIGHUP)
         wait_for("the new one is shown", lambda: shown() == second)
         self.driver.get(f"https://127.0.0.1:{port}/#/members")  # no login is required
         wait_for("the page works", lambda: self.state_of("gw-1") == "alive")
@@ -385,7 +377,7 @@ class ServerTest(unittest.TestCase):
     TLS = 'certificate = "web.crt"\nkey = "web.key"\n'
 
     def setUp(self):
-        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.folder = pathlib.Path(self.enterContext(temporary_directory()))
         self.port, self.log = free_port(), self.folder / "log"
         self.command = [WEB, "--config", self.folder / "web.toml"]
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
@@ -576,7 +568,6 @@ def demo_verdict():
 
 
 def setUpModule():
-    """unittest calls this again after the classes from views_test."""
     demo_verdict()
 
 

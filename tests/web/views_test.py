@@ -1,26 +1,30 @@
 #!/usr/bin/python3
 """Each view of the web UI in Chromium, on fake nodes, under a path prefix of nginx.
 
-  tests/web/views_test.py      needs bazel-bin/cmd/web/sotto-web; page_test.py also runs these tests
+  tests/web/views_test.py      needs bazel-bin/cmd/web/sotto-web
 """
 
 import http.client
 import json
+import os
 import pathlib
 import re
 import signal
 import socket
-import tempfile
+import sys
 import unittest
 import urllib.error
 import urllib.parse
 import urllib.request
 
 from fake_node import DAY_S, NEW_KEY, instance, utc
-from page_support import (HOSTILE, FakeSite, free_port, large_site, listens, running,
-                          shared_browser, wait_for)
+from page_support import HOSTILE, FakeSite, large_site, listens, shared_browser
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import Processes, free_port, temporary_directory  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 NAMES = ["gw-1", "gw-2", "web-1", "web-2", "web-10"]
 VIEWS = ["", "members", "members/web-2", "services", "services/web", "keys", "network", "events",
@@ -113,7 +117,7 @@ class SiteTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        folder = pathlib.Path(cls.enterClassContext(temporary_directory()))
         cls.sites = {name: cls.enterClassContext(site) for name, site in cls.make_sites(folder)}
         cls.port = free_port()
         locations = "".join(f"location /ui/{name}/ {{ proxy_pass {site.url}; }}"
@@ -122,7 +126,8 @@ class SiteTest(unittest.TestCase):
             f"daemon off; pid {folder}/nginx.pid; error_log stderr; events {{}} http {{"
             "access_log off; proxy_http_version 1.1; proxy_buffering off;"
             f"server {{ listen 127.0.0.1:{cls.port}; {locations} }} }}")
-        cls.enterClassContext(running("nginx", "-c", str(folder / "nginx.conf")))
+        processes = cls.enterClassContext(Processes(str(folder)))
+        processes.spawn("nginx", ["nginx", "-c", f"{folder}/nginx.conf"])
         cls.browser = shared_browser()
         cls.browser.driver.get_log("browser")  # discards the messages of earlier tests
         cls.addClassCleanup(cls.browser.driver.get, "about:blank")
@@ -360,7 +365,7 @@ class LiveUpdatesTest(unittest.TestCase):
     """Each test changes a healthy cluster of its own."""
 
     def start(self, prepare=lambda node: None):
-        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        folder = pathlib.Path(self.enterContext(temporary_directory()))
         self.site = self.enterContext(FakeSite(folder / "node", NAMES, prepare))
         return self.site.node
 

@@ -24,7 +24,8 @@ from comparing.peers import Api, SerfApi, SottoApi
 from comparing.plan import LIMIT_S, Plan
 from comparing.results import Figure, Run, median, over
 from faulting import clusters, contenders
-from faulting.hosts import HostNetwork, die_with_us
+from host_network import HostNetwork, die_with_us
+from waiting import holds_within
 
 EVENTS = 10
 EVENT_LIMIT_S = 10
@@ -63,10 +64,10 @@ def time_until(logs: Sequence[Log], wanted: Sequence[set[str]], began: float,
     """Seconds from `began` until each daemon lists its set. It polls only one log at a time."""
     while lagging := next(((log, names) for log, names in zip(logs, wanted)
                            if log.alive() != names), None):
-        while lagging[0].alive() != lagging[1]:
-            if time.monotonic() - began > limit_s:
-                return over(limit_s)
-            time.sleep(POLL_S)
+        behind, expected = lagging
+        if not holds_within(lambda: behind.alive() == expected,
+                            began + limit_s - time.monotonic(), POLL_S):
+            return over(limit_s)
     return time.monotonic() - began
 
 
@@ -185,7 +186,7 @@ def _api(name: str, folder: str, network: HostNetwork) -> Api:
     def connect_to_sottod(node: int) -> socket.socket:
         connection = socket.socket(socket.AF_UNIX)
         connection.settimeout(5)
-        connection.connect(f"{folder}/n{node + 1}/run/admin.sock")
+        connection.connect(f"{folder}/n{node + 1}/admin.sock")
         return connection
 
     if name == "sotto":

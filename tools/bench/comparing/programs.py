@@ -12,8 +12,8 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from comparing import common
+from source_tree import ROOT as ROOT
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache",
                      "sotto", "bench")
 sys.path.append(str(ROOT / "tools"))

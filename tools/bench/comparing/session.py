@@ -14,6 +14,7 @@ from collections.abc import Callable, Sequence
 from comparing import common, page, programs
 from comparing.plan import BATCH_HOSTS, OPTIONAL, QUICK, Plan
 from comparing.results import Results, Run, Series
+from waiting import holds_within
 
 BUSY_SHARE = 0.2  # of all cores
 IDLE_WAIT_S = 60
@@ -54,11 +55,12 @@ class Session:
 
     def wait_until_idle(self) -> None:
         """Call it before each run. After one wait in vain, runs are only marked as busy."""
-        deadline = time.monotonic() + self._wait_s
-        while (share := busy_share()) >= BUSY_SHARE and time.monotonic() < deadline:
-            self.say(f"waiting for an idle machine: {share:.0%} of the CPUs are in use")
-            time.sleep(2)
-        self.is_busy = share >= BUSY_SHARE
+        def is_idle() -> bool:
+            if (share := busy_share()) >= BUSY_SHARE and self._wait_s:
+                self.say(f"waiting for an idle machine: {share:.0%} of the CPUs are in use")
+            return share < BUSY_SHARE
+
+        self.is_busy = not holds_within(is_idle, self._wait_s, 2)
         if self.is_busy:
             self._wait_s = 0
 

@@ -18,7 +18,7 @@ from comparing import common
 from comparing.results import Run
 from faulting import troubles
 from faulting.clusters import Cluster
-from faulting.hosts import HostNetwork
+from host_network import HostNetwork
 
 SETTLE_S = 5
 START_LIMIT_S = 180

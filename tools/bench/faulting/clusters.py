@@ -7,14 +7,16 @@ node's address, so that the same code serves hosts of their own and loopback.
 
 import base64
 import bisect
+import functools
 import os
 import re
-import shutil
 import subprocess
 import threading
 import time
 
-from faulting.hosts import die_with_us
+import local_cluster
+from host_network import die_with_us
+from waiting import Failure, holds_within
 
 READY_S_MAX = 40
 
@@ -126,12 +128,7 @@ class Cluster:
 
     @staticmethod
     def wait(condition, limit_s, step_s=0.02):
-        deadline = time.monotonic() + limit_s
-        while not condition():
-            if time.monotonic() > deadline:
-                return False
-            time.sleep(step_s)
-        return True
+        return holds_within(condition, limit_s, step_s)
 
 
 class Serf(Cluster):
@@ -193,37 +190,24 @@ class Sotto(Cluster):
     _KINDS = {"member_joined": "alive", "member_returned": "alive", "member_died": "dead",
               "member_left": "left", "member_suspected": "suspected", "node_accused": "refuted",
               "node_isolated": "isolated"}
+    has_own_key = True
 
-    def _sotto(self, *argv):
-        done = subprocess.run([self.programs[1], *argv], cwd=self.folder, text=True,
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, check=False)
-        if done.returncode != 0:
-            raise OSError(f"sotto {' '.join(argv)}: {done.stdout}")
+    @functools.cached_property
+    def fixture(self):
+        """Creates the nodes' files and command lines."""
+        fixture = local_cluster.Cluster(self.folder, local_cluster.Programs(*self.programs),
+                                        name="bench")
+        fixture.place_all(self.addresses)
+        return fixture
 
     def prepare(self):
-        self._sotto("certs", "ca", "create", "--cluster", "bench", "--dir", "ca")
-        self._sotto("certs", "issue", *self.names, "--dir", "ca")
-        self._sotto("keys", "generate", "--cluster", "bench", "--to", "cluster.key")
-        for node, name in enumerate(self.names):
-            pki = os.path.join(self.folder, name, "pki")
-            os.makedirs(pki, 0o700)
-            for source, target in (("ca.crt", "ca.crt"), (f"{name}.crt", "node.crt"),
-                                   (f"{name}.key", "node.key")):
-                shutil.copy2(os.path.join(self.folder, "ca", source), os.path.join(pki, target))
-            join = [word for other in self.addresses[:self.contacts]
-                    if other != self.addresses[node] for word in ("--join", f"{other}:7950")]
-            self._sotto("--config", f"{name}/sottod.toml", "config", "init", "--cluster", "bench",
-                        "--name", name, "--bind", f"{self.addresses[node]}:7950", *join,
-                        "--state-dir", os.path.join(self.folder, name, "state"), "--socket",
-                        os.path.join(self.folder, name, "run", "admin.sock"), "--create-store")
-            self._sotto("--config", f"{name}/sottod.toml", "keys", "import", "--from",
-                        "cluster.key")
+        try:
+            self.fixture.create_all(self.contacts, self.has_own_key)
+        except Failure as failure:
+            raise OSError(str(failure)) from None
 
     def argv(self, node):
-        return [self.programs[0], "--config",
-                os.path.join(self.folder, self.names[node], "sottod.toml"), "--set",
-                "log.format=text"]
+        return [*self.fixture.argv(node), "--set", "log.format=text"]
 
     def parse(self, line):
         match = self._LINE.search(line)

@@ -41,7 +41,7 @@ class Cluster(Protocol):
 
 
 class Hosts(Protocol):
-    """The interface that this module needs from faulting.hosts.HostNetwork."""
+    """The interface that this module needs from host_network.HostNetwork."""
 
     def apply(self) -> None: ...
     def heal(self) -> None: ...

@@ -3,7 +3,7 @@
 import statistics
 from typing import Any
 
-from scaling.cluster import Figures
+from large_clusters.cluster import Figures
 
 # A saved run has `kind`, `members` and `machine`, and either `figures` or `failure`.
 Run = dict[str, Any]

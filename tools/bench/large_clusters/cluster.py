@@ -2,14 +2,11 @@
 
 import abc
 import collections
-import http.client
-import json
 import pathlib
-import socket
 from typing import Any, NamedTuple
 
 from comparing import common
-from discovering.cluster import ENVIRONMENT
+from local_cluster import ENVIRONMENT, call_api
 
 FIRST_PORT = 1024  # of each member's service
 Figures = dict[str, float]
@@ -29,19 +26,7 @@ class Daemon(NamedTuple):
     socket_path: str
 
     def call(self, route: str, body: object = None) -> Any:
-        """The data of an API response. A call with a body is a POST."""
-        connection = http.client.HTTPConnection("localhost")
-        with socket.socket(socket.AF_UNIX) as connection.sock:
-            connection.sock.settimeout(60)
-            connection.sock.connect(self.socket_path)
-            connection.request("POST" if body else "GET", f"/v1/{route}",
-                               json.dumps(body) if body else None,
-                               {"Content-Type": "application/json"})
-            response = connection.getresponse()
-            text = response.read().decode()
-        if response.status != 200:
-            raise common.Trouble(f"{self.name} answered /v1/{route} with {text}")
-        return json.loads(text)["data"]
+        return call_api(self.socket_path, route, body)
 
     def offer(self, port: int) -> None:
         self.call("services", {"name": "web", "port": port})
@@ -55,7 +40,8 @@ class Daemon(NamedTuple):
 class Cluster(abc.ABC):
     """Member 0 is a real daemon, and takes the operator's commands.
 
-    `states` and `ports` are what every daemon must list. Methods raise Trouble or OSError.
+    `states` and `ports` are what every daemon must list. Methods raise Trouble, Failure or
+    OSError.
     """
 
     def __init__(self, programs: Programs, directory: pathlib.Path, members: int) -> None:

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """This tree in one cluster with each release, and on the files that each release stored.
 
-  tests/discovery/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
 SOTTO_RELEASED_FIRST, SOTTO_RELEASED and SOTTO_RELEASED_0_2 name directories with the sotto and
 sottod of the three releases.
@@ -19,10 +19,12 @@ import sys
 import tempfile
 import unittest
 
-from examples import PROGRAMS, ROOT
-
-sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/tests/package"]
-from discovering.cluster import JoinedCluster, ServiceCluster, wait_for  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import BUILT, Programs, temporary_directory  # noqa: E402
+from service_cluster import ServiceCluster  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import wait_for  # noqa: E402
+sys.path.append(f"{ROOT}/tests/package")
 from first_week import PREVIOUS_RELEASE  # noqa: E402
 from fresh_debian import older_tree  # noqa: E402
 
@@ -36,7 +38,7 @@ def build_release(commit):
     directory = tempfile.mkdtemp(prefix="sotto-released-")
     unittest.addModuleCleanup(shutil.rmtree, directory)
     startup = shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", ""))
-    with tempfile.TemporaryDirectory(prefix="sotto-old-") as work, \
+    with temporary_directory() as work, \
             older_tree(work, commit) as (tree, base):
         subprocess.run(["bazel", *startup, base, "build", "--noshow_progress", "//cmd/sotto",
                         "//cmd/sottod"], cwd=tree, check=True)
@@ -47,15 +49,32 @@ def build_release(commit):
 
 def released_programs(variable="SOTTO_RELEASED", commit=PREVIOUS_RELEASE):
     directory = os.environ.get(variable) or build_release(commit)
-    return f"{directory}/sottod", f"{directory}/sotto"
+    return Programs.at(directory)
+
+
+class MixedCluster(ServiceCluster):
+    """A release creates the files of all nodes. The `upgraded` nodes then run this tree."""
+
+    def __init__(self, folder, count, released, upgraded=()):
+        super().__init__(folder, count)
+        self.released, self.upgraded = released, upgraded
+        self.upgrade(())
+
+    def upgrade(self, nodes):
+        for node in range(len(self.names)):
+            self.host(node).programs = None if node in nodes else self.released
+
+    def create_all(self):
+        super().create_all()
+        self.upgrade(self.upgraded)
 
 
 class AmongReleasedNodes(unittest.TestCase):
     def setUp(self):
-        work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
-        self.cluster = ServiceCluster(f"{work}/c", 6, PROGRAMS, released_programs(), tuple(NEW))
+        work = self.enterContext(temporary_directory())
+        self.cluster = MixedCluster(f"{work}/c", 6, released_programs(), tuple(NEW))
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form()
         self.assertEqual(self.cluster.attempt(0, "state", "ls").returncode, 2, "not a release")
 
     def exchange(self, value):
@@ -84,14 +103,14 @@ class AmongReleasedNodes(unittest.TestCase):
         self.exchange("x" * 16_000)  # this one needs a TLS fetch
         for node in NEW:
             cluster.run(node, "services", "add", "web", "8080")
-        cluster.wait_for_addresses("web", NEW)
+        cluster.wait_for_addresses("web", NEW, NEW)
         self.wait_for_traffic()
         self.assertEqual(self.evidence(), before)
 
         # A node that starts with a document causes only the usual lines about its restart.
         cluster.stop_for_restart(NEW[0])
-        cluster.start_node(NEW[0])
-        cluster.wait_for_addresses("web", NEW)
+        cluster.launch(NEW[0])
+        cluster.wait_for_addresses("web", NEW, NEW)
         self.exchange("after the restart")
         for node, (log, _) in zip(OLD, before):
             lines = cluster.log(node)[len(log):].splitlines()
@@ -102,11 +121,11 @@ class AmongReleasedNodes(unittest.TestCase):
 
 class BesideRelease020(unittest.TestCase):
     def test_it_sees_a_tagged_instance_and_keeps_it_after_a_rollback(self):
-        work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
+        work = self.enterContext(temporary_directory())
         released = released_programs("SOTTO_RELEASED_0_2", "eec99be")
-        cluster = ServiceCluster(f"{work}/c", 2, PROGRAMS, released, (1,))
+        cluster = MixedCluster(f"{work}/c", 2, released, (1,))
         self.addCleanup(cluster.close)
-        cluster.start()
+        cluster.form()
         self.assertEqual(cluster.attempt(0, "services", "--tag", "a").returncode, 2, "not 0.2.0")
         long_tags = [word for digit in "1234567" for word in ("--tag", digit * 1024)]
         cluster.run(1, "services", "add", "node_exporter", "9100")
@@ -125,14 +144,14 @@ class BesideRelease020(unittest.TestCase):
         template.write_text("{{#services.web.blue}}{{member}}{{/services.web.blue}}")
         for words in (("render", "--template", template, "--min", "0"), ("services", "--tag", "a"),
                       ("services", "add", "db", "1", "--tcp", "--tls")):
-            done = subprocess.run([PROGRAMS[1], *cluster.cli(0, *words)[1:]], capture_output=True,
+            done = subprocess.run([BUILT.sotto, *cluster.cli(0, *words)[1:]], capture_output=True,
                                   text=True, check=False)
             self.assertIn("DAEMON_TOO_OLD", done.stderr)
         cluster.run(1, "services", "drain", "--all")
         cluster.run(1, "services", "undrain", "web")
         cluster.stop_for_restart(1)
-        cluster.upgraded = ()
-        cluster.start_node(1)
+        cluster.upgrade(())
+        cluster.launch(1)
         wait_for("the node is ready", lambda: cluster.attempt(1, "services").returncode == 0)
         self.assertEqual(served(1), expected)
         self.assertEqual([row["id"] for row in cluster.data(1, "services", "local")],
@@ -143,41 +162,41 @@ class BesideRelease020(unittest.TestCase):
 class StoredState(unittest.TestCase):
     """Each test upgrades both nodes of a cluster that a release has set up."""
 
-    def start(self, kind, *release):
-        work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-old-"))
-        self.cluster = kind(f"{work}/c", 2, PROGRAMS, released_programs(*release))
+    def start(self, *release, with_tokens=True):
+        work = self.enterContext(temporary_directory())
+        self.cluster = MixedCluster(f"{work}/c", 2, released_programs(*release))
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form(with_tokens)
         return self.cluster
 
     def switch(self, upgraded, while_stopped=lambda node: None):
         cluster = self.cluster
         for node in (0, 1):
             cluster.kill(node)
-        cluster.upgraded = upgraded
+        cluster.upgrade(upgraded)
         for node in (0, 1):
             while_stopped(node)
-            cluster.start_node(node)
+            cluster.launch(node)
         for node in (0, 1):
             cluster.run(node, "wait", "--members", "2", "--healthy", "--key-agreed",
                         "--timeout", "50s")
             self.assertNotRegex(cluster.log(node), "CORRUPT|DAMAGED")
 
     def test_first_release(self):
-        cluster = self.start(ServiceCluster, "SOTTO_RELEASED_FIRST", "4a81758")
+        cluster = self.start("SOTTO_RELEASED_FIRST", "4a81758", with_tokens=False)
         self.switch((0, 1))
         cluster.run(0, "keys", "rotate", "--yes")
 
     def test_second_release(self):
-        cluster = self.start(JoinedCluster)
+        cluster = self.start()
         cluster.run(0, "keys", "rotate", "--yes")
-        token = cluster.invite()
+        token = cluster.invite(0)
         self.switch((0, 1))
         cluster.local(0, "join", token, "--dir", "late", "--name", "late", "--no-start",
                       "--bind", f"{cluster.addresses[0]}:7960")
 
     def test_0_2_starts_with_a_render_report(self):
-        cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
+        cluster = self.start("SOTTO_RELEASED_0_2", "eec99be")
         self.switch((0, 1))
         home = cluster.home(0)
         (home / "template").write_text("{{#members}}member {{/members}}")
@@ -190,7 +209,7 @@ class StoredState(unittest.TestCase):
         self.switch(())
 
     def test_0_2_with_rollbacks_and_backups(self):
-        cluster = self.start(JoinedCluster, "SOTTO_RELEASED_0_2", "eec99be")
+        cluster = self.start("SOTTO_RELEASED_0_2", "eec99be")
         cluster.run(0, "services", "add", "web", "8080")
 
         def restore(node):
@@ -203,7 +222,7 @@ class StoredState(unittest.TestCase):
         for step, upgraded in enumerate([(0, 1), (), (0, 1), ()]):
             cluster.run(0, "state", "set", "step", f"value{step}")
             cluster.run(0, "keys", "rotate", "--now", "--yes")
-            cluster.invite()
+            cluster.invite(0)
             tokens = [row["id"] for row in cluster.data(0, "invite", "--list")]
             for node in (0, 1):
                 cluster.local(node, "backup", f"{cluster.home(node)}.backup",

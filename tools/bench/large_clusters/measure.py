@@ -7,7 +7,8 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 
 from comparing.common import Trouble, cpu_seconds
-from scaling.cluster import Cluster, Daemon, Figures
+from large_clusters.cluster import Cluster, Daemon, Figures
+from waiting import Failure, holds_within
 
 LOSS_PERCENT = 5
 CHURN_ROUNDS_MAX = 4
@@ -49,11 +50,9 @@ class Scenario:
             self.figures |= {f"{step}_{name}": value, f"{step}_{name}_rate": value / spent["s"]}
 
     def _await(self, fault: Callable[[], str]) -> None:
-        deadline = time.monotonic() + self._settle_limit_s
-        while found := fault():
-            if time.monotonic() >= deadline:
-                raise Trouble(f"after {self._settle_limit_s} s, {found}")
-            time.sleep(0.5 + len(self._cluster.states) / 5000)
+        interval_s = 0.5 + len(self._cluster.states) / 5000
+        if not holds_within(lambda: not fault(), self._settle_limit_s, interval_s):
+            raise Trouble(f"after {self._settle_limit_s} s, {fault()}")
 
     def _list_fault(self, daemon: Daemon) -> str:
         wanted = self._cluster.states
@@ -62,7 +61,7 @@ class Scenario:
             return f"{daemon.name} has a wrong member list: {found}"
         try:
             ports = {one["member"]: one["port"] for one in daemon.call("services")}
-        except Trouble as not_ready:
+        except Failure as not_ready:
             return str(not_ready)
         found = difference(ports, {name: port for name, port in self._cluster.ports.items()
                                    if wanted[name] == "alive"})

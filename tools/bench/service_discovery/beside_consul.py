@@ -11,9 +11,12 @@ import tempfile
 import time
 from typing import Callable, Iterator
 
-from discovering import consul, measures
-from discovering.cluster import DNS_PORT, wait_for
-from faulting.clusters import Cluster
+import consul_cluster as consul
+from local_cluster import Programs
+from service_cluster import DNS_PORT
+from service_discovery import measures
+from service_discovery.measures import Cluster
+from waiting import wait_for
 
 # Adds or replaces the instance of a service on a node. Its arguments are node, name and port.
 Register = Callable[[int, str, int], object]
@@ -64,18 +67,18 @@ def _measure(cluster: Cluster, port: int, register: Register, changes: int) -> l
     return [_memory(cluster), _visibility(cluster, port, register, changes)]
 
 
-def table(programs: tuple[str, str], consul_program: str, smoke: bool) -> Iterator[str]:
+def table(programs: Programs, consul_program: str, smoke: bool) -> Iterator[str]:
     """The clusters run one after the other, so that neither takes CPU time from the other."""
     changes, seconds = (10, 1) if smoke else (200, 5)
     with tempfile.TemporaryDirectory(prefix="sotto-bench-") as work:
         with contextlib.closing(consul.AdapterCluster(f"{work}/sotto", 3, programs)) as ours:
-            ours.start()
+            ours.form()
             left = _measure(ours, consul.ADAPTER_PORT, lambda node, name, port: measures.post(
                 ours, node, "/v1/services", {"name": name, "port": port}), changes)
             left.append(_dns(ours, 0, DNS_PORT, "sotto.internal", seconds))
         with contextlib.closing(
                 consul.ConsulCluster(f"{work}/consul", ours.addresses, consul_program)) as theirs:
-            theirs.start()
+            theirs.form()
             right = _measure(theirs, consul.CONSUL_PORT, lambda node, name, port: theirs.call(
                 node, "agent/service/register", {"Name": name, "Port": port}), changes)
             plain, cached = (_dns(theirs, node, consul.CONSUL_DNS_PORT, "service.consul", seconds)

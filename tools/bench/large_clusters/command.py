@@ -13,8 +13,9 @@ import time
 from typing import NamedTuple
 
 from comparing import common, programs
-from scaling import measure, real, simulated, table
-from scaling.cluster import Programs
+from large_clusters import measure, real, simulated, table
+from large_clusters.cluster import Programs
+from waiting import Failure
 
 BEGIN, END = "<!-- scale: begin -->", "<!-- scale: end -->"
 DEFAULT_PARTS = "crowd:1000 crowd:10000 daemons:250 ca:1000 ca:10000"
@@ -75,7 +76,7 @@ def _run(part: Part, found: Programs, seconds: int, say: common.Say) -> table.Ru
         with contextlib.ExitStack() as stack:
             run["figures"] = measure.run(start(found, directory, part.members, stack), part.kind,
                                          seconds, lambda step: say("{}:{} {}".format(*part, step)))
-    except (common.Trouble, OSError) as trouble:
+    except (common.Trouble, Failure, OSError) as trouble:
         run["failure"] = f"{trouble}\nThe logs are in {directory}."
     finally:
         if "failure" not in run:

@@ -1,21 +1,20 @@
 #!/usr/bin/python3
 """Damages and deletes each state file of a real daemon, and checks the documented loss policy.
 
-  tests/discovery/state_files_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/state_files_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
 import os
 import re
 import shutil
 import sys
-import tempfile
 import unittest
 
-from examples import PROGRAMS, ROOT
-
-sys.path += [f"{ROOT}/tools/bench", f"{ROOT}/cmd/python"]
-import sotto_client  # noqa: E402
-from discovering.cluster import JoinedCluster, wait_for  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import call_api, temporary_directory  # noqa: E402
+from service_cluster import ServiceCluster  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 # The mode and the policy of each file. tools/reference keeps this page equal to the table.
 TABLE = {cells[0].strip("|*` "): (int(cells[2], 8), cells[6])
@@ -35,10 +34,10 @@ def truncate(path):
 
 class StateFiles(unittest.TestCase):
     def setUp(self):
-        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-files-"))
-        self.cluster = JoinedCluster(directory, 2, PROGRAMS)
+        directory = self.enterContext(temporary_directory())
+        self.cluster = ServiceCluster(directory, 2)
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form(with_tokens=True)
         self.samples = {}  # for each file, a node and a copy of its whole state directory
 
     def state(self, node):
@@ -46,7 +45,7 @@ class StateFiles(unittest.TestCase):
 
     def start(self, node):
         cluster = self.cluster
-        cluster.start_node(node)
+        cluster.launch(node)
         wait_for("the API or the exit", lambda: cluster.exit_code(node) is not None
                  or cluster.attempt(node, "members").returncode == 0)
 
@@ -85,8 +84,7 @@ class StateFiles(unittest.TestCase):
         cluster.run(0, "lock", "voters", "set", "n1", "--yes")
         cluster.run(0, "event", "deploy")
         cluster.run(0, "ca", "rotate", "--yes", "--recovery", f"{home}/planned")
-        client = sotto_client.Client(cluster.socket_path(0))
-        client.call("POST", "/v1/render/report", {"file": "/rendered", "ttl_s": 3600})
+        call_api(cluster.socket_path(0), "render/report", {"file": "/rendered", "ttl_s": 3600})
         self.sample(0, "apart", "handled-events", "last-served", "renders")
         self.start(0)
         cluster.run(0, "wait", "--members", "2", "--key-agreed")
@@ -115,8 +113,7 @@ class StateFiles(unittest.TestCase):
         self.start(node)
 
         def expect(pattern, read=lambda: self.findings(node)):
-            cluster.wait(lambda: re.search(pattern, read()), 20)
-            self.assertRegex(read(), pattern)
+            wait_for(pattern, lambda: re.search(pattern, read()), 20, details=read)
 
         stops = policy == "stop" or name == "sotto.db"
         if stops or policy == "log":

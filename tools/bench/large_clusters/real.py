@@ -5,16 +5,15 @@
 import contextlib
 import os
 import pathlib
-import re
 import signal
 import time
 from collections.abc import Iterable
 
 from comparing import common
-from discovering.cluster import ENVIRONMENT
 from faulting.clusters import Sotto
-from faulting.hosts import HostNetwork
-from scaling.cluster import FIRST_PORT, Cluster, Daemon, Figures, Programs
+from host_network import HostNetwork
+from large_clusters.cluster import FIRST_PORT, Cluster, Daemon, Figures, Programs
+from waiting import holds_within
 
 DAEMONS_MAX = 250
 SPARE_HOSTS = 4  # for later joins; the network has 254 addresses
@@ -70,16 +69,16 @@ class Real(Cluster):
         for member in members:
             self._nodes.start_node(member)
         for member in members:
-            if not Sotto.wait(lambda: answers(member), START_LIMIT_S):
+            if not holds_within(lambda: answers(member), START_LIMIT_S):
                 raise common.Trouble(f"{self.name(member)} did not start within {START_LIMIT_S} s")
 
     def _enroll(self, member: int) -> None:
-        name = self.name(member)
-        setup = ("join", self._token) if member else ("init", "bench")
-        common.run(self._network.command(member, [
-            self.programs.sotto, *setup, "--dir", f"{self.directory}/{name}", "--name", name,
-            "--bind", f"{HostNetwork.ip(member)}:7950", "--no-start"]),
-            cwd=self.directory, env=ENVIRONMENT, input="")
+        fixture = self._nodes.fixture
+        fixture.host(member).prefix = self._network.command(member, [])
+        if member:
+            fixture.join(member, self._token, start=False)
+        else:
+            fixture.init(member, start=False)
 
     def _start_new(self, members: range) -> None:
         self._start(members)
@@ -96,15 +95,15 @@ class Real(Cluster):
             cores = (sum(map(common.cpu_seconds, pids)) - before) / (time.monotonic() - began)
             return cores < QUIET_SHARE * self._cores
 
-        if not Sotto.wait(is_quiet, START_LIMIT_S):
+        if not holds_within(is_quiet, START_LIMIT_S):
             raise common.Trouble(f"{len(pids)} daemons are still busy after {START_LIMIT_S} s")
 
     def join(self) -> Figures:
         began = time.monotonic()
         self._enroll(0)
         self._start_new(range(1))
-        invitation = self.sotto("invite", "--hosts", str(self._network.count), "--valid", "1d")
-        self._token = re.findall(r"sotto1-\w+", invitation)[0]
+        self._token = self._nodes.fixture.invite(0, "--hosts", str(self._network.count),
+                                                 "--valid", "1d")
         names = list(self.states)
         for member in range(1, len(names)):
             self._enroll(member)
@@ -112,7 +111,7 @@ class Real(Cluster):
         for first in range(1, len(names), BATCH):
             running = names[:first + BATCH]
             self._start_new(range(first, len(running)))
-            if not Sotto.wait(lambda: self._nodes.all_see(running), START_LIMIT_S, 0.2):
+            if not holds_within(lambda: self._nodes.all_see(running), START_LIMIT_S, 0.2):
                 raise common.Trouble(f"{len(running)} daemons disagree after {START_LIMIT_S} s")
             self._await_quiet(range(len(running)))
         cpu_s = sum(common.cpu_seconds(daemon.pid) for daemon in self.daemons())

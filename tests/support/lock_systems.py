@@ -1,4 +1,4 @@
-"""Three hosts that compete for one lock or address, with sotto, etcd or keepalived.
+"""Three hosts that compete for one lock or address, for tests/lease and tools/bench/locks.
 
 Each system records when each host was active. All hosts share this machine's clock.
 """
@@ -7,6 +7,7 @@ Each system records when each host was active. All hosts share this machine's cl
 
 import dataclasses
 import datetime
+import http.client
 import os
 import pathlib
 import re
@@ -17,12 +18,10 @@ import sys
 import time
 from collections.abc import Callable
 
-from faulting.clusters import Sotto
-from faulting.hosts import HostNetwork, die_with_us
-
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-sys.path.insert(0, str(ROOT / "cmd/python"))
-from sotto_client import Client, SottoError  # noqa: E402
+from host_network import HostNetwork
+from local_cluster import Cluster, Processes, call_api
+from source_tree import ROOT
+from waiting import Failure, holds_within
 
 HOSTS = range(3)
 CLIENT = len(HOSTS)  # a further host, which is not a member
@@ -61,7 +60,7 @@ class System:
         self.contenders: dict[int, subprocess.Popen[bytes]] = {}
         self.paused: set[int] = set()  # their contenders are not restarted
         self._started: dict[int, float] = {}
-        self._processes: list[subprocess.Popen[bytes]] = []
+        self._processes = Processes(str(folder))
         self._finished: dict[str, Span] = {}
         os.mkfifo(folder / "idle")
 
@@ -78,28 +77,24 @@ class System:
         raise NotImplementedError
 
     def spawn(self, host: int, argv: list[str], log: str) -> subprocess.Popen[bytes]:
-        with open(self.folder / f"{log}-{host}.log", "ab") as output:
-            process = subprocess.Popen(self.network.command(host, argv), stdin=subprocess.DEVNULL,
-                                       stdout=output, stderr=output, preexec_fn=die_with_us)
-        self._processes.append(process)
-        return process
+        return self._processes.spawn(f"{log}-{host}", self.network.command(host, argv))
 
     def job(self, host: int) -> list[str]:
         return ["bash", "-c", JOB, "job", str(self.folder), str(host)]
 
     def wait(self, condition: Callable[[], object], limit_s: float = 60) -> bool:
-        deadline = time.monotonic() + limit_s
-        while not condition():
+        def check_or_restart() -> bool:
+            if condition():
+                return True
             now = time.monotonic()
-            if now > deadline:
-                return False
             for host in set(HOSTS) - self.paused:
                 is_gone = host not in self.contenders or self.contenders[host].poll() is not None
                 if is_gone and now > self._started.get(host, 0) + 1:
                     self._started[host] = now
                     self.contenders[host] = self.spawn(host, self.contender(host), "contender")
-            time.sleep(0.1)
-        return True
+            return False
+
+        return holds_within(check_or_restart, limit_s, 0.1)
 
     def spans(self) -> list[Span]:
         """All spans so far, by their start."""
@@ -131,9 +126,7 @@ class System:
             os.kill(span.pid, signal.SIGKILL)
 
     def close(self) -> None:
-        for process in self._processes:
-            process.kill()
-            process.wait()
+        self._processes.close()
         for span in self.active():
             self.clear(span)
         self.network.close()
@@ -144,8 +137,9 @@ class SottoLock(System):
 
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
-        self.cluster = Sotto(str(folder), [self.network.ip(host) for host in HOSTS],
-                             self.network.command)
+        self.cluster = Cluster(str(folder), name="bench")
+        self.cluster.place_all([self.network.ip(host) for host in HOSTS],
+                               lambda host: list(self.network.command(host, [])))
         self._mounts: list[pathlib.Path] = []
 
     def state_dir(self, host: int) -> pathlib.Path:
@@ -160,20 +154,18 @@ class SottoLock(System):
             self._mounts.append(self.state_dir(host))
 
     def start(self) -> None:
-        self.cluster.start()
-        subprocess.run(self.sotto(0, "lock", "voters", "set", *self.cluster.names), check=True,
-                       stdout=subprocess.DEVNULL)
-
-    def socket(self, host: int) -> pathlib.Path:
-        return self.folder / f"n{host + 1}/run/admin.sock"
+        self.cluster.form()
+        self.cluster.run(0, "lock", "voters", "set", *self.cluster.names)
 
     def sotto(self, host: int, *words: str) -> list[str]:
-        return [Sotto.programs[1], "--target", f"unix:{self.socket(host)}", *words]
+        """A command line without the prefix that enters the host's namespace."""
+        return self.cluster.cli(host, *words)[len(self.cluster.host(host).prefix):]
 
     def voter_states(self, host: int) -> list[str]:
         try:
-            return [voter["state"] for voter in Client(self.socket(host)).leases()["voters"]]
-        except SottoError:
+            leases = call_api(self.cluster.socket_path(host), "leases", seconds=10)
+            return [voter["state"] for voter in leases["voters"]]
+        except (Failure, OSError, http.client.HTTPException):
             return []
 
     def ttl_s(self) -> float:
@@ -184,11 +176,11 @@ class SottoLock(System):
         return self.sotto(host, "lock", "job", "--ttl", "2s", "--", *self.job(host))
 
     def daemon_pid(self, host: int) -> int:
-        return int(self.cluster.pid(host))
+        return self.cluster.pid(host)
 
     def restart_daemon(self, host: int) -> None:
         self.cluster.kill(host)
-        self.cluster.start_node(host)
+        self.cluster.launch(host)
 
     def close(self) -> None:
         self.cluster.close()
@@ -197,44 +189,11 @@ class SottoLock(System):
             subprocess.run(["umount", mount], check=False)
 
 
-class EtcdLock(System):
-    """`etcdctl lock` with a TTL of 2 s, against the etcd member on the same host."""
-
-    def __init__(self, folder: pathlib.Path) -> None:
-        super().__init__(folder)
-        self._daemons: dict[int, subprocess.Popen[bytes]] = {}
-
-    def start(self) -> None:
-        for host in HOSTS:
-            self.restart_daemon(host)
-        for host in HOSTS:
-            subprocess.run(self.network.command(host, ["etcdctl", "--command-timeout=60s",
-                                                       "--dial-timeout=60s", "get", "job"]),
-                           check=True, stderr=subprocess.DEVNULL)
-
-    def restart_daemon(self, host: int) -> None:
-        if host in self._daemons:
-            self._daemons[host].kill()
-            self._daemons[host].wait()
-        members = ",".join(f"n{i}=http://{self.network.ip(i)}:2380" for i in HOSTS)
-        peer = f"http://{self.network.ip(host)}:2380"
-        self._daemons[host] = self.spawn(host, [
-            "etcd", f"--name=n{host}", f"--data-dir={self.folder}/etcd{host}",
-            f"--initial-cluster={members}", f"--listen-peer-urls={peer}",
-            f"--initial-advertise-peer-urls={peer}"], "etcd")
-
-    def daemon_pid(self, host: int) -> int:
-        return self._daemons[host].pid
-
-    def contender(self, host: int) -> list[str]:
-        return ["etcdctl", "lock", "--ttl=2", "job", "--", *self.job(host)]
-
-
 class AddressSystem(System):
     """The spans are the times during which a host's kernel had ADDRESS."""
 
     def start(self) -> None:
-        probe = [sys.executable, str(ROOT / "tools/bench/locking/probe.py")]
+        probe = [sys.executable, str(ROOT / "tests/support/address_probe.py")]
         for host in HOSTS:
             self.spawn(host, ["ip", "-ts", "-o", "monitor", "address"], "addresses")
             self.spawn(host, [*probe, "serve", str(host)], "probe")
@@ -291,21 +250,3 @@ class SottoVip(AddressSystem, SottoLock):
 
     def contender(self, host: int) -> list[str]:
         return self.sotto(host, "vip", "vip", f"{ADDRESS}/24@eth0", "--ttl", "3s")
-
-
-class Keepalived(AddressSystem):
-    """VRRP with the default interval of 1 s, and without preemption."""
-
-    def contender(self, host: int) -> list[str]:
-        config = self.folder / f"keepalived-{host}.conf"
-        config.write_text(f"vrrp_instance vip {{\nstate BACKUP\nnopreempt\ninterface eth0\n"
-                          f"virtual_router_id 7\npriority {200 - 10 * host}\n"
-                          f"virtual_ipaddress {{\n{ADDRESS}/24\n}}\n}}\n")
-        return ["keepalived", "--dont-fork", "--log-console", "--no-syslog", "--vrrp",
-                f"--use-file={config}", f"--pid={config}.pid", f"--vrrp_pid={config}.vrrp.pid"]
-
-    def is_reachable_from(self, host: int) -> bool:
-        """After a partition with two holders, the client can keep the loser's MAC address."""
-        subprocess.run(self.network.command(host, ["ip", "neighbour", "flush", "all"]), check=True)
-        self.wait(lambda: False, 0.2)  # the probe notices the change before the next fault
-        return super().is_reachable_from(host)

@@ -8,16 +8,16 @@ import signal
 import socket
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 import unittest
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, f"{ROOT}/cmd/python")
-from sotto_client import Client, SottoError, TopicItem  # noqa: E402
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import LIMIT_S, Cluster, program, wait_for  # noqa: E402
+from local_cluster import Cluster, temporary_directory  # noqa: E402
+from source_tree import ROOT  # noqa: E402
+from waiting import LIMIT_S, wait_for  # noqa: E402
+sys.path.append(f"{ROOT}/cmd/python")
+from sotto_client import Client, SottoError, TopicItem  # noqa: E402
 
 NAMES = ("gw-1", "gw-2", "gw-3")
 MIB = 1 << 20
@@ -27,11 +27,12 @@ FLUSH_LIMIT_S = 1
 class Topics(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        folder = tempfile.TemporaryDirectory(prefix="sotto-topics-")
+        folder = temporary_directory()
         cls.addClassCleanup(folder.cleanup)
-        cls.cluster = Cluster(folder.name)
-        cls.addClassCleanup(cls.cluster.stop)
-        cls.one, cls.two, cls.three = (Client(cls.cluster.path(name), LIMIT_S) for name in NAMES)
+        cls.cluster = Cluster(folder.name, profile="local")
+        cls.addClassCleanup(cls.cluster.close)
+        cls.one, cls.two, cls.three = (Client(cls.cluster.socket_path(name), LIMIT_S)
+                                       for name in NAMES)
         cls.cluster.add("gw-1")
         for name in NAMES[1:]:
             cls.cluster.add(name, "--join", cls.one.members()[0]["addresses"][0])
@@ -46,7 +47,7 @@ class Topics(unittest.TestCase):
 
     def wait_for_members(self):
         for name in NAMES:
-            self.cluster.run("--target", self.cluster.path(name), "wait", "--members", "3",
+            self.cluster.run(name, "wait", "--members", "3",
                              "--views-agree", "--timeout", f"{LIMIT_S}s")
 
     def subscribe(self, client):
@@ -57,16 +58,16 @@ class Topics(unittest.TestCase):
 
     @contextlib.contextmanager
     def frozen(self, name):
-        self.cluster.daemons[name].send_signal(signal.SIGSTOP)
+        self.cluster.processes[name].send_signal(signal.SIGSTOP)
         try:
             yield
         finally:
-            self.cluster.daemons[name].send_signal(signal.SIGCONT)
+            self.cluster.processes[name].send_signal(signal.SIGCONT)
 
     def connect(self, name):
         connection = http.client.HTTPConnection("sotto")
         connection.sock = socket.socket(socket.AF_UNIX)
-        connection.sock.connect(self.cluster.path(name))
+        connection.sock.connect(self.cluster.socket_path(name))
         self.addCleanup(connection.close)
         return connection
 
@@ -80,13 +81,12 @@ class Topics(unittest.TestCase):
     def start(self, *command, **options):
         process = self.enterContext(subprocess.Popen(
             command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
-            env=self.cluster.clean | {"PYTHONPATH": f"{ROOT}/cmd/python"}, **options))
+            env=self.cluster.environment | {"PYTHONPATH": f"{ROOT}/cmd/python"}, **options))
         self.addCleanup(process.kill)
         return process
 
     def cli(self, name, *words):
-        return self.start(program("sotto"), "--target", self.cluster.path(name), "topic", *words,
-                          stderr=subprocess.PIPE)
+        return self.start(*self.cluster.cli(name, "topic", *words), stderr=subprocess.PIPE)
 
     def test_any_bytes_reach_every_subscriber_in_order(self):
         subscribers = [self.subscribe(client) for client in (self.one, self.two, self.three)]
@@ -156,7 +156,7 @@ class Topics(unittest.TestCase):
 
     def test_a_stopping_daemon_delivers_its_last_messages(self):
         for stop in (signal.SIGTERM, signal.SIGUSR1):
-            items, daemon = self.subscribe(self.three), self.cluster.daemons["gw-2"]
+            items, daemon = self.subscribe(self.three), self.cluster.processes["gw-2"]
             started = time.monotonic()
             with self.frozen("gw-3"):
                 # This is more than the sockets hold.
@@ -216,8 +216,8 @@ class Topics(unittest.TestCase):
         self.assertIn(b"MESSAGE_TOO_LARGE", self.cli("gw-1", *words).communicate(bytes(MIB + 1))[1])
         self.cli("gw-1", *words).communicate(b"a\n\0b\n")
         self.assertEqual(next(items).payload, b"a\n\0b\n")
-        self.start(program("sotto"), "--target", self.cluster.path("gw-1"),
-                   "state", "set", "piped", "--file", "-").communicate(b"value")
+        setter = self.start(*self.cluster.cli("gw-1", "state", "set", "piped", "--file", "-"))
+        setter.communicate(b"value")
         self.assertEqual(self.one.own_state()[0]["piped"], b"value")
 
     def test_a_timeout_ends_the_cli_subscription(self):
@@ -228,15 +228,14 @@ class Topics(unittest.TestCase):
 
     def test_the_cli_takes_arguments_literally(self):
         items = self.subscribe(self.two)
-        target = ("--target", self.cluster.path("gw-1"))
         for word in ("[::1]", "[]", "++"):
-            self.cluster.run(*target, "topic", "publish", self.topic, word)
+            self.cluster.run("gw-1", "topic", "publish", self.topic, word)
             self.assertEqual(next(items).payload, word.encode())
         # These commands take a list of arguments.
         with self.assertRaisesRegex(AssertionError, r"\[::1\]"):
-            self.cluster.run(*target, "forget", "--yes", "[::1]")
+            self.cluster.run("gw-1", "forget", "--yes", "[::1]")
         self.one.set_state({"a": "kept", "b": "kept"})
-        self.start(program("sotto"), *target, "state", "unset", "[a,b]",
+        self.start(*self.cluster.cli("gw-1", "state", "unset", "[a,b]"),
                    stderr=subprocess.DEVNULL).wait()
         self.assertLessEqual({"a", "b"}, set(self.one.own_state()[0]))
 
@@ -261,9 +260,9 @@ class Topics(unittest.TestCase):
         self.assertIn(b"again", (item.payload for item in local))
 
     def test_the_cache_example(self):
-        store = self.enterContext(tempfile.TemporaryDirectory())
+        store = self.enterContext(temporary_directory())
         caches = [self.start(sys.executable, f"{ROOT}/docs/examples/cache.py", store,
-                             self.cluster.path(name)) for name in NAMES]
+                             self.cluster.socket_path(name)) for name in NAMES]
 
         def ask(cache, line):
             cache.stdin.write(line.encode() + b"\n")

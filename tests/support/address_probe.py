@@ -1,4 +1,4 @@
-"""Shows which host answers at an address: `probe.py serve NAME` and `probe.py ask ADDRESS`."""
+"""Shows which host answers at an address. The arguments are `serve NAME` or `ask ADDRESS`."""
 
 import contextlib
 import socket

@@ -1,7 +1,5 @@
 """Real Consul servers on loopback, and sottod with its Consul API, for comparisons."""
 
-# mypy: allow-untyped-calls
-
 import base64
 import contextlib
 import http.client
@@ -12,10 +10,12 @@ import subprocess
 import sys
 from typing import Any
 
-from discovering.cluster import ServiceCluster, wait_for
-from faulting.clusters import Cluster
+from local_cluster import BUILT, Processes, Programs
+from service_cluster import ServiceCluster
+from source_tree import ROOT
+from waiting import wait_for
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[3] / "tests/examples"))
+sys.path.append(f"{ROOT}/tests/examples")
 import conda  # noqa: E402
 
 ADAPTER_PORT = 8501
@@ -51,19 +51,22 @@ def receive(connection: http.client.HTTPConnection) -> tuple[Any, str]:
 class AdapterCluster(ServiceCluster):
     """Each node serves the Consul API."""
 
-    def argv(self, node: int) -> list[str]:
-        return [*super().argv(node), "--set", f"consul.bind={self.addresses[node]}:{ADAPTER_PORT}"]
+    def __init__(self, folder: str, count: int, programs: Programs = BUILT) -> None:
+        super().__init__(folder, count, programs)
+        for host in map(self.host, self.names):
+            host.settings["consul.bind"] = f"{host.address}:{ADAPTER_PORT}"
 
 
-class ConsulCluster(Cluster):
+class ConsulCluster(Processes):
     """Servers n1 to nN with encrypted gossip and no update check. The last one caches for DNS."""
 
     def __init__(self, folder: str, addresses: list[str], program: str) -> None:
         os.makedirs(folder, 0o700, exist_ok=True)
-        super().__init__(folder, addresses)
-        self.program = program
+        super().__init__(folder)
+        self.addresses, self.program = addresses, program
+        self.names = [f"n{node + 1}" for node in range(len(addresses))]
 
-    def prepare(self) -> None:
+    def form(self) -> None:
         key = base64.b64encode(os.urandom(32)).decode()
         for name, address in zip(self.names, self.addresses):
             pathlib.Path(self.folder, f"{name}.json").write_text(json.dumps({
@@ -73,19 +76,15 @@ class ConsulCluster(Cluster):
                 "ports": {"http": CONSUL_PORT, "dns": CONSUL_DNS_PORT, "serf_wan": -1},
                 "dns_config": {"use_cache": name == self.names[-1]},
                 "disable_update_check": True, "disable_anonymous_signature": True}))
-
-    def argv(self, node: int) -> list[str]:
-        return [self.program, "agent", "-config-file", f"{self.folder}/{self.names[node]}.json"]
-
-    def parse(self, line: str) -> None:
-        return None
+            self.spawn(name, [self.program, "agent", "-config-file", f"{self.folder}/{name}.json"])
+        self._wait_for_leader()
 
     def call(self, node: int, path: str, body: Any = None) -> Any:
         return receive(send(self.addresses[node], CONSUL_PORT, path, body))[0]
 
-    def await_join(self) -> None:
+    def _wait_for_leader(self) -> None:
         def sees_all(node: int) -> bool:
-            self.check()
+            self.check_running(node)
             with contextlib.suppress(OSError):
                 return len(self.call(node, "health/service/consul?passing")) == len(self.names)
             return False

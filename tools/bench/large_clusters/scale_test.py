@@ -10,22 +10,22 @@ import os
 import pathlib
 import subprocess
 import sys
-import tempfile
 import unittest
 from unittest import mock
 
-BENCH = pathlib.Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(BENCH))
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), ".."))
 from comparing.common import Trouble  # noqa: E402
-from scaling import command, measure, table  # noqa: E402
+from large_clusters import command, measure, table  # noqa: E402
+from local_cluster import temporary_directory  # noqa: E402
+from source_tree import BIN, ROOT  # noqa: E402
 
-BUILT = pathlib.Path(os.environ.get("SOTTO_BIN") or BENCH.parents[1] / "bazel-bin/cmd").parent
+BENCH, BUILT = ROOT / "tools/bench", BIN.parent
 PAGE = f"before\n{command.BEGIN}\nold\n{command.END}\nafter\n"
 
 
 def scale(*arguments):
     """The finished process, the page afterwards, and the saved runs."""
-    with tempfile.TemporaryDirectory() as directory:
+    with temporary_directory() as directory:
         page = pathlib.Path(directory, "page.md")
         page.write_text(PAGE)
         done = subprocess.run([BENCH / "scale", "--programs", BUILT, "--out", page, "--results",
@@ -50,6 +50,7 @@ class Scale(unittest.TestCase):
         self.assertIn("| CA: 1 of 1 |", page)
 
     @unittest.skipUnless(os.environ.get("SOTTO_LONG"), "takes a minute")
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
     def test_real_daemons(self):
         done, page, _ = scale("daemons:10")
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -1,32 +1,30 @@
 #!/usr/bin/python3
 """What real daemons report about dead hosts after a restart.
 
-  tests/discovery/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+  tests/e2e/restart_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
-import pathlib
+import os
 import re
 import signal
 import sys
-import tempfile
 import unittest
 
-from discovery_test import get
-from examples import PROGRAMS, ROOT
-
-sys.path += [f"{ROOT}/tools/bench"]
-from discovering.cluster import HTTP_PORT, JoinedCluster, ServiceCluster, wait_for  # noqa: E402
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import temporary_directory  # noqa: E402
+from service_cluster import HTTP_PORT, ServiceCluster, get  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 
 class Restart(unittest.TestCase):
     def setUp(self):
-        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-restart-"))
-        self.cluster = ServiceCluster(directory, 3, PROGRAMS)
+        directory = self.enterContext(temporary_directory())
+        self.cluster = ServiceCluster(directory, 3)
         self.addCleanup(self.cluster.close)
-        self.cluster.start()
+        self.cluster.form()
 
     def file(self, node, name):
-        return pathlib.Path(self.cluster.folder, self.cluster.names[node], "state", name)
+        return self.cluster.home(node) / "state" / name
 
     def listed(self, node, state):
         return [row["name"] for row in self.cluster.data(node, "members") if row["state"] == state]
@@ -34,8 +32,7 @@ class Restart(unittest.TestCase):
     def restart(self, *nodes):
         for node in nodes:
             self.cluster.stop_for_restart(node)
-            self.cluster.start_node(node)
-            wait_for("the API", lambda: self.cluster.attempt(node, "members").returncode == 0)
+            self.cluster.start(node)
             wait_for("n1 and n2 meet", lambda: all(
                 {"n1", "n2"} <= set(self.listed(one, "alive")) for one in (0, 1)))
 
@@ -80,13 +77,12 @@ class Restart(unittest.TestCase):
     def test_gossip_about_the_death_does_not_repeat_it(self):
         self.cluster.kill(2)
         wait_for("n2 sees the death", lambda: "member_died member=n3" in self.cluster.log(1))
-        gossiper = self.cluster._processes[1]
+        gossiper = self.cluster.processes["n2"]
         gossiper.send_signal(signal.SIGSTOP)  # the death stays in its queue
         wait_for("the roster is saved", lambda: re.search(
             r"(?m)^n3 .* dead\b", self.file(0, "roster").read_text()))
         self.cluster.stop_for_restart(0)
-        self.cluster.start_node(0)
-        wait_for("the API", lambda: self.cluster.attempt(0, "members").returncode == 0)
+        self.cluster.start(0)
         gossiper.send_signal(signal.SIGCONT)
         wait_for("n1 and n2 meet", lambda: "n2" in self.listed(0, "alive"))
         self.assertEqual(self.listed(0, "dead"), ["n3"])
@@ -106,7 +102,7 @@ class Restart(unittest.TestCase):
         self.kill_n3()
         self.cluster.stop_for_restart(1)
         self.cluster.run(0, "forget", "n3")
-        self.cluster.start_node(1)
+        self.cluster.launch(1)
         self.wait_until_stored(is_dead=False)
         wait_for("n2 drops n3", lambda: not self.listed(1, "dead") + self.listed(1, "suspect"))
         self.assert_dead([])
@@ -125,7 +121,7 @@ class Restart(unittest.TestCase):
         for node in range(3):
             self.cluster.stop_for_restart(node)
         for node in (0, 1):
-            self.cluster.start_node(node)
+            self.cluster.launch(node)
         wait_for("n1 and n2 meet", lambda: self.cluster.attempt(0, "members").returncode == 0
                  and self.listed(0, "alive") == ["n1", "n2"])
         wait_for("n1 is ready", lambda: self.cluster.resolve(0, "web") is not None)
@@ -139,7 +135,7 @@ class Restart(unittest.TestCase):
     def test_a_host_that_returns_and_leaves_is_not_dead(self):
         self.kill_n3()
         self.restart(0, 1)
-        self.cluster.start_node(2)
+        self.cluster.launch(2)
         self.wait_until_stored(is_dead=False)
         self.assert_dead([])
         wait_for("the API", lambda: self.cluster.attempt(2, "members").returncode == 0)
@@ -150,19 +146,18 @@ class Restart(unittest.TestCase):
 
 class LoneNode(unittest.TestCase):
     def test_it_learns_of_its_eviction_from_a_host_that_left(self):
-        directory = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-lone-"))
-        cluster = JoinedCluster(directory, 2, PROGRAMS)
+        directory = self.enterContext(temporary_directory())
+        cluster = ServiceCluster(directory, 2)
         self.addCleanup(cluster.close)
-        cluster.start()
+        cluster.form(with_tokens=True)
         cluster.run(0, "issuer", "add", "n2", "--yes")
         cluster.run(1, "leave", "--yes")
         wait_for("n2 exits", lambda: cluster.exit_code(1) is not None)
         wait_for("n1 drops n2", lambda: "n2" not in (cluster.home(0) / "state/peers").read_text())
         cluster.stop_for_restart(0)
-        cluster.start_node(1)
-        wait_for("the API", lambda: cluster.attempt(1, "members").returncode == 0)
+        cluster.start(1)
         cluster.attempt(1, "evict", "n1", "--forgotten", "--yes")
-        cluster.start_node(0)
+        cluster.launch(0)
         wait_for("EVICTED", lambda: re.search(r"\bEVICTED\b", cluster.attempt(0, "status").stdout))
 
 

@@ -15,8 +15,11 @@ import subprocess
 import time
 from typing import Any, Callable
 
-from discovering.cluster import DNS_PORT, HostCluster, ServiceCluster, wait_for
-from faulting.clusters import Cluster
+from consul_cluster import ConsulCluster
+from service_cluster import DNS_PORT, HostCluster, ServiceCluster
+from waiting import holds_within, wait_for
+
+Cluster = ServiceCluster | ConsulCluster
 
 CHECK_INTERVAL_S = 0.5
 CHECK_FALL = 2
@@ -79,11 +82,14 @@ def visibility(cluster: ServiceCluster, changes: int) -> list[float]:
 def _time_until(conditions: list[Callable[[], bool]], began: float) -> list[float]:
     """The time at which each condition first holds. It is infinite after 60 s."""
     times = [float("inf")] * len(conditions)
-    while float("inf") in times and time.monotonic() < began + 60:
+
+    def all_have_held() -> bool:
         for index, condition in enumerate(conditions):
             if times[index] == float("inf") and condition():
                 times[index] = time.monotonic() - began
-        time.sleep(0.005)
+        return float("inf") not in times
+
+    holds_within(all_have_held, began + 60 - time.monotonic(), 0.005)
     return times
 
 
@@ -130,7 +136,7 @@ def lost_hosts(clusters: list[HostCluster], rounds: int) -> tuple[list[float], l
         for cluster in clusters:
             cluster.kill(victim)
             cluster.plug(victim, True)
-            cluster.start_node(victim)
+            cluster.launch(victim)
             time.sleep(random.uniform(0, 0.2))  # so that the clusters do not probe in step
         for cluster in clusters:
             cluster.wait_for_addresses("web", [0, 1, 2])

@@ -13,7 +13,7 @@ import signal
 import time
 from collections.abc import Callable, Iterator
 
-from locking.systems import CLIENT, HOSTS, AddressSystem, SottoLock, Span, System, children_of
+from lock_systems import CLIENT, HOSTS, AddressSystem, SottoLock, Span, System, children_of
 
 OVERLAP_WATCH_S = 5.0
 
