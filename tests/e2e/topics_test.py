@@ -134,25 +134,33 @@ class Topics(unittest.TestCase):
             self.one.publish_all(self.topic, [bytes(MIB)] * 24)
         self.assertIn("gw-1", (item.sender for item in items if item.kind == "gap"))
 
-    def test_an_abandoned_publish_is_dropped(self):
-        # A frozen member blocks publishers only briefly, so a loaded machine needs more attempts.
-        wait_for("an abandoned publish", self.try_to_abandon_a_publish)
+    def prepare_publish(self, payload):
+        """Sends a request to gw-1. It lacks the last byte, which the caller appends."""
+        connection = self.connect("gw-1")
+        connection.request("POST", f"/v1/topics/{self.topic}", payload,
+                           {"Content-Length": len(payload) + 1})
+        return connection
 
-    def try_to_abandon_a_publish(self):
-        self.wait_for_members()
-        local, remote = self.subscribe(self.one), self.subscribe(self.three)
-        with contextlib.closing(local), contextlib.closing(remote), self.frozen("gw-3"):
-            self.one.publish_all(self.topic, [bytes(MIB)] * 8)
-            impatient = self.connect("gw-1")
-            impatient.request("POST", f"/v1/topics/{self.topic}", b"abandoned")
-            self.one.members()  # sottod has now read the request
+    def test_an_abandoned_publish_is_dropped(self):
+        local = self.subscribe(self.one)
+        self.subscribe(self.three)
+        # A frozen member blocks publishers for only 500 ms, so the uploads happen before that.
+        fillers = [self.prepare_publish(bytes(MIB - 1)) for _ in range(8)]
+        impatient, patient = map(self.prepare_publish, (b"abandoned", b"awaited"))
+        with self.frozen("gw-3"):
+            for filler in fillers:
+                filler.send(b"!")
+            self.assertEqual([filler.getresponse().status for filler in fillers], [200] * 8)
+            impatient.send(b"!")
+            patient.send(b"!")
+            self.one.members()  # sottod has now read both requests
             impatient.sock.shutdown(socket.SHUT_RDWR)
-            if impatient.sock.recv(1):
-                return False
+            self.assertEqual(impatient.sock.recv(100), b"", "the full queue did not block")
+            self.assertEqual(patient.getresponse().status, 200)
             self.one.publish(self.topic, "newer")
-            self.assertEqual(b"newer", next(item.payload for item in local
-                                            if item.payload in (b"abandoned", b"newer")))
-        return True
+        payloads = (item.payload[:10] for item in local if item.kind == "message")
+        self.assertEqual([next(payloads) for _ in range(10)],
+                         [bytes(10)] * 8 + [b"awaited!", b"newer"])
 
     def test_a_stopping_daemon_delivers_its_last_messages(self):
         for stop in (signal.SIGTERM, signal.SIGUSR1):
