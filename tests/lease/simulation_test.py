@@ -3,6 +3,9 @@
 
   tests/lease/simulation_test.py               300 seeds, and MUTATIONS
   SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also MORE_MUTATIONS
+
+SIM_SEED is the first seed for the production code, and SIM_SEEDS is the number of seeds. SIM_SEED
+alone runs one seed. The mutations always get the same seeds, which are known to catch them.
 """
 
 import os
@@ -17,6 +20,9 @@ from source_tree import ROOT  # noqa: E402
 
 CORE = ROOT / "gossip/protocol/lease"
 LONG = bool(os.environ.get("SOTTO_LONG"))
+FIRST_SEED = int(os.environ.get("SIM_SEED") or 1)
+SEEDS = int(os.environ.get("SIM_SEEDS")
+            or (1 if os.environ.get("SIM_SEED") else 10_000 if LONG else 300))
 SAFETY = "overlap|does not rise|after its deadline|two successors"
 
 # The file, a text that occurs once in it, and the replacement.
@@ -72,20 +78,21 @@ class SimulationTest(unittest.TestCase):
         cls.objects["rest"] = cls.compile("rest", "".join(f'#include "{path}"\n' for path in rest),
                                           "-O1")
 
-    def explore(self, seeds: int, replaced: dict[str, pathlib.Path]) -> str:
+    def explore(self, first: int, seeds: int, replaced: dict[str, pathlib.Path]) -> str:
         program = self.work / "explore"
         # Of two copies of an inline function, the linker keeps the first, optimised one.
         kept = [path for file, path in self.objects.items() if file not in replaced]
         subprocess.run(["g++", "-o", program, *kept, *replaced.values()], check=True)
-        return subprocess.run([program, "1", str(seeds)], stdout=subprocess.PIPE, text=True,
+        return subprocess.run([program, str(first), str(seeds)], stdout=subprocess.PIPE, text=True,
                               check=False, timeout=600).stdout.strip()
 
     def test_production_code_has_no_violation(self) -> None:
-        seeds = 10_000 if LONG else 300
-        output = self.explore(seeds, {})
+        output = self.explore(FIRST_SEED, SEEDS, {})
         print(output)
         self.assertRegex(output, "no violation$")
-        self.assertGreater(int(output.split()[2]), 5 * seeds, "too few holdings to prove anything")
+        if SEEDS != 1:  # the limit is for an average, which a single replayed seed can miss
+            self.assertGreater(int(output.split()[2]), 5 * SEEDS,
+                               "too few holdings to prove anything")
 
     def test_each_mutation_is_caught(self) -> None:
         for name, (file, old, new) in (MUTATIONS | (MORE_MUTATIONS if LONG else {})).items():
@@ -93,7 +100,7 @@ class SimulationTest(unittest.TestCase):
                 source = (CORE / file).read_text()
                 self.assertEqual(source.count(old), 1)
                 mutant = self.compile("mutant", source.replace(old, new), "-O0")
-                output = self.explore(2_000, {file: mutant})
+                output = self.explore(1, 2_000, {file: mutant})
                 print(f"{name}: {output}")
                 self.assertRegex(output, SAFETY)
 
