@@ -12,7 +12,7 @@ import unittest
 import unittest.mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from comparing import cells, common, daemons, inprocess, msgpack, page, peers  # noqa: E402
+from comparing import cells, common, daemons, inprocess, page, peers  # noqa: E402
 from comparing import session  # noqa: E402
 from comparing.plan import Plan  # noqa: E402
 from comparing.programs import Program  # noqa: E402
@@ -22,19 +22,13 @@ from faulting import clusters  # noqa: E402
 
 class Messages(unittest.TestCase):
     def unpack(self, data):
-        at = 0
-
-        def read(size):
-            nonlocal at
-            at += size
-            return data[at - size:at]
-
-        return msgpack.unpack(read), at
+        reader = peers.unpacker(data)
+        return reader.unpack(), reader.tell()
 
     def test_what_is_packed_comes_back(self):
         for value in (None, True, False, 0, 127, 70000, 2**40, "", "name", ["a", 1, None],
                       {"Command": "stream", "Seq": 7, "Body": {"Type": "user"}}):
-            data = msgpack.pack(value)
+            data = peers.pack(value)
             self.assertEqual(self.unpack(data), (value, len(data)))
 
     def test_short_forms_and_negative_numbers_are_read(self):
@@ -44,8 +38,8 @@ class Messages(unittest.TestCase):
 
 class Streams(unittest.TestCase):
     def test_a_partial_serf_event_stays_in_the_buffer(self):
-        whole = b"".join(msgpack.pack({"Seq": 1, "Error": ""})
-                         + msgpack.pack({"Event": "user", "Name": name}) for name in "ab")
+        whole = b"".join(peers.pack({"Seq": 1, "Error": ""})
+                         + peers.pack({"Event": "user", "Name": name}) for name in "ab")
         buffer = bytearray(whole[:-4])
         self.assertEqual(list(peers.SerfApi.events(buffer)), ["a"])
         buffer += whole[-4:]

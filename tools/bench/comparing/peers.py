@@ -7,7 +7,8 @@ import socket
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from comparing import msgpack
+import msgpack  # type: ignore[import]
+
 from comparing.common import Trouble
 
 
@@ -57,22 +58,28 @@ class SottoApi(Api):
                     yield event["name"]
 
 
+def pack(value: object) -> bytes:
+    """Uses the old form of MessagePack, which serf's RPC requires."""
+    return bytes(msgpack.packb(value, use_bin_type=False))
+
+
+def unpacker(data: bytes = b"") -> Any:
+    reader = msgpack.Unpacker(unicode_errors="replace")
+    reader.feed(data)
+    return reader
+
+
 class SerfApi(Api):
     def _request(self, node: int, command: str, body: dict[str, Any]) -> socket.socket:
         connection = self._connect(node)
-
-        def read(size: int) -> bytes:
-            data = b""
-            while len(data) < size:
-                if not (piece := connection.recv(size - len(data))):
-                    raise Trouble("serf closed its RPC connection")
-                data += piece
-            return data
-
+        replies = unpacker()
         for number, (name, fields) in enumerate((("handshake", {"Version": 1}), (command, body))):
-            connection.sendall(msgpack.pack({"Command": name, "Seq": number})
-                               + msgpack.pack(fields))
-            if error := msgpack.unpack(read).get("Error"):
+            connection.sendall(pack({"Command": name, "Seq": number}) + pack(fields))
+            while (reply := next(replies, None)) is None:
+                if not (data := connection.recv(1)):  # what follows the reply is for the caller
+                    raise Trouble("serf closed its RPC connection")
+                replies.feed(data)
+            if error := reply.get("Error"):
                 raise Trouble(f"serf refused {name}: {error}")
         return connection
 
@@ -84,21 +91,8 @@ class SerfApi(Api):
 
     @staticmethod
     def events(buffer: bytearray) -> Iterator[str]:
-        taken = 0
-
-        def read(size: int) -> bytes:
-            nonlocal taken
-            if taken + size > len(buffer):
-                raise BlockingIOError
-            taken += size
-            return bytes(buffer[taken - size:taken])
-
-        while buffer:
-            try:
-                msgpack.unpack(read)  # the header
-                event = msgpack.unpack(read)
-            except BlockingIOError:
-                return
-            del buffer[:taken]
-            taken = 0
+        messages, taken = unpacker(bytes(buffer)), 0
+        for _header, event in zip(messages, messages):
+            del buffer[:messages.tell() - taken]
+            taken = messages.tell()
             yield event["Name"]
