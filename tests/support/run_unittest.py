@@ -8,14 +8,10 @@ import os
 import pathlib
 import sys
 import unittest
-from collections.abc import Iterator
 
 import xmlrunner  # type: ignore
 
-
-def cases_of(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
-    for test in suite:
-        yield from cases_of(test) if isinstance(test, unittest.TestSuite) else [test]
+from side_by_side import cases_of
 
 
 def main(source: pathlib.Path) -> int:
@@ -23,7 +19,8 @@ def main(source: pathlib.Path) -> int:
     sys.path[:1] = [str(source.absolute().parent), os.path.dirname(os.path.abspath(__file__))]
     loader = unittest.TestLoader()
     loader.testNamePatterns = [f"*{os.environ.get('TESTBRIDGE_TEST_ONLY', '')}*"]
-    cases = list(cases_of(loader.loadTestsFromModule(importlib.import_module(source.stem))))
+    suite = loader.loadTestsFromModule(importlib.import_module(source.stem))
+    cases = list(cases_of(suite))
     if not cases:
         print(f"{source} has no test case, or none that matches the filter", file=sys.stderr)
         return 1
@@ -32,7 +29,7 @@ def main(source: pathlib.Path) -> int:
         cases = cases[int(os.environ["TEST_SHARD_INDEX"])::int(shards)]
     with open(os.environ.get("XML_OUTPUT_FILE", os.devnull), "wb") as report:
         runner = xmlrunner.XMLTestRunner(output=report, outsuffix="", verbosity=2)
-        return 0 if runner.run(unittest.TestSuite(cases)).wasSuccessful() else 1
+        return 0 if runner.run(type(suite)(cases)).wasSuccessful() else 1
 
 
 if __name__ == "__main__":

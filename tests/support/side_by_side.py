@@ -12,9 +12,9 @@ from typing import Any
 from unittest import mock
 
 
-def _cases(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
+def cases_of(suite: unittest.TestSuite) -> Iterator[unittest.TestCase]:
     for test in suite:
-        yield from _cases(test) if isinstance(test, unittest.TestSuite) else [test]
+        yield from cases_of(test) if isinstance(test, unittest.TestSuite) else [test]
 
 
 def _record(case: unittest.TestCase) -> Any:
@@ -27,7 +27,7 @@ class _SideBySide(unittest.TestSuite):
     def run(self, result: unittest.TestResult, debug: bool = False) -> unittest.TestResult:
         """A result is not thread-safe, so it receives each case's calls after that case ends."""
         with ThreadPoolExecutor(max(1, self.countTestCases())) as pool:
-            for calls in pool.map(_record, _cases(self)):
+            for calls in pool.map(_record, cases_of(self)):
                 for method, arguments, keywords in calls:
                     getattr(result, method)(*arguments, **keywords)
         return result
