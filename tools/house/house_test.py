@@ -38,29 +38,6 @@ class Lines(unittest.TestCase):
     def test_work_left_undone_is_found(self):
         self.assertEqual(len(messages("gossip/a.cc", "// TO" + "DO: later\n")), 1)
 
-    def test_comments_and_decisions_name_no_tags_of_a_plan(self):
-        for words in ("Twice (design M7).", "Late (K5, W2; more).", "As [12] has.", "M4",
-                      "[19], M5", "Else K2 fails.", "The peers' failure 3.", "By S4, and M6."):
-            for path, text in (("gossip/a.cc", f"int a;  // {words}\n"),
-                               ("gossip/a.cc", f"/* One.\n{words} */\n"),
-                               ("tools/a.py", f"# {words}\n"),
-                               ("docs/internals/decisions/0001-a.md", words + "\n")):
-                self.assertEqual(len(messages(path, text)), 1, text)
-            self.assertEqual(messages("docs/a.md", words + "\n"), [])
-
-    def test_what_only_looks_like_a_tag_of_a_plan_passes(self):
-        for words in ("argv[0], (C0, DEL) and [a](b).", "T1 (RFC 5869)", "3 ns on an M2.",
-                      "On M1 Macs, on an Apple M2 (2022).", "On K8s, or from S3 (or W3C's)",
-                      "SHA256, SHA-512, K = 3, S256", "Bytes `[1]` and `K1`.", "[1](b.md) /S1/"):
-            for path, text in (("gossip/a.cc", f"// {words}\n"),
-                               ("tools/a.py", f"# {words}\n"),
-                               ("docs/internals/decisions/0001-a.md", words + "\n")):
-                self.assertEqual(messages(path, text, exists=lambda _: True), [], text)
-        for path, text in (("gossip/a.cc", 'int K1 = b[12];\nauto m = "// M4" [1];\n'),
-                           ("tools/a.py", 'K1 = b[12]\nc = "# M4", [1]\n'),
-                           ("docs/internals/decisions/0001-a.md", "```\nK1 = [1]\n```\n")):
-            self.assertEqual(messages(path, text), [], text)
-
 
 class Functions(unittest.TestCase):
     def spans(self, code):

@@ -253,41 +253,11 @@ def _map(text, read):
                 yield number, f"{name} is not in {row[1].strip()}"
 
 
-# Marks of a plan that a reader of the tree does not have: a letter with a number, or the number of
-# an entry in brackets.
-_PLAN_TAG = re.compile(r"(?<![\w./:-])[SMWK]\d{1,2}(?![\w-]|\.\d)|\bdesign [A-Z]\d{1,2}\b"
-                       r"|(?<![\w\])])\[[1-9]\d?\](?!\()|\bpeers' failures? \d+")
-# What looks so and is none: code, a store of Amazon's, a processor of Apple's.
-_NO_PLAN_TAG = re.compile(r"```.*?```|`[^`\n]*`|\bS3\b|\b(?:an?|Apple|Mac\w*) M\d\b"
-                          r"|\bM\d(?= (?:Mac|Pro|Max|Ultra|chip))", re.S)
-
-
-def _blank(match):
-    return re.sub(r"[^\n]", " ", match.group(0))
-
-
-def _comments(path, text):
-    """The comments alone; the line structure is kept."""
-    literal = r""""(?:\\.|[^"\\\n])*"|(?<![0-9A-Fa-f])'(?:\\.|[^'\\\n])+'"""
-    if path.endswith((".h", ".cc", ".proto")):
-        tokens = rf'R"(\w*)\(.*?\)\1"|{literal}|(?P<comment>//[^\n]*|/\*.*?\*/)'
-    else:
-        tokens = rf"{literal}|(?P<comment>(?<!\S)#[^\n]*)"
-    return re.sub(tokens + r"""|[^"'/#R]+|.""", lambda match: match["comment"] or _blank(match),
-                  text, flags=re.S)
-
-
-def _plan_tags(prose):
-    yield from _match_lines(_NO_PLAN_TAG.sub(_blank, prose), _PLAN_TAG,
-                            "{}: say the reason, or name a page of docs/")
-
-
 def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
     """All findings about one file of the tree, as (line, message) in the order of lines."""
     findings = []
     if path.endswith(CODE) or (path.startswith("tools/") and text.startswith("#!")):
         findings += _code_lines(path, text)
-        findings += _plan_tags(_comments(path, text))
     if path.endswith(".h"):
         findings += _header(path, text)
     if path.endswith((".h", ".cc")):
@@ -296,11 +266,8 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
         findings += check_core(path, text)
     if not path.endswith("_test.py"):  # these name made-up pages
         findings += doc_links.check(path, text, exists, read)
-    if path.endswith(".md"):
-        if path == "ARCHITECTURE.md":
-            findings += _map(text, read)
-        if path.startswith("docs/internals/decisions/"):
-            findings += _plan_tags(text)
+    if path == "ARCHITECTURE.md":
+        findings += _map(text, read)
     for number, line in enumerate(text.split("\n"), 1):
         if re.search(r"(?<![\w.])/(root|work|home/(?!you/)\w+)/\w", line):
             findings.append((number, "a path of one machine"))
