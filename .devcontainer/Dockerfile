@@ -1,0 +1,6 @@
+FROM debian:12
+
+RUN apt-get update \
+    && apt-get install -y --no-install-recommends ca-certificates clangd git sudo \
+    && useradd --create-home --shell /bin/bash developer \
+    && echo 'developer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/developer
