@@ -63,13 +63,11 @@ def used(root=ROOT):
                         places.setdefault(match.group(1), f"{name}:{line}")
     for name, enum in WORD_SWITCHES:
         path = os.path.join(root, name)
-        if not os.path.exists(path):
-            continue
         with open(path, encoding="utf-8") as file:
             text = file.read()
         start = text.find(f"ToString({enum} ")
         if start < 0:
-            continue
+            sys.exit(f"{name} has no ToString({enum}); update WORD_SWITCHES in tidy_codes.py")
         body = text[start:text.find("\n}\n", start)]
         for word in WORD.findall(body):
             if word not in ("none", "unknown"):

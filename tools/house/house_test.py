@@ -226,7 +226,7 @@ class Scripts(unittest.TestCase):
 
     @unittest.skipUnless(shutil.which("clang-format-14"), "Debian 13 has no clang-format 14")
     def test_format_finds_what_is_not_formatted_and_mends_it(self):
-        with tempfile.TemporaryDirectory(dir=self.TOOLS) as folder:
+        with tempfile.TemporaryDirectory() as folder:
             path = os.path.join(folder, "a.cc")
             with open(path, "w", encoding="utf-8") as file:
                 file.write("int  A( ) {return 1;}\n")

@@ -10,8 +10,9 @@ import tempfile
 import unittest
 
 TOOLS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+ROOT = pathlib.Path(TOOLS).parent
 sys.path.insert(0, TOOLS)
-from house import lint_batches  # noqa: E402
+from house import lint_batches, source_files  # noqa: E402
 
 needs_clang_tidy = unittest.skipUnless(shutil.which("clang-tidy-14"), "Debian 13 lacks it")
 
@@ -26,7 +27,7 @@ def lint(**sources: str) -> subprocess.CompletedProcess[str]:
         paths = [pathlib.Path(folder, f"{name}.cc") for name in sources]
         for path in paths:
             path.write_text(sources[path.stem], encoding="utf-8")
-        return lint_files(folder, *paths)
+        return lint_files(folder, "--only=clang-tidy", *paths)
 
 
 class Together(unittest.TestCase):
@@ -35,7 +36,7 @@ class Together(unittest.TestCase):
         done = lint(good="int One() { return 1; }\n", bad="bool Same(int a) { return a == a; }\n")
         self.assertEqual(done.returncode, 1)
         self.assertRegex(done.stdout, r"bad\.cc:1:.*misc-redundant-expression")
-        self.assertIn("findings in 1 files", done.stdout)
+        self.assertNotRegex(done.stdout, r"good\.cc:\d")
 
     @needs_clang_tidy
     def test_an_unexpected_name_clash_splits_the_batch(self) -> None:
@@ -74,14 +75,138 @@ class PythonOnly(unittest.TestCase):
         script.write_text('import os\nONE: int = "one"\n', encoding="utf-8")
         done = lint_files(self.folder, "--python-only", self.source, script)
         self.assertEqual(done.returncode, 1)
-        for finding in ("F401", "[assignment]", "findings in 1 files"):
+        for finding in ("F401", "[assignment]", "0 passed, 2 failed, 0 skipped"):
             self.assertIn(finding, done.stdout)
 
-    def test_a_missing_clang_tidy_is_an_error_without_the_option(self) -> None:
-        done = subprocess.run([sys.executable, f"{TOOLS}/lint", self.source], check=False,
-                              text=True, stdout=subprocess.PIPE, env={"PATH": self.folder})
-        self.assertEqual(done.returncode, 2)
-        self.assertIn("--python-only", done.stdout)
+
+class Summary(unittest.TestCase):
+    def lint_without_programs(self, *words: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([sys.executable, "lint", *words], cwd=TOOLS, check=False, text=True,
+                              capture_output=True, env={**os.environ, "PATH": "/nonexistent"})
+
+    def test_missing_clang_tools_are_reported_as_skipped(self) -> None:
+        with tempfile.NamedTemporaryFile(suffix=".cc") as source:
+            done = self.lint_without_programs(source.name)
+        self.assertEqual(done.returncode, 0)
+        self.assertIn("clang-tidy: skipped (clang-tidy-14 is not installed", done.stdout)
+        self.assertEqual(done.stdout.splitlines()[-1], "1 passed, 0 failed, 2 skipped")
+
+    def test_a_run_with_only_skipped_checks_fails(self) -> None:
+        done = self.lint_without_programs("--only=clang-tidy")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("0 passed, 0 failed, 1 skipped", done.stdout)
+
+    def test_a_missing_python_linter_fails(self) -> None:
+        done = self.lint_without_programs("house/source_files.py")
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("mypy: failed (mypy was not found", done.stdout)
+
+    def test_an_unknown_file_or_check_is_a_usage_error(self) -> None:
+        for word in ("absent.cc", "--only=absent"):
+            self.assertEqual(self.lint_without_programs(word).returncode, 2, word)
+
+
+class SourceArchive(unittest.TestCase):
+    """Runs the checks in a small source tree without a history and without a build."""
+
+    def setUp(self) -> None:
+        self.temporary = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.root = self.temporary / "tree"
+        tools = [f"tools/{name}" for name in ("lint", "tidy", "tidy_codes.py", "purity")]
+        tools += (f"tools/house/{path.name}" for path in ROOT.glob("tools/house/*.py"))
+        for path in (*tools, "tools/format", ".clang-format", ".clang-tidy", ".gitignore",
+                     "compile_flags.txt", "docs/reference/cli.md"):
+            (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / path, self.root / path)
+        self.write("tools/house/lint_exempt.txt", "\n".join(["old.py", *tools]))
+        self.write("old.py", "import os\n")
+        self.write("gossip/protocol/BUILD.bazel",
+                   'cc_library(name = "protocol", srcs = glob(["*.cc"]))\n')
+
+    def write(self, path: str, text: str) -> None:
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        (self.root / path).write_text(text, encoding="utf-8")
+
+    def expect(self, command: str, code: int, pattern: str = "^") -> None:
+        done = subprocess.run(command.split(), cwd=self.root, check=False, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              env={**os.environ, "XDG_CACHE_HOME": str(self.temporary)})
+        self.assertEqual(done.returncode, code, done.stdout)
+        self.assertRegex(done.stdout, pattern)
+
+    def test_a_planted_error_fails_unless_the_file_is_exempt(self) -> None:
+        self.write("new.py", "ONE = 1\n")
+        self.expect("tools/lint --only=flake8", 0, "1 passed, 0 failed")
+        self.write("new.py", "import os\n")
+        self.expect("tools/lint --only=flake8", 1, "new.py:1:1: F401")
+
+    @unittest.skipUnless(shutil.which("git"), "needs git")
+    def test_a_planted_error_fails_in_a_shallow_clone(self) -> None:
+        self.write("new.py", "import os\n")
+        commit = "-c user.name=a -c user.email=a@example.org commit --allow-empty -m a"
+        for words in ("init", "add .", commit, commit, "clone --no-local --depth=1 . ../clone"):
+            self.expect(f"git {words}", 0)
+        self.expect("../clone/tools/lint --only=flake8", 1, "new.py:1:1: F401")
+
+    @needs_clang_tidy
+    def test_clang_tidy_generates_the_protobuf_headers(self) -> None:
+        self.write("cmd/a.proto", 'syntax = "proto3";\nenum Color { RED = 0; }\n')
+        self.write("bazel-bin/cmd/a.pb.h", "#error out of date\n")
+        self.write("cmd/a.cc", '#include "cmd/a.pb.h"\nbool Same(Color a) { return a == a; }\n')
+        self.expect("tools/lint --only=clang-tidy", 1, "a.cc:2:.*misc-redundant-expression")
+
+    @unittest.skipUnless(shutil.which("clang-format-14"), "Debian 13 lacks it")
+    def test_format_finds_the_sources(self) -> None:
+        self.expect("tools/format --check", 1, "FORMAT_NO_FILES")
+        self.write("a.cc", "int  a;\n")
+        for command in ("tools/format --check", "tools/lint --only=format"):
+            self.expect(command, 1, "a.cc: not formatted")
+
+    def test_the_coding_rules_also_apply_to_exempt_files(self) -> None:
+        self.write("old.py", "import\tos\n")
+        for command in ("tools/tidy", "tools/lint old.py"):
+            self.expect(command, 1, "old.py:1: a tab")
+
+    def test_a_clock_in_the_core_fails(self) -> None:
+        self.write("gossip/protocol/a.cc", "#include <ctime>\n")
+        self.expect("tools/lint --only=core-purity", 1, "a.cc: names a clock")
+
+    def test_an_exempt_entry_must_name_a_file(self) -> None:
+        self.expect("tools/lint --only=exempt-list", 0)
+        (self.root / "old.py").unlink()
+        self.expect("tools/lint --only=exempt-list", 1, "txt:1: old.py does not exist")
+
+    def test_a_check_that_finds_no_input_fails(self) -> None:
+        self.expect("tools/lint --only=exempt-list,flake8", 1, "found no files")
+        self.expect("tools/purity", 1, "found no files")
+        self.write("gossip/base/error_codes.h", "")
+        self.expect("python3 tools/tidy_codes.py", 1, "drop_reason.cc")
+        self.write("crypto/frame/drop_reason.cc", "")
+        self.expect("python3 tools/tidy_codes.py", 1, "has no ToString")
+
+    def test_build_outputs_are_not_listed(self) -> None:
+        before = set(source_files.list_files(str(self.root)))
+        for path in ("bazel-out/a.cc", "build/a.cc", "cmd/__pycache__/a", "cmd/build/a.cc"):
+            self.write(path, "")
+        self.assertEqual(set(source_files.list_files(str(self.root))) - before, {"cmd/build/a.cc"})
+
+
+class Configuration(unittest.TestCase):
+    def find(self, pattern: str, path: str) -> str:
+        matches = re.findall(pattern, (ROOT / path).read_text("utf-8"))
+        self.assertTrue(matches, f"{path} does not match {pattern}")
+        return " ".join(matches)
+
+    def test_the_compile_flags_have_the_defines_of_the_build(self) -> None:
+        defines = self.find(r"defines = \[([^]]*)", "tools/deps/BUILD.bazel")
+        self.assertCountEqual(self.find(r"-D(.*)", "compile_flags.txt").split(),
+                              re.findall(r'"(\S+)"', defines))
+
+    def test_the_workflow_runs_every_part(self) -> None:
+        scheduled = self.find(r"part: \[([^]]*)", ".github/workflows/ci.yml").replace(",", "")
+        on_push = self.find(r"exec tools/check ([\w ]+)", ".ci/run")
+        parts = self.find(r"all_parts\+?=\((.*)\)", "tools/check_parts.sh")
+        self.assertCountEqual(f"{scheduled} {on_push}".split(), parts.split())
 
 
 class Cache(unittest.TestCase):
@@ -91,11 +216,11 @@ class Cache(unittest.TestCase):
             source, header = pathlib.Path(folder, "a.cc"), pathlib.Path(folder, "a.h")
             source.write_text('#include "a.h"\nint Two() { return kOne + 1; }\n', encoding="utf-8")
             header.write_text("constexpr int kOne = 1;\n", encoding="utf-8")
-            self.assertEqual(lint_files(folder, source).returncode, 0)
+            self.assertEqual(lint_files(folder, "--only=clang-tidy", source).returncode, 0)
             self.assertEqual(len(os.listdir(f"{folder}/sotto/passed")), 1)
             header.write_text("", encoding="utf-8")
             for _ in range(2):  # a failure is never remembered
-                self.assertEqual(lint_files(folder, source).returncode, 1)
+                self.assertEqual(lint_files(folder, "--only=clang-tidy", source).returncode, 1)
 
 
 if __name__ == "__main__":

@@ -91,9 +91,10 @@ def check_file(compiler, root, path, core_files):
     return sorted(findings)
 
 
-def check_core(root, core_files, compiler="g++"):
+def check_core(root, core_files, compiler="g++", selected=()):
     """(findings, number of files read)."""
+    paths = selected or core_files
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count() or 2) as pool:
-        results = pool.map(lambda path: check_file(compiler, root, path, core_files), core_files)
+        results = pool.map(lambda path: check_file(compiler, root, path, core_files), paths)
         findings = sorted(set(line for result in results for line in result))
-    return findings, len(core_files)
+    return findings, len(paths)
