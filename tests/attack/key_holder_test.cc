@@ -20,6 +20,7 @@
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -246,8 +247,8 @@ TEST_F(KeyHolder, ForgedHellosMoveNothing) {
       }
     }
   }
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(5), [&] { return Dropped("unknown_certificate") + Dropped("bad_signature") > 0; }));
+  EXPECT_TRUE(Eventually(
+      [&] { return Dropped("unknown_certificate") + Dropped("bad_signature") > 0; }, Seconds(5)));
   ExpectUnmoved();
   for (const int node : {0, 1, 2}) EXPECT_FALSE(lab_->StatesAt(node).contains("outsider"));
 }
@@ -271,8 +272,8 @@ TEST_F(KeyHolder, SequencesAndCountersAtTheirTopMuteNobody) {
       }
     }
   }
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(5), [&] { return Dropped("bad_tag") > tags && Dropped("bad_counter") > counters; }));
+  EXPECT_TRUE(Eventually(
+      [&] { return Dropped("bad_tag") > tags && Dropped("bad_counter") > counters; }, Seconds(5)));
   ExpectUnmoved();
 }
 
@@ -301,24 +302,28 @@ TEST_F(KeyHolder, GarbageOfEveryKindIsCounted) {
         Instant(), peer, {reinterpret_cast<const uint8_t*>(text.data()), text.size()}, out);
     ear_->Send(lab_->bind(node), Sealed(size, out));
   }
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] {
-    return Dropped("too_short") + Dropped("bad_version") + Dropped("unknown_key") +
-               Dropped("unknown_boot") >
-           before;
-  }));
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] { return Dropped("unknown_boot") > 0; }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return Dropped("too_short") + Dropped("bad_version") + Dropped("unknown_key") +
+                   Dropped("unknown_boot") >
+               before;
+      },
+      Seconds(5)));
+  EXPECT_TRUE(Eventually([&] { return Dropped("unknown_boot") > 0; }, Seconds(5)));
   ExpectUnmoved();
 }
 
 TEST_F(KeyHolder, RecordingsDoNotOpenAndDoNotPlayAgain) {
   (void)lab_->relay()->TakeRecords();
   std::vector<RelayRecord> datagrams;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-    for (RelayRecord& record : lab_->relay()->TakeRecords()) {
-      if (!record.stream && record.from >= 0) datagrams.push_back(std::move(record));
-    }
-    return datagrams.size() >= 60;
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        for (RelayRecord& record : lab_->relay()->TakeRecords()) {
+          if (!record.stream && record.from >= 0) datagrams.push_back(std::move(record));
+        }
+        return datagrams.size() >= 60;
+      },
+      Seconds(10)));
   // With the key and every public number of the conversation, but no private half.
   Attacker attacker = MakeAttacker("n3");
   for (const RelayRecord& record : datagrams) {
@@ -339,40 +344,50 @@ TEST_F(KeyHolder, RecordingsDoNotOpenAndDoNotPlayAgain) {
     // And from the attacker's own address.
     ear_->Send(lab_->bind(record.to), Bytes(record.bytes.begin(), record.bytes.end()));
   }
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] {
-    return Dropped("replay_duplicate") + Dropped("replay_old") >=
-           replays + static_cast<int64_t>(datagrams.size());
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return Dropped("replay_duplicate") + Dropped("replay_old") >=
+               replays + static_cast<int64_t>(datagrams.size());
+      },
+      Seconds(5)));
   // Only one whose number is new to the other node gets as far as its tag.
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    for (const RelayRecord& record : lab_->relay()->TakeRecords()) {
-      if (record.stream || record.from < 0) continue;
-      lab_->relay()->Inject(record.from, 3 - record.from - record.to, record.bytes);
-    }
-    return Dropped("bad_tag") > tags;
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        for (const RelayRecord& record : lab_->relay()->TakeRecords()) {
+          if (record.stream || record.from < 0) continue;
+          lab_->relay()->Inject(record.from, 3 - record.from - record.to, record.bytes);
+        }
+        return Dropped("bad_tag") > tags;
+      },
+      Seconds(20)));
   ExpectUnmoved();
 }
 
 TEST_F(KeyHolder, RecordingsOfAFormerLifeAreWorthless) {
   (void)lab_->relay()->TakeRecords();
   std::vector<RelayRecord> datagrams;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-    for (RelayRecord& record : lab_->relay()->TakeRecords()) {
-      if (!record.stream && record.to == 1) datagrams.push_back(std::move(record));
-    }
-    return datagrams.size() >= 20;
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        for (RelayRecord& record : lab_->relay()->TakeRecords()) {
+          if (!record.stream && record.to == 1) datagrams.push_back(std::move(record));
+        }
+        return datagrams.size() >= 20;
+      },
+      Seconds(10)));
   lab_->Kill(1);
   ASSERT_TRUE(lab_->Start(1).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(15), [&] {
-    return lab_->StatusNumber(1, "incarnation.boot_number") >= 2 && lab_->AllAgree(All(), All());
-  })) << Views();
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return lab_->StatusNumber(1, "incarnation.boot_number") >= 2 &&
+               lab_->AllAgree(All(), All());
+      },
+      Seconds(15)))
+      << Views();
   before_ = Tables();
   const int64_t tags = lab_->StatusNumber(1, "frames.dropped.bad_tag");
   for (const RelayRecord& record : datagrams) lab_->relay()->Inject(record.from, 1, record.bytes);
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(5), [&] { return lab_->StatusNumber(1, "frames.dropped.bad_tag") > tags; }));
+  EXPECT_TRUE(Eventually([&] { return lab_->StatusNumber(1, "frames.dropped.bad_tag") > tags; },
+                         Seconds(5)));
   EXPECT_TRUE(Holds(Seconds(3), [&] { return Tables() == before_; })) << Views();
 }
 

@@ -26,6 +26,7 @@
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
+#include "tests/support/wait.h"
 
 // In this process, the flush of a file hangs while its path contains this text.
 static std::atomic<const char*> hung_file{nullptr};
@@ -56,14 +57,11 @@ class EmbeddedAgent : public DaemonTest {
     for (int i = 0; i < 2; ++i) {
       ASSERT_TRUE(lab_->AddMember({}).ok());
       ASSERT_TRUE(lab_->Start(i).ok());
-      ASSERT_TRUE(Eventually([&] { return lab_->Get(i, "/v1/version").ok(); }));
+      ASSERT_TRUE(Eventually([&] { return lab_->Get(i, "/v1/version").ok(); }, Seconds(60)));
     }
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
   }
 
-  bool Eventually(const std::function<bool()>& condition) {
-    return lab_->WaitUntil(Seconds(60), condition);
-  }
   std::string Dir() const { return folder_.File("app"); }
 
   std::string Invite(const boost::json::object& body = {{"uses", 1}}) {
@@ -112,10 +110,12 @@ class EmbeddedAgent : public DaemonTest {
 
   // The agent has met both daemons in this run, and both see it alive.
   bool BecomesMember() {
-    return Eventually([&] {
-      return joins_ >= 2 && lab_->StatesAt(0)["app"] == "alive" &&
-             lab_->StatesAt(1)["app"] == "alive";
-    });
+    return Eventually(
+        [&] {
+          return joins_ >= 2 && lab_->StatesAt(0)["app"] == "alive" &&
+                 lab_->StatesAt(1)["app"] == "alive";
+        },
+        Seconds(60));
   }
   void ExpectNewTokenAdvice(const std::string& token, const std::string& file) {
     const std::string message(Restart(token).message());
@@ -139,7 +139,7 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
 
   const std::string first_key = Key();
   ASSERT_EQ(Sotto({"keys", "rotate"}), 0) << output_;
-  EXPECT_TRUE(Eventually([&] { return Key() == lab_->StatusText(0, "key.id"); }));
+  EXPECT_TRUE(Eventually([&] { return Key() == lab_->StatusText(0, "key.id"); }, Seconds(60)));
   EXPECT_NE(Key(), first_key);
 
   // A CA rotation makes every member renew its certificate.
@@ -157,7 +157,7 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   }
 
   ASSERT_EQ(Sotto({"evict", "app"}), 0) << output_;
-  ASSERT_TRUE(Eventually([&] { return agent_->is_evicted(); }));
+  ASSERT_TRUE(Eventually([&] { return agent_->is_evicted(); }, Seconds(60)));
   EXPECT_THAT(agent_->Problems(), testing::Contains(testing::Field(&HealthNote::code, "EVICTED")));
   Event death;
   death.kind = EventKind::kDied;
@@ -170,7 +170,8 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   EXPECT_TRUE(BecomesMember()) << Views();
   EXPECT_FALSE(agent_->is_evicted());
   SOTTO_EXPECT_OK(agent_->Leave(Seconds(5)));
-  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; }, Seconds(60)))
+      << Views();
 }
 
 TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
@@ -192,7 +193,7 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   options.node.name = "other";
   const auto other = Agent::Start(options);
   SOTTO_ASSERT_OK(other);
-  ASSERT_TRUE(Eventually([&] { return agent_->node().View()->members.size() == 4; }));
+  ASSERT_TRUE(Eventually([&] { return agent_->node().View()->members.size() == 4; }, Seconds(60)));
 
   EXPECT_THAT(agent_->Evict("otter", Seconds(60)), HasCode("MEMBER_UNKNOWN"));
   const absl::StatusOr<EvictOutcome> outcome = agent_->Evict("other", Seconds(60));
@@ -200,7 +201,7 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   EXPECT_EQ(outcome->refused_by.size(), 3u);
   EXPECT_NE(Key(), ToString(*second_key));
   for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), Key());
-  EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }));
+  EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }, Seconds(60)));
 }
 
 TEST_F(EmbeddedAgent, AHungWriteDelaysNoCallback) {
@@ -211,12 +212,15 @@ TEST_F(EmbeddedAgent, AHungWriteDelaysNoCallback) {
     hung_flushes = 0;
     hung_file = file;
     std::thread command([&] { Sotto(words); });
-    EXPECT_TRUE(Eventually([&] { return hung_flushes > 0; }));
+    EXPECT_TRUE(Eventually([&] { return hung_flushes > 0; }, Seconds(60)));
     // The query and its answer both pass through the callback thread.
-    EXPECT_TRUE(Eventually([&] {
-      const auto answers = AskAgents(agent_->node(), KnownHosts::kTopic, "", {"app"}, Seconds(5));
-      return answers.ok() && answers->contains("app");
-    }));
+    EXPECT_TRUE(Eventually(
+        [&] {
+          const auto answers =
+              AskAgents(agent_->node(), KnownHosts::kTopic, "", {"app"}, Seconds(5));
+          return answers.ok() && answers->contains("app");
+        },
+        Seconds(60)));
     EXPECT_THAT(agent_->Problems(),
                 testing::Each(testing::Field(&HealthNote::level, testing::Ne(NoteLevel::kRed))));
     hung_file = nullptr;
@@ -225,10 +229,10 @@ TEST_F(EmbeddedAgent, AHungWriteDelaysNoCallback) {
   };
   const std::string first_certificate = Certificate();
   check("/.renewed.pem.", {"ca", "rotate"});
-  EXPECT_TRUE(Eventually([&] { return Certificate() != first_certificate; }));
+  EXPECT_TRUE(Eventually([&] { return Certificate() != first_certificate; }, Seconds(60)));
   check("/.evicted.", {"issuer", "add", lab_->name(1)});
   check("/.ca.key.", {"issuer", "add", "app"});
-  EXPECT_TRUE(Eventually([&] { return agent_->Invite().ok(); }));
+  EXPECT_TRUE(Eventually([&] { return agent_->Invite().ok(); }, Seconds(60)));
 }
 
 // A directory in the place of a file makes the enrollment fail after the token has been used.
@@ -268,7 +272,7 @@ TEST_F(EmbeddedAgent, KeepsItsIdentityIfANewTokenFailsAndMissesNoEarlyEvent) {
   SOTTO_ASSERT_OK(Restart(foreign));
   EXPECT_EQ(Certificate(), certificate);
   EXPECT_TRUE(BecomesMember()) << Views();
-  EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }));
+  EXPECT_TRUE(Eventually([&] { return deploys_ == 1; }, Seconds(60)));
 }
 
 TEST_F(EmbeddedAgent, ACallbackCanAskForProblemsDuringDestruction) {
@@ -279,13 +283,13 @@ TEST_F(EmbeddedAgent, ACallbackCanAskForProblemsDuringDestruction) {
   const auto subscription = node.Watch([&](const WatchItem&) {
     if (is_called.exchange(true)) return;
     // The node stops after the parts that use it have been destroyed.
-    while (!absl::IsCancelled(node.Send("nobody", "x", std::chrono::milliseconds(0)))) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
+    EXPECT_TRUE(Eventually(
+        [&] { return absl::IsCancelled(node.Send("nobody", "x", std::chrono::milliseconds(0))); },
+        Seconds(60)));
     EXPECT_THAT(agent.Problems(), testing::IsEmpty());
     has_asked = true;
   });
-  EXPECT_TRUE(Eventually([&] { return is_called.load(); }));
+  EXPECT_TRUE(Eventually([&] { return is_called.load(); }, Seconds(60)));
   agent_.reset();
   EXPECT_TRUE(has_asked);
 }
@@ -311,7 +315,8 @@ TEST_F(EmbeddedAgent, ReportsThatItIsIsolated) {
       testing::Contains(testing::Field(&HealthNote::code, testing::AnyOf("ISOLATED", "MINORITY")));
   EXPECT_THAT(agent_->Problems(), testing::Not(is_cut_off));
   for (int i = 0; i < 2; ++i) lab_->Kill(i);
-  EXPECT_TRUE(Eventually([&] { return testing::Value(agent_->Problems(), is_cut_off); }));
+  EXPECT_TRUE(
+      Eventually([&] { return testing::Value(agent_->Problems(), is_cut_off); }, Seconds(60)));
 }
 
 TEST_F(EmbeddedAgent, RejoinsWithItsCaAfterItRanWithItsOwnCertificates) {
@@ -345,7 +350,8 @@ TEST_F(EmbeddedAgent, SaysThatANewTokenRepairsDamagedFiles) {
   SOTTO_ASSERT_OK(Restart(token));
   ASSERT_TRUE(BecomesMember()) << Views();
   SOTTO_ASSERT_OK(agent_->Leave(Seconds(5)));
-  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; }, Seconds(60)))
+      << Views();
   agent_.reset();
   const std::string garbage(4096, 'x');
   const std::string certificate = ReadFile(Dir() + "/pki/node.crt");
@@ -400,7 +406,7 @@ TEST_F(EmbeddedAgent, HoldsALeaseThatOutlivesTheAgent) {
   const LeaseOptions options{.ttl = std::chrono::seconds(60),
                              .on_acquired = [acquired](uint64_t token) { *acquired = token; }};
   std::unique_ptr<Lease> lease = agent_->leases().Request("job", options).value();
-  ASSERT_TRUE(Eventually([&] { return *acquired != 0; })) << lease->LastFailure();
+  ASSERT_TRUE(Eventually([&] { return *acquired != 0; }, Seconds(60))) << lease->LastFailure();
   const uint64_t first = *acquired;
   EXPECT_EQ(lease->Token(), first);
   EXPECT_EQ(Sotto({"lock", "job", "--no-wait", "--", "true"}), 75) << output_;
@@ -408,7 +414,7 @@ TEST_F(EmbeddedAgent, HoldsALeaseThatOutlivesTheAgent) {
   lease.reset();
   EXPECT_EQ(Sotto({"lock", "job", "--wait", "30s", "--", "true"}), 0) << output_;
   lease = agent_->leases().Request("job", options).value();
-  ASSERT_TRUE(Eventually([&] { return *acquired > first; })) << lease->LastFailure();
+  ASSERT_TRUE(Eventually([&] { return *acquired > first; }, Seconds(60))) << lease->LastFailure();
 
   agent_.reset();
   EXPECT_EQ(lease->Token(), std::nullopt);
@@ -427,13 +433,17 @@ TEST_F(EmbeddedAgent, TheExampleOfTheManualJoinsAndLeaves) {
   options.input = input.get();
   const auto example = ChildProcess::Start(options);
   SOTTO_ASSERT_OK(example);
-  ASSERT_TRUE(Eventually([&] {
-    return lab_->StatesAt(1)["app"] == "alive" &&
-           ReadFile(options.output).find(lab_->name(1) + " joined") != std::string::npos;
-  })) << ReadFile(options.output);
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return lab_->StatesAt(1)["app"] == "alive" &&
+               ReadFile(options.output).find(lab_->name(1) + " joined") != std::string::npos;
+      },
+      Seconds(60)))
+      << ReadFile(options.output);
   keeps_input_open.reset();
   EXPECT_EQ((*example)->Wait(Seconds(20)), 0) << ReadFile(options.output);
-  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; })) << Views();
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0)["app"] == "left"; }, Seconds(60)))
+      << Views();
 }
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include "crypto/secret_bytes.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -75,7 +76,7 @@ class BadStart : public DaemonTest {
 
   void ExpectStarts(int node) {
     ASSERT_TRUE(lab_->Start(node).ok());
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return lab_->Get(node, "/v1/status").ok(); }))
+    EXPECT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/status").ok(); }, Seconds(10)))
         << lab_->LogOf(node);
     lab_->Kill(node);
   }
@@ -127,7 +128,7 @@ class KeyAtRest : public BadStart {
   }
   void StartAndWait(int node) {
     ASSERT_TRUE(lab_->Start(node).ok());
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->Get(node, "/v1/status").ok(); }))
+    ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/status").ok(); }, Seconds(20)))
         << lab_->LogOf(node);
   }
   // The key in use, as the API shows it.
@@ -264,9 +265,9 @@ TEST_F(KeyAtRest, StartsFromTheTableWhereTheRowIsWrong) {
     SetKeyRow(value);
     StartAndWait(node);
     EXPECT_EQ(KeyOf(node).at("generation").as_int64(), 5);
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-      return Notes(node).find(code) != std::string::npos;
-    })) << Notes(node);
+    EXPECT_TRUE(
+        Eventually([&] { return Notes(node).find(code) != std::string::npos; }, Seconds(10)))
+        << Notes(node);
     lab_->Kill(node);
   }
 }
@@ -343,7 +344,7 @@ TEST_F(KeyAtRest, StartsFromItsCacheWhileTheDatabaseIsAway) {
   const int node = AddWithKek();
   StartAndWait(node);
   const std::string cache = lab_->File(node, "state") + "/key.cache";
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return fs::exists(cache); }));
+  ASSERT_TRUE(Eventually([&] { return fs::exists(cache); }, Seconds(10)));
   const std::string id(KeyOf(node).at("id").as_string());
   lab_->Kill(node);
   {
@@ -354,10 +355,13 @@ TEST_F(KeyAtRest, StartsFromItsCacheWhileTheDatabaseIsAway) {
     EXPECT_NE(Notes(node).find("KEY_FROM_CACHE"), std::string::npos) << Notes(node);
     EXPECT_NE(lab_->LogOf(node).find("started_from_key_cache"), std::string::npos);
   }
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    const std::string notes = Notes(node);
-    return !notes.empty() && notes.find("KEY_FROM_CACHE") == std::string::npos;
-  })) << Notes(node);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const std::string notes = Notes(node);
+        return !notes.empty() && notes.find("KEY_FROM_CACHE") == std::string::npos;
+      },
+      Seconds(20)))
+      << Notes(node);
   ExpectNoSecretIn(lab_->LogOf(node));
   lab_->Kill(node);
 
@@ -431,7 +435,7 @@ TEST_F(BadStart, ConfigurationThatCannotBe) {
 TEST_F(BadStart, APortInUse) {
   const int first = Add();
   ASSERT_TRUE(lab_->Start(first).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return lab_->Get(first, "/v1/status").ok(); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->Get(first, "/v1/status").ok(); }, Seconds(10)));
   const int second = Add();
   Edit(second, absl::StrCat("bind = [\"", lab_->bind(second)),
        absl::StrCat("bind = [\"", lab_->bind(first)));
@@ -441,7 +445,7 @@ TEST_F(BadStart, APortInUse) {
 TEST_F(BadStart, TheFolderOfAnotherNode) {
   const int first = Add();
   ASSERT_TRUE(lab_->Start(first).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return lab_->Get(first, "/v1/status").ok(); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->Get(first, "/v1/status").ok(); }, Seconds(10)));
   const int second = Add();
   Edit(second, absl::StrCat("state_dir = \"", lab_->File(second, "state")),
        absl::StrCat("state_dir = \"", lab_->File(first, "state")));
@@ -497,17 +501,16 @@ TEST_F(BadStart, TwoAtTheSameInstantEndWithOneKey) {
     ASSERT_TRUE(lab_->Start(first).ok());
     ASSERT_TRUE(lab_->Start(second).ok());
     std::string ids[2];
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(10),
-                                [&] {
-                                  for (const int i : {0, 1}) {
-                                    const auto status =
-                                        lab_->Get(i == 0 ? first : second, "/v1/status");
-                                    if (!status.ok()) return false;
-                                    ids[i] =
-                                        status->at("data").at("key").at("id").as_string().c_str();
-                                  }
-                                  return true;
-                                }))
+    EXPECT_TRUE(Eventually(
+        [&] {
+          for (const int i : {0, 1}) {
+            const auto status = lab_->Get(i == 0 ? first : second, "/v1/status");
+            if (!status.ok()) return false;
+            ids[i] = status->at("data").at("key").at("id").as_string().c_str();
+          }
+          return true;
+        },
+        Seconds(10)))
         << lab_->LogOf(first) << lab_->LogOf(second);
     EXPECT_EQ(ids[0], ids[1]);
     EXPECT_EQ(ids[0].size(), 9u) << ids[0];
@@ -522,7 +525,7 @@ TEST_F(BadStart, AtRunTimeTheLastGoodKeyStays) {
   spec.more_config = "\n";
   const int node = Add(spec);
   ASSERT_TRUE(lab_->Start(node).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return lab_->Get(node, "/v1/status").ok(); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/status").ok(); }, Seconds(10)));
   const auto id = [&] {
     const auto status = lab_->Get(node, "/v1/status");
     return status.ok() ? std::string(status->at("data").at("key").at("id").as_string().c_str())
@@ -547,15 +550,13 @@ TEST_F(BadStart, AtRunTimeTheLastGoodKeyStays) {
     return value;
   }();
   SetKeyRow("not base64 at all!");
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(6), [&] { return health() == "critical"; }))
-      << lab_->LogOf(node);
+  EXPECT_TRUE(Eventually([&] { return health() == "critical"; }, Seconds(6))) << lab_->LogOf(node);
   EXPECT_NE(lab_->LogOf(node).find("KEY_BAD_BASE64"), std::string::npos);
   EXPECT_EQ(id(), before);
   SetKeyRow(good);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(6), [&] { return health() != "critical"; }));
+  EXPECT_TRUE(Eventually([&] { return health() != "critical"; }, Seconds(6)));
   Sql("DELETE FROM Systems");
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(6), [&] { return health() == "critical"; }))
-      << lab_->LogOf(node);
+  EXPECT_TRUE(Eventually([&] { return health() == "critical"; }, Seconds(6))) << lab_->LogOf(node);
   EXPECT_EQ(id(), before);
 }
 

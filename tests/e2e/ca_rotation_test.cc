@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -36,7 +37,7 @@ class CaRotation : public DaemonTest {
 
   void Start(int node) {
     ASSERT_TRUE(lab_->Start(node).ok());
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->Get(node, "/v1/version").ok(); }))
+    ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/version").ok(); }, Seconds(20)))
         << lab_->LogOf(node);
   }
 
@@ -113,7 +114,7 @@ TEST_F(CaRotation, WaitsForAHostThatIsDownAndFinishesWithoutTheCommand) {
   ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(30))) << Views();
   EXPECT_EQ(Cas(0).size(), 2u);
   Start(2);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return HaveOnlyOneNewCa(All(), old); }))
+  EXPECT_TRUE(Eventually([&] { return HaveOnlyOneNewCa(All(), old); }, Seconds(60)))
       << StatusOf(0) << lab_->LogOf(2);
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
 }
@@ -124,9 +125,9 @@ TEST_F(CaRotation, LocksOutOnlyANamedHost) {
   ASSERT_EQ(Sotto(0, {"ca", "rotate", "--yes-lock-out", lab_->name(2)}), 0) << said_;
   EXPECT_TRUE(HaveOnlyOneNewCa({0, 1}, old));
   Start(2);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return lab_->LogOf(2).find("CERT_UNTRUSTED") != std::string::npos;
-  })) << lab_->LogOf(2);
+  EXPECT_TRUE(Eventually([&] { return lab_->LogOf(2).find("CERT_UNTRUSTED") != std::string::npos; },
+                         Seconds(30)))
+      << lab_->LogOf(2);
   EXPECT_TRUE(lab_->AllAgree({0, 1}, {0, 1})) << Views();
 }
 
@@ -137,8 +138,7 @@ TEST_F(CaRotation, WaitsForAnAbsentIssuerThatHasANewCertificateButTheOldKey) {
   BlockCaKeyWrites(1);
   ASSERT_NE(Sotto(0, {"ca", "rotate", "--timeout", "2s"}), 0) << said_;
   const auto says = [&](const std::string& text) {
-    return lab_->WaitUntil(Seconds(60),
-                           [&] { return StatusOf(0).find(text) != std::string::npos; });
+    return Eventually([&] { return StatusOf(0).find(text) != std::string::npos; }, Seconds(60));
   };
   ASSERT_TRUE(says("No new CA key yet: " + lab_->name(1))) << StatusOf(0);
   ASSERT_TRUE(says(lab_->name(1) + " reports: " + lab_->File(1, "state/authority/ca.key")))

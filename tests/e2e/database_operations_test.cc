@@ -14,6 +14,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "tests/e2e/rotation_fixture.h"
 #include "tests/e2e/tool.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -28,9 +29,6 @@ class DatabaseOperations : public RotationTest {
   }
   void WriteSecret(const std::string& file, const std::string& text) const {
     ASSERT_TRUE(WriteNewFile(folder_.File(file), text, 0600).ok());
-  }
-  bool Await(const std::function<bool()>& condition) const {
-    return lab_->WaitUntil(Seconds(60), condition);
   }
 
   // Runs `sotto` on the node, and returns its exit code. The output is in last_.
@@ -83,14 +81,16 @@ class DatabaseOperations : public RotationTest {
 TEST_P(DatabaseOperations, AnEvictedNodeDisconnectsAndDoesNotStartAgain) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(2));
   ASSERT_EQ(Evict({"n2"}), 0) << last_;
-  ASSERT_TRUE(Await([&] { return StoreCode(1) == "\"EVICTED\""; })) << StoreCode(1);
-  ASSERT_TRUE(Await([&] { return std::filesystem::exists(lab_->File(1, "state/revoked")); }));
+  ASSERT_TRUE(Eventually([&] { return StoreCode(1) == "\"EVICTED\""; }, Seconds(60)))
+      << StoreCode(1);
+  ASSERT_TRUE(Eventually([&] { return std::filesystem::exists(lab_->File(1, "state/revoked")); },
+                         Seconds(60)));
   ASSERT_EQ(Evict({"n2", "--access-removed"}), 0) << last_;
   EXPECT_EQ(Sotto(1, {"keys", "rotate"}), 5) << last_;
   EXPECT_THAT(last_, testing::HasSubstr("EVICTED"));
   EXPECT_NE(SealsWith(1), ActiveId());
   lab_->Kill(0);
-  EXPECT_TRUE(Await([&] { return OpenSessions() == "0"; })) << OpenSessions();
+  EXPECT_TRUE(Eventually([&] { return OpenSessions() == "0"; }, Seconds(60))) << OpenSessions();
 
   lab_->Kill(1);
   server_->Stop();  // an attempt to connect would exit 75
@@ -119,7 +119,7 @@ TEST_P(DatabaseOperations, AStartIsRetryableWhileTheDatabaseIsBehindOrLost) {
         {.argv = {TestSottod(), "--config", lab_->File(0, "sottod.toml"), "--accept-rollback"},
          .output = lab_->File(0, "log")});
     ASSERT_TRUE(daemon.ok()) << daemon.status();
-    EXPECT_TRUE(Await([&] { return SealsWith(0) == first; }));
+    EXPECT_TRUE(Eventually([&] { return SealsWith(0) == first; }, Seconds(60)));
   }
   LoseDatabase();
   EXPECT_EQ(ExitOfStart(0), 75);
@@ -131,13 +131,13 @@ TEST_P(DatabaseOperations, MembersRepairALostDatabase) {
   ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
   const std::string key = ActiveId();
   LoseDatabase();
-  ASSERT_TRUE(Await([&] {
-    return (lab_->LogOf(0) + lab_->LogOf(1)).find("store_repaired") != std::string::npos;
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] { return (lab_->LogOf(0) + lab_->LogOf(1)).find("store_repaired") != std::string::npos; },
+      Seconds(60)));
   EXPECT_EQ(ActiveId(), key);
   lab_->Kill(1);
   ASSERT_TRUE(lab_->Start(1).ok());
-  EXPECT_TRUE(Await([&] { return AllSealWith(All(), key); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), key); }, Seconds(60)));
 }
 
 TEST_P(DatabaseOperations, MembersRepairATableThatRevivesADestroyedKey) {
@@ -146,16 +146,16 @@ TEST_P(DatabaseOperations, MembersRepairATableThatRevivesADestroyedKey) {
   ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
   const std::string key = ActiveId();
   RestoreTables();
-  ASSERT_TRUE(Await([&] { return IsSettled(All()); })) << Keys();
+  ASSERT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(60))) << Keys();
   ASSERT_TRUE(lab_->Start(AddNode(StoreUrl())).ok());
-  EXPECT_TRUE(Await([&] { return AllSealWith(All(), key); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), key); }, Seconds(60)));
 }
 
 TEST_P(DatabaseOperations, NowDestroysAManualKeyThatWasNotImportedYet) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(1, "60s"));
   Write(kKey192);
   ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
-  EXPECT_TRUE(Await([&] { return IsSettled(All()); })) << Keys();
+  EXPECT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(60))) << Keys();
   EXPECT_EQ(Sql(absl::StrCat("SELECT COUNT(*) FROM ClusterKeys WHERE Value = '", kKey192, "'")),
             "0");
 }
@@ -173,10 +173,13 @@ TEST_P(DatabaseOperations, MembersReplaceAKeyThatAnEvictedHostLeftInTheTable) {
   lab_->process(0)->Signal(SIGCONT);
   EXPECT_EQ(Evict({"n2"}), 75) << last_;
   server_->Start();
-  EXPECT_TRUE(Await([&] {
-    const std::string key = ActiveId();
-    return key != first && key != exposed && SealsWith(0) == key;
-  })) << Keys();
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const std::string key = ActiveId();
+        return key != first && key != exposed && SealsWith(0) == key;
+      },
+      Seconds(60)))
+      << Keys();
 }
 
 TEST_P(DatabaseOperations, NowNeedsNoConsentForADownHostThatSharesTheDatabase) {
@@ -185,7 +188,9 @@ TEST_P(DatabaseOperations, NowNeedsNoConsentForADownHostThatSharesTheDatabase) {
   ASSERT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(60))) << Views();
   ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
   ASSERT_TRUE(lab_->Start(2).ok());
-  EXPECT_TRUE(Await([&] { return lab_->AllAgree(All(), All()) && IsSettled(All()); })) << Views();
+  EXPECT_TRUE(
+      Eventually([&] { return lab_->AllAgree(All(), All()) && IsSettled(All()); }, Seconds(60)))
+      << Views();
 }
 
 TEST_P(DatabaseOperations, NowWithAKekLeavesAnotherProgramsRowReadable) {
@@ -209,8 +214,9 @@ class ReplicatedDatabase : public DatabaseOperations {
     server_->Demote();
     const std::string position = Sql("SELECT pg_current_wal_flush_lsn()");
     std::swap(server_, other);
-    ASSERT_TRUE(
-        Await([&] { return Sql("SELECT pg_last_wal_replay_lsn() >= '" + position + "'") == "t"; }));
+    ASSERT_TRUE(Eventually(
+        [&] { return Sql("SELECT pg_last_wal_replay_lsn() >= '" + position + "'") == "t"; },
+        Seconds(60)));
     ASSERT_EQ(Sql("SELECT pg_promote()"), "t");
   }
 };
@@ -252,14 +258,15 @@ TEST_P(ReplicatedDatabase, TrafficSurvivesPasswordChangeFailoverEvictionAndLeak)
   other->Stop();
 
   ASSERT_EQ(Evict({"n3"}), 0) << last_;
-  ASSERT_TRUE(Await([&] { return StoreCode(2) == "\"EVICTED\""; })) << StoreCode(2);
+  ASSERT_TRUE(Eventually([&] { return StoreCode(2) == "\"EVICTED\""; }, Seconds(60)))
+      << StoreCode(2);
   ASSERT_EQ(Evict({"n3", "--access-removed"}), 0) << last_;
   ASSERT_EQ(Sotto(1, {"keys", "rotate", "--now"}), 0) << last_;
-  EXPECT_TRUE(Await([&] { return IsSettled({0, 1}); })) << Keys();
+  EXPECT_TRUE(Eventually([&] { return IsSettled({0, 1}); }, Seconds(60))) << Keys();
   EXPECT_NE(SealsWith(2), ActiveId());
 
   const int so_far = answered;
-  EXPECT_TRUE(Await([&] { return answered > so_far; }));
+  EXPECT_TRUE(Eventually([&] { return answered > so_far; }, Seconds(60)));
   EXPECT_EQ(lost, 0);
   EXPECT_THAT(Said("died", since),
               testing::Not(testing::Contains(testing::AnyOf("n1:n2", "n2:n1"))));

@@ -11,6 +11,7 @@
 
 #include "crypto/pki/authority.h"
 #include "tests/e2e/own_files.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -48,14 +49,17 @@ class Eviction : public OwnFiles {
   // Whether all of `members` keep refusing to accept `node` as a member or to share a key with it.
   bool StaysOut(const std::vector<int>& members, int node) const {
     const std::string own = SealsWith(node);
-    const bool came_back = lab_->WaitUntil(Seconds(5), [&] {
-      return SealsWith(node) != own || std::any_of(members.begin(), members.end(), [&](int member) {
-               const auto states = lab_->StatesAt(member);
-               const auto seen = states.find(lab_->name(node));
-               return (seen != states.end() && seen->second != "forgotten") ||
-                      SealsWith(member) == own;
-             });
-    });
+    const bool came_back = Eventually(
+        [&] {
+          return SealsWith(node) != own ||
+                 std::any_of(members.begin(), members.end(), [&](int member) {
+                   const auto states = lab_->StatesAt(member);
+                   const auto seen = states.find(lab_->name(node));
+                   return (seen != states.end() && seen->second != "forgotten") ||
+                          SealsWith(member) == own;
+                 });
+        },
+        Seconds(5));
     return !came_back && lab_->WaitAgree(members, members, Seconds(20));
   }
 };
@@ -99,7 +103,7 @@ TEST_P(Eviction, ReachesAPartitionedMemberBeforeTheNewKeyDoes) {
   ASSERT_TRUE(lab_->WaitAgree({1, 2}, {1, 2}, Seconds(30))) << Views();
   lab_->relay()->Heal();
   EXPECT_TRUE(lab_->WaitAgree({0, 1}, {0, 1}, Seconds(30))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HaveOneKey({0, 1}); }));
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey({0, 1}); }, Seconds(20)));
   EXPECT_TRUE(StaysOut({0, 1}, 2)) << Views() << lab_->LogOf(2);
 }
 
@@ -113,9 +117,12 @@ TEST_P(Eviction, OutlastsNewerKeysThatTheEvictedHostHas) {
   for (int i = 0; i < 2; ++i) ASSERT_EQ(Keys(1, {"rotate"}), 0) << last_;
   const std::string shared = SealsWith(2);
   lab_->relay()->Heal();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-    return HaveOneKey({0, 1}) && SealsWith(0) != shared;
-  })) << lab_->LogOf(0);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return HaveOneKey({0, 1}) && SealsWith(0) != shared;
+      },
+      Seconds(60)))
+      << lab_->LogOf(0);
   EXPECT_EQ(SealsWith(2), shared);
 }
 
@@ -127,14 +134,19 @@ TEST_P(Eviction, ChangesTheKeyWithoutTheCommand) {
                "unix:" + lab_->File(0, "admin.sock"), "--yes", "evict", "n3", "--ca-dir",
                folder_.File("ca")},
               folder_.File("tool.log"));
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-      return json::serialize(Status(0).at("security")).find("KEY_EXPOSED") != std::string::npos;
-    }));
+    ASSERT_TRUE(Eventually(
+        [&] {
+          return json::serialize(Status(0).at("security")).find("KEY_EXPOSED") != std::string::npos;
+        },
+        Seconds(30)));
   }  // kills the command
   lab_->process(1)->Signal(SIGCONT);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-    return HaveOneKey({0, 1}) && SealsWith(0) != first;
-  })) << lab_->LogOf(0);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return HaveOneKey({0, 1}) && SealsWith(0) != first;
+      },
+      Seconds(60)))
+      << lab_->LogOf(0);
 }
 
 TEST_P(Eviction, ALeakedKeyIsDestroyedOnceAStoppedHostHasReturned) {
@@ -145,10 +157,13 @@ TEST_P(Eviction, ALeakedKeyIsDestroyedOnceAStoppedHostHasReturned) {
   const auto keys_in = [&](int node) {
     return RawSqlite(FileOf(node)).Run("SELECT count(*) FROM ClusterKeys WHERE State != 'REMOVED'");
   };
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-    return HaveOneKey(All()) && !Status(0).at("security").at("has_leaked_keys").as_bool() &&
-           keys_in(0) == "1" && keys_in(1) == "1" && keys_in(2) == "1";
-  })) << lab_->LogOf(0);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return HaveOneKey(All()) && !Status(0).at("security").at("has_leaked_keys").as_bool() &&
+               keys_in(0) == "1" && keys_in(1) == "1" && keys_in(2) == "1";
+      },
+      Seconds(60)))
+      << lab_->LogOf(0);
 }
 
 TEST_P(Eviction, ANamedHostIsLockedOutWhicheverOldKeyItHas) {
@@ -156,9 +171,9 @@ TEST_P(Eviction, ANamedHostIsLockedOutWhicheverOldKeyItHas) {
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
   ASSERT_EQ(Keys(0, {"rotate", "--now", "--yes-lock-out", "n3"}), 0) << last_;
   ASSERT_TRUE(lab_->Start(2).ok());
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return lab_->LogOf(2).find("KEY_MISMATCH") != std::string::npos;
-  })) << lab_->LogOf(2);
+  EXPECT_TRUE(Eventually([&] { return lab_->LogOf(2).find("KEY_MISMATCH") != std::string::npos; },
+                         Seconds(30)))
+      << lab_->LogOf(2);
   EXPECT_NE(SealsWith(2), SealsWith(0));
 }
 

@@ -9,12 +9,14 @@
 #include <iostream>
 #include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/host_network.h"
 #include "tests/support/side_by_side.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -53,10 +55,12 @@ class Faults : public DaemonTest {
   // Waits until no node has reported a pause or any other event for 5 s. While the daemons start, a
   // TLS handshake can take longer than a probe, which causes suspicions.
   void AwaitQuiet() const {
-    lab_->WaitUntil(Seconds(45), [this] {
-      const std::vector<int64_t> before = NextEvents();
-      return Holds(Seconds(5), [&] { return NextEvents() == before; });
-    });
+    Eventually(
+        [this] {
+          const std::vector<int64_t> before = NextEvents();
+          return Holds(Seconds(5), [&] { return NextEvents() == before; });
+        },
+        Seconds(45));
   }
 
   // A case: `story` in a process of its own, beside the others.
@@ -69,9 +73,7 @@ class Faults : public DaemonTest {
     began_ = Lab::Clock::now();
   }
   // Waits until so much time has passed since the change.
-  void Until(Millis since_change) {
-    lab_->WaitUntil(since_change, [&] { return Lab::Clock::now() - began_ >= since_change; });
-  }
+  void Until(Millis since_change) { std::this_thread::sleep_until(began_ + since_change); }
   struct Expected {
     std::string what;
     Millis limit;  // since the change
@@ -94,7 +96,7 @@ class Faults : public DaemonTest {
       }
       return !open;
     };
-    lab_->WaitUntil(Seconds(60), look);
+    Eventually(look, Seconds(60));
     for (const Expected& it : all) {
       EXPECT_TRUE(it.came) << it.what << ": not within " << it.limit.count() << " ms" << Views();
     }

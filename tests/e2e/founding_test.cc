@@ -22,9 +22,11 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
+#include "tests/e2e/tool.h"
 #include "tests/support/host_network.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -57,8 +59,7 @@ class Founding : public testing::Test {
     if (!status.ok()) return;
     const auto pid = static_cast<pid_t>(At(*status, "data.pid")->to_number<int64_t>());
     (void)Api(host).Post("/v1/leave", boost::json::object{{"timeout_s", 0.1}});
-    const auto end = std::chrono::steady_clock::now() + seconds(10);
-    while (kill(pid, 0) == 0 && std::chrono::steady_clock::now() < end) usleep(20'000);
+    Eventually([&] { return kill(pid, 0) != 0; }, seconds(10));
   }
 
   struct Result {
@@ -67,17 +68,12 @@ class Founding : public testing::Test {
   };
 
   // Runs `sotto` on a host. All its files are in the host's directory.
-  Result Sotto(int host, std::vector<std::string> words) {
-    words.insert(words.begin(), std::filesystem::current_path().string() + "/cmd/sotto/sotto");
-    ChildProcess::Options options;
-    options.argv = std::move(words);
-    options.output = absl::StrCat(folder_.path(), "/said-", ++calls_);
-    options.net_namespace = network_->net_namespace(host);
-    const auto tool = ChildProcess::Start(options);
-    EXPECT_TRUE(tool.ok()) << tool.status();
-    const int exit = (*tool)->Wait(seconds(60)).value_or(-1);
+  Result Sotto(int host, const std::vector<std::string>& words) {
+    Tool tool(words, absl::StrCat(folder_.path(), "/said-", ++calls_),
+              network_->net_namespace(host));
+    const int exit = tool.Wait(seconds(60)).value_or(-1);
     if (exit == 0) started_.insert(host);
-    return {exit, ReadFile(options.output)};
+    return {exit, tool.Output()};
   }
 
   Result Join(int host, const std::string& token) { return JoinAs(Name(host), host, token); }
@@ -141,12 +137,6 @@ class Founding : public testing::Test {
     return answer.ok() ? boost::json::serialize(*At(*answer, field)) : "";
   }
 
-  static bool Eventually(const std::function<bool()>& condition) {
-    const auto end = std::chrono::steady_clock::now() + seconds(90);
-    while (!condition() && std::chrono::steady_clock::now() < end) usleep(50'000);
-    return condition();
-  }
-
   TempDir folder_;
   std::unique_ptr<HostNetwork> network_;
   std::set<int> started_;
@@ -161,10 +151,10 @@ TEST_F(Founding, ThreeHostsTakeThreeCommands) {
     EXPECT_THAT(joined.said,
                 HasSubstr("Joined cluster edge as " + Name(host) + " through 10.77.0.1:7950."));
   }
-  const auto end = std::chrono::steady_clock::now() + seconds(10);
   const std::set<std::string> all = {"gw-1", "gw-2", "gw-3"};
+  Eventually([&] { return AliveAt(0) == all && AliveAt(1) == all && AliveAt(2) == all; },
+             seconds(10));
   for (const int host : {0, 1, 2}) {
-    while (AliveAt(host) != all && std::chrono::steady_clock::now() < end) usleep(20'000);
     EXPECT_EQ(AliveAt(host), all) << host;
   }
   // Other members are notified of each admission.
@@ -202,10 +192,14 @@ TEST_F(Founding, AMemberThatLostItsDiskRejoinsWithANamedToken) {
   std::filesystem::remove_all(Folder(1));
   EXPECT_THAT(Join(1, Invite()).said, HasSubstr("NAME_TAKEN"));
   const std::string own = Invite({"gw-2"});
-  Result back = Join(1, own);
+  Result back;
   // The leave message may be lost. The name is then free only once the member is declared dead.
-  const auto end = std::chrono::steady_clock::now() + seconds(30);
-  while (back.exit != 0 && std::chrono::steady_clock::now() < end) back = Join(1, own);
+  Eventually(
+      [&] {
+        back = Join(1, own);
+        return back.exit == 0;
+      },
+      seconds(30));
   EXPECT_EQ(back.exit, 0) << back.said;
   EXPECT_EQ(AliveAt(0), (std::set<std::string>{"gw-1", "gw-2"}));
 }
@@ -222,10 +216,12 @@ TEST_F(Founding, ARunningNodeFollowsItsAddressAndKeepsItsTagsAndSecrets) {
     const std::string pid = Get(host, "/v1/status", "data.pid");
     const std::string ip = absl::StrCat("10.77.0.9", host), member = "/v1/members/" + Name(host);
     ASSERT_EQ(Shell(host, "ip addr flush dev eth0; ip addr add " + ip + "/24 dev eth0").exit, 0);
-    ASSERT_TRUE(Eventually([&] {
-      return Get(1 - host, member).find(ip) != std::string::npos && AliveAt(0).size() == 2 &&
-             AliveAt(1).size() == 2;
-    }));
+    ASSERT_TRUE(Eventually(
+        [&] {
+          return Get(1 - host, member).find(ip) != std::string::npos && AliveAt(0).size() == 2 &&
+                 AliveAt(1).size() == 2;
+        },
+        seconds(90)));
     EXPECT_EQ(Get(host, "/v1/status", "data.pid"), pid);
   }
   EXPECT_THAT(Get(1, "/v1/members/gw-1"), HasSubstr(R"({"load":"high","role":"edge"})"));
@@ -245,7 +241,7 @@ TEST_F(Founding, DualStackAndIpv6OnlyHostsMix) {
   ASSERT_EQ(joined.exit, 0) << joined.said;
   EXPECT_EQ(Get(2, "/v1/status", "data.advertised"), R"(["[fd77::3]:7950"])");
   for (const int host : {0, 1, 2})
-    EXPECT_TRUE(Eventually([&] { return AliveAt(host).size() == 3; }));
+    EXPECT_TRUE(Eventually([&] { return AliveAt(host).size() == 3; }, seconds(90)));
 }
 
 TEST_F(Founding, TheSameCommandAgainChangesNothing) {

@@ -6,6 +6,7 @@
 
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -33,8 +34,7 @@ class Handlers : public DaemonTest {
   }
 
   bool WaitForText(const std::string& path, const std::string& text) {
-    return lab_->WaitUntil(Seconds(15),
-                           [&] { return ReadFile(path).find(text) != std::string::npos; });
+    return Eventually([&] { return ReadFile(path).find(text) != std::string::npos; }, Seconds(15));
   }
 };
 
@@ -66,13 +66,13 @@ TEST_F(Handlers, RunOncePerUserEventAcrossRestarts) {
     const auto events = lab_->Get(0, "/v1/events");
     return events.ok() && boost::json::serialize(*events).find(text) != std::string::npos;
   };
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return shows("\"n2\""); }));
+  ASSERT_TRUE(Eventually([&] { return shows("\"n2\""); }, Seconds(30)));
   ASSERT_TRUE(send("v1"));
   ASSERT_TRUE(WaitForText(out, "v1\n"));
   lab_->Kill(0);
   EXPECT_TRUE(lab_->Start(0).ok());
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return shows("sotto.events/1"); }));
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(60), [&] { return shows("\"replayed\":true"); }));
+  EXPECT_TRUE(Eventually([&] { return shows("sotto.events/1"); }, Seconds(60)));
+  ASSERT_TRUE(Eventually([&] { return shows("\"replayed\":true"); }, Seconds(60)));
   ASSERT_TRUE(send("v2"));
   ASSERT_TRUE(WaitForText(out, "v2\n"));
   EXPECT_EQ(ReadFile(out), "v1\nv2\n");
@@ -82,10 +82,12 @@ TEST_F(Handlers, AMemberAnswersAReversePing) {
   MakeLab();
   StartWith("");
   StartNodes(1);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-    const auto ping = lab_->Get(0, "/v1/ping/n2?timeout_s=3&reverse=1");
-    return ping.ok() && boost::json::serialize(*ping).find("_s\":null") == std::string::npos;
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const auto ping = lab_->Get(0, "/v1/ping/n2?timeout_s=3&reverse=1");
+        return ping.ok() && boost::json::serialize(*ping).find("_s\":null") == std::string::npos;
+      },
+      Seconds(60)));
 }
 
 TEST_F(Handlers, AProgramEndsWithTheDaemonHoweverThatEnds) {
@@ -98,12 +100,12 @@ TEST_F(Handlers, AProgramEndsWithTheDaemonHoweverThatEnds) {
     return number > 0 && kill(number, 0) == 0 &&
            ReadFile(absl::StrCat("/proc/", number, "/stat")).find(") Z") == std::string::npos;
   };
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), running));
+  ASSERT_TRUE(Eventually(running, Seconds(10)));
   lab_->Kill(0);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] { return !running(); }));
+  EXPECT_TRUE(Eventually([&] { return !running(); }, Seconds(5)));
   std::ofstream(pid).flush();
   ASSERT_TRUE(lab_->Start(0).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), running));
+  ASSERT_TRUE(Eventually(running, Seconds(10)));
   lab_->process(0)->Signal(SIGTERM);
   EXPECT_EQ(lab_->process(0)->Wait(Seconds(15)), 0);
   EXPECT_FALSE(running());

@@ -13,6 +13,7 @@
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -36,10 +37,7 @@ class Issuers : public DaemonTest {
   }
   void Start(int node) {
     ASSERT_TRUE(lab_->Start(node).ok());
-    ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/version").ok(); }));
-  }
-  bool Eventually(const std::function<bool()>& condition) const {
-    return lab_->WaitUntil(Seconds(60), condition);
+    ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/version").ok(); }, Seconds(60)));
   }
   std::unique_ptr<Tool> StartSotto(int node, std::vector<std::string> words,
                                    const std::string& log) {
@@ -83,7 +81,7 @@ TEST_F(Issuers, TheKeyReachesALiveMemberAtOnceAndAnotherWhenItReturns) {
   EXPECT_TRUE(Warns(1, "ISSUER_PENDING"));
   lab_->Kill(0);  // the other issuer finishes the job
   Start(2);
-  EXPECT_TRUE(Eventually([&] { return !Warns(1, "ISSUER_PENDING"); }));
+  EXPECT_TRUE(Eventually([&] { return !Warns(1, "ISSUER_PENDING"); }, Seconds(60)));
   EXPECT_EQ(ReadFile(CaKey(2)), ReadFile(CaKey(0)));
   EXPECT_EQ(Sotto(2, {"invite"}), 0) << last_;
 
@@ -98,10 +96,12 @@ TEST_F(Issuers, ADamagedKeyIsReportedAndTheAdviceRestoresAnIssuer) {
   const std::string ca = ReadFile(lab_->File(0, "state/authority/ca.crt"));
   ASSERT_TRUE(WriteNewFile(recovery, ReadFile(CaKey(0)) + ca, 0600).ok());
   std::ofstream(CaKey(0)) << "damaged";
-  EXPECT_TRUE(Eventually([&] { return Warns(0, "ISSUER_UNUSABLE") && Warns(1, "NO_ISSUER"); }));
+  EXPECT_TRUE(Eventually([&] { return Warns(0, "ISSUER_UNUSABLE") && Warns(1, "NO_ISSUER"); },
+                         Seconds(60)));
 
   ASSERT_EQ(Sotto(1, {"issuer", "add", "--recovery", recovery}), 0) << last_;
-  EXPECT_TRUE(Eventually([&] { return Lists(0, "n2") && !Warns(0, "NO_ISSUER"); })) << last_;
+  EXPECT_TRUE(Eventually([&] { return Lists(0, "n2") && !Warns(0, "NO_ISSUER"); }, Seconds(60)))
+      << last_;
   ASSERT_EQ(Sotto(1, {"issuer", "add", "n1"}), 0) << last_;
   EXPECT_FALSE(Warns(0, "ISSUER_UNUSABLE"));
   EXPECT_TRUE(Lists(1, "n1, n2")) << last_;
@@ -120,7 +120,7 @@ TEST_F(Issuers, ConcurrentTransfersToOneMemberAllSucceed) {
     for (const auto& tool : tools) ASSERT_EQ(tool->Wait(Seconds(60)), 0) << tool->Output();
     EXPECT_EQ(ReadFile(CaKey(2)), ReadFile(CaKey(0)));
   }
-  EXPECT_TRUE(Eventually([&] { return Lists(0, "n1, n2, n3"); })) << last_;
+  EXPECT_TRUE(Eventually([&] { return Lists(0, "n1, n2, n3"); }, Seconds(60))) << last_;
 }
 
 TEST_F(Issuers, ATransferWaitsForTheEventRateLimit) {
@@ -166,12 +166,14 @@ class IssuersWithClock : public Issuers {
 TEST_F(IssuersWithClock, ARenewalUnderAWrongClockDoesNoHarmAndToolsSeeIt) {
   ASSERT_TRUE(std::filesystem::create_directory(Renewed(1)));  // makes the file unwritable
   SetDay(400);
-  EXPECT_TRUE(Eventually([&] { return Warns(1, "RENEWAL_FAILED") && DaysLeft(0) > 790; }));
+  EXPECT_TRUE(
+      Eventually([&] { return Warns(1, "RENEWAL_FAILED") && DaysLeft(0) > 790; }, Seconds(60)));
   std::filesystem::remove(Renewed(1));
-  ASSERT_TRUE(Eventually([&] { return DaysLeft(1) > 790 && !Warns(1, "RENEWAL_FAILED"); }));
+  ASSERT_TRUE(
+      Eventually([&] { return DaysLeft(1) > 790 && !Warns(1, "RENEWAL_FAILED"); }, Seconds(60)));
   const std::string whole = ReadFile(Renewed(1));
   std::ofstream(Renewed(1)) << "damaged";
-  EXPECT_TRUE(Eventually([&] { return ReadFile(Renewed(1)) == whole; }));
+  EXPECT_TRUE(Eventually([&] { return ReadFile(Renewed(1)) == whole; }, Seconds(60)));
 
   RestartAt(0);
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
@@ -190,7 +192,7 @@ TEST_F(IssuersWithClock, ARenewalUnderAWrongClockDoesNoHarmAndToolsSeeIt) {
 
 TEST_F(IssuersWithClock, AnIssuerThatWasOffForThreeYearsRenewsItself) {
   RestartAt(1'100);
-  EXPECT_TRUE(Eventually([&] { return DaysLeft(0) > 790; }));
+  EXPECT_TRUE(Eventually([&] { return DaysLeft(0) > 790; }, Seconds(60)));
   EXPECT_FALSE(Warns(0, "CERT_EXPIRED"));
   EXPECT_TRUE(Warns(1, "CERT_EXPIRED"));
   // The same jump by a wrong clock leaves nothing behind.

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -70,9 +71,13 @@ TEST_F(Join, ARestartBeforeAnybodyNoticedIsAccepted) {
   const int64_t boot = lab_->StatusNumber(1, "incarnation.boot_number");
   lab_->Kill(1);
   ASSERT_TRUE(lab_->Start(1).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(8), [&] {
-    return lab_->StatusNumber(1, "incarnation.boot_number") > boot && lab_->AllAgree(All(), All());
-  })) << Views();
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return lab_->StatusNumber(1, "incarnation.boot_number") > boot &&
+               lab_->AllAgree(All(), All());
+      },
+      Seconds(8)))
+      << Views();
   // The former process's silence must not end the new one.
   EXPECT_TRUE(Holds(Seconds(4), [&] {
     auto states = lab_->StatesAt(0);
@@ -94,8 +99,7 @@ TEST_P(JoinWithKeyBytes, SealsWithTheCipherOfItsLength) {
   ASSERT_TRUE(status.ok()) << status.status();
   EXPECT_EQ(status->at("data").at("key").at("algorithm").as_string(),
             absl::StrCat("AES-", GetParam() * 8, "-GCM"));
-  EXPECT_TRUE(
-      lab_->WaitUntil(Seconds(5), [&] { return lab_->StatusNumber(1, "frames.received") > 3; }));
+  EXPECT_TRUE(Eventually([&] { return lab_->StatusNumber(1, "frames.received") > 3; }, Seconds(5)));
 }
 
 INSTANTIATE_TEST_SUITE_P(Aes, JoinWithKeyBytes, testing::Values(16, 24, 32));
@@ -109,10 +113,13 @@ TEST_F(Join, LeavingIsToldAndNotDeath) {
   EXPECT_EQ(lab_->process(1)->Wait(Seconds(8)), 0);
   lab_->process(2)->Signal(SIGTERM);
   EXPECT_EQ(lab_->process(2)->Wait(Seconds(10)), 0) << "SIGTERM leaves, too";
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] {
-    auto states = lab_->StatesAt(0);
-    return states["n2"] == "left" && states["n3"] == "left";
-  })) << Views();
+  EXPECT_TRUE(Eventually(
+      [&] {
+        auto states = lab_->StatesAt(0);
+        return states["n2"] == "left" && states["n3"] == "left";
+      },
+      Seconds(5)))
+      << Views();
   EXPECT_TRUE(Holds(Seconds(3), [&] { return lab_->StatesAt(0)["n2"] == "left"; }));
   EXPECT_EQ(Said("died", since), std::vector<std::string>());
 }
@@ -123,16 +130,18 @@ TEST_F(Join, TagsChangeWhileItRuns) {
   const auto set = lab_->Post(
       1, "/v1/tags", boost::json::object{{"set", boost::json::object{{"role", "standby"}}}});
   ASSERT_TRUE(set.ok()) << set.status();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] {
-    for (const int node : {0, 2}) {
-      const auto member = lab_->Get(node, "/v1/members/n2");
-      if (!member.ok()) return false;
-      const auto* tags = member->at("data").as_object().if_contains("tags");
-      const auto* role = tags == nullptr ? nullptr : tags->as_object().if_contains("role");
-      if (role == nullptr || role->as_string() != "standby") return false;
-    }
-    return true;
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        for (const int node : {0, 2}) {
+          const auto member = lab_->Get(node, "/v1/members/n2");
+          if (!member.ok()) return false;
+          const auto* tags = member->at("data").as_object().if_contains("tags");
+          const auto* role = tags == nullptr ? nullptr : tags->as_object().if_contains("role");
+          if (role == nullptr || role->as_string() != "standby") return false;
+        }
+        return true;
+      },
+      Seconds(5)));
 }
 
 TEST_F(Join, AllRestartedAtOnceFindEachOther) {
@@ -150,19 +159,22 @@ TEST_F(Join, AnUnknownNameIsForgottenByNobodyAndAKnownOneByAll) {
   StartNodes(3);
   EXPECT_FALSE(lab_->Post(0, "/v1/forget", boost::json::object{{"name", "nobody"}}).ok());
   lab_->Kill(2);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->StatesAt(0)["n3"] == "dead"; }));
+  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["n3"] == "dead"; }, Seconds(20)));
   const auto done = lab_->Post(0, "/v1/forget", boost::json::object{{"name", "n3"}});
   ASSERT_TRUE(done.ok()) << done.status();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(8), [&] {
-    for (const int node : {0, 1}) {
-      const auto shown = lab_->Get(node, "/v1/members");
-      if (!shown.ok()) return false;
-      for (const auto& member : shown->at("data").as_array()) {
-        if (member.at("name").as_string() == "n3") return false;
-      }
-    }
-    return true;
-  })) << Views();
+  EXPECT_TRUE(Eventually(
+      [&] {
+        for (const int node : {0, 1}) {
+          const auto shown = lab_->Get(node, "/v1/members");
+          if (!shown.ok()) return false;
+          for (const auto& member : shown->at("data").as_array()) {
+            if (member.at("name").as_string() == "n3") return false;
+          }
+        }
+        return true;
+      },
+      Seconds(8)))
+      << Views();
 }
 
 }  // namespace

@@ -18,6 +18,7 @@
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -105,7 +106,7 @@ class MonitoringTest : public DaemonTest {
     return std::stod(std::string(result[0].at("value").at(1).as_string()));
   }
   bool Becomes(const std::string& expression, double wanted) const {
-    return lab_->WaitUntil(Seconds(30), [&] { return Number(expression) == wanted; });
+    return Eventually([&] { return Number(expression) == wanted; }, Seconds(30));
   }
 
   std::unique_ptr<ChildProcess> prometheus_;
@@ -142,7 +143,7 @@ TEST_F(MonitoringTest, PrometheusSeesTheClusterAndADeath) {
       const std::string expression =
           absl::StrReplaceAll(std::string(target.at("expr").as_string()),
                               {{"$cluster", "demo"}, {"$__rate_interval", "1m"}});
-      EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return !Query(expression).empty(); }))
+      EXPECT_TRUE(Eventually([&] { return !Query(expression).empty(); }, Seconds(20)))
           << panel.at("title") << ": " << expression;
     }
   }
@@ -157,7 +158,7 @@ TEST_F(MonitoringTest, PrometheusSeesTheClusterAndADeath) {
     }
     return sound;
   };
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return sound_rules() >= 11; })) << sound_rules();
+  EXPECT_TRUE(Eventually([&] { return sound_rules() >= 11; }, Seconds(20))) << sound_rules();
 
   lab_->Kill(4);
   EXPECT_TRUE(Becomes("count(up{job='sotto'} == 0)", 1));

@@ -12,6 +12,7 @@
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -95,13 +96,14 @@ class Outsiders : public DaemonTest {
     ASSERT_TRUE(outsider.ok()) << outsider.status();
     ASSERT_TRUE(lab_->Start(*outsider).ok());
     std::string seen;
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(10),
-                                [&] {
-                                  for (const std::string& code : codes) {
-                                    if (Refused(code) > 0) seen = code;
-                                  }
-                                  return !seen.empty();
-                                }))
+    ASSERT_TRUE(Eventually(
+        [&] {
+          for (const std::string& code : codes) {
+            if (Refused(code) > 0) seen = code;
+          }
+          return !seen.empty();
+        },
+        Seconds(10)))
         << spec.name << " was not refused under any of " << testing::PrintToString(codes)
         << "\nits own log:\n"
         << lab_->LogOf(*outsider);
@@ -210,7 +212,7 @@ TEST_F(Outsiders, NoCertificateAtAll) {
     EXPECT_EQ(DialWithoutCertificate(to, &shook_hands), "") << "not one byte inside TLS";
   }
   EXPECT_TRUE(shook_hands) << "in TLS 1.3 the client learns of its refusal afterwards";
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] { return Refused("CERT_MISSING") > 0; }));
+  EXPECT_TRUE(Eventually([&] { return Refused("CERT_MISSING") > 0; }, Seconds(5)));
   EXPECT_TRUE(InHonestLogs("CERT_MISSING"));
   EXPECT_EQ(Tables(), before_);
 }

@@ -1,6 +1,9 @@
 // Daemons behind a relay that cuts, flaps, loses and spoils. After each fault ends, one view again,
 // and nobody who lives is called dead.
+#include <thread>
+
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -19,10 +22,13 @@ class Partition : public DaemonTest {
     // Each side says of each on the other that it died; who is alone says nothing.
     const size_t deaths = few.size() * many.size() * (few.size() == 1 ? 1 : 2);
     lab_->relay()->Partition({few, many}, streams);
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-      return lab_->AllAgree(many, many) && (few.size() == 1 || lab_->AllAgree(few, few)) &&
-             Said("died", before).size() >= deaths;
-    })) << Views();
+    ASSERT_TRUE(Eventually(
+        [&] {
+          return lab_->AllAgree(many, many) && (few.size() == 1 || lab_->AllAgree(few, few)) &&
+                 Said("died", before).size() >= deaths;
+        },
+        Seconds(30)))
+        << Views();
     const auto since = NextEvents();
     lab_->relay()->Heal();
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
@@ -48,6 +54,8 @@ TEST_F(Partition, OneDirectionOfOnePairKillsNobody) {
   lab_->relay()->CutOneWay(1, 3);
   EXPECT_TRUE(Holds(Seconds(8), [&] { return Said("died", since).empty(); }))
       << testing::PrintToString(Said("died", since));
+  EXPECT_GT(lab_->relay()->Counters(1, 3).dropped, 0u);
+  EXPECT_EQ(lab_->relay()->Counters(3, 1).dropped, 0u);
   lab_->relay()->Heal();
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();
 }
@@ -67,9 +75,9 @@ TEST_F(Partition, OneThatHearsAndIsNotHeardComesBack) {
 TEST_F(Partition, AFlappingLinkEndsInOneView) {
   for (int i = 0; i < 6; i++) {
     lab_->relay()->Partition({{0, 1}, {2, 3, 4}});
-    lab_->WaitUntil(Millis(900), [] { return false; });
+    std::this_thread::sleep_for(Millis(900));
     lab_->relay()->Heal();
-    lab_->WaitUntil(Millis(600), [] { return false; });
+    std::this_thread::sleep_for(Millis(600));
   }
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
   const auto since = NextEvents();

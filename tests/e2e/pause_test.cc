@@ -1,6 +1,8 @@
 // A daemon that the machine stops for a while: it comes back, and accuses nobody.
 #include <signal.h>
 
+#include <thread>
+
 #include "tests/support/daemon_cluster.h"
 
 namespace sotto {
@@ -15,7 +17,7 @@ TEST_F(Pause, TwentySecondsAreADeathAndAReturn) {
   lab_->process(2)->Signal(SIGSTOP);
   const auto begin = Lab::Clock::now();
   ASSERT_TRUE(WaitDead({0, 1, 3, 4}, 2, since, Seconds(18))) << Views();
-  lab_->WaitUntil(Millis(20'000), [&] { return Lab::Clock::now() - begin >= Millis(20'000); });
+  std::this_thread::sleep_until(begin + Millis(20'000));
   lab_->process(2)->Signal(SIGCONT);
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();
   ExpectCalm(Seconds(5), NextEvents());
@@ -30,7 +32,7 @@ TEST_F(Pause, AShortStopIsNoDeath) {
   StartNodes(4);
   const auto since = NextEvents();
   lab_->process(1)->Signal(SIGSTOP);
-  lab_->WaitUntil(Millis(1200), [] { return false; });
+  std::this_thread::sleep_for(Millis(1200));
   lab_->process(1)->Signal(SIGCONT);
   EXPECT_TRUE(Holds(Seconds(6), [&] { return Said("died", since).empty(); }))
       << testing::PrintToString(Said("died", since));

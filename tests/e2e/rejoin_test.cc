@@ -6,6 +6,7 @@
 
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -24,17 +25,20 @@ class Rejoin : public DaemonTest {
 
   // Until the list holds everybody else.
   bool AllWrittenDown() const {
-    return lab_->WaitUntil(Seconds(10), [&] {
-      for (const int node : All()) {
-        const std::string peers = ReadFile(lab_->File(node, "state") + "/peers");
-        for (const int other : All()) {
-          if (other != node && peers.find("peer " + lab_->name(other) + " ") == std::string::npos) {
-            return false;
+    return Eventually(
+        [&] {
+          for (const int node : All()) {
+            const std::string peers = ReadFile(lab_->File(node, "state") + "/peers");
+            for (const int other : All()) {
+              if (other != node &&
+                  peers.find("peer " + lab_->name(other) + " ") == std::string::npos) {
+                return false;
+              }
+            }
           }
-        }
-      }
-      return true;
-    });
+          return true;
+        },
+        Seconds(10));
   }
 };
 
@@ -72,10 +76,13 @@ TEST_F(Rejoin, ARestartIsAnUpdateToTheOthers) {
   ASSERT_EQ(lab_->process(1)->Wait(Seconds(5)), 0) << lab_->LogOf(1);
   ASSERT_TRUE(lab_->Start(1).ok());
   const std::string updated = lab_->name(0) + ":" + lab_->name(1);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(15), [&] {
-    const std::vector<std::string> said = Said("updated", since);
-    return std::find(said.begin(), said.end(), updated) != said.end();
-  })) << lab_->LogOf(0);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const std::vector<std::string> said = Said("updated", since);
+        return std::find(said.begin(), said.end(), updated) != said.end();
+      },
+      Seconds(15)))
+      << lab_->LogOf(0);
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
   for (const char* word : {"left", "died", "returned", "joined"}) {
     const std::vector<std::string> said = Said(word, since);

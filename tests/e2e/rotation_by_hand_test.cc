@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "tests/e2e/own_files.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -42,18 +43,18 @@ class ByHand : public FilesTest {
     return false;
   }
   bool AllHoldThePreparedKey() {
-    return lab_->WaitUntil(Seconds(20), [&] {
-      return Keys(1, {"ls"}) == 0 && Said("PREPARED") && Said("3 of 3") && !Said("missing");
-    });
+    return Eventually(
+        [&] {
+          return Keys(1, {"ls"}) == 0 && Said("PREPARED") && Said("3 of 3") && !Said("missing");
+        },
+        Seconds(20));
   }
   void RemoveItAndActivateAnother() {
     ASSERT_EQ(Keys(1, {"remove", "2"}), 0) << last_;
     const std::string id = Generate("next.key");
     ASSERT_EQ(Import(1, "next.key"), 0) << last_;
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-      return Keys(1, {"activate", id}) == 0;
-    })) << last_;
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return AllSealWith({0, 1, 2}, id); }));
+    ASSERT_TRUE(Eventually([&] { return Keys(1, {"activate", id}) == 0; }, Seconds(30))) << last_;
+    EXPECT_TRUE(Eventually([&] { return AllSealWith({0, 1, 2}, id); }, Seconds(30)));
   }
 };
 
@@ -69,7 +70,7 @@ TEST_P(ByHand, AMemberThatRestartedRemovesTheKeyToo) {
   Generate("odd.key");
   ASSERT_EQ(Import(1, "odd.key"), 0) << last_;
   ASSERT_TRUE(AllHoldThePreparedKey()) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HasTaken(0); }));
+  ASSERT_TRUE(Eventually([&] { return HasTaken(0); }, Seconds(20)));
   lab_->Kill(0);
   ASSERT_TRUE(lab_->Start(0).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
@@ -83,30 +84,28 @@ TEST_P(ByHand, TheKeyIsRotatedWhileOneHostIsDown) {
   ASSERT_EQ(Keys(1, {"remove", "2"}), 0) << last_;
   const std::string id = Generate("next.key");
   ASSERT_EQ(Import(1, "next.key"), 0) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HasTaken(1); }));
+  ASSERT_TRUE(Eventually([&] { return HasTaken(1); }, Seconds(20)));
   // The other members receive the key from n2.
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return Keys(0, {"ls"}) == 0 && Said("3 of 3") && !Said("missing");
-  })) << last_;
+  EXPECT_TRUE(Eventually([&] { return Keys(0, {"ls"}) == 0 && Said("3 of 3") && !Said("missing"); },
+                         Seconds(20)))
+      << last_;
   lab_->Kill(2);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return lab_->AllAgree({0, 1}, {0, 1}); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->AllAgree({0, 1}, {0, 1}); }, Seconds(30)));
   // Activation must also work if the participating members have restarted since then.
   for (const int node : {0, 1}) {
     lab_->Kill(node);
     ASSERT_TRUE(lab_->Start(node).ok());
   }
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return lab_->AllAgree({0, 1}, {0, 1}); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->AllAgree({0, 1}, {0, 1}); }, Seconds(30)));
 
   // n1 receives the key from n2.
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return Keys(1, {"activate", id}) == 0;
-  })) << last_;
+  ASSERT_TRUE(Eventually([&] { return Keys(1, {"activate", id}) == 0; }, Seconds(20))) << last_;
   EXPECT_TRUE(Said("n3 (") && Said("lacks the key")) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith({0, 1}, id); }));
+  ASSERT_TRUE(Eventually([&] { return AllSealWith({0, 1}, id); }, Seconds(20)));
 
   ASSERT_TRUE(lab_->Start(2).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(40))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20)));
 
   // Importing the wrong file needs confirmation, because it would cut the host off.
   Generate("wrong.key");

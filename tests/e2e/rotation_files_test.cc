@@ -16,6 +16,7 @@
 #include "gossip/node.h"
 #include "tests/e2e/own_files.h"
 #include "tests/support/host_network.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -33,15 +34,16 @@ TEST_P(OwnFiles, EachIsCleanedByItsHost) {
   }
   const std::string id =
       RawSqlite(FileOf(0)).Run("SELECT KeyId FROM ClusterKeys WHERE State = 'PREPARED'");
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return Keys(0, {"activate", id}) == 0;
-  })) << last_;
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); }));
+  ASSERT_TRUE(Eventually([&] { return Keys(0, {"activate", id}) == 0; }, Seconds(30))) << last_;
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20)));
   for (const int node : All()) {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-      return RawSqlite(FileOf(node))
-                 .Run("SELECT COUNT(*) FROM ClusterKeys WHERE State <> 'REMOVED'") == "1";
-    })) << lab_->LogOf(node);
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return RawSqlite(FileOf(node))
+                     .Run("SELECT COUNT(*) FROM ClusterKeys WHERE State <> 'REMOVED'") == "1";
+        },
+        Seconds(40)))
+        << lab_->LogOf(node);
   }
   EXPECT_TRUE(lab_->AllAgree(All(), All())) << Views();
 }
@@ -58,14 +60,21 @@ TEST_P(OwnFiles, AreBroughtTogetherByTheWordsOfTheManual) {
     ASSERT_EQ(Keys(node, {"import", "--from", own}), 0) << last_;
     ASSERT_TRUE(lab_->Start(node).ok());
   }
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1}, {1}) && lab_->AllAgree({2}, {2});
-  })) << Views();
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1}, {1}) && lab_->AllAgree({2}, {2});
+      },
+      Seconds(40)))
+      << Views();
   const std::string id = SealsWith(0);
   // What the store of each says is not to be made worse.
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return Keys(1, {"verify", "--repair"}) == 1 && last_.find("KEY_MISMATCH") != std::string::npos;
-  })) << last_;
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return Keys(1, {"verify", "--repair"}) == 1 &&
+               last_.find("KEY_MISMATCH") != std::string::npos;
+      },
+      Seconds(40)))
+      << last_;
   EXPECT_NE(SealsWith(1), id);
   const std::string good = folder_.File("good.key");
   ASSERT_EQ(Keys(0, {"export", "--to", good}), 0) << last_;
@@ -106,16 +115,19 @@ TEST_P(OnTwoHosts, ACopyOfTheOthersFileSplitsNobody) {
   AddNode("sqlite:" + FileOf(0), "500ms", due);
   AddNode("sqlite:" + FileOf(1), "500ms", due);
   ASSERT_TRUE(lab_->Start(1).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return !SealsWith(1).empty(); }));
+  ASSERT_TRUE(Eventually([&] { return !SealsWith(1).empty(); }, Seconds(20)));
   const std::string id = SealsWith(1);
   Copy(FileOf(1), 0);
   ASSERT_EQ(RawSqlite(FileOf(0)).Run("SELECT Name FROM ClusterMembers"), "n2");
   ASSERT_TRUE(lab_->Start(0).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
 
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return !SealsWith(0).empty() && SealsWith(0) != id && AllSealWith(All(), SealsWith(0));
-  })) << lab_->LogOf(0);
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return !SealsWith(0).empty() && SealsWith(0) != id && AllSealWith(All(), SealsWith(0));
+      },
+      Seconds(40)))
+      << lab_->LogOf(0);
   lab_->Kill(1);
   ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(20))) << Views();
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
@@ -139,7 +151,7 @@ TEST_P(OwnServers, TheKeyPassesFromOneToTheOther) {
   const std::string due = "[rotation]\ninterval = \"20s\"\n";
   AddNode(StoreUrl(), "500ms", due);
   ASSERT_TRUE(lab_->Start(0).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return !SealsWith(0).empty(); }));
+  ASSERT_TRUE(Eventually([&] { return !SealsWith(0).empty(); }, Seconds(20)));
   const std::string id = SealsWith(0);
   const std::string other = server_->NewDatabase();
   const auto session = server_->Session(other);
@@ -151,8 +163,8 @@ TEST_P(OwnServers, TheKeyPassesFromOneToTheOther) {
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
   // Each finds out by itself that its database is its own.
   for (const int node : All()) {
-    ASSERT_TRUE(lab_->WaitUntil(
-        Seconds(10), [&] { return std::filesystem::exists(lab_->File(node, "state/apart")); }));
+    ASSERT_TRUE(Eventually([&] { return std::filesystem::exists(lab_->File(node, "state/apart")); },
+                           Seconds(10)));
   }
 
   lab_->Kill(1);
@@ -161,7 +173,7 @@ TEST_P(OwnServers, TheKeyPassesFromOneToTheOther) {
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
   ASSERT_TRUE(lab_->Start(1).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), SealsWith(0)); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), SealsWith(0)); }, Seconds(20)));
 }
 
 TEST_P(OwnServers, ANewHostIsToldThatItsKeyMayBeItsOwn) {
@@ -175,8 +187,8 @@ TEST_P(OwnServers, ANewHostIsToldThatItsKeyMayBeItsOwn) {
       << check.Output();
   EXPECT_NE(check.Output().find("sotto keys import --from FILE"), std::string::npos);
   ASSERT_TRUE(lab_->Start(1).ok());
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(20), [&] { return lab_->LogOf(1).find("key_may_be_alone") != std::string::npos; }));
+  EXPECT_TRUE(Eventually(
+      [&] { return lab_->LogOf(1).find("key_may_be_alone") != std::string::npos; }, Seconds(20)));
 }
 
 // This process embeds a node, which joins two daemons.
@@ -208,7 +220,7 @@ class BesideAProgram : public FilesTest {
     EXPECT_EQ(Keys(0, {"rotate"}), 0) << last_;
     EXPECT_NE(ActiveId(), before);
     EXPECT_TRUE(AllSealWith({0, 1}, ActiveId()));
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Sealing() == ActiveId(); })) << Sealing();
+    EXPECT_TRUE(Eventually([&] { return Sealing() == ActiveId(); }, Seconds(20))) << Sealing();
   }
   std::string Sealing() const { return ToString(node_->View()->sealing_key); }
 
@@ -227,10 +239,12 @@ TEST_P(BesideAProgram, WithAFileOfItsOwnItTakesTheKey) {
   StartCluster(2);
   ASSERT_NO_FATAL_FAILURE(StartWith("sqlite:" + FileOf(9), true));
   ExpectRotation();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return RawSqlite(FileOf(9)).Run("SELECT KeyId FROM ClusterKeys WHERE State = 'ACTIVE'") ==
-           ActiveId();
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return RawSqlite(FileOf(9)).Run("SELECT KeyId FROM ClusterKeys WHERE State = 'ACTIVE'") ==
+               ActiveId();
+      },
+      Seconds(20)));
 }
 
 // One that changes its keys itself is named, and can be skipped.

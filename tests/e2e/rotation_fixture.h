@@ -18,6 +18,7 @@
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/database_server.h"
 #include "tests/support/raw_sqlite.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 
@@ -128,25 +129,28 @@ class RotationTest : public DaemonTest, public testing::WithParamInterface<SqlDi
   }
   // Until activation is allowed.
   bool Activate(int node, int64_t generation) {
-    return lab_->WaitUntil(Seconds(20), [&] {
-      last_ =
-          Problem(lab_->Post(node, "/v1/keys/activate", json::object{{"generation", generation}}));
-      return last_ == "ok";
-    });
+    return Eventually(
+        [&] {
+          last_ = Problem(
+              lab_->Post(node, "/v1/keys/activate", json::object{{"generation", generation}}));
+          return last_ == "ok";
+        },
+        Seconds(20));
   }
   void Rotate(int node, const std::vector<int>& living) {
     const int64_t generation = Prepare(node);
     ASSERT_TRUE(Activate(node, generation)) << last_;
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(living, next_id_); }))
-        << next_id_;
+    ASSERT_TRUE(Eventually([&] { return AllSealWith(living, next_id_); }, Seconds(20))) << next_id_;
   }
   // The old key goes, everywhere.
   void Remove(int node, int64_t generation) {
-    const bool done = lab_->WaitUntil(Seconds(20), [&] {
-      last_ =
-          Problem(lab_->Post(node, "/v1/keys/remove", json::object{{"generation", generation}}));
-      return last_ == "ok";
-    });
+    const bool done = Eventually(
+        [&] {
+          last_ = Problem(
+              lab_->Post(node, "/v1/keys/remove", json::object{{"generation", generation}}));
+          return last_ == "ok";
+        },
+        Seconds(20));
     EXPECT_TRUE(done) << last_;
   }
   void Write(const std::string& value) { Sql(UpdateOf(value)); }
@@ -193,7 +197,7 @@ class RotationTest : public DaemonTest, public testing::WithParamInterface<SqlDi
     return json::serialize(envelope->at("data").at("store").at("code"));
   }
   bool AwaitCode(int node, const std::string& code) const {
-    return lab_->WaitUntil(Seconds(20), [&] { return StoreCode(node) == code; });
+    return Eventually([&] { return StoreCode(node) == code; }, Seconds(20));
   }
 
   void ExpectNoKeyDrops(const std::vector<int>& nodes) const {

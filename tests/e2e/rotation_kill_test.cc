@@ -15,6 +15,7 @@
 #include "store/cluster_key.h"
 #include "tests/e2e/rotation_fixture.h"
 #include "tests/e2e/tool.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -59,7 +60,7 @@ class RotationKillTest : public RotationTest {
   // The node's keeper looks twice a second, and a look that asks a stopped member takes 1 s: one
   // that is overdue by more stands before the lock, where it gives up after 5 s at the earliest.
   bool AwaitStanding(int node) const {
-    return lab_->WaitUntil(Seconds(20), [&] { return LastReadAgo(node) > 2.5 && SomebodyWaits(); });
+    return Eventually([&] { return LastReadAgo(node) > 2.5 && SomebodyWaits(); }, Seconds(20));
   }
   double LastReadAgo(int node) const {
     const auto envelope = lab_->Get(node, "/v1/status");
@@ -113,7 +114,7 @@ class KilledTool : public RotationKillTest {
     const int64_t newest = Newest();
     Signal({kLeader}, SIGSTOP);
     const auto tool = Rotate();
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return tool->HasSocket(); }));
+    EXPECT_TRUE(Eventually([&] { return tool->HasSocket(); }, Seconds(10)));
     EXPECT_TRUE(tool->Kill());
     Signal({kLeader}, SIGCONT);
     EXPECT_EQ(tool->Output(), "");
@@ -142,7 +143,7 @@ class KilledTool : public RotationKillTest {
   // All hold the key, so that it can be activated; but one is stopped before it seals with it.
   void InTheSealing() {
     const int64_t generation = Prepare(1);
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllAreSaidToHold(generation); }));
+    EXPECT_TRUE(Eventually([&] { return AllAreSaidToHold(generation); }, Seconds(20)));
     Signal({kLate}, SIGSTOP);
     const auto tool = Rotate("--retire-after=0s");  // --now would not trust the prepared key
     KillAt(*tool, {R"("step":"activate")", R"("node":"n4")", R"("result":"waiting")"});
@@ -166,14 +167,14 @@ class KilledTool : public RotationKillTest {
       EXPECT_EQ(Newest(), newest);
     }
     // The daemon ends what it was asked for, though nobody listens.
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Newest() == newest + 1; }));
+    EXPECT_TRUE(Eventually([&] { return Newest() == newest + 1; }, Seconds(20)));
   }
 
   // The daemons finish without the tool, and the tool works again afterwards.
   void RunAgain() {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-      return KeysThatAre("PREPARED") == "0" && IsSettled(All());
-    })) << Keys();
+    EXPECT_TRUE(
+        Eventually([&] { return KeysThatAre("PREPARED") == "0" && IsSettled(All()); }, Seconds(30)))
+        << Keys();
     const int64_t newest = Newest();
     const auto tool = Rotate();
     ASSERT_EQ(tool->Wait(Seconds(60)), 0) << tool->Output();
@@ -183,7 +184,7 @@ class KilledTool : public RotationKillTest {
     EXPECT_EQ(KeysThatAre("RETIRED"), "0");
     EXPECT_EQ(Newest(), newest + 1);
     EXPECT_TRUE(AllSealWith(All(), ActiveId()));
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return IsSettled(All()); })) << Keys();
+    EXPECT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(20))) << Keys();
     EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();
   }
 };
@@ -240,14 +241,14 @@ class KilledLeader : public RotationKillTest {
     return count;
   }
   bool AwaitSaid(const std::string& event, size_t before) const {
-    return lab_->WaitUntil(Seconds(20), [&] { return LinesWith(event) > before; });
+    return Eventually([&] { return LinesWith(event) > before; }, Seconds(20));
   }
   // The rotation waits for n4 alone, which all believe to live.
   void AwaitWaiting() {
     const int64_t generation = Newest() + 1;
     Signal({kLate}, SIGSTOP);
     Write(FreshKey());
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HoldersOf(generation) == "3"; }));
+    EXPECT_TRUE(Eventually([&] { return HoldersOf(generation) == "3"; }, Seconds(20)));
     EXPECT_EQ(StateOf(generation), "PREPARED");
     const std::string late = lab_->StatesAt(kLeader)["n4"];
     EXPECT_TRUE(late == "alive" || late == "suspect") << late;
@@ -288,9 +289,10 @@ class KilledLeader : public RotationKillTest {
     const size_t taken = LinesWith("key_taken", kLate);
     const RowLock lock = Lock();
     Signal({kLate}, SIGCONT);
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-      return LinesWith(held, kLate) > 0 || LinesWith("key_taken", kLate) > taken;
-    })) << held;
+    EXPECT_TRUE(Eventually(
+        [&] { return LinesWith(held, kLate) > 0 || LinesWith("key_taken", kLate) > taken; },
+        Seconds(20)))
+        << held;
     EXPECT_TRUE(AwaitStanding(kLeader));
     lab_->Kill(kLeader);
     EXPECT_EQ(StateOf(Newest()), "PREPARED");
@@ -306,10 +308,13 @@ class KilledLeader : public RotationKillTest {
   void WhileItWaitsToRemove() {
     const int64_t old = Newest(), generation = old + 1;
     Write(FreshKey());
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-      return Sql(absl::StrCat("SELECT COUNT(*) FROM ClusterMembers WHERE GenerationSealing = ",
-                              generation)) == "4";
-    })) << Keys();
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return Sql(absl::StrCat("SELECT COUNT(*) FROM ClusterMembers WHERE GenerationSealing = ",
+                                  generation)) == "4";
+        },
+        Seconds(20)))
+        << Keys();
     const RowLock lock = Lock();
     EXPECT_EQ(StateOf(old), "RETIRED");
     EXPECT_TRUE(AwaitStanding(kLeader));
@@ -320,13 +325,14 @@ class KilledLeader : public RotationKillTest {
   // n2 leads once n1 is dead; an old key that n1 may need stays until it is back.
   void ExpectCompleted(int64_t generation) {
     const std::vector<int> living = {1, 2, 3};
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-      return StateOf(generation) == "ACTIVE" && AllSealWith(living, ActiveId());
-    })) << Keys();
+    ASSERT_TRUE(Eventually(
+        [&] { return StateOf(generation) == "ACTIVE" && AllSealWith(living, ActiveId()); },
+        Seconds(40)))
+        << Keys();
     ASSERT_TRUE(lab_->WaitAgree(living, living, Seconds(40))) << Views();
     ASSERT_TRUE(lab_->Start(kLeader).ok());
     ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return IsSettled(All()); })) << Keys();
+    EXPECT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(30))) << Keys();
     EXPECT_EQ(Newest(), generation);
   }
 };

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/e2e/own_files.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -20,10 +21,13 @@ TEST_P(OwnFiles, OneCommandChangesTheKeyEverywhere) {
   ExpectNoKeyDrops(All());
   // Each host removes the old keys from its own file.
   for (const int node : All()) {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-      return RawSqlite(FileOf(node))
-                 .Run("SELECT COUNT(*) FROM ClusterKeys WHERE State <> 'REMOVED'") == "1";
-    })) << lab_->LogOf(node);
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return RawSqlite(FileOf(node))
+                     .Run("SELECT COUNT(*) FROM ClusterKeys WHERE State <> 'REMOVED'") == "1";
+        },
+        Seconds(40)))
+        << lab_->LogOf(node);
   }
   EXPECT_TRUE(lab_->AllAgree(All(), All())) << Views();
 }
@@ -37,7 +41,7 @@ TEST_P(OwnFiles, ConcurrentRotationsConvergeOnOneKey) {
   Tool two(words(2), folder_.File("two.log"));
   EXPECT_EQ(one.Wait(Seconds(60)), 0) << one.Output();
   EXPECT_EQ(two.Wait(Seconds(60)), 0) << two.Output();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return HaveOneKey(All()); }));
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey(All()); }, Seconds(20)));
   ExpectNoKeyDrops(All());
 }
 
@@ -52,27 +56,32 @@ TEST_P(OwnFiles, AHostThatWasDownReceivesTheKeyWhenItReturns) {
   EXPECT_NE(last_.find("n3 is down"), std::string::npos) << last_;
   // The key that n3 has is gone from both files.
   const std::string old = ActiveIn(2);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return RawSqlite(FileOf(0)).Run("SELECT State FROM ClusterKeys WHERE KeyId = '" + old + "'") ==
-           "REMOVED";
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return RawSqlite(FileOf(0)).Run("SELECT State FROM ClusterKeys WHERE KeyId = '" + old +
+                                        "'") == "REMOVED";
+      },
+      Seconds(40)));
   ASSERT_TRUE(lab_->Start(2).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return HaveOneKey(All()); })) << lab_->LogOf(2);
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey(All()); }, Seconds(30))) << lab_->LogOf(2);
 }
 
 TEST_P(OwnFiles, RotationsOnBothSidesOfAPartitionConverge) {
   lab_->relay()->Partition({{0}, {1, 2}}, RelayStreams::kClose);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1, 2}, {1, 2});
-  })) << Views();
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return lab_->AllAgree({0}, {0}) && lab_->AllAgree({1, 2}, {1, 2});
+      },
+      Seconds(30)))
+      << Views();
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
   ASSERT_EQ(Keys(0, {"rotate"}), 0) << last_;
   ASSERT_EQ(Keys(1, {"rotate"}), 0) << last_;
   ASSERT_NE(SealsWith(0), SealsWith(1));
   lab_->relay()->Heal();
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(30), [&] { return HaveOneKey(All()); }));
+  EXPECT_TRUE(Eventually([&] { return HaveOneKey(All()); }, Seconds(30)));
 }
 
 TEST_P(OwnFiles, AfterALeakEveryHostDestroysTheOldKey) {
@@ -84,8 +93,8 @@ TEST_P(OwnFiles, AfterALeakEveryHostDestroysTheOldKey) {
     return text.find(old) != std::string::npos;
   };
   ASSERT_EQ(Keys(0, {"rotate", "--now"}), 0) << last_;
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(20), [&] { return !keeps_secret(0) && !keeps_secret(1) && !keeps_secret(2); }));
+  EXPECT_TRUE(Eventually([&] { return !keeps_secret(0) && !keeps_secret(1) && !keeps_secret(2); },
+                         Seconds(20)));
   for (const int node : All()) {
     EXPECT_EQ(
         RawSqlite(FileOf(node)).Run("SELECT State FROM ClusterKeys WHERE KeyId = '" + old + "'"),
@@ -96,10 +105,13 @@ TEST_P(OwnFiles, AfterALeakEveryHostDestroysTheOldKey) {
 
 TEST_P(OwnFiles, ARawUpdateOnOneHostChangesTheKeyEverywhere) {
   RawSqlite(FileOf(1)).Run(UpdateOf(kKey192));
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return HaveOneKey(All()) &&
-           RawSqlite(FileOf(2)).Run("SELECT Value FROM Systems") == std::string(kKey192);
-  })) << lab_->LogOf(1);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return HaveOneKey(All()) &&
+               RawSqlite(FileOf(2)).Run("SELECT Value FROM Systems") == std::string(kKey192);
+      },
+      Seconds(40)))
+      << lab_->LogOf(1);
   EXPECT_TRUE(lab_->AllAgree(All(), All())) << Views();
 }
 
@@ -110,9 +122,9 @@ class OwnFilesBySchedule : public OwnFiles {
 
 TEST_P(OwnFilesBySchedule, RotationKeepsTheClusterTogether) {
   const std::string first = SealsWith(0);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return !SealsWith(0).empty() && SealsWith(0) != first;
-  })) << lab_->LogOf(0);
+  EXPECT_TRUE(
+      Eventually([&] { return !SealsWith(0).empty() && SealsWith(0) != first; }, Seconds(40)))
+      << lab_->LogOf(0);
   for (const int node : All()) {
     node == 1 ? Leave(node) : lab_->Kill(node);
     ASSERT_TRUE(lab_->Start(node).ok());
@@ -121,9 +133,10 @@ TEST_P(OwnFilesBySchedule, RotationKeepsTheClusterTogether) {
   // A node that is alone does not rotate the key. It leaves that to the others.
   for (const int node : {1, 2}) lab_->Kill(node);
   ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(30))) << Views();
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return Blocked(0).find("only 1 of 3 known members") != std::string::npos;
-  })) << Blocked(0);
+  ASSERT_TRUE(
+      Eventually([&] { return Blocked(0).find("only 1 of 3 known members") != std::string::npos; },
+                 Seconds(20)))
+      << Blocked(0);
   const std::string alone = SealsWith(0);
   EXPECT_TRUE(Holds(Seconds(8), [&] { return SealsWith(0) == alone; })) << lab_->LogOf(0);
   for (const int node : {1, 2}) ASSERT_TRUE(lab_->Start(node).ok());

@@ -11,6 +11,7 @@
 #include "tests/e2e/rotation_fixture.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/raw_sqlite.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -22,12 +23,15 @@ TEST_P(ScheduledRotation, ComesByItselfAgainAndAgain) {
   const auto since = NextEvents();
   const int64_t first = ActiveIn(0);
   // The key of the start and the two that came after it are gone: two full rotations at least.
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(90), [&] {
-    EXPECT_EQ(KeysThatAre("ACTIVE"), "1");
-    return std::stoi(KeysThatAre("REMOVED")) >= 3;
-  })) << Keys();
+  ASSERT_TRUE(Eventually(
+      [&] {
+        EXPECT_EQ(KeysThatAre("ACTIVE"), "1");
+        return std::stoi(KeysThatAre("REMOVED")) >= 3;
+      },
+      Seconds(90)))
+      << Keys();
   EXPECT_GE(ActiveIn(0), first + 2);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), ActiveId()); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), ActiveId()); }, Seconds(20)));
   // The leader made all of them.
   EXPECT_EQ(Sql("SELECT COUNT(*) FROM ClusterKeyHistory WHERE Action = 'prepare' AND Actor <> "
                 "'schedule (n1)'"),
@@ -64,14 +68,19 @@ TEST_P(FileSchedule, ManyFramesUnderOneKeyMakeANewOne) {
   const auto since = NextEvents();
   const std::string first = SealsWith(0);
   // n2 talks until it has sealed so many.
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-    static_cast<void>(lab_->Post(1, "/v1/event", json::object{{"name", "tick"}}));
-    return ActiveIn(0) == 2;
-  })) << json::serialize(Status(1));
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    const std::string id = SealsWith(1);
-    return id != first && AllSealWith(All(), id);
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        static_cast<void>(lab_->Post(1, "/v1/event", json::object{{"name", "tick"}}));
+        return ActiveIn(0) == 2;
+      },
+      Seconds(60)))
+      << json::serialize(Status(1));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const std::string id = SealsWith(1);
+        return id != first && AllSealWith(All(), id);
+      },
+      Seconds(20)));
   EXPECT_EQ(Sql("SELECT Actor FROM ClusterKeys WHERE Generation = 2"), "schedule (n2)");
   EXPECT_NE(lab_->LogOf(1).find("the key has encrypted many frames"), std::string::npos);
   // The key's maker or the leader activates it.
@@ -102,20 +111,26 @@ TEST_P(FileSchedule, AKeyIsCarriedFromHostToHost) {
     ASSERT_EQ(Run(node, {"keys", "import", "--from", key, "--prepared"}), 0) << last_;
   }
   EXPECT_TRUE(AllSealWith(All(), first));
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(30), [&] {
-    return Run(0, {"keys", "activate", "2"}) == 0;
-  })) << last_;
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return Run(0, {"keys", "activate", "2"}) == 0;
+      },
+      Seconds(30)))
+      << last_;
 
   const std::string id = stores[0]->Run("SELECT KeyId FROM ClusterKeys WHERE State = 'ACTIVE'");
   EXPECT_NE(id, first);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); })) << id;
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20))) << id;
   for (const auto& store : stores) {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-      return store->Run(
-                 "SELECT COUNT(*) FROM ClusterKeys JOIN Systems USING (Value) WHERE State = "
-                 "'ACTIVE' AND Generation = 2 AND KeyId = '" +
-                 id + "'") == "1";
-    })) << store->Run("SELECT State FROM ClusterKeys WHERE Generation = 2");
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return store->Run(
+                     "SELECT COUNT(*) FROM ClusterKeys JOIN Systems USING (Value) WHERE State = "
+                     "'ACTIVE' AND Generation = 2 AND KeyId = '" +
+                     id + "'") == "1";
+        },
+        Seconds(20)))
+        << store->Run("SELECT State FROM ClusterKeys WHERE Generation = 2");
     EXPECT_EQ(store->Run("SELECT COUNT(*) FROM ClusterKeys WHERE State = 'ACTIVE'"), "1");
   }
   ExpectNoKeyDrops(All());

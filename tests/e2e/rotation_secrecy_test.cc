@@ -27,6 +27,7 @@
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/read_file.h"
 #include "tests/support/secret_search.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -215,7 +216,7 @@ class RotationSecrecy : public DaemonTest, public testing::WithParamInterface<Sq
     }
   }
   bool AwaitCode(const std::string& code) {
-    return lab_->WaitUntil(Seconds(20), [&] { return lab_->StatusText(0, "store.code") == code; });
+    return Eventually([&] { return lab_->StatusText(0, "store.code") == code; }, Seconds(20));
   }
 
   std::string Answers() {
@@ -368,7 +369,7 @@ TEST_P(RotationSecrecy, NothingSecretIsShown) {
   ASSERT_FALSE(HasFatalFailure());
   // A member dies and comes back, so that handlers and handshakes are among what is searched.
   lab_->Kill(2);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->StatesAt(0)["n3"] == "dead"; }));
+  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["n3"] == "dead"; }, Seconds(20)));
   ASSERT_TRUE(lab_->Start(2).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
   SearchEverything();

@@ -13,6 +13,7 @@
 #include "tests/store/sql_relay.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -37,8 +38,7 @@ TEST_P(RotationTest, MembersThatWereAwayComeBackByThemselves) {
   lab_->process(3)->Signal(SIGSTOP);
   lab_->relay()->Partition({{4}, {0, 1, 2, 3, 5}}, RelayStreams::kStall);
   const std::vector<int> living = {0, 1, 5};
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] { return lab_->AllAgree(living, living); }))
-      << Views();
+  ASSERT_TRUE(Eventually([&] { return lab_->AllAgree(living, living); }, Seconds(40))) << Views();
   Rotate(0, living);
   ASSERT_FALSE(HasFatalFailure());
   // One is restarted and one joins under the new key, before the old one goes.
@@ -57,7 +57,7 @@ TEST_P(RotationTest, MembersThatWereAwayComeBackByThemselves) {
   lab_->process(3)->Signal(SIGCONT);
   lab_->relay()->Heal();
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(15), [&] { return AllSealWith(All(), next_id_); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), next_id_); }, Seconds(15)));
   Remove(0, 1);
 }
 
@@ -69,10 +69,10 @@ TEST_P(RotationTest, ARawUpdateIsARotation) {
   for (const char* value : {kKey128, kKey192, kKey256}) {
     Write(value);
     ++generation;
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return ActiveIn(0) == generation; })) << value;
+    ASSERT_TRUE(Eventually([&] { return ActiveIn(0) == generation; }, Seconds(20))) << value;
     const json::value status = Status(0);
     const std::string id = status.at("active").at("id").as_string().c_str();
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); }));
+    ASSERT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20)));
     Remove(1, generation - 1);
   }
   ExpectNoKeyDrops(All());
@@ -99,17 +99,17 @@ TEST_P(RotationTest, ALeaderThatDiesIsFollowedByTheNext) {
   // n4 is stopped, so that the rotation waits with the key PREPARED.
   lab_->process(3)->Signal(SIGSTOP);
   Write(kKey192);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Status(1).at("next").is_object(); }));
+  ASSERT_TRUE(Eventually([&] { return Status(1).at("next").is_object(); }, Seconds(20)));
   ASSERT_EQ(std::string(Status(1).at("leader").as_string().c_str()), "n1");
   lab_->Kill(0);
   lab_->process(3)->Signal(SIGCONT);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] { return ActiveIn(1) == 2; }))
+  ASSERT_TRUE(Eventually([&] { return ActiveIn(1) == 2; }, Seconds(40)))
       << json::serialize(Status(1));
   const json::value status = Status(1);
   const std::string id = status.at("active").at("id").as_string().c_str();
   ASSERT_TRUE(lab_->Start(0).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20)));
 }
 
 // Two operators at once, on two nodes: each step is done once.
@@ -121,7 +121,7 @@ TEST_P(RotationTest, TwoOperatorsAtOnceMakeOneKey) {
   EXPECT_EQ(next_id_, id);
   ASSERT_TRUE(Activate(0, one)) << last_;
   ASSERT_TRUE(Activate(2, one)) << last_;
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), id); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), id); }, Seconds(20)));
   EXPECT_EQ(ActiveIn(1), 2);
 }
 
@@ -141,8 +141,8 @@ TEST_P(ServerRotation, TheDatabaseMayGoAtEveryStep) {
   const auto refused = lab_->Post(0, "/v1/keys/prepare", json::object{});
   EXPECT_NE(Problem(refused).find("DB_"), std::string::npos) << Problem(refused);
   server_->Start();
-  ASSERT_TRUE(lab_->WaitUntil(
-      Seconds(30), [&] { return lab_->Post(0, "/v1/keys/prepare", json::object{}).ok(); }));
+  ASSERT_TRUE(Eventually([&] { return lab_->Post(0, "/v1/keys/prepare", json::object{}).ok(); },
+                         Seconds(30)));
   const int64_t generation = Prepare(0);
   EXPECT_EQ(generation, 2);
   server_->Stop();
@@ -150,10 +150,10 @@ TEST_P(ServerRotation, TheDatabaseMayGoAtEveryStep) {
             "ok");
   server_->Start();
   ASSERT_TRUE(Activate(0, generation)) << last_;
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith({0}, next_id_); }));
+  ASSERT_TRUE(Eventually([&] { return AllSealWith({0}, next_id_); }, Seconds(20)));
   server_->Stop();
   // The others hear frames under the key that they hold, and need no database to follow.
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return AllSealWith(All(), next_id_); }));
+  EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), next_id_); }, Seconds(20)));
   server_->Start();
   Remove(0, 1);
   ExpectNoKeyDrops(All());
@@ -264,10 +264,12 @@ TEST_P(FileRotation, ARemovedKeyStaysAwayThroughARestart) {
   ASSERT_FALSE(HasFatalFailure());
   Remove(0, 1);
   // Removed, for a node, once it has looked.
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    const std::string state = ReadFile(lab_->File(1, "state") + "/node.state");
-    return state.find("removed-keys 1:") != std::string::npos;
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        const std::string state = ReadFile(lab_->File(1, "state") + "/node.state");
+        return state.find("removed-keys 1:") != std::string::npos;
+      },
+      Seconds(20)));
   lab_->Kill(1);
   // With its time not yet over: else the leader would remove it again.
   database.Run("UPDATE ClusterKeys SET State = 'RETIRED', RetireAt = 9000000000000, Value = '" +
@@ -276,14 +278,18 @@ TEST_P(FileRotation, ARemovedKeyStaysAwayThroughARestart) {
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
   const auto keys = lab_->Get(1, "/v1/keys");
   ASSERT_TRUE(keys.ok()) << keys.status();
+  std::vector<int64_t> held;
   for (const json::value& key : keys->at("data").as_array()) {
-    EXPECT_EQ(key.at("held_here").as_bool(), key.at("generation").as_int64() == 2)
-        << json::serialize(key);
+    if (key.at("held_here").as_bool()) held.push_back(key.at("generation").as_int64());
   }
+  EXPECT_EQ(held, std::vector<int64_t>{2}) << json::serialize(*keys);
   // The members remember the operator's order, and wipe the row again.
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return database.Run("SELECT State FROM ClusterKeys WHERE Generation = 1") == "REMOVED";
-  })) << json::serialize(Status(1));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        return database.Run("SELECT State FROM ClusterKeys WHERE Generation = 1") == "REMOVED";
+      },
+      Seconds(20)))
+      << json::serialize(Status(1));
 }
 
 INSTANTIATE_TEST_SUITE_P(Files, FileRotation, testing::Values(SqlDialect::kSqlite), NameOfStore);

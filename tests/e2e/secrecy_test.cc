@@ -7,11 +7,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <thread>
 
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -41,6 +43,10 @@ class LoopbackCapture {
     thread_ = std::jthread([this](const std::stop_token& stop) { Run(stop); });
   }
   bool works() const { return fd_ >= 0; }
+  bool Contains(std::string_view text) {
+    const std::lock_guard lock(mutex_);
+    return payloads_.find(text) != std::string::npos;
+  }
   // Ends the capture; payloads of IP packets, their headers cut off, one behind the other.
   std::string Take() {
     thread_.request_stop();
@@ -68,6 +74,7 @@ class LoopbackCapture {
       const size_t head =
           ip_bytes + (is_tcp ? static_cast<size_t>((buffer[ip_bytes + 12] >> 4) & 15) * 4 : 8);
       if (static_cast<size_t>(got) > head) {
+        const std::lock_guard lock(mutex_);
         payloads_.append(buffer, head, static_cast<size_t>(got) - head);
         payloads_ += "|";
       }
@@ -76,6 +83,7 @@ class LoopbackCapture {
 
   std::string net_;
   int fd_ = -1;
+  std::mutex mutex_;  // guards payloads_ while the thread runs
   std::string payloads_;
   std::jthread thread_;
 };
@@ -128,9 +136,9 @@ TEST_F(Secrecy, NothingMarkedPassesInClear) {
                  boost::json::object{{"set", boost::json::object{{"MarkedLater", "MarkedLater"}}}})
           .ok());
   lab_->Kill(2);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    return lab_->StatesAt(0)["MarkedMember-2"] == "dead";
-  })) << Views();
+  ASSERT_TRUE(
+      Eventually([&] { return lab_->StatesAt(0)["MarkedMember-2"] == "dead"; }, Seconds(20)))
+      << Views();
   ASSERT_TRUE(lab_->Start(2).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(10))) << Views();
   ASSERT_TRUE(lab_->Post(2, "/v1/leave", boost::json::object{{"timeout_s", 5}}).ok());
@@ -147,11 +155,10 @@ TEST_F(Secrecy, NothingMarkedPassesInClear) {
   EXPECT_GE(handshakes, 4u) << "TLS handshakes must be among what was searched";
   Search("a datagram", datagrams);
   Search("a stream", streams);
-  if (capture->works()) {
-    const std::string heard = capture->Take();
-    EXPECT_GT(heard.size(), datagrams.size()) << "the capture holds what the relay handed on, too";
-    Search("the capture", heard);
-  }
+  if (!capture->works()) GTEST_SKIP() << "checked only the relay: packet capture needs CAP_NET_RAW";
+  const std::string heard = capture->Take();
+  EXPECT_GT(heard.size(), datagrams.size()) << "the capture holds what the relay handed on, too";
+  Search("the capture", heard);
 }
 
 TEST_F(Secrecy, TheSearchFindsWhatIsInClear) {
@@ -171,15 +178,16 @@ TEST_F(Secrecy, TheSearchFindsWhatIsInClear) {
                    sizeof(address)),
             static_cast<ssize_t>(text.size()));
   std::string recorded;
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(5), [&] {
-    for (const RelayRecord& record : lab_->relay()->TakeRecords()) recorded += record.bytes;
-    return recorded.find("MarkedMember") != std::string::npos;
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        for (const RelayRecord& record : lab_->relay()->TakeRecords()) recorded += record.bytes;
+        return recorded.find("MarkedMember") != std::string::npos;
+      },
+      Seconds(5)));
   close(fd);
-  if (capture.works()) {
-    lab_->WaitUntil(Millis(300), [] { return false; });
-    EXPECT_NE(capture.Take().find("MarkedMember"), std::string::npos);
-  }
+  if (!capture.works()) GTEST_SKIP() << "checked only the relay: packet capture needs CAP_NET_RAW";
+  EXPECT_TRUE(Eventually([&] { return capture.Contains("MarkedMember"); }, Seconds(5)));
+  EXPECT_NE(capture.Take().find("MarkedMember"), std::string::npos);
 }
 
 }  // namespace

@@ -6,12 +6,12 @@
 #include <csignal>
 #include <fstream>
 #include <string>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/database_server.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -59,12 +59,7 @@ class SharedDatabase : public DaemonTest, public testing::WithParamInterface<Sql
   }
 
   bool AwaitStatus(int node, std::string_view member, const std::string& wanted) const {
-    const auto deadline = Lab::Clock::now() + Seconds(30);
-    while (StatusOf(node, member) != wanted) {
-      if (Lab::Clock::now() > deadline) return false;
-      std::this_thread::sleep_for(Millis(50));
-    }
-    return true;
+    return Eventually([&] { return StatusOf(node, member) == wanted; }, Seconds(30));
   }
 
   std::unique_ptr<DatabaseServer> server_;
@@ -105,7 +100,7 @@ TEST_P(SharedDatabase, NodesWithoutContactsFindEachOther) {
   for (const int node : All()) ASSERT_TRUE(lab_->Start(node).ok());
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(40))) << Views();
   const std::string count = "SELECT count(*) FROM ClusterDiscovery";
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return Sql(count) == "3"; })) << Sql(count);
+  EXPECT_TRUE(Eventually([&] { return Sql(count) == "3"; }, Seconds(10))) << Sql(count);
 
   // A row that somebody deletes comes back; junk and the rows of outsiders do no harm.
   Sql("DELETE FROM ClusterDiscovery");
@@ -119,9 +114,9 @@ TEST_P(SharedDatabase, NodesWithoutContactsFindEachOther) {
       "), ('c', 'mattermost_app', "
       "'demo', '127.0.0.1', 2, ",
       now, "), ('d', 'sotto', 'demo', '127.0.0.1', 70000, ", now, ")"));
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return Sql(count) == "7"; })) << Sql(count);
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(10), [&] { return lab_->LogOf(0).find("127.0.0.1:1") != std::string::npos; }));
+  EXPECT_TRUE(Eventually([&] { return Sql(count) == "7"; }, Seconds(10))) << Sql(count);
+  EXPECT_TRUE(Eventually([&] { return lab_->LogOf(0).find("127.0.0.1:1") != std::string::npos; },
+                         Seconds(10)));
   EXPECT_TRUE(lab_->AllAgree(All(), All())) << Views();
 
   // One says goodbye: its row goes. One is killed: its row stays, and grows stale.
@@ -131,26 +126,26 @@ TEST_P(SharedDatabase, NodesWithoutContactsFindEachOther) {
                    address.substr(0, address.rfind(':')),
                    "' AND GossipPort = ", address.substr(address.rfind(':') + 1));
   lab_->process(2)->Signal(SIGTERM);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Sql(count) == "6"; })) << Sql(count);
+  EXPECT_TRUE(Eventually([&] { return Sql(count) == "6"; }, Seconds(20))) << Sql(count);
   lab_->Kill(1);
   const std::string last = Sql(of_killed);
   EXPECT_NE(last, "");
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->StatesAt(0).at("n2") == "dead"; }))
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(0).at("n2") == "dead"; }, Seconds(20)))
       << Views();
   EXPECT_EQ(Sql(of_killed), last);
   // Both find the way back.
   for (const int node : {1, 2}) ASSERT_TRUE(lab_->Start(node).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(40))) << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return Sql(count) == "7"; })) << Sql(count);
+  EXPECT_TRUE(Eventually([&] { return Sql(count) == "7"; }, Seconds(10))) << Sql(count);
 }
 
 // What it cannot write, and so does not find others by, is told.
 TEST_P(SharedDatabase, AWriteThatIsRefusedIsToldByHealth) {
   AddNode(/*contacts=*/false);
   ASSERT_TRUE(lab_->Start(0).ok());
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-    return lab_->LogOf(0).find("discovery_row_written") != std::string::npos;
-  }));
+  ASSERT_TRUE(
+      Eventually([&] { return lab_->LogOf(0).find("discovery_row_written") != std::string::npos; },
+                 Seconds(40)));
   // Renamed columns: the table is there, and every write to it fails.
   Sql("ALTER TABLE ClusterDiscovery RENAME COLUMN LastPingAt TO SeenAt");
   const auto told = [&] {
@@ -158,9 +153,9 @@ TEST_P(SharedDatabase, AWriteThatIsRefusedIsToldByHealth) {
     return envelope.ok() &&
            json::serialize(*envelope).find("DISCOVERY_FAILED") != std::string::npos;
   };
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(15), told));
+  EXPECT_TRUE(Eventually(told, Seconds(15)));
   Sql("ALTER TABLE ClusterDiscovery RENAME COLUMN SeenAt TO LastPingAt");
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(15), [&] { return !told(); }));
+  EXPECT_TRUE(Eventually([&] { return !told(); }, Seconds(15)));
 }
 
 // A role with rights on Systems alone: the node runs on the row, and says when somebody changes it.

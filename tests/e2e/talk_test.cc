@@ -10,6 +10,7 @@
 #include "cmd/api/client/api_client.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -39,10 +40,12 @@ class Talk : public DaemonTest {
     // What is said in the first moments may miss somebody: nobody has a program for this, and all
     // that hear it say so at once.
     for (const int node : All()) {
-      ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-        const QueryResult heard = Ask(node, {{"name", "anybody"}, {"timeout_s", kSlow}});
-        return heard.summary.at("answered").to_number<int>() == lab_->size();
-      }));
+      ASSERT_TRUE(Eventually(
+          [&] {
+            const QueryResult heard = Ask(node, {{"name", "anybody"}, {"timeout_s", kSlow}});
+            return heard.summary.at("answered").to_number<int>() == lab_->size();
+          },
+          Seconds(20)));
     }
   }
 
@@ -86,11 +89,12 @@ TEST_F(Talk, AnEventRunsTheProgramOnEveryNodeOnce) {
   ASSERT_TRUE(sent.ok()) << sent.status();
   ASSERT_TRUE(lab_->Post(1, "/v1/event", json::object{{"name", "other"}}).ok());
   for (const char* node : {"n1", "n2", "n3"}) {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(10),
-                                [&] {
-                                  return ReadFile(out).find(absl::StrCat(
-                                             node, " deploy from n2 v7\n")) != std::string::npos;
-                                }))
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return ReadFile(out).find(absl::StrCat(node, " deploy from n2 v7\n")) !=
+                 std::string::npos;
+        },
+        Seconds(10)))
         << node << "\n"
         << ReadFile(out);
   }
@@ -134,10 +138,12 @@ TEST_F(Talk, ASilentMemberIsNamed) {
   EXPECT_TRUE(result.summary.at("timed_out").as_bool());
   EXPECT_EQ(json::serialize(result.summary.at("silent")), "[]") << "it has heard the question";
   EXPECT_TRUE(result.acks.contains("n3"));
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-    const auto status = lab_->Get(2, "/v1/status");
-    return status.ok() && json::serialize(*status).find("HANDLER_TROUBLE") != std::string::npos;
-  }));
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const auto status = lab_->Get(2, "/v1/status");
+        return status.ok() && json::serialize(*status).find("HANDLER_TROUBLE") != std::string::npos;
+      },
+      Seconds(10)));
   lab_->Kill(2);
   const QueryResult dead = Ask(0, {{"name", "load"}, {"timeout_s", 1 * kSlow}});
   EXPECT_EQ(json::serialize(dead.summary.at("silent")), "[\"n3\"]");
@@ -151,7 +157,7 @@ TEST_F(Talk, PingRoundTripAndEstimate) {
   EXPECT_GT(ping->at("data").at("udp_s").to_number<double>(), 0);
   EXPECT_GT(ping->at("data").at("tcp_s").to_number<double>(), 0);
   EXPECT_FALSE(lab_->Get(0, "/v1/ping/n9").ok());
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(15), [&] { return lab_->Get(0, "/v1/rtt?a=n2").ok(); }));
+  EXPECT_TRUE(Eventually([&] { return lab_->Get(0, "/v1/rtt?a=n2").ok(); }, Seconds(15)));
 }
 
 TEST_F(Talk, ReachShowsWhoHearsWhomAndACutForWhatItIs) {
@@ -168,7 +174,7 @@ TEST_F(Talk, ReachShowsWhoHearsWhomAndACutForWhatItIs) {
   for (const char* from : {"n1", "n2", "n3"}) {
     for (const char* to : {"n1", "n2", "n3"}) {
       if (std::string(from) == to) continue;
-      EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return hears(from, to, "udp"); }))
+      EXPECT_TRUE(Eventually([&] { return hears(from, to, "udp"); }, Seconds(20)))
           << from << " " << to;
     }
   }
@@ -177,16 +183,19 @@ TEST_F(Talk, ReachShowsWhoHearsWhomAndACutForWhatItIs) {
   lab_->relay()->SetFaults(1, 2, no_datagrams);
   lab_->relay()->SetFaults(2, 1, no_datagrams);
   // Where n1 answers for n3 before the stream does, the stream is not waited for.
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(30), [&] { return hears("n2", "n3", "tcp") || hears("n2", "n3", "nothing"); }));
+  EXPECT_TRUE(Eventually([&] { return hears("n2", "n3", "tcp") || hears("n2", "n3", "nothing"); },
+                         Seconds(30)));
   // A node may ask only so often: this goes on where the last question was refused for that.
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return hears("n1", "n2", "udp"); }));
+  EXPECT_TRUE(Eventually([&] { return hears("n1", "n2", "udp"); }, Seconds(20)));
   std::string findings;
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] {
-    const auto reach = lab_->Get(0, "/v1/reach?timeout_s=3");
-    if (reach.ok()) findings = json::serialize(reach->at("data").at("findings"));
-    return findings.find("n2 -> n3: ") != std::string::npos;
-  })) << findings;
+  EXPECT_TRUE(Eventually(
+      [&] {
+        const auto reach = lab_->Get(0, "/v1/reach?timeout_s=3");
+        if (reach.ok()) findings = json::serialize(reach->at("data").at("findings"));
+        return findings.find("n2 -> n3: ") != std::string::npos;
+      },
+      Seconds(20)))
+      << findings;
   EXPECT_EQ(findings.find("n1 -> "), std::string::npos) << findings;
 }
 
@@ -194,7 +203,7 @@ TEST_F(Talk, WhyAMemberWasSuspectedIsTold) {
   MakeLab();
   StartThree("");
   lab_->process(2)->Signal(SIGSTOP);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return lab_->StatesAt(0)["n3"] == "dead"; }))
+  ASSERT_TRUE(Eventually([&] { return lab_->StatesAt(0)["n3"] == "dead"; }, Seconds(20)))
       << Views();
   const auto member = lab_->Get(0, "/v1/members/n3");
   ASSERT_TRUE(member.ok());

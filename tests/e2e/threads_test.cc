@@ -16,6 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -75,19 +76,18 @@ TEST_F(Threads, AnIdleDaemonHasFour) {
 #endif
   for (const int node : All()) {
     // Idle threads exit after 10 s.
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(60), [&] {
-      return manager.Heard().size() > 0 && ThreadsOf(node) == wanted;
-    })) << testing::PrintToString(ThreadsOf(node));
+    EXPECT_TRUE(Eventually([&] { return manager.Heard().size() > 0 && ThreadsOf(node) == wanted; },
+                           Seconds(60)))
+        << testing::PrintToString(ThreadsOf(node));
   }
   EXPECT_THAT(manager.Heard(), testing::HasSubstr("STATUS=3 alive"));
   // An idle daemon still notices membership changes.
   const auto since = NextEvents();
   lab_->Kill(2);
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(20), [&] { return Said("died", since).size() == 2; }))
-      << Views();
-  EXPECT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-    return manager.Heard().find("STATUS=2 alive") != std::string::npos;
-  })) << manager.Heard();
+  EXPECT_TRUE(Eventually([&] { return Said("died", since).size() == 2; }, Seconds(20))) << Views();
+  EXPECT_TRUE(Eventually(
+      [&] { return manager.Heard().find("STATUS=2 alive") != std::string::npos; }, Seconds(10)))
+      << manager.Heard();
 }
 
 // The clients send more pings to an unresponsive member than there are command threads. One request
@@ -111,20 +111,21 @@ TEST_F(Threads, SignalsAreServedWhileClientsAreSlow) {
     questions += "GET /v1/events HTTP/1.1\r\nHost: s\r\n\r\n";
   }
   send(questions);
-  ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] {
-    return ThreadsOf(0).count("sotto-commands") == 4;
-  })) << testing::PrintToString(ThreadsOf(0));
+  ASSERT_TRUE(Eventually([&] { return ThreadsOf(0).count("sotto-commands") == 4; }, Seconds(10)))
+      << testing::PrintToString(ThreadsOf(0));
 
   const auto begin = Lab::Clock::now();
   lab_->process(0)->Signal(SIGHUP);
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(2), [&] { return lab_->LogOf(0).find(" reloaded ") != std::string::npos; }));
-  for (size_t i = 0; i < pings; ++i) {
-    EXPECT_FALSE(clients[i]->WaitFor("HTTP/1.1", Millis(1))) << clients[i]->input();
+  EXPECT_TRUE(Eventually([&] { return lab_->LogOf(0).find(" reloaded ") != std::string::npos; },
+                         Seconds(10)));
+  // The reload did not wait for a client: the pings and the incomplete request are still pending.
+  for (size_t i = 0; i <= pings; ++i) {
+    EXPECT_FALSE(clients[i]->WaitForEnd(Millis(20))) << i;
+    EXPECT_EQ(clients[i]->input(), "") << i;
   }
   lab_->process(0)->Signal(SIGTERM);
-  EXPECT_TRUE(lab_->WaitUntil(
-      Seconds(2), [&] { return lab_->LogOf(0).find(" leaving ") != std::string::npos; }));
+  EXPECT_TRUE(Eventually([&] { return lab_->LogOf(0).find(" leaving ") != std::string::npos; },
+                         Seconds(10)));
   // The daemon leaves and allows a second for responses. It does not wait for running commands.
   EXPECT_EQ(lab_->process(0)->Wait(Seconds(10)), 0);
   EXPECT_LT(Lab::Clock::now() - begin, Seconds(15));

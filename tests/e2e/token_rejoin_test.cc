@@ -20,8 +20,10 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/demo/lab.h"
 #include "cmd/demo/process.h"
+#include "tests/e2e/tool.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -30,15 +32,6 @@ namespace fs = std::filesystem;
 using std::chrono::seconds;
 using testing::HasSubstr;
 using testing::Not;
-
-bool Eventually(const std::function<bool()>& condition) {
-  const auto end = std::chrono::steady_clock::now() + seconds(40);
-  while (std::chrono::steady_clock::now() < end) {
-    if (condition()) return true;
-    usleep(50'000);
-  }
-  return false;
-}
 
 class TokenRejoin : public testing::Test {
  protected:
@@ -63,10 +56,9 @@ class TokenRejoin : public testing::Test {
                         ":7950");
   }
 
-  std::unique_ptr<ChildProcess> Run(const std::string& program, std::vector<std::string> words,
-                                    const std::string& output) {
-    words.insert(words.begin(),
-                 absl::StrCat(fs::current_path().string(), "/cmd/", program, "/", program));
+  std::unique_ptr<ChildProcess> RunDaemon(std::vector<std::string> words,
+                                          const std::string& output) {
+    words.insert(words.begin(), fs::absolute("cmd/sottod/sottod").string());
     ChildProcess::Options options;
     options.argv = std::move(words);
     options.output = output;
@@ -74,7 +66,7 @@ class TokenRejoin : public testing::Test {
   }
   Result Sotto(const std::vector<std::string>& words) {
     const std::string output = absl::StrCat(folder_.path(), "/output-", ++calls_);
-    const int exit = Run("sotto", words, output)->Wait(seconds(90)).value_or(-1);
+    const int exit = Tool(words, output).Wait(seconds(90)).value_or(-1);
     return {exit, ReadFile(output)};
   }
   Result On(int host, std::vector<std::string> words) {
@@ -109,24 +101,25 @@ class TokenRejoin : public testing::Test {
     return value == nullptr ? "" : boost::json::serialize(*value);
   }
   bool Reports(int host, const std::string& code) const {
-    return Eventually(
-        [&] { return Get(host, "/v1/status").find('"' + code) != std::string::npos; });
+    return Eventually([&] { return Get(host, "/v1/status").find('"' + code) != std::string::npos; },
+                      seconds(40));
   }
   bool Sees(int host, int member, const std::string& state = "alive") const {
-    return Eventually([&] {
-      return Get(host, "/v1/members/" + Name(member), "data.state") == '"' + state + '"';
-    });
+    return Eventually(
+        [&] { return Get(host, "/v1/members/" + Name(member), "data.state") == '"' + state + '"'; },
+        seconds(40));
   }
   void Kill(int host) {
     const std::string pid = Get(host, "/v1/status", "data.pid");
     if (pid.empty()) return;
     kill(std::stoi(pid), SIGKILL);
-    EXPECT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+    EXPECT_TRUE(
+        Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
   }
   void Start(int host) {
     daemons_.push_back(
-        Run("sottod", {"--config", Dir(host) + "/sottod.toml"}, Dir(host) + "/state/sottod.log"));
-    ASSERT_TRUE(Eventually([&] { return !Get(host, "/v1/version").empty(); }));
+        RunDaemon({"--config", Dir(host) + "/sottod.toml"}, Dir(host) + "/state/sottod.log"));
+    ASSERT_TRUE(Eventually([&] { return !Get(host, "/v1/version").empty(); }, seconds(40)));
   }
   void Edit(int host, const std::string& from, const std::string& to) const {
     const std::string path = Dir(host) + "/sottod.toml";
@@ -162,7 +155,7 @@ TEST_F(TokenRejoin, AnEvictedIssuerStandsDownAndRejoinsWhileItRuns) {
 
   EXPECT_THAT(Join(3, open_token).output, HasSubstr("ISSUER_EVICTED"));
   ASSERT_TRUE(Sees(1, 2, "dead"));
-  ASSERT_TRUE(Eventually([&] { return fs::exists(Dir(1) + "/state/revoked"); }));
+  ASSERT_TRUE(Eventually([&] { return fs::exists(Dir(1) + "/state/revoked"); }, seconds(40)));
   // After a restart it knows without any member telling it.
   Kill(2);
   Kill(1);
@@ -179,7 +172,7 @@ TEST_F(TokenRejoin, AnEvictedIssuerStandsDownAndRejoinsWhileItRuns) {
   EXPECT_NE(Join(3, open_token).exit, 0) << "its old tokens stay invalid";
   // The handler runs again, and has not run before.
   ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
-  EXPECT_TRUE(Eventually([&] { return !ReadFile(runs).empty(); }));
+  EXPECT_TRUE(Eventually([&] { return !ReadFile(runs).empty(); }, seconds(40)));
   EXPECT_EQ(ReadFile(runs), "member_left n2\n");
 }
 
@@ -214,7 +207,8 @@ TEST_F(TokenRejoin, LeaveWritesAMarkerThatTheNextStartDeletes) {
   Add(2);
   const std::string pid = Get(2, "/v1/status", "data.pid"), marker = Dir(2) + "/state/left";
   ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
-  ASSERT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+  ASSERT_TRUE(
+      Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
   EXPECT_TRUE(fs::exists(marker));
   ChildProcess::Options options;
   options.argv = {"/usr/bin/env", "SOTTO_CONFIG=" + Dir(2) + "/sottod.toml", "cmd/sottod/sottod"};
@@ -279,7 +273,8 @@ TEST_F(TokenRejoin, AMemberAcceptsATokenOfItsOwnClusterAndStaysOutAfterALeave) {
   EXPECT_THAT(Join(2, foreign).output, HasSubstr("HOST_SET_UP"));
   EXPECT_EQ(Get(2, "/v1/status", "data.pid"), pid);
   ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
-  ASSERT_TRUE(Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }));
+  ASSERT_TRUE(
+      Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
   const Result left = Join(2, token);
   EXPECT_EQ(left.exit, 0) << left.output;
   EXPECT_THAT(left.output, HasSubstr("To bring the node back, run: sottod --config"));
@@ -337,8 +332,9 @@ TEST_F(TokenRejoin, AMissedEmergencyRotation) {
   const Result rotated = On(1, {"keys", "rotate", "--now", "--yes", "--yes-lock-out", "n2"});
   ASSERT_EQ(rotated.exit, 0) << rotated.output;
   Start(2);
-  EXPECT_TRUE(Eventually(
-      [&] { return Get(2, "/v1/status").find("sotto invite n2") != std::string::npos; }));
+  EXPECT_TRUE(
+      Eventually([&] { return Get(2, "/v1/status").find("sotto invite n2") != std::string::npos; },
+                 seconds(40)));
   const std::string old_key = Get(2, "/v1/status", "data.key.id");
   ASSERT_NE(old_key, "");
   const Result back = Join(2, Invite(1, {"n2"}));
@@ -384,7 +380,8 @@ TEST_F(TokenRejoin, AnEvictedMemberReplacesAStolenCaAndTheOthersRejoin) {
     ASSERT_EQ(result.exit, 0) << result.output;
   }
   EXPECT_TRUE(Sees(1, 3) && Sees(3, 2) && Sees(2, 1));
-  EXPECT_TRUE(Eventually([&] { return Get(2, "/v1/ca", "data.phase") == "\"stable\""; }));
+  EXPECT_TRUE(
+      Eventually([&] { return Get(2, "/v1/ca", "data.phase") == "\"stable\""; }, seconds(40)));
 }
 
 TEST_F(TokenRejoin, TheOnlyIssuerLosesItsCertificateAfterACaRotation) {
@@ -405,7 +402,7 @@ TEST_F(TokenRejoin, AnInterruptedRejoinKeepsTheDaemonStoppedUntilItIsRepeated) {
   fs::create_directory(obstacle);
   EXPECT_THAT(Sotto({"join", token, "--dir", Dir(2)}).output, HasSubstr("FILE_UNWRITABLE"));
   const std::string log = folder_.File("refused");
-  EXPECT_EQ(Run("sottod", {"--config", Dir(2) + "/sottod.toml"}, log)->Wait(seconds(30)), 78);
+  EXPECT_EQ(RunDaemon({"--config", Dir(2) + "/sottod.toml"}, log)->Wait(seconds(30)), 78);
   EXPECT_THAT(ReadFile(log), HasSubstr("REJOIN_UNFINISHED"));
   fs::remove(obstacle);
   const Result again = Sotto({"join", token, "--dir", Dir(2)});

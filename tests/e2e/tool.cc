@@ -22,13 +22,15 @@ constexpr int kPollsBetween = 25;
 
 }  // namespace
 
-Tool::Tool(const std::vector<std::string>& words, const std::string& output) : output_(output) {
+Tool::Tool(const std::vector<std::string>& words, const std::string& output, int net_namespace)
+    : output_(output) {
   std::error_code ignored;
   std::filesystem::remove(output_, ignored);
   ChildProcess::Options options;
   options.argv = {std::filesystem::current_path().string() + "/cmd/sotto/sotto"};
   options.argv.insert(options.argv.end(), words.begin(), words.end());
   options.output = output_;
+  options.net_namespace = net_namespace;
   auto process = ChildProcess::Start(options);
   SOTTO_CHECK(process.ok());
   process_ = *std::move(process);

@@ -17,7 +17,7 @@ namespace sotto {
 class Tool {
  public:
   // `output`: a new file for what it says.
-  Tool(const std::vector<std::string>& words, const std::string& output);
+  Tool(const std::vector<std::string>& words, const std::string& output, int net_namespace = -1);
 
   // A line of its output that has all of `parts`; empty: none so far.
   std::string Line(const std::vector<std::string>& parts) const;

@@ -7,6 +7,7 @@
 #include <fstream>
 
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -49,7 +50,7 @@ class Years : public DaemonTest {
 
   void Start(int node) {
     ASSERT_TRUE(lab_->Start(node).ok());
-    ASSERT_TRUE(lab_->WaitUntil(Seconds(10), [&] { return lab_->Get(node, "/v1/version").ok(); }))
+    ASSERT_TRUE(Eventually([&] { return lab_->Get(node, "/v1/version").ok(); }, Seconds(10)))
         << lab_->LogOf(node);
   }
 
@@ -75,9 +76,13 @@ class Years : public DaemonTest {
 
   // Expects that no certificate is older than automatic renewal allows.
   void ExpectRenewed(const std::vector<int>& nodes) {
-    EXPECT_TRUE(lab_->WaitUntil(Seconds(40), [&] {
-      return std::all_of(nodes.begin(), nodes.end(), [&](int one) { return DaysLeft(one) > 480; });
-    })) << AllDaysLeft();
+    EXPECT_TRUE(Eventually(
+        [&] {
+          return std::all_of(nodes.begin(), nodes.end(),
+                             [&](int one) { return DaysLeft(one) > 480; });
+        },
+        Seconds(40)))
+        << AllDaysLeft();
     EXPECT_TRUE(lab_->WaitAgree(nodes, nodes, Seconds(15))) << Views();
   }
 };

@@ -12,7 +12,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -25,12 +24,12 @@
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
 
 using std::chrono::seconds;
-using std::chrono::steady_clock;
 
 constexpr char kCluster[] = "examples";
 constexpr seconds kLimit{60};
@@ -81,47 +80,45 @@ class Program {
 
   // Waits for `line` among the lines after the first `from` bytes.
   bool Prints(const std::string& line, size_t from = 0) const {
-    return Eventually([&] {
-      return Output().size() > from &&
-             ("\n" + Output().substr(from)).find("\n" + line + "\n") != std::string::npos;
-    });
+    return Eventually(
+        [&] {
+          return Output().size() > from &&
+                 ("\n" + Output().substr(from)).find("\n" + line + "\n") != std::string::npos;
+        },
+        kLimit);
   }
 
   // The rest of the first complete line that begins so.
   std::string After(const std::string& words) const {
     std::string rest;
-    EXPECT_TRUE(Eventually([&] {
-      const std::string text = "\n" + Output();
-      const size_t at = text.find("\n" + words);
-      const size_t end = at == std::string::npos ? at : text.find('\n', at + 1);
-      if (end == std::string::npos) return false;
-      rest = text.substr(at + 1 + words.size(), end - at - 1 - words.size());
-      return true;
-    })) << "no \""
-        << words << "\" in " << Output();
+    EXPECT_TRUE(Eventually(
+        [&] {
+          const std::string text = "\n" + Output();
+          const size_t at = text.find("\n" + words);
+          const size_t end = at == std::string::npos ? at : text.find('\n', at + 1);
+          if (end == std::string::npos) return false;
+          rest = text.substr(at + 1 + words.size(), end - at - 1 - words.size());
+          return true;
+        },
+        kLimit))
+        << "no \"" << words << "\" in " << Output();
     return rest;
   }
 
   // Asks again and again until the answer is `answer`.
   bool Answers(const std::string& question, const std::string& answer) {
-    return Eventually([&] {
-      const size_t before = Output().size();
-      Say(question);
-      return Eventually([&] { return Output().size() > before && Output().back() == '\n'; }) &&
-             Output().substr(before) == answer + "\n";
-    });
+    return Eventually(
+        [&] {
+          const size_t before = Output().size();
+          Say(question);
+          return Eventually([&] { return Output().size() > before && Output().back() == '\n'; },
+                            kLimit) &&
+                 Output().substr(before) == answer + "\n";
+        },
+        kLimit);
   }
 
  private:
-  static bool Eventually(const std::function<bool()>& condition) {
-    const auto end = steady_clock::now() + kLimit;
-    while (!condition()) {
-      if (steady_clock::now() > end) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
-    return true;
-  }
-
   std::string output_;
   int input_ = -1;
   std::unique_ptr<ChildProcess> child_;

@@ -17,6 +17,7 @@
 #include "crypto/pki/authority.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/node.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 
@@ -25,16 +26,6 @@ using std::chrono::seconds;
 using std::chrono::steady_clock;
 
 inline constexpr char kCluster[] = "unit";
-
-// True as soon as `condition` holds, false when `limit` has passed.
-inline bool Eventually(const std::function<bool()>& condition, milliseconds limit = seconds(15)) {
-  const auto end = steady_clock::now() + limit;
-  while (!condition()) {
-    if (steady_clock::now() > end) return false;
-    std::this_thread::sleep_for(milliseconds(5));
-  }
-  return true;
-}
 
 inline SecretBytes KeyBytes(uint8_t salt, size_t size) {
   SecretBytes key(size);

@@ -1,4 +1,5 @@
-// Random lease runs: `explore FIRST_SEED COUNT`. It stops at the first violation, with exit code 1.
+// Random lease runs: `explore [FIRST_SEED COUNT]`. The defaults are SIM_SEED and SIM_SEEDS.
+// It stops at the first violation, with exit code 1.
 //
 // In each run, clients compete for one lease while faults and voter changes happen. Then all faults
 // end, and the lease must become available again.
@@ -12,6 +13,7 @@
 #include <span>
 
 #include "tests/lease/world.h"
+#include "tests/support/seeds.h"
 
 namespace sotto::lease {
 namespace {
@@ -345,11 +347,14 @@ void RunRivalChanges(World& world) {
 }  // namespace sotto::lease
 
 int main(int argc, char** argv) {
-  if (argc != 3) return std::fputs("usage: explore FIRST_SEED COUNT\n", stderr), 2;
-  const uint64_t first = std::strtoull(argv[1], nullptr, 10);
-  const uint64_t count = std::strtoull(argv[2], nullptr, 10);
+  if (argc != 1 && argc != 3) return std::fputs("usage: explore [FIRST_SEED COUNT]\n", stderr), 2;
+  sotto::SeedRange seeds = sotto::SeedsFromEnvironment(1);
+  if (argc == 3) {
+    seeds.first = sotto::NumberOrExit("FIRST_SEED", argv[1], 0);
+    seeds.count = sotto::NumberOrExit("COUNT", argv[2], 1);
+  }
   uint64_t holdings = 0;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress,
                            sotto::lease::RunInterruptedChange, sotto::lease::RunRivalChanges}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
@@ -360,6 +365,6 @@ int main(int argc, char** argv) {
       return 1;
     }
   }
-  std::printf("%" PRIu64 " seeds, %" PRIu64 " holdings, no violation\n", count, holdings);
+  std::printf("%" PRIu64 " seeds, %" PRIu64 " holdings, no violation\n", seeds.count, holdings);
   return 0;
 }

@@ -5,7 +5,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <iostream>
 
 #include "cmd/agent/certs/issuer.h"
@@ -17,31 +16,25 @@
 #include "tests/sim/agent_process.h"
 #include "tests/sim/rotation_actions.h"
 #include "tests/sim/rotation_network.h"
+#include "tests/support/seeds.h"
 
 namespace sotto::rotation_sim {
 namespace {
 
 using ::testing::HasSubstr;
 
-uint64_t Setting(const char* variable, uint64_t otherwise) {
-  const char* const text = std::getenv(variable);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(AgentSim, KeepsEveryInvariant) {
-  const uint64_t chosen = Setting("SIM_SEED", 0);
-  const uint64_t first = chosen == 0 ? 1 : chosen;
-  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 40 : 1);
+  const SeedRange seeds = SeedsFromEnvironment(40);
   std::map<std::string, uint64_t> counts;
-  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     const RotationSimResult run = RunAgentSim(seed);
-    if (seeds == 1) std::cout << run.history;
+    if (seeds.count == 1) std::cout << run.history;
     EXPECT_TRUE(run.violation.empty()) << "SIM_SEED=" << seed << " shows: " << run.violation;
     for (const auto& [kind, count] : run.counts) counts[kind] += count;
   }
   for (const auto& [kind, count] : counts) std::cout << kind << "=" << count << " ";
   std::cout << "\n";
-  if (chosen != 0) return;
+  if (seeds.is_chosen) return;
   for (const char* kind : {"join:ok", "join:TOKEN_ENDED", "revoke:ok", "evict:ok", "forget:ok",
                            "node_evicted", "ephemeral_forgotten", "command_interrupted", "restore",
                            "restart_checked", "trouble_checked"}) {

@@ -1,11 +1,10 @@
 // Random runs of topics and messages with partitions, restarts, pauses and slow readers.
-// BUS_SEEDS is the number of runs, and BUS_SEED the first seed.
+// SIM_SEEDS is the number of runs, and SIM_SEED the first seed.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <cstdlib>
 #include <deque>
 #include <map>
 #include <memory>
@@ -19,6 +18,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/rng.h"
 #include "gossip/testing/sim_cluster.h"
+#include "tests/support/seeds.h"
 
 namespace sotto {
 namespace {
@@ -281,19 +281,13 @@ class ChaosRun {
   std::string violation_;
 };
 
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text != nullptr ? std::stoull(text) : otherwise;
-}
-
 TEST(BusSimulationTest, NothingIsReorderedRepeatedOrLostSilently) {
-  const uint64_t first = NumberFromEnvironment("BUS_SEED", 1);
-  const uint64_t seeds = NumberFromEnvironment("BUS_SEEDS", 200);
+  const SeedRange seeds = SeedsFromEnvironment(200);
   Coverage coverage;
-  for (uint64_t seed = first; seed < first + seeds; ++seed) {
-    ASSERT_EQ(ChaosRun(seed, coverage).Run(), "") << "BUS_SEED=" << seed << " BUS_SEEDS=1";
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
+    ASSERT_EQ(ChaosRun(seed, coverage).Run(), "") << "SIM_SEED=" << seed;
   }
-  if (seeds < 100) return;
+  if (seeds.count < 100) return;
   for (const char* outcome : {"published and received", "back-pressure", "overflow", "sender_gone",
                               "sender_restarted", "late_subscription", "slow_subscriber", "OK",
                               "MEMBER_UNREACHABLE", "MESSAGE_UNCONFIRMED"}) {

@@ -2,7 +2,6 @@
 // fixed ones, and SIM_SEEDS=M runs M seeds from there. SIM_MEMBERS sizes the large cluster.
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <iostream>
 #include <map>
 #include <set>
@@ -17,30 +16,25 @@
 #include "gossip/node/spread_record.h"
 #include "store/files/file_rules.h"
 #include "tests/sim/ca_cluster.h"
+#include "tests/support/seeds.h"
 
 namespace sotto::rotation_sim {
 namespace {
 
-uint64_t Setting(const char* variable, uint64_t otherwise) {
-  const char* const text = std::getenv(variable);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(CaSim, KeepsEveryInvariant) {
-  const uint64_t chosen = Setting("SIM_SEED", 0);
-  const uint64_t first = chosen == 0 ? 1 : chosen;
-  const uint64_t seeds = Setting("SIM_SEEDS", chosen == 0 ? 30 : 1);
+  const SeedRange seeds = SeedsFromEnvironment(30);
   std::map<std::string, uint64_t> counts;
-  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     const RotationSimResult run = RunCaSim(seed);
-    if (seeds == 1) std::cout << run.history;
+    if (seeds.count == 1) std::cout << run.history;
     if (!run.violation.empty()) {
       ADD_FAILURE() << "SIM_SEED=" << seed << " shows the history of: " << run.violation;
     }
-    if ((seed - first) % 100 == 99) std::cout << "done up to seed " << seed << "\n" << std::flush;
+    if ((seed - seeds.first) % 100 == 99)
+      std::cout << "done up to seed " << seed << "\n" << std::flush;
     for (const auto& [kind, count] : run.counts) counts[kind] += count;
   }
-  if (chosen != 0) return;
+  if (seeds.is_chosen) return;
   for (const char* kind :
        {"ca_rotate", "ca_reset", "ca_key_received", "certificate_renewed", "evict", "key_deleted",
         "blocker_named", "partition", "crash_in_step", "lost_power", "clock_jump"}) {
@@ -200,8 +194,8 @@ TEST(CaSim, AResetDuringARetirementNamesTheHostsThatMustRejoin) {
 
 TEST(CaSim, OverlappingCommandsAllRestoreADeletedKey) {
   // In seeds 785 and 845, a "sent" entry replaces the withdrawal that a command has just received.
-  const uint64_t first = Setting("SIM_SEED", 780);
-  for (uint64_t seed = first; seed < first + Setting("SIM_SEEDS", 70); ++seed) {
+  const SeedRange seeds = SeedsFromEnvironment(70, /*default_first=*/780);
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     CaCluster cluster(seed, 3, 3);
     cluster.DeleteKey(cluster.hosts[2]);
     ASSERT_TRUE(cluster.Wait(10'000, [&] { return !cluster.HasKey(cluster.hosts[2]); }));
@@ -398,7 +392,7 @@ TEST(CaSim, AMemberWithADifferentRecordLosesItsEarlierConfirmation) {
 }
 
 TEST(CaSim, ALargeClusterGetsThreeCertificatesASecondDespiteLoss) {
-  ExpectReplacementInTime(Setting("SIM_MEMBERS", 300), 1);
+  ExpectReplacementInTime(NumberFromEnvironment("SIM_MEMBERS", 1).value_or(300), 1);
 }
 
 TEST(CaSim, AReplacementFinishesAlthoughEveryQueryLosesAnswers) { ExpectReplacementInTime(100, 5); }

@@ -4,6 +4,7 @@
 //   explore --scenario=split_2_3 --seed=7 [--nodes=64] [--verbose]
 //   explore --all --seeds=1000 [--first-seed=1]
 //   explore --scenario=join --nodes=1000 --seeds=3
+// SIM_SEED and SIM_SEEDS are the defaults of --seed and --seeds.
 // Exit 0: all passed; 1: one failed; 2: not understood.
 #include <chrono>
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "tests/sim/scenarios.h"
+#include "tests/support/seeds.h"
 
 namespace sotto::sim {
 namespace {
@@ -41,7 +43,7 @@ std::optional<uint64_t> ParseNumber(std::string_view text) {
 bool SetNumber(Arguments& arguments, std::string_view name, uint64_t number) {
   if (name == "--seed" || name == "--first-seed") {
     arguments.first_seed = number;
-  } else if (name == "--seeds") {
+  } else if (name == "--seeds" && number > 0) {
     arguments.seeds = number;
   } else if (name == "--nodes" && number <= 100'000) {
     arguments.nodes = static_cast<uint32_t>(number);
@@ -52,7 +54,8 @@ bool SetNumber(Arguments& arguments, std::string_view name, uint64_t number) {
 }
 
 std::optional<Arguments> Parse(const std::vector<std::string_view>& words) {
-  Arguments arguments;
+  const SeedRange defaults = SeedsFromEnvironment(1);
+  Arguments arguments{.first_seed = defaults.first, .seeds = defaults.count};
   for (size_t i = 0; i < words.size(); ++i) {
     std::string_view name = words[i].substr(0, words[i].find('='));
     if (name == "--all") {

@@ -4,34 +4,29 @@
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <iostream>
+
+#include "tests/support/seeds.h"
 
 namespace sotto {
 namespace {
 
-uint64_t NumberFrom(const char* variable, uint64_t otherwise) {
-  const char* const text = std::getenv(variable);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(RotationSim, KeepsEveryInvariant) {
-  const uint64_t chosen = NumberFrom("SIM_SEED", 0);
-  const uint64_t first = chosen == 0 ? 1 : chosen;
-  const uint64_t seeds = NumberFrom("SIM_SEEDS", chosen == 0 ? 4 * kRotationSimVariants : 1);
+  const SeedRange seeds = SeedsFromEnvironment(4 * kRotationSimVariants);
   std::map<std::string, uint64_t> counts;
-  for (uint64_t seed = first; seed < first + seeds; ++seed) {
+  for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     const RotationSimResult run = RunRotationSim(seed);
-    if (seeds == 1) std::cout << run.history;
+    if (seeds.count == 1) std::cout << run.history;
     if (!run.violation.empty()) {
       ADD_FAILURE() << "SIM_SEED=" << seed << " shows the history of: " << run.violation;
     }
-    if ((seed - first) % 100 == 99) std::cout << "done up to seed " << seed << "\n" << std::flush;
+    if ((seed - seeds.first) % 100 == 99)
+      std::cout << "done up to seed " << seed << "\n" << std::flush;
     for (const auto& [kind, count] : run.counts) counts[kind] += count;
   }
   for (const auto& [kind, count] : counts) std::cout << kind << "=" << count << " ";
   std::cout << "\n";
-  if (chosen != 0) return;
+  if (seeds.is_chosen) return;
   // A run in which nothing happened would prove nothing.
   for (const char* kind : {"evict",
                            "evict_with_access",

@@ -3,12 +3,12 @@
 #include "tests/sim/scenarios.h"
 
 #include <cstdint>
-#include <cstdlib>
 #include <string>
 #include <tuple>
 #include <vector>
 
 #include "gtest/gtest.h"
+#include "tests/support/seeds.h"
 
 namespace sotto::sim {
 namespace {
@@ -21,20 +21,13 @@ struct Run {
   uint64_t seed;
 };
 
-uint64_t NumberFrom(const char* variable, uint64_t otherwise) {
-  const char* text = std::getenv(variable);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 std::vector<Run> DefaultRuns() {
-  const uint64_t first = NumberFrom("SIM_SEED", 0);
-  const uint64_t count = NumberFrom("SIM_SEEDS", 1);
   std::vector<Run> runs;
   for (const Scenario& scenario : AllScenarios()) {
     const uint64_t fixed = scenario.nodes >= 32 ? kLargeSeeds : kSmallSeeds;
-    const uint64_t seeds = first == 0 ? fixed : count;
-    for (uint64_t i = 0; i < seeds; ++i) {
-      runs.push_back({scenario, first == 0 ? i + 1 : first + i});
+    const SeedRange seeds = SeedsFromEnvironment(fixed);
+    for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
+      runs.push_back({scenario, seed});
     }
   }
   return runs;

@@ -20,6 +20,7 @@
 #include "store/tables/key_table.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/status_matchers.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -554,11 +555,9 @@ TEST_F(KeyTableConformance, AKilledStepLeavesNothing) {
   }
   ASSERT_GT(child, 0);
   int code = 0;
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(500);
-  while (std::chrono::steady_clock::now() < deadline) {
-    ASSERT_EQ(waitpid(child, &code, WNOHANG), 0) << "it did not wait for the row";
-    std::this_thread::yield();
-  }
+  ASSERT_FALSE(Eventually([&] { return waitpid(child, &code, WNOHANG) != 0; },
+                          std::chrono::milliseconds(500)))
+      << "it did not wait for the row";
   kill(child, SIGKILL);
   ASSERT_EQ(waitpid(child, &code, 0), child);
   Store().Unlock(*holder);

@@ -24,6 +24,7 @@
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -227,9 +228,7 @@ TEST(ServerConformance, ARestartInMidRunIsSurvived) {
     }
   });
   const auto await_rows = [&](int count) {
-    const auto deadline = steady_clock::now() + seconds(60);
-    while (rows < count && steady_clock::now() < deadline) std::this_thread::yield();
-    ASSERT_GE(rows, count);
+    ASSERT_TRUE(Eventually([&] { return rows >= count; }, seconds(60))) << rows;
   };
   await_rows(5);
   Server().Stop();
@@ -331,10 +330,7 @@ TEST(ServerConformance, ASlowStatementEndsOnTheServerToo) {
       IsMysql() ? "SELECT count(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SL%'"
                 : "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE "
                   "'SELECT pg_sl%'";
-  while (session->Run(running) != "0" && steady_clock::now() < start + seconds(20)) {
-    std::this_thread::sleep_for(milliseconds(20));
-  }
-  EXPECT_EQ(session->Run(running), "0");
+  EXPECT_TRUE(Eventually([&] { return session->Run(running) == "0"; }, seconds(15)));
   SOTTO_EXPECT_OK(base->Transact(SqlMode::kRead, [](SqlTransaction& transaction) {
     return transaction.Run("SELECT 1").status();
   }));

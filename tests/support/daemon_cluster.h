@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/lab.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 
@@ -115,19 +116,21 @@ class DaemonTest : public ::testing::Test {
   // `since` is from before the fault.
   bool WaitDead(const std::vector<int>& observers, int victim, const std::vector<int64_t>& since,
                 Millis limit) const {
-    return lab_->WaitUntil(limit, [&] {
-      const std::vector<std::string> said = Said("died", since);
-      return std::all_of(observers.begin(), observers.end(), [&](int observer) {
-        const std::string event = absl::StrCat(lab_->name(observer), ":", lab_->name(victim));
-        return lab_->StatesAt(observer)[lab_->name(victim)] == "dead" &&
-               std::find(said.begin(), said.end(), event) != said.end();
-      });
-    });
+    return Eventually(
+        [&] {
+          const std::vector<std::string> said = Said("died", since);
+          return std::all_of(observers.begin(), observers.end(), [&](int observer) {
+            const std::string event = absl::StrCat(lab_->name(observer), ":", lab_->name(victim));
+            return lab_->StatesAt(observer)[lab_->name(victim)] == "dead" &&
+                   std::find(said.begin(), said.end(), event) != said.end();
+          });
+        },
+        limit);
   }
 
   // Holds for all of `duration`, or fails at once.
   bool Holds(Millis duration, const std::function<bool()>& condition) const {
-    return !lab_->WaitUntil(duration, [&] { return !condition(); });
+    return !Eventually([&] { return !condition(); }, duration);
   }
 
   // After a fault has ended: for a while nobody is called dead, and then all see all. A suspicion

@@ -11,17 +11,16 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
-#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
 
-using std::chrono::milliseconds;
 using std::chrono::seconds;
 
 constexpr seconds kStartTime{60};
@@ -124,11 +123,10 @@ void DatabaseServer::Demote() const {
   }
   Session("")->Run("ALTER SYSTEM SET default_transaction_read_only = on");
   Session("")->Run("SELECT pg_reload_conf()");
-  const auto deadline = std::chrono::steady_clock::now() + kStartTime;
-  while (Session("")->Run("SHOW default_transaction_read_only") != "on") {
-    if (std::chrono::steady_clock::now() > deadline) Fail("it stays writable");
-    std::this_thread::sleep_for(milliseconds(20));
-  }
+  const auto is_read_only = [&] {
+    return Session("")->Run("SHOW default_transaction_read_only") == "on";
+  };
+  if (!Eventually(is_read_only, kStartTime)) Fail("it stays writable");
 }
 
 void DatabaseServer::SetOwnerPassword(const std::string& password) const {
@@ -149,12 +147,12 @@ void DatabaseServer::Start() {
   auto started = ChildProcess::Start(AsServer(argv, folder_.File("log")));
   SOTTO_CHECK(started.ok());
   process_ = *std::move(started);
-  const auto deadline = std::chrono::steady_clock::now() + kStartTime;
-  while (!IsReady()) {
+  const auto is_ready = [&] {
+    if (IsReady()) return true;
     if (!process_->Running()) Fail("it ended at its start");
-    if (std::chrono::steady_clock::now() > deadline) Fail("it does not answer");
-    std::this_thread::sleep_for(milliseconds(20));
-  }
+    return false;
+  };
+  if (!Eventually(is_ready, kStartTime)) Fail("it does not answer");
 }
 
 void DatabaseServer::GiveToServer(const std::string& path) {

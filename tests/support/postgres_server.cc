@@ -7,13 +7,13 @@
 #include <fstream>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "tests/support/database_server.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -120,11 +120,10 @@ class PostgresServer : public DatabaseServer {
     session->Run(absl::StrCat("ALTER SYSTEM SET ssl = ", offered ? "on" : "off"));
     session->Run("SELECT pg_reload_conf()");
     // A new session is one of the new settings.
-    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-    while (Session("")->Run("SHOW ssl") != (offered ? "on" : "off")) {
-      SOTTO_CHECK(std::chrono::steady_clock::now() < deadline);
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
+    const auto is_applied = [&] {
+      return Session("")->Run("SHOW ssl") == (offered ? "on" : "off");
+    };
+    SOTTO_CHECK(Eventually(is_applied, std::chrono::seconds(20)));
   }
 
   void EndSessions() override {

@@ -14,7 +14,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -23,6 +22,7 @@
 #include "gossip/base/check.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 
@@ -53,10 +53,7 @@ std::vector<std::string> CasesToRun() {
 
 void AwaitSetUpOfAll(const std::filesystem::path& starting, const std::string& name) {
   std::filesystem::remove(starting / name);
-  const Clock::time_point end = Clock::now() + kSetUpLimit;
-  while (!std::filesystem::is_empty(starting) && Clock::now() < end) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
-  }
+  Eventually([&] { return std::filesystem::is_empty(starting); }, kSetUpLimit);
 }
 
 // All cases of this program that the filter lets through, each in its process.

@@ -124,7 +124,7 @@ class UnixHttp {
   bool ReadMore(std::chrono::steady_clock::time_point deadline) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(
         deadline - std::chrono::steady_clock::now());
-    if (left.count() <= 0 || ended_) return false;
+    if (left.count() <= 0 || ended_ || !connected()) return false;
     pollfd poller{fd_, POLLIN, 0};
     if (poll(&poller, 1, static_cast<int>(left.count())) <= 0) return false;
     char buffer[4096];

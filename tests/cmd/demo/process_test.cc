@@ -15,6 +15,7 @@
 
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -27,15 +28,6 @@ ChildProcess::Options Shell(const std::string& script, const std::string& output
   options.argv = {"/bin/sh", "-c", script};
   options.output = output;
   return options;
-}
-
-bool WaitUntil(milliseconds limit, const std::function<bool()>& condition) {
-  const auto deadline = std::chrono::steady_clock::now() + limit;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() >= deadline) return false;
-    poll(nullptr, 0, 5);
-  }
-  return true;
 }
 
 // A process that nobody has reaped yet is gone for our purpose.
@@ -126,7 +118,7 @@ TEST(ChildProcess, DiesWhenWeAreKilled) {
     return keep->pid();
   });
   ASSERT_GT(pid, 0);
-  EXPECT_TRUE(WaitUntil(milliseconds(5000), [pid] { return IsGone(pid); }));
+  EXPECT_TRUE(Eventually([pid] { return IsGone(pid); }, milliseconds(5000)));
 }
 
 TEST(FolderGuard, RemovesTheFolderAtItsEnd) {
@@ -157,7 +149,7 @@ TEST(FolderGuard, RemovesTheFolderWhenWeAreKilled) {
     keep = std::make_unique<FolderGuard>(inner);
     return getpid();
   });
-  EXPECT_TRUE(WaitUntil(milliseconds(5000), [&] { return !fs::exists(inner); }));
+  EXPECT_TRUE(Eventually([&] { return !fs::exists(inner); }, milliseconds(5000)));
 }
 
 }  // namespace

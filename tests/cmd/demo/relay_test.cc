@@ -14,6 +14,8 @@
 #include <set>
 #include <string>
 
+#include "tests/support/wait.h"
+
 namespace sotto {
 namespace {
 
@@ -207,10 +209,7 @@ TEST_F(RelayDatagrams, ReordersWithoutLosing) {
 TEST_F(RelayDatagrams, ACutSwallowsWhatIsOnItsWay) {
   relay_.SetFaults(0, 1, {.delay_min = milliseconds(100), .delay_max = milliseconds(100)});
   a_.SendTo(at_b_, "under way");
-  const auto deadline = steady_clock::now() + kSoon;
-  while (relay_.Counters(0, 1).datagrams_in == 0 && steady_clock::now() < deadline) {
-    poll(nullptr, 0, 1);
-  }
+  ASSERT_TRUE(Eventually([&] { return relay_.Counters(0, 1).datagrams_in > 0; }, kSoon));
   relay_.CutOneWay(0, 1);
   EXPECT_EQ(b_.Receive(milliseconds(300)), std::nullopt);
 }

@@ -13,6 +13,7 @@
 #include "tests/cmd/sotto/fake_daemon.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/status_matchers.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -68,8 +69,8 @@ class ServiceDaemons : public DaemonTest {
     return RunAt(lab_->File(node, "admin.sock"), words, options);
   }
   bool Shows(int node, const Words& words, const std::string& text) {
-    return lab_->WaitUntil(Seconds(60),
-                           [&] { return Sotto(node, words).out.find(text) != std::string::npos; });
+    return Eventually([&] { return Sotto(node, words).out.find(text) != std::string::npos; },
+                      Seconds(60));
   }
   void ExpectRefusal(const Words& words, const std::string& code) {
     const testing::RunResult result = Sotto(0, words);

@@ -14,6 +14,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -278,11 +279,8 @@ TEST_F(ConsulApi, AClientThatDisconnectsFreesItsPlace) {
   EXPECT_THAT(Get(path).body, HasSubstr("API_BUSY"));
   EXPECT_EQ(Get("catalog/services").status, 200);
   clients_.clear();
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  while (Get(path + "&wait=1ms").status != 200) {
-    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-    poll(nullptr, 0, 20);
-  }
+  ASSERT_TRUE(
+      Eventually([&] { return Get(path + "&wait=1ms").status == 200; }, std::chrono::seconds(20)));
   UnixHttp& open = Begin(path);
   server_.reset();
   EXPECT_TRUE(open.WaitForEnd());

@@ -632,7 +632,10 @@ TEST(DocumentFile, LeavesAnUnreadableFileAloneAndRefusesWrites) {
   EXPECT_FALSE(std::filesystem::exists(dir.File("document.corrupt")));
   std::vector<HealthNote> notes;
   file.AddNotes(&notes);
-  EXPECT_EQ(notes.size(), 1u);
+  ASSERT_EQ(notes.size(), 1u);
+  EXPECT_EQ(notes[0].code, "STATE_FILE_DAMAGED");
+  EXPECT_EQ(notes[0].level, NoteLevel::kYellow);
+  EXPECT_THAT(notes[0].text, ::testing::HasSubstr("The node runs without this file"));
 }
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -419,12 +420,8 @@ TEST_F(AdminServerTest, IdleConnectionsShutNobodyOut) {
   const UnixHttp silent(path_);
   UnixHttp spoken(path_);
   EXPECT_EQ(spoken.Get("/v1/version").status, 200);
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  int status = 0;
-  while (status != 200 && std::chrono::steady_clock::now() < deadline) {
-    status = UnixHttp(path_).Get("/v1/version").status;
-  }
-  EXPECT_EQ(status, 200);
+  EXPECT_TRUE(Eventually([&] { return UnixHttp(path_).Get("/v1/version").status == 200; },
+                         std::chrono::seconds(20)));
 }
 
 TEST_F(AdminServerTest, WhereAllAreBusyANewOneHearsSo) {
@@ -624,14 +621,13 @@ TEST_F(AdminServerTest, StreamsLeaveRoomForCommands) {
   EXPECT_EQ(http.Get("/v1/version").status, 200);
   // A reader that goes makes room.
   first.reset();
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(20);
-  bool streaming = false;
-  while (!streaming && std::chrono::steady_clock::now() < deadline) {
-    UnixHttp next(path_);
-    next.Send("GET /v1/stream HTTP/1.1\r\nHost: s\r\n\r\n");
-    streaming = next.WaitFor("\r\n\r\n") && next.input().starts_with("HTTP/1.1 200");
-  }
-  EXPECT_TRUE(streaming);
+  EXPECT_TRUE(Eventually(
+      [&] {
+        UnixHttp next(path_);
+        next.Send("GET /v1/stream HTTP/1.1\r\nHost: s\r\n\r\n");
+        return next.WaitFor("\r\n\r\n") && next.input().starts_with("HTTP/1.1 200");
+      },
+      std::chrono::seconds(20)));
 }
 
 // ---- who may ------------------------------------------------------------------------------------

@@ -32,6 +32,7 @@
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -58,19 +59,6 @@ bool IsRunning(const std::string& pid_text) {
   const std::string stat = ReadFile("/proc/" + std::to_string(pid) + "/stat");
   const size_t end = stat.rfind(')');
   return end != std::string::npos && stat[end + 2] != 'Z';
-}
-
-// Waits on a named pipe or for a file by looking; false after 20 s.
-bool WaitFor(const std::function<bool()>& condition) {
-  std::mutex mutex;
-  std::condition_variable never;
-  std::unique_lock lock(mutex);
-  const auto deadline = Clock::now() + seconds(20);
-  while (!condition()) {
-    if (Clock::now() > deadline) return false;
-    never.wait_for(lock, milliseconds(5));
-  }
-  return true;
 }
 
 class HandlerTest : public testing::Test {
@@ -190,7 +178,7 @@ TEST_F(HandlerTest, AtItsLimitTheWholeGroupEnds) {
   const auto lines = LinesOf(ReadFile(pids));
   ASSERT_EQ(lines.size(), 2u);
   for (const std::string& pid : lines) {
-    EXPECT_TRUE(WaitFor([&] { return !IsRunning(pid); })) << pid;
+    EXPECT_TRUE(Eventually([&] { return !IsRunning(pid); }, seconds(20))) << pid;
   }
 }
 
@@ -209,13 +197,13 @@ TEST_F(HandlerTest, WhatItLeavesBehindEndsWithIt) {
   const auto begin = Clock::now();
   SOTTO_EXPECT_OK(RunProgram(Of("sleep 1000 & echo $! > " + pids), stop_).status);
   EXPECT_LT(Clock::now() - begin, seconds(15));
-  EXPECT_TRUE(WaitFor([&] { return !IsRunning(ReadFile(pids)); }));
+  EXPECT_TRUE(Eventually([&] { return !IsRunning(ReadFile(pids)); }, seconds(20)));
 }
 
 TEST_F(HandlerTest, AStopEndsItAtOnce) {
   const std::string started = dir_.File("started");
   std::thread stopper([&] {
-    EXPECT_TRUE(WaitFor([&] { return !ReadFile(started).empty(); }));
+    EXPECT_TRUE(Eventually([&] { return !ReadFile(started).empty(); }, seconds(20)));
     stop_.Stop();
   });
   EXPECT_THAT(RunProgram(Of("echo yes > " + started + "; sleep 1000"), stop_).status,
@@ -232,11 +220,11 @@ TEST_F(HandlerTest, ItDiesWithItsParent) {
     RunProgram(run, stop);
     _exit(0);
   }
-  ASSERT_TRUE(WaitFor([&] { return ReadFile(pid_file).ends_with("\n"); }));
+  ASSERT_TRUE(Eventually([&] { return ReadFile(pid_file).ends_with("\n"); }, seconds(20)));
   EXPECT_TRUE(IsRunning(ReadFile(pid_file)));
   ASSERT_EQ(kill(daemon, SIGKILL), 0);
   waitpid(daemon, nullptr, 0);
-  EXPECT_TRUE(WaitFor([&] { return !IsRunning(ReadFile(pid_file)); }));
+  EXPECT_TRUE(Eventually([&] { return !IsRunning(ReadFile(pid_file)); }, seconds(20)));
 }
 
 TEST_F(HandlerTest, SigpipeWorksInItAsUsual) {
@@ -284,11 +272,13 @@ class RunnerTest : public HandlerTest {
   }
 
   bool WaitForRuns(uint64_t runs) {
-    return WaitFor([&] {
-      uint64_t all = 0;
-      for (const HandlerStats& stats : runner_->Stats()) all += stats.runs;
-      return all >= runs;
-    });
+    return Eventually(
+        [&] {
+          uint64_t all = 0;
+          for (const HandlerStats& stats : runner_->Stats()) all += stats.runs;
+          return all >= runs;
+        },
+        seconds(20));
   }
 
   std::string Log() {
@@ -357,14 +347,15 @@ TEST_F(RunnerTest, WhatWaitsIsBoundedAndTheRestIsCounted) {
   slow.queue = 2;
   Start({slow, Config({"member_died"}, "quick", "true")});
   Died("m0");
-  ASSERT_TRUE(WaitFor([&] { return runner_->Stats()[0].waiting == 0; }));  // it runs
+  ASSERT_TRUE(
+      Eventually([&] { return runner_->Stats()[0].waiting == 0; }, seconds(20)));  // it runs
   for (int i = 1; i <= 5; ++i) Died("m" + std::to_string(i));
   EXPECT_EQ(runner_->Stats()[0].dropped, 3u);
   EXPECT_EQ(runner_->Stats()[0].waiting, 2u);
-  EXPECT_TRUE(WaitFor([&] { return runner_->Stats()[1].runs == 6; }))
+  EXPECT_TRUE(Eventually([&] { return runner_->Stats()[1].runs == 6; }, seconds(20)))
       << "a slow one holds up no other";
   std::ofstream(gate).flush();
-  ASSERT_TRUE(WaitFor([&] { return runner_->Stats()[0].runs == 3; }));
+  ASSERT_TRUE(Eventually([&] { return runner_->Stats()[0].runs == 3; }, seconds(20)));
   EXPECT_EQ(Out(), "m0\nm1\nm2\n");
   EXPECT_THAT(Log(), HasSubstr("code=HANDLER_QUEUE_FULL"));
 }
@@ -379,7 +370,7 @@ TEST_F(RunnerTest, ABatchTakesNeighboursOfOneKind) {
   handler.batch = true;
   Start({handler});
   Died("m0");
-  ASSERT_TRUE(WaitFor([&] { return runner_->Stats()[0].waiting == 0; }));
+  ASSERT_TRUE(Eventually([&] { return runner_->Stats()[0].waiting == 0; }, seconds(20)));
   for (int i = 1; i <= 3; ++i) Died("m" + std::to_string(i));
   runner_->OnUserEvent({"gw-2", "deploy", "", 1, false});
   runner_->OnUserEvent({"gw-2", "deploy", "", 2, false});
@@ -402,10 +393,12 @@ TEST_F(RunnerTest, AQueryIsAnsweredByTheOutput) {
   EXPECT_TRUE(
       runner_->OnQuery({"gw-2", "load", "now?", 1, false}, Clock::time_point::max(), answer));
   EXPECT_FALSE(runner_->OnQuery({"gw-2", "disk", "", 1, false}, Clock::time_point::max(), answer));
-  ASSERT_TRUE(WaitFor([&] {
-    std::lock_guard lock(mutex);
-    return !answers.empty();
-  }));
+  ASSERT_TRUE(Eventually(
+      [&] {
+        std::lock_guard lock(mutex);
+        return !answers.empty();
+      },
+      seconds(20)));
   EXPECT_THAT(answers, ElementsAre("load from gw-2: now?\n"));
   EXPECT_EQ(ReadFile(dir_.File("wrong")), "") << "* does not mean queries";
 }
@@ -437,8 +430,8 @@ TEST_F(RunnerTest, AChangeOfHandlersLeavesTheOthersAlone) {
   const std::string pid = dir_.File("pid");
   Start({stays, Config({"*"}, "goes", "echo $$ > " + pid + "; exec sleep 1000")});
   Died("gw-3");
-  ASSERT_TRUE(WaitFor([&] { return ReadFile(pid).ends_with("\n"); }));
-  ASSERT_TRUE(WaitFor([&] { return runner_->Stats()[0].runs == 1; }));
+  ASSERT_TRUE(Eventually([&] { return ReadFile(pid).ends_with("\n"); }, seconds(20)));
+  ASSERT_TRUE(Eventually([&] { return runner_->Stats()[0].runs == 1; }, seconds(20)));
   const std::vector<HandlerStats> before = runner_->Stats();
   runner_->Replace({Config({"*"}, "new", "true"), stays});
   EXPECT_FALSE(IsRunning(ReadFile(pid)));
@@ -467,7 +460,7 @@ TEST_F(RunnerTest, TheEndOfTheDaemonIsTheEndOfItsPrograms) {
   Start({Config({"*"}, "h", "echo $$ > " + pid + "; exec sleep 1000")});
   Died("gw-3");
   Died("gw-4");
-  ASSERT_TRUE(WaitFor([&] { return ReadFile(pid).ends_with("\n"); }));
+  ASSERT_TRUE(Eventually([&] { return ReadFile(pid).ends_with("\n"); }, seconds(20)));
   const auto begin = Clock::now();
   runner_.reset();
   EXPECT_LT(Clock::now() - begin, seconds(10));
@@ -531,7 +524,7 @@ TEST(ReversePing, DoesNotBlockTheThreadOfCallbacks) {
   EXPECT_EQ(ask("gw-2", "1"), "pending");
   EXPECT_EQ(ask("gw-3", "1"), "");
   may_end.set_value();
-  EXPECT_TRUE(WaitFor([&] { return ask("gw-2", "1") != "pending"; }));
+  EXPECT_TRUE(Eventually([&] { return ask("gw-2", "1") != "pending"; }, seconds(20)));
   EXPECT_EQ(ask("gw-2", "1"), "7 -");
   EXPECT_EQ(ask("gw-2", "2"), "pending");
 }

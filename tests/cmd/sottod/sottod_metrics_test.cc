@@ -1,57 +1,20 @@
-// Checks the Prometheus metrics with promtool, which is in Debian's prometheus package.
+// Tests the Prometheus metrics. The cases that need promtool are in promtool_test.cc.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
-#include <unistd.h>
 
-#include <array>
-#include <cstdio>
-#include <fstream>
-#include <regex>
 #include <set>
 #include <string>
 
 #include "cmd/sottod/admin/metrics.h"
 #include "tests/cmd/sottod/fake_backend.h"
+#include "tests/cmd/sottod/matched_names.h"
 #include "tests/support/read_file.h"
-#include "tests/support/temp_dir.h"
 
 namespace sotto {
 namespace {
 
 using ::testing::HasSubstr;
 using ::testing::Not;
-
-// Returns the output of `command`, followed by its exit code.
-std::string OutputOf(const std::string& command) {
-  FILE* const pipe = popen((command + " 2>&1; echo exit $?").c_str(), "r");
-  std::string out;
-  std::array<char, 4096> buffer{};
-  while (const size_t n = fread(buffer.data(), 1, buffer.size(), pipe))
-    out.append(buffer.data(), n);
-  pclose(pipe);
-  return out;
-}
-
-void NeedPromtool() {
-  ASSERT_EQ(access("/usr/bin/promtool", X_OK), 0)
-      << "this test needs Debian's package prometheus: tools/setup check";
-}
-
-std::set<std::string> Names(const std::string& text, const std::string& pattern) {
-  std::set<std::string> names;
-  const std::regex regex(pattern);
-  for (std::sregex_iterator it(text.begin(), text.end(), regex), end; it != end; ++it) {
-    names.insert((*it)[1]);
-  }
-  return names;
-}
-
-TEST(Metrics, PassPromtoolCheck) {
-  NeedPromtool();
-  const TempDir folder;
-  std::ofstream(folder.File("metrics")) << MetricsText(MakeSnapshot());
-  EXPECT_EQ(OutputOf("promtool check metrics <" + folder.File("metrics")), "exit 0\n");
-}
 
 // A rate needs an initial value, and an alert needs an existing series.
 TEST(Metrics, EverySeriesExistsFromTheStart) {
@@ -65,7 +28,7 @@ TEST(Metrics, EverySeriesExistsFromTheStart) {
   busy.handlers = MakeSnapshot().handlers;
   const std::string text = MetricsText(fresh);
   const std::string series = "\n(sotto_[^ ]+) ";
-  EXPECT_EQ(Names(text, series), Names(MetricsText(busy), series));
+  EXPECT_EQ(MatchedNames(text, series), MatchedNames(MetricsText(busy), series));
   for (const char* line :
        {"sotto_frames_dropped_total{reason=\"bad_tag\"} 0", "sotto_members{state=\"dead\"} 0",
         "sotto_member_changes_total{to=\"died\"} 0", "sotto_probes_total{result=\"failed\"} 0",
@@ -82,7 +45,7 @@ TEST(Metrics, OnlyAHeldLockHasAHolder) {
   const std::string text = MetricsText(s);
   EXPECT_THAT(text, HasSubstr("\nsotto_lock_held{lock=\"job\"} 0\n"));
   EXPECT_THAT(text, HasSubstr("\nsotto_lock_expiries_total{lock=\"job\"} 2\n"));
-  EXPECT_THAT(Names(text, "\nsotto_lock_acquired_timestamp_seconds(.*)"),
+  EXPECT_THAT(MatchedNames(text, "\nsotto_lock_acquired_timestamp_seconds(.*)"),
               testing::ElementsAre("{lock=\"vip\",member=\"gw-2\"} 5"));
 }
 
@@ -124,7 +87,8 @@ TEST(Metrics, TheSeriesLimitDropsTheMembersThatLeftFirst) {
                                         view.now - Duration::Seconds(static_cast<int64_t>(i))));
     }
   }));
-  EXPECT_EQ(Names(text, "\nsotto_member_state\\{member=\"([^\"]+)\"").size(), kMemberSeriesMax);
+  EXPECT_EQ(MatchedNames(text, "\nsotto_member_state\\{member=\"([^\"]+)\"").size(),
+            kMemberSeriesMax);
   for (const char* stays : {"gw-1", "gw-2", "gw-3", "a-0", "a-196"}) {
     EXPECT_THAT(text, HasSubstr("member=\"" + std::string(stays) + "\"")) << stays;
   }
@@ -152,30 +116,17 @@ TEST(Metrics, CaExpiryIsTheEarliestInTheNodesChain) {
               HasSubstr("\nsotto_cert_expiry_timestamp_seconds{cert=\"ca\"} 4000000000\n"));
 }
 
-TEST(Monitoring, EachAlertHasAFiringTestAndANonFiringTest) {
-  NeedPromtool();
-  const std::string folder = "cmd/sottod/monitoring/";
-  const std::string told = OutputOf("cd " + folder + " && promtool test rules alerts_test.yml");
-  EXPECT_THAT(told, HasSubstr("SUCCESS"));
-  EXPECT_THAT(told, HasSubstr("exit 0")) << told;
-  const std::string tests = ReadFile(folder + "alerts_test.yml");
-  const auto alerts = Names(ReadFile(folder + "alerts.yml"), "alert: (\\w+)");
-  EXPECT_GE(alerts.size(), 11u);
-  EXPECT_EQ(alerts, Names(tests, "alertname: (\\w+)\n\\s+exp_alerts:\n"));
-  EXPECT_EQ(alerts, Names(tests, "alertname: (\\w+), exp_alerts: \\[\\]"));
-}
-
 // The alerts and the dashboard use only existing metrics, and the docs list every metric family.
 TEST(Monitoring, AlertsDashboardAndDocsMatchTheMetricFamilies) {
   std::set<std::string> families;
   for (const auto& family : MetricFamilies(MakeSnapshot())) families.insert(family.name);
   const std::string folder = "cmd/sottod/monitoring/";
   for (const std::string& file : {folder + "alerts.yml", folder + "grafana.json"}) {
-    const auto used = Names(ReadFile(file), "\\b(sotto_\\w+?)(?:_bucket|_count|_sum)?\\b");
+    const auto used = MatchedNames(ReadFile(file), "\\b(sotto_\\w+?)(?:_bucket|_count|_sum)?\\b");
     EXPECT_GE(used.size(), 8u) << file;
     for (const std::string& name : used) EXPECT_TRUE(families.contains(name)) << file << name;
   }
-  EXPECT_EQ(families, Names(ReadFile("docs/monitoring.md"), "\n\\| `(sotto_\\w+)"));
+  EXPECT_EQ(families, MatchedNames(ReadFile("docs/monitoring.md"), "\n\\| `(sotto_\\w+)"));
 }
 
 }  // namespace

@@ -20,6 +20,7 @@
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -136,12 +137,8 @@ TEST_F(MonitorTest, UnfinishedRequestsDoNotBlockOtherClientsForLong) {
     slow.push_back(std::make_unique<UnixHttp>("127.0.0.1", port_));
     slow.back()->Send("GET /metrics HTTP/1.1\r\nHos");
   }
-  const auto deadline = std::chrono::steady_clock::now() + HttpLimits().deadline / 2;
-  int status = 0;
-  while (status != 200 && std::chrono::steady_clock::now() < deadline) {
-    status = Ask("GET /livez").status;
-  }
-  EXPECT_EQ(status, 200);
+  EXPECT_TRUE(
+      Eventually([&] { return Ask("GET /livez").status == 200; }, HttpLimits().deadline / 2));
 }
 
 TEST_F(MonitorTest, HandlerCountersSurviveTheHandlersRemoval) {

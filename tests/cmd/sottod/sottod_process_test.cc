@@ -16,7 +16,6 @@
 #include <map>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "store/files/file_rules.h"
@@ -26,6 +25,7 @@
 #include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"
 #include "tests/support/unix_http.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -72,27 +72,16 @@ class Process {
 
   // -1 if it did not end in time, 128 + n if a signal ended it.
   int WaitForExit() {
-    const auto deadline = std::chrono::steady_clock::now() + kPatience;
-    while (std::chrono::steady_clock::now() < deadline) {
-      int status = 0;
-      if (waitpid(pid_, &status, WNOHANG) == pid_) {
-        pid_ = -1;
-        return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-      }
-      std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    }
-    return -1;
+    int status = 0;
+    if (!Eventually([&] { return waitpid(pid_, &status, WNOHANG) == pid_; }, kPatience)) return -1;
+    pid_ = -1;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
   }
 
   std::string Output() const { return ReadFile(log_); }
 
   bool WaitForOutput(const std::string& text) const {
-    const auto deadline = std::chrono::steady_clock::now() + kPatience;
-    while (Output().find(text) == std::string::npos) {
-      if (std::chrono::steady_clock::now() > deadline) return false;
-      std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    }
-    return true;
+    return Eventually([&] { return Output().find(text) != std::string::npos; }, kPatience);
   }
 
  private:
@@ -246,11 +235,8 @@ TEST_F(SottodTest, WhoDoesNotListenHoldsUpNeitherTheNodeNorItsEnd) {
   ASSERT_EQ(bind(listener, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
 
   Process node({"--config", config_}, folder_.File("log"), pipe_ends[1], manager);
-  const auto deadline = std::chrono::steady_clock::now() + kPatience;
-  while (UnixHttp(socket_).Get("/v1/version").status != 200) {
-    ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
+  ASSERT_TRUE(
+      Eventually([&] { return UnixHttp(socket_).Get("/v1/version").status == 200; }, kPatience));
   // Each tells the log once and the manager twice, whose socket holds some ten messages.
   for (int i = 0; i < 20; ++i) {
     EXPECT_EQ(UnixHttp(socket_).Post("/v1/reload", "").status, 200);
@@ -435,11 +421,8 @@ TEST_F(SottodTest, ErrorsReachTheJournalWithTheirPriority) {
            {"log.format=json", "<3>{"}, {"log.file=" + folder_.File("file"), "<3>error reload_"}}) {
     WriteConfig("a");
     const Process node({"--config", config_, "--set", setting}, journal, -1, "", variables);
-    const auto deadline = std::chrono::steady_clock::now() + kPatience;
-    while (UnixHttp(socket_).Get("/v1/version").status != 200) {
-      ASSERT_LT(std::chrono::steady_clock::now(), deadline);
-      std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    }
+    ASSERT_TRUE(
+        Eventually([&] { return UnixHttp(socket_).Get("/v1/version").status == 200; }, kPatience));
     Write("sottod.toml", "[");
     node.Signal(SIGHUP);
     EXPECT_TRUE(node.WaitForOutput(start)) << node.Output();

@@ -10,8 +10,9 @@
 #include <functional>
 #include <future>
 #include <string>
-#include <thread>
 #include <vector>
+
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -29,14 +30,6 @@ size_t ThreadsNamed(const std::string& wanted) {
   return count;
 }
 
-bool Eventually(const std::function<bool()>& holds) {
-  const auto end = std::chrono::steady_clock::now() + seconds(60);
-  while (!holds() && std::chrono::steady_clock::now() < end) {
-    std::this_thread::sleep_for(milliseconds(1));
-  }
-  return holds();
-}
-
 TEST(WorkerPool, HasNoThreadWithoutWork) {
   WorkerPool pool("pool-idle", 4, milliseconds(1));
   EXPECT_EQ(ThreadsNamed("pool-idle"), 0u);
@@ -44,7 +37,7 @@ TEST(WorkerPool, HasNoThreadWithoutWork) {
     std::promise<size_t> named;
     ASSERT_TRUE(pool.Post([&named] { named.set_value(ThreadsNamed("pool-idle")); }));
     EXPECT_EQ(named.get_future().get(), 1u);
-    EXPECT_TRUE(Eventually([] { return ThreadsNamed("pool-idle") == 0; }));
+    EXPECT_TRUE(Eventually([] { return ThreadsNamed("pool-idle") == 0; }, seconds(60)));
   }
 }
 
@@ -60,7 +53,7 @@ TEST(WorkerPool, LimitsConcurrencyAndQueuesTheRest) {
       ++done;
     }));
   }
-  EXPECT_TRUE(Eventually([&] { return begun == 2; }));
+  EXPECT_TRUE(Eventually([&] { return begun == 2; }, seconds(60)));
   EXPECT_EQ(ThreadsNamed("pool-busy"), 2u);
   release.set_value();
   pool.Join();

@@ -26,6 +26,7 @@
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -58,7 +59,19 @@ class StubbornCourier final : public CertificateCourier {
   std::vector<std::string> brought_;
 };
 
-// Runs the rounds that are due, as a daemon does.
+// A real node's environment, with a monotonic clock that the test advances.
+class VirtualClockEnv final : public NodeEnv {
+ public:
+  using NodeEnv::NodeEnv;
+  Instant Now() const override { return now_; }
+  void Advance(Duration time) { now_ = now_ + time; }
+
+ private:
+  Instant now_;
+};
+
+// Runs the rounds that are due, as a daemon does. Each tick is one virtual second. The real pause
+// between ticks keeps the rounds within the node's rate limit for queries.
 class TickedRounds {
  public:
   TickedRounds(const std::string& state_dir, Node* node)
@@ -68,10 +81,11 @@ class TickedRounds {
   ~TickedRounds() { env_.Stop(); }
 
  private:
-  NodeEnv env_;
+  VirtualClockEnv env_;
   IssuerRounds rounds_;
   std::jthread ticker_{[this](const std::stop_token& stop) {
     while (!stop.stop_requested()) {
+      env_.Advance(Duration::Seconds(1));
       if (rounds_.IsDue()) rounds_.Step();
       std::this_thread::sleep_for(std::chrono::milliseconds(50));
     }
