@@ -36,7 +36,7 @@ struct Host {
   TrustStoreRef trust;
 };
 
-class CaRotationTest : public testing::Test {
+class CaRotationTest : public ::testing::Test {
  protected:
   PemPair Introduce(Host* host, const PemPair& by) const {
     PemPair next = CreateSuccessor(*host->trust, kNow).value();

@@ -14,7 +14,7 @@ namespace {
 constexpr int64_t kNow = 1'800'000'000;
 constexpr int64_t kDayS = 86'400;
 
-class CertificateTest : public testing::Test {
+class CertificateTest : public ::testing::Test {
  protected:
   // Each refusal stands beside a certificate that differs in that one thing and passes.
   void SetUp() override { SOTTO_ASSERT_OK(Verify(pki_.Issue("gw-1"))); }

@@ -18,7 +18,7 @@ namespace {
 
 constexpr char kCluster[] = "edge-prod";
 
-class ClusterRecordTest : public testing::Test {
+class ClusterRecordTest : public ::testing::Test {
  protected:
   std::string Line(const RecordEntry& entry) const {
     return SignRecordEntry(*ca_, kCluster, entry).value();

@@ -17,7 +17,7 @@ constexpr char kCluster[] = "edge-prod";
 constexpr int64_t kNow = 1'800'000'000;
 constexpr int64_t kThenMs = kNow * 1000;
 
-class EvictionTest : public testing::Test {
+class EvictionTest : public ::testing::Test {
  protected:
   EvictionTest() : pki_(kCluster, kNow) {}
 

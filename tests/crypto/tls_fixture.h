@@ -85,7 +85,7 @@ inline SslCtxPtr MakeOutsider(const Outsider& outsider) {
   return context;
 }
 
-class TlsContextTest : public testing::Test {
+class TlsContextTest : public ::testing::Test {
  protected:
   TlsContextRef Context(const PemPair& pair, TrustStoreRef trust,
                         std::string_view alpn = kAlpnSync) const {

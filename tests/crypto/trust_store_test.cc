@@ -17,7 +17,7 @@ constexpr int64_t kNow = 1'800'000'000;
 constexpr int64_t kDayS = 86'400;
 constexpr char kNode[] = "sotto://edge-prod/node/gw-1";
 
-class TrustStoreTest : public testing::Test {
+class TrustStoreTest : public ::testing::Test {
  protected:
   static absl::StatusOr<CertificateIdentity> Verify(const TrustStore& trust, const PemPair& pair,
                                                     int64_t now = kNow) {
@@ -162,7 +162,7 @@ TEST_F(IntermediateTest, BehindTheLeafItIsEnough) {
   SOTTO_ASSERT_OK(trust);
   const auto alone = Verify(**trust, leaf_);
   EXPECT_THAT(alone, HasCode("CERT_UNTRUSTED"));
-  EXPECT_THAT(std::string(alone.status().message()), testing::HasSubstr("O=between"));
+  EXPECT_THAT(std::string(alone.status().message()), ::testing::HasSubstr("O=between"));
   SOTTO_EXPECT_OK(Verify(**trust, With(leaf_, {&between_})));
   // Seen once, it vouches for the others under it, whose statements name the leaf alone.
   SOTTO_EXPECT_OK(VerifyLeafAlone(**trust, leaf_));
@@ -292,7 +292,7 @@ TEST_F(TrustStoreTest, ADamagedBundleIsRefusedWithThePlace) {
     const auto trust = Trust(bundle);
     EXPECT_THAT(trust, HasCode("CA_UNREADABLE"));
     if (bundle.find("BEGIN", good.size()) != std::string::npos) {
-      EXPECT_THAT(std::string(trust.status().message()), testing::HasSubstr(second));
+      EXPECT_THAT(std::string(trust.status().message()), ::testing::HasSubstr(second));
     }
   }
 }
@@ -312,7 +312,7 @@ TEST_F(TrustStoreTest, WhatIsMissingIsSaid) {
   const PemPair node = pki_.Issue("gw-1");
   const auto swapped = Credentials::FromPem(node.key_pem, node.certificate_pem);
   EXPECT_THAT(swapped, HasCode("CERT_UNREADABLE"));
-  EXPECT_THAT(std::string(swapped.status().message()), testing::HasSubstr("only PRIVATE KEY"));
+  EXPECT_THAT(std::string(swapped.status().message()), ::testing::HasSubstr("only PRIVATE KEY"));
 }
 
 }  // namespace

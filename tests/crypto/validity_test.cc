@@ -9,8 +9,8 @@
 namespace sotto {
 namespace {
 
-using testing::ElementsAre;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
 
 constexpr int64_t kNow = 1'800'000'000;
 constexpr int64_t kDayS = 86'400;

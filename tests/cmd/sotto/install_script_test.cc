@@ -24,7 +24,7 @@ constexpr const char* kTarballPaths[] = {"",
                                          "/share/sotto/install",
                                          "/share/sotto/files"};
 
-class UnpackedTarball : public testing::Test {
+class UnpackedTarball : public ::testing::Test {
  protected:
   void SetUp() override {
     std::filesystem::create_directories(dir_.File("bin"));
@@ -96,7 +96,7 @@ TEST_F(UnpackedTarball, RefusesAMissingFileAndASymbolicLink) {
 }
 
 // The checks start at the temporary directory, because a sandbox changes the owners above it.
-class TarballParents : public testing::Test {
+class TarballParents : public ::testing::Test {
  protected:
   void SetUp() override {
     std::filesystem::create_directories(prefix_);
