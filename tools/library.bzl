@@ -36,7 +36,7 @@ def sotto_library(name, files = None, exclude = [], units = [], copts = SOTTO_CO
       copts: the compiler flags.
       **kwargs: passed to cc_library.
     """
-    found = native.glob(files or ["**/*.cc", "**/*.h"], exclude = exclude)
+    found = native.glob(files or ["**/*.cc", "**/*.h"], exclude = exclude, allow_empty = True)
     sources = [file for file in found if file.endswith(".cc")]
     joined = []
     for i, unit in enumerate(_split(sources, units)):

@@ -29,9 +29,9 @@ class Library(NamedTuple):
 
 
 LIBRARIES = (
-    Library("sotto", "sotto", "sotto", "//tools/package:sotto",
+    Library("sotto", "sotto", "sotto", "//tools/package/archives:sotto",
             ("sotto/agent.h", "sotto/node.h", "sotto/store.h"), "Encrypted cluster membership"),
-    Library("sotto_testing", "testing", "sotto-testing", "//tools/package:sotto_testing",
+    Library("sotto_testing", "testing", "sotto-testing", "//tools/package/archives:sotto_testing",
             ("sotto/testing.h",), "Simulated sotto clusters for unit tests", needs=("sotto",)),
 )
 

@@ -5,6 +5,8 @@ outside: they are link flags (//tools/deps), which `<name>.links` lists, one a l
 tools/install can hold its package files against them.
 """
 
+load("@rules_cc//cc/common:cc_info.bzl", "CcInfo")
+
 def _objects_of(dep):
     """(depset of the objects, the link flags in their order)"""
     objects, flags = [], []
