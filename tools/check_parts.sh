@@ -31,6 +31,15 @@ check_default() { tests "default suite" 3600 --config=default //...; }
 
 check_quick() { tests "small tests" 3600 --config=default --test_size_filters=small //...; }
 
+# Fails for each test file that no Bazel test uses.
+find_unused_tests() {
+  local file
+  query 'kind("source file", deps(kind(_test, //...)))' | sed 's,^//,,; s,:,/,' >"$work/used"
+  for file in $(find cmd docs tests tools -name '*_test.cc' -o -name '*_test.py'); do
+    grep -qxF "$file" "$work/used" || failures+=("$file has no test target in BUILD.bazel")
+  done
+}
+
 check_extended() {
   # Uses the CPU while the tests wait. The part lint then skips the files that have passed.
   if is_selected lint; then
@@ -40,6 +49,8 @@ check_extended() {
   tests "extended suite" 5400 --config=extended //...
   step "generated reference" 600 tools/reference --check
   step "purity of the core: the dependency graph" 600 tools/purity --query
+  step "purity of the core: planted includes are found" 1200 tools/purity --planted
+  find_unused_tests
   wait
   background=
 }

@@ -47,6 +47,8 @@ class Packages(unittest.TestCase):
         cls.addClassCleanup(cls.folder.cleanup)
         packages = os.environ.get("SOTTO_DEBS", cls.folder.name)  # tools/check builds them once
         if packages == cls.folder.name:
+            # The build would wait for the Bazel command that runs this test.
+            assert "TEST_SRCDIR" not in os.environ, "set SOTTO_DEBS, or run tools/check packaging"
             run("tools/package/deb", "--out", packages, "--config", "fastbuild")
         cls.tool, = glob.glob(f"{packages}/sotto_*.deb")
         cls.development, = glob.glob(f"{packages}/libsotto-dev_*.deb")

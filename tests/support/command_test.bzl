@@ -16,7 +16,8 @@ def suite_tags(tags):
 
 def _command_test_impl(ctx):
     script = ctx.actions.declare_file(ctx.label.name + ".sh")
-    ctx.actions.write(script, '#!/bin/sh\nset -e\n%s "$@"\n' % ctx.attr.command, is_executable = True)
+    text = '#!/bin/sh\nset -e\n%s "$@"\n' % ctx.attr.command
+    ctx.actions.write(script, text, is_executable = True)
     runfiles = ctx.runfiles(files = ctx.files.data)
     for target in ctx.attr.data:
         runfiles = runfiles.merge(target[DefaultInfo].default_runfiles)
@@ -24,7 +25,7 @@ def _command_test_impl(ctx):
 
 command_test = rule(
     implementation = _command_test_impl,
-    doc = "Runs `command` with the test's arguments. `data` is at its path from the top of the tree.",
+    doc = "Runs `command` with the test's arguments. Paths are as in the source tree.",
     attrs = {
         "command": attr.string(mandatory = True),
         "data": attr.label_list(allow_files = True),

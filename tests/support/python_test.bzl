@@ -33,3 +33,8 @@ def python_test(name, data = [], tags = [], size = "medium", reads_whole_tree = 
         tags = suite_tags(tags) + ["python"] + (["external"] if reads_whole_tree else []),
         **kwargs
     )
+
+def tool_tests():
+    """A python_test for each *_test.py of a directory of tools that read the source tree."""
+    for file in native.glob(["*_test.py"], allow_empty = False):
+        python_test(name = file[:-len(".py")], tags = ["needs-tools"], reads_whole_tree = True)

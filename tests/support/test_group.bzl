@@ -13,7 +13,8 @@ _JOIN = """
 for source in $(SRCS); do
   echo "#line 1 \\"$$source\\""
   inner=$$(echo $$source | tr /. __)
-  sed -e "s/^namespace {\\$$/namespace { namespace $$inner {/" -e 's|^}  // namespace$$|} }|' $$source
+  sed -e "s/^namespace {\\$$/namespace { namespace $$inner {/" \\
+      -e 's|^}  // namespace$$|} }|' $$source
 done >$@
 """
 
