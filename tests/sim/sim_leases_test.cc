@@ -1,6 +1,4 @@
 // The library's lease interface, through the test kit for embedders.
-#include "gossip/testing/sim_cluster.h"
-
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -10,6 +8,7 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/testing/sim_cluster.h"
 
 namespace sotto {
 namespace {

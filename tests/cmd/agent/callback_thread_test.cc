@@ -1,4 +1,6 @@
 // Tests the node's callback thread, which starts on demand and exits when idle.
+#include "cmd/agent/callback_thread.h"
+
 #include <gtest/gtest.h>
 #include <pthread.h>
 
@@ -6,8 +8,6 @@
 #include <future>
 #include <memory>
 #include <vector>
-
-#include "cmd/agent/callback_thread.h"
 
 namespace sotto {
 namespace {

@@ -15,7 +15,9 @@
 namespace sotto::testing {
 namespace {
 
-std::string ReadGolden(const std::string& name) { return ReadFile("tests/cmd/sotto/golden/" + name); }
+std::string ReadGolden(const std::string& name) {
+  return ReadFile("tests/cmd/sotto/golden/" + name);
+}
 
 void ExpectGolden(const std::string& name, const std::string& text) {
   const char* update = std::getenv("SOTTO_UPDATE_GOLDEN");

@@ -1,4 +1,6 @@
 // The encoding of bus frames, and its limits.
+#include "gossip/wire/bus_codec.h"
+
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -7,7 +9,6 @@
 
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/bus/topic.h"
-#include "gossip/wire/bus_codec.h"
 
 namespace sotto::bus {
 namespace {

@@ -1,3 +1,5 @@
+#include "gossip/wire/lease_codec.h"
+
 #include <gtest/gtest.h>
 
 #include <functional>
@@ -6,7 +8,6 @@
 
 #include "gossip/base/member.h"
 #include "gossip/protocol/messages.h"
-#include "gossip/wire/lease_codec.h"
 
 namespace sotto::lease {
 namespace {

@@ -1,10 +1,10 @@
+#include "cmd/agent/events/event_damper.h"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
-
-#include "cmd/agent/events/event_damper.h"
 
 namespace sotto {
 namespace {

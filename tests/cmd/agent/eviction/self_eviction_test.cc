@@ -1,11 +1,12 @@
 // When a node concludes that it is evicted, and when it stops believing that.
+#include "cmd/agent/eviction/self_eviction.h"
+
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <string>
 #include <vector>
 
-#include "cmd/agent/eviction/self_eviction.h"
 #include "crypto/pki/authority.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"

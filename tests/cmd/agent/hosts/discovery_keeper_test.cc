@@ -1,4 +1,6 @@
 // The keeper of discovery rows, with real nodes over an SQLite file.
+#include "cmd/agent/hosts/discovery_keeper.h"
+
 #include <gtest/gtest.h>
 
 #include <memory>
@@ -8,7 +10,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/hosts/discovery_keeper.h"
 #include "gossip/node/contacts.h"
 #include "store/open_store.h"
 #include "store/schema.h"

@@ -1,4 +1,6 @@
 // The known hosts and the reaper in virtual time, their runner, and whom a start dials.
+#include "cmd/agent/hosts/known_hosts.h"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -14,7 +16,6 @@
 
 #include "cmd/agent/hosts/ephemeral_reaper.h"
 #include "cmd/agent/hosts/first_contacts.h"
-#include "cmd/agent/hosts/known_hosts.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
 #include "tests/cmd/sottod/fake_backend.h"

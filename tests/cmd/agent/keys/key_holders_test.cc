@@ -1,9 +1,9 @@
 // Tests how a member's key report is read when its store uses different generation numbers.
+#include "cmd/agent/keys/key_holders.h"
+
 #include <gtest/gtest.h>
 
 #include <utility>
-
-#include "cmd/agent/keys/key_holders.h"
 
 namespace sotto {
 namespace {
