@@ -37,6 +37,14 @@ def is_running(pid):
         return False
 
 
+def start_nodes(cluster):
+    cluster.add("a")
+    seed = cluster.data("a", "members")[0]["addresses"][0]
+    for name in NAMES[1:]:
+        cluster.add(name, "--join", seed)
+    cluster.wait_for_members()
+
+
 class WaitingTest(unittest.TestCase):
     def expect(self, condition):
         wait_for("the condition", condition, interval_s=0.1, details=self.cluster.log_tails)
@@ -50,18 +58,13 @@ class LockTest(WaitingTest):
         cls.folder = pathlib.Path(directory.name)
         cls.cluster = Cluster(directory.name, profile="local")
         cls.addClassCleanup(cls.cluster.close)
-        cls.cluster.add("a")
-        seed = Client(cls.cluster.socket_path("a")).members()[0]["addresses"][0]
-        for name in NAMES[1:]:
-            cls.cluster.add(name, "--join", seed)
-        cls.cluster.wait_for_members()
-        cls.before_voters = cls.sotto("a", "lock", "job", "--", "true")
+        start_nodes(cls.cluster)
+        cls.before_voters = cls.cluster.attempt("a", "lock", "job", "--", "true")
         cls.files_before_voters = list(cls.folder.glob("*/state/leases"))
         cls.cluster.run("a", "lock", "voters", "set", *NAMES)
 
-    @classmethod
-    def sotto(cls, node, *words, under=()):
-        return cls.cluster.execute([*under, *cls.cluster.cli(node, *words)])
+    def sotto(self, node, *words, under=()):
+        return self.cluster.execute([*under, *self.cluster.cli(node, *words)])
 
     def hold(self, node, name, script="", ttl="20s", options=()):
         """Returns the wrapper, and the ID of a process that its command has started."""
@@ -476,13 +479,17 @@ class LockTest(WaitingTest):
             self.client("a").call("POST", "/v1/leases/renew", body)
 
     def test_a_voter_with_a_damaged_file_must_be_named_again(self):
+        # In the shared cluster, the change of voters would wait for the leases of other cases.
+        self.cluster = self.new_cluster("damaged")
+        start_nodes(self.cluster)
+        self.cluster.run("a", "lock", "voters", "set", *NAMES)
         wrapper, _ = self.hold("b", "kept")
         backup = self.folder / "c.backup"
         self.cluster.local("c", "--config", "c/sottod.toml", "backup", str(backup))
         self.assertIn(b"node.state", backup.read_bytes())
         self.assertNotIn(b"sotto-leases", backup.read_bytes())
         self.cluster.kill("c")
-        os.truncate(self.folder / "c/state/leases", 30)
+        os.truncate(self.cluster.home("c") / "state/leases", 30)
         self.cluster.start("c")
         self.expect(lambda: "c has lost its voter state" in self.findings("a"))
         self.assertRegex(self.sotto("a", "lock", "voters").stdout, r"c +lost_state")
