@@ -275,8 +275,11 @@ class Cluster(Processes):
         """Waits until these nodes list exactly each other as alive. The default is all nodes."""
         names = set(map(self.name, nodes or self.names))
         for name in names:
-            wait_for(f"{name} lists {sorted(names)}", lambda: self.alive(name) == names,
-                     details=self.log_tails)
+            def lists_all() -> bool:
+                self.check_running(name)
+                return self.alive(name) == names
+
+            wait_for(f"{name} lists {sorted(names)}", lists_all, details=self.log_tails)
 
     # Daemons
 
