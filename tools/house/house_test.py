@@ -1,5 +1,6 @@
 """Tests of the house rules: each rule is broken once, and each near miss passes."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -169,10 +170,27 @@ class Core(unittest.TestCase):
 
 
 class UnityNames(unittest.TestCase):
-    def clashes(self, **texts):
-        return [path for path, _ in unity_names.check(
-            {path.replace("_", "/") + ".cc": f"namespace {{\n{text}\n}}  // namespace\n"
-             for path, text in texts.items()})]
+    def clashes(self, units='[["keys/*"]]', **texts):
+        files = {path.replace("_", "/") + ".cc":
+                 f'#include "store/shared.h"\nnamespace {{\n{text}\n}}  // namespace\n'
+                 for path, text in texts.items()}
+        files["store/shared.h"] = "int Shared();\n"
+        files["store/BUILD.bazel"] = f'sotto_library(name = "store", units = {units})'
+        with tempfile.TemporaryDirectory() as root, contextlib.chdir(root):
+            for path, text in files.items():
+                os.makedirs(os.path.dirname(path), exist_ok=True)
+                with open(path, "w", encoding="utf-8") as file:
+                    file.write(text)
+            return [path for path, _ in unity_names.check(files)]
+
+    def test_directories_in_one_unit_share_their_names(self):
+        self.assertEqual(self.clashes("[]", store_a="int F();", store_keys_b="int F();"),
+                         ["store/keys/b.cc"])
+
+    def test_a_name_must_not_hide_a_shared_one_from_another_directory(self):
+        texts = {"store_a": "int Shared();", "store_keys_b": "int F() { return Shared(); }"}
+        self.assertEqual(self.clashes("[]", **texts), ["store/a.cc"])
+        self.assertEqual(self.clashes(**texts), [])
 
     def test_overloads_in_one_directory_are_reported(self):
         self.assertEqual(self.clashes(store_a="int F(int a);", store_b="int F(bool a);"),

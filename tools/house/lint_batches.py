@@ -34,12 +34,13 @@ def _isolate(path: str, text: str, wrap: Callable[[str], str]) -> str:
 
 def isolated(path: str, text: str) -> str:
     """Gives a test's file-local names their own namespace, as tests/support/test_group.bzl does."""
-    name = os.path.basename(path).removesuffix(".cc")
+    name = re.sub(r"\W+", "_", path).strip("_").lower()
     return _isolate(path, text, lambda body: f"namespace {{ namespace {name} {{\n{body}}} }}")
 
 
 def _module(path: str) -> list[str]:
-    return os.path.dirname(path).split("/")[:1 if path.startswith("crypto/") else 2]
+    depth = 1 if path.startswith("crypto/") else 3 if path.startswith("tests/") else 2
+    return os.path.dirname(path).split("/")[:depth]
 
 
 def batches(texts: dict[str, str]) -> list[list[str]]:

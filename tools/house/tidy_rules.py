@@ -18,9 +18,8 @@ CODE = (".h", ".cc", ".proto", ".bzl", ".bazel", ".py", ".sh")
 CLOCKS = ("gossip/base/clock.h", "gossip/network/", "gossip/node", "store/", "cmd/", "crypto/",
           "tools/", "tests/")
 CLOCKS_NOT = ("tests/gossip/protocol",)
-SLEEPS = ("tools/bench/", "cmd/", "store/", "tests/attack/", "tests/cmd/sottod/sottod_process",
-          "tests/e2e/", "tests/examples/", "tests/gossip/node", "tests/gossip/base/worker_pool",
-          "tests/cmd/agent/certs/issuer_rounds", "tests/store/", "tests/support/")
+SLEEPS = ("tools/bench/", "cmd/", "store/", "tests/cmd/agent/certs/issuer_rounds", "tests/e2e/",
+          "tests/examples/", "tests/support/wait.h")
 # OpenSSL's headers, beside crypto/*.cc and *_internal.h: what speaks TLS, hashes, or measures.
 OPENSSL = ("cmd/openssl_config.cc", "cmd/web/web_tls.cc", "gossip/network/stream_channel.cc",
            "cmd/sottod/services/check_tls.cc",
