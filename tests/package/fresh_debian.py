@@ -78,8 +78,7 @@ def pack_older(work: str, config: str, commit: str) -> str:
     there = subprocess.run(["git", "cat-file", "-e", f"{commit}:tools/package/deb"], cwd=ROOT,
                            check=False, stderr=subprocess.DEVNULL)
     if there.returncode != 0:
-        print(f"no packages of {commit} in this clone: the older one is of this tree", flush=True)
-        return pack(ROOT, f"{work}/older", config, *version)
+        raise Failure(f"the upgrade test needs commit {commit}; run git fetch --unshallow")
     with older_tree(work, commit) as (tree, base):
         return pack(tree, f"{work}/older", config, *version, startup=base)
 
