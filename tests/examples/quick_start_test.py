@@ -23,7 +23,7 @@ from source_tree import ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 LIMIT_S = 90
-# These two build the tree. tools/check runs this test, and tests/demo runs the demo.
+# These two build the tree. tools/check runs this test.
 BUILD_COMMANDS = ("tools/check", "tools/demo")
 
 

@@ -1,4 +1,4 @@
-# How sotto's sources are found and compiled. tools/library.bzl does the same for Bazel.
+# How sotto's sources are found and compiled. tools/library.bzl is the counterpart for Bazel.
 
 set(sotto_flags_fastbuild "")
 set(sotto_flags_opt -O2 -DNDEBUG)
