@@ -33,7 +33,7 @@ class MonitoringTest : public DaemonTest {
  protected:
   void SetUp() override {
     ASSERT_EQ(access(kPrometheus, X_OK), 0)
-        << "this test needs Debian's package prometheus: tools/setup check";
+        << "this test needs Debian's package prometheus: tools/setup ci";
   }
 
   // Each node has its own loopback address, so every port is free.

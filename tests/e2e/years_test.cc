@@ -22,7 +22,7 @@ class Years : public DaemonTest {
 #ifdef SOTTO_SANITIZER
     GTEST_SKIP() << "the sanitizer's runtime has to be loaded first, and so has the clock's";
 #endif
-    ASSERT_TRUE(std::filesystem::exists(kClockLibrary)) << "tools/setup check installs faketime";
+    ASSERT_TRUE(std::filesystem::exists(kClockLibrary)) << "tools/setup ci installs faketime";
     SetDay(0);
     LabOptions options;
     options.sotto = std::filesystem::current_path().string() + "/cmd/sotto/sotto";

@@ -38,8 +38,8 @@ class DaemonTest : public ::testing::Test {
   static constexpr int kSlow = 1;
 #endif
 
-  static Millis Seconds(double seconds) {
-    return Millis(static_cast<int64_t>(seconds * 1000 * kSlow));
+  static Millis Seconds(double count) {
+    return Millis(static_cast<int64_t>(count * 1000 * kSlow));
   }
 
   // A lab without nodes.
