@@ -2,8 +2,6 @@
 #include <iostream>
 #include <string_view>
 
-#include "cmd/api/json_text.h"
-#include "cmd/api/spec/spec.h"
 #include "cmd/manual/reference.h"
 
 int main(int argc, char** argv) {
@@ -14,13 +12,8 @@ int main(int argc, char** argv) {
     std::cout << sotto::ErrorCodeReference();
   } else if (file == "state-files.md") {
     std::cout << sotto::StateFileReference();
-  } else if (file == "api.schema.json") {
-    std::cout << sotto::api::JsonPretty(sotto::api::ResponseSchema()) << '\n';
-  } else if (file == "openapi.json") {
-    std::cout << sotto::api::JsonPretty(sotto::api::OpenApiDocument()) << '\n';
   } else {
-    std::cerr
-        << "usage: reference cli.md|error-codes.md|state-files.md|api.schema.json|openapi.json\n";
+    std::cerr << "usage: reference cli.md|error-codes.md|state-files.md\n";
     return 2;
   }
   return std::cout.flush() ? 0 : 1;
