@@ -1,5 +1,6 @@
 #include "cmd/config/check_config.h"
 
+#include <grp.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -320,7 +321,9 @@ TEST_F(CheckConfigTest, JudgesFolderAndGroup) {
   Write("file", "", 0644);
   EXPECT_THAT(Check("admin.group = 'no-such-group-here'\n"),
               ElementsAre("error ADMIN_GROUP_UNKNOWN admin.group"));
-  EXPECT_THAT(Check("admin.group = 'root'\n"), IsEmpty());
+  const group* const own = getgrgid(getegid());
+  ASSERT_NE(own, nullptr);
+  EXPECT_THAT(Check("admin.group = '" + std::string(own->gr_name) + "'\n"), IsEmpty());
   chmod(dir_.path().c_str(), 0755);
   if (geteuid() != 0) return;
   EXPECT_EQ(AsOtherUser([&] {

@@ -8,6 +8,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/local/stream_protocol.hpp>
+#include <cerrno>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
@@ -73,8 +74,10 @@ class DoctorTest : public ::testing::Test {
                                          {BPF_RET, 0, 0, 0},
                                          {BPF_RET, 0, 0, 1'200}}};
     const sock_fprog filter{4, rules.data()};
-    ASSERT_EQ(
-        setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter), 0);
+    const int result =
+        setsockopt(peer_.native_handle(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+    if (result != 0 && errno == EPERM) GTEST_SKIP() << "this kernel lets only root filter TCP";
+    ASSERT_EQ(result, 0);
   }
   std::string Shell(const std::string& command) {
     std::string out;
@@ -125,6 +128,7 @@ TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {
 TEST_F(DoctorTest, FindsAnMtuBlackHole) {
   EXPECT_EQ(Run({"doctor", "--only", "mtu"}).exit, 0);
   DropLargePackets();
+  if (IsSkipped()) return;
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(Has(result.out, "small TCP packets reach gw-2")) << result.out;
@@ -133,6 +137,7 @@ TEST_F(DoctorTest, FindsAnMtuBlackHole) {
 
 TEST_F(DoctorTest, NamesEachMemberBehindAnMtuBlackHoleUnlessItHasLeft) {
   DropLargePackets();
+  if (IsSkipped()) return;
   const RunResult result = CheckMtuOf({"alive", "dead", "left"});
   EXPECT_EQ(result.exit, 1);
   EXPECT_TRUE(Has(result.out, "gw-2") && Has(result.out, "gw-3")) << result.out;
@@ -151,6 +156,7 @@ TEST_F(DoctorTest, NamesTheMembersWhoseMtuItCouldNotTest) {
 
 TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
   DropLargePackets();
+  if (IsSkipped()) return;
   // The first connection keeps the filter that it has inherited.
   const std::jthread repair([listener = peer_.native_handle()] {
     pollfd first{listener, POLLIN, 0};
@@ -165,6 +171,7 @@ TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
 
 TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
   DropLargePackets();
+  if (IsSkipped()) return;
   // The queue holds two connections: this one and the first probe.
   peer_.listen(1);
   boost::asio::ip::tcp::socket filler(io_);
