@@ -3,8 +3,8 @@
 
   tests/e2e/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
-SOTTO_RELEASED_FIRST, SOTTO_RELEASED and SOTTO_RELEASED_0_2 name directories with the sotto and
-sottod of the three releases.
+SOTTO_RELEASED_FIRST, SOTTO_RELEASED, SOTTO_RELEASED_0_2 and SOTTO_RELEASED_0_3 name directories
+with the sotto and sottod of the four releases.
 Without them, this test builds each release once from its commit, which takes minutes.
 """
 
@@ -209,7 +209,12 @@ class StoredState(unittest.TestCase):
         self.switch(())
 
     def test_0_2_with_rollbacks_and_backups(self):
-        cluster = self.start("SOTTO_RELEASED_0_2", "eec99be")
+        self.roll_back_and_restore(self.start("SOTTO_RELEASED_0_2", "eec99be"))
+
+    def test_0_3_with_rollbacks_and_backups(self):
+        self.roll_back_and_restore(self.start("SOTTO_RELEASED_0_3", "d8f4b08"))
+
+    def roll_back_and_restore(self, cluster):
         cluster.run(0, "services", "add", "web", "8080")
 
         def restore(node):
