@@ -41,7 +41,7 @@ jobs:
           init-shell: none
       - name: Install actionlint
         run: |
-          micromamba create -y -p /opt/actionlint -c conda-forge actionlint
+          micromamba create -y -p /opt/actionlint -c conda-forge actionlint=1.7.12
           ln -s /opt/actionlint/bin/actionlint /usr/local/bin/
       - run: tools/setup ci
       - run: .ci/run

@@ -84,15 +84,17 @@ class Summary(unittest.TestCase):
         return subprocess.run([sys.executable, "lint", *words], cwd=TOOLS, check=False, text=True,
                               capture_output=True, env={**os.environ, "PATH": "/nonexistent"})
 
-    def test_missing_clang_tools_are_reported_as_skipped(self) -> None:
+    def test_missing_clang_tools_fail_where_setup_can_install_them(self) -> None:
         with tempfile.NamedTemporaryFile(suffix=".cc") as source:
             done = self.lint_without_programs(source.name)
-        self.assertEqual(done.returncode, 0)
-        self.assertIn("clang-tidy: skipped (clang-tidy-14 is not installed", done.stdout)
-        self.assertEqual(done.stdout.splitlines()[-1], "1 passed, 0 failed, 2 skipped")
+        is_debian_12 = pathlib.Path("/etc/debian_version").read_text().startswith("12.")
+        self.assertIn("clang-tidy-14 is not installed", done.stdout)
+        self.assertEqual((done.returncode, done.stdout.splitlines()[-1]),
+                         (1, "1 passed, 2 failed, 0 skipped") if is_debian_12 else
+                         (0, "1 passed, 0 failed, 2 skipped"))
 
     def test_a_run_with_only_skipped_checks_fails(self) -> None:
-        done = self.lint_without_programs("--only=clang-tidy")
+        done = self.lint_without_programs("--only=actionlint")
         self.assertEqual(done.returncode, 1)
         self.assertIn("0 passed, 0 failed, 1 skipped", done.stdout)
 
