@@ -1,4 +1,4 @@
-# The parts of tools/check, which sources this file and defines run, step, build and tests.
+# The parts of tools/check, which sources this file and defines run, step, build, tests and suite.
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
 all_parts+=(autoscaling leases portable kubernetes embedding toolchains debian13 consul)
@@ -14,9 +14,10 @@ packages_of() {
 }
 
 describe_left_out() {
+  { is_selected default || is_selected quick; } && ! is_selected extended || return 0
+  printf '\nThis run leaves out:\n'
+  is_selected default || echo "  tools/check            the larger tests of the default suite"
   cat <<'END'
-
-This was the default suite. It leaves out:
   tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the browser,
                          the key, CA, bus and lease simulators, fuzz inputs, examples and tools
   .ci/run                both suites, lint and the packages
@@ -27,7 +28,7 @@ END
 query() { "${bazel[@]}" query --noshow_progress "$1" </dev/null; }
 clang_flag() { echo "--repo_env=CC=$(tools/setup ci --list | grep -x 'clang-[0-9]*')"; }
 
-check_default() { tests "default suite" 3600 --config=default //...; }
+check_default() { suite "default suite" 3600 --config=default //...; }
 
 check_quick() { tests "small tests" 3600 --config=default --test_size_filters=small //...; }
 
@@ -46,7 +47,7 @@ check_extended() {
     timeout 3600 nice -n 19 tools/lint >/dev/null 2>&1 </dev/null &
     background=$!
   fi
-  tests "extended suite" 5400 --config=extended //...
+  suite "extended suite" 5400 --config=extended //...
   step "generated reference" 600 tools/reference --check
   step "purity of the core: the dependency graph" 600 tools/purity --query
   step "purity of the core: planted includes are found" 1200 tools/purity --planted
@@ -82,7 +83,7 @@ check_packages() {
 # In a unity build, a source sees the headers of its neighbours.
 check_includes() { build "build each source alone" --define=sotto_unity=0 //cmd/... //gossip/...; }
 
-# Some faults only an optimising compiler sees, and it builds what is shipped.
+# Release builds are optimised, and some warnings appear only then.
 check_optimised() {
   build "build, optimised" --config=opt --force_pic //...
   step "examples out of tree, optimised" 1800 tests/examples/out_of_tree.py --config opt
@@ -101,7 +102,7 @@ check_tsan() {
   tests "tests, tsan" 7200 --config=tsan "$(clang_flag)" "${threaded[@]}"
 }
 
-# The commit picks the seeds, so that each commit sees others.
+# The commit hash selects the seeds, so each commit tries new ones.
 check_simulation() {
   local seed=${SIM_SEED:-$((16#$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)))}
   local flags=(--config=opt --force_pic --build_tests_only --test_timeout=1800)

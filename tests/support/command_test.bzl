@@ -12,7 +12,11 @@ def suite_tags(tags):
     for need in needs:
         if need not in _NEEDS:
             fail("unknown tag needs-%s; a test can need: %s" % (need, ", ".join(_NEEDS)))
-    return depset(tags + (["extended"] if needs else [])).to_list()
+    implied = ["extended"] if needs else []
+    if "root" in needs:
+        # A shared cache would give root the skipped cases of another user.
+        implied.append("no-remote")
+    return depset(tags + implied).to_list()
 
 def _command_test_impl(ctx):
     script = ctx.actions.declare_file(ctx.label.name + ".sh")

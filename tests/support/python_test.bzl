@@ -10,31 +10,35 @@ export SOTTO_BIN="$PWD/cmd" PYTHONDONTWRITEBYTECODE=1
 {enter}
 exec /usr/bin/python3 tests/support/run_unittest.py {source}"""
 
-def python_test(name, data = [], tags = [], size = "medium", reads_whole_tree = False, **kwargs):
+def python_test(
+        name,
+        src = None,
+        data = [],
+        tags = [],
+        size = "medium",
+        reads_whole_tree = False,
+        **kwargs):
     """A test of the cases in <name>.py. It can import its package's modules and tests/support.
 
     Args:
       name: the test.
+      src: the absolute label of the file, if it is in another package.
       data: the other files that it imports, reads or runs, such as PROGRAMS.
       tags: `extended`, or what it needs (command_test.bzl).
       size: decides the timeout.
       reads_whole_tree: the test runs in the source tree, and its result is never cached.
       **kwargs: passed to the test rule.
     """
+    src = src or "//%s:%s.py" % (native.package_name(), name)
     command_test(
         name = name,
         size = size,
         command = _RUN.format(
             enter = 'cd "$(dirname "$(realpath WORKSPACE)")"' if reads_whole_tree else "",
-            source = "%s/%s.py" % (native.package_name(), name),
+            source = src.lstrip("/").replace(":", "/"),
         ),
-        data = [name + ".py", "//:WORKSPACE", "//tests/support:python"] + data +
+        data = [src, "//:WORKSPACE", "//tests/support:python"] + data +
                native.glob(["*.py"], exclude = ["*_test.py"], allow_empty = True),
         tags = suite_tags(tags) + ["python"] + (["external"] if reads_whole_tree else []),
         **kwargs
     )
-
-def tool_tests():
-    """A python_test for each *_test.py of a directory of tools that read the source tree."""
-    for file in native.glob(["*_test.py"], allow_empty = False):
-        python_test(name = file[:-len(".py")], tags = ["needs-tools"], reads_whole_tree = True)

@@ -4,6 +4,7 @@ The schema is generated from C++ structs, so renaming a member would change both
 """
 
 import os
+import re
 import sys
 import unittest
 
@@ -17,7 +18,10 @@ class Releases(unittest.TestCase):
         self.schema = api_fields.SCHEMA.read_text("utf-8")
 
     def test_no_field_is_gone(self) -> None:
-        self.assertGreaterEqual(len(api_fields.parse_releases(self.record)), 4)
+        changelog = (api_fields.SCHEMA.parents[1] / "CHANGELOG.md").read_text("utf-8")
+        self.assertEqual(len(api_fields.parse_releases(self.record)),
+                         len(re.findall(r"^## [\d.]+ \(\d{4}-", changelog, re.M)),
+                         "each dated release in the changelog needs its fields recorded")
         self.assertEqual(api_fields.missing_fields(self.record, self.schema), set())
 
     def test_a_renamed_field_is_reported(self) -> None:

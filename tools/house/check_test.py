@@ -101,7 +101,8 @@ class Check(unittest.TestCase):
 
     def test_a_failed_build_ends_the_run(self) -> None:
         self.write("bin/bazel", SHELL + "exit 1\n")
-        self.assertEqual(self.totals(".ci/run")[1], 1)
+        self.assertEqual(self.totals(".ci/run")[1], 2)
+        self.assertIn("did not finish: default extended lint packaging", self.output)
         self.assertFalse(CI_ONLY & set(self.calls))
         self.totals(".ci/run", "--keep-going")
         self.assertLessEqual(CI_ONLY, set(self.calls))
@@ -119,7 +120,7 @@ class Check(unittest.TestCase):
         passed = self.totals(".ci/run")[0]
         self.write("test.xml", '<a><testcase result="skipped"/><testcase status="notrun"/></a>')
         self.write("tools/lint", SHELL + "echo 2 passed, 0 failed, 1 skipped\n")
-        self.assertEqual(self.totals(".ci/run"), (passed - 4, 0, 7))
+        self.assertEqual(self.totals(".ci/run"), (passed - 4, 3, 7))  # three suites only skipped
 
 
 if __name__ == "__main__":
