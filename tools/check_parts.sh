@@ -45,7 +45,6 @@ check_extended() {
   # Uses the CPU while the tests wait. The part lint then skips the files that have passed.
   if is_selected lint; then
     timeout 3600 nice -n 19 tools/lint >/dev/null 2>&1 </dev/null &
-    background=$!
   fi
   suite "extended suite" 5400 --config=extended //...
   step "generated reference" 600 tools/reference --check
@@ -53,12 +52,11 @@ check_extended() {
   step "purity of the core: planted includes are found" 1200 tools/purity --planted
   find_unused_tests
   wait
-  background=
 }
 
 check_lint() {
   local good skips
-  run lint 2400 tools/lint | tee "$work/lint" || failures+=(lint)
+  run lint 2400 bash -o pipefail -c 'tools/lint | tee "$0"' "$work/lint" || failures+=(lint)
   read -r good _ _ _ skips _ < <(grep -E '^[0-9]+ passed, ' "$work/lint")
   passed=$((passed + good)) skipped=$((skipped + skips))
 }

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -44,5 +45,12 @@ int main(int argc, char** argv) {
     std::cerr << argument << ": the file has no test in this program\n";
     return 1;
   }
-  return RUN_ALL_TESTS();
+  const int result = RUN_ALL_TESTS();
+  // A shard can be empty although the filter matches.
+  if (testing::UnitTest::GetInstance()->test_to_run_count() == 0 &&
+      std::getenv("GTEST_TOTAL_SHARDS") == nullptr) {
+    std::cerr << "no test matches the filter; use Suite.Name or '*Name*'\n";
+    return 1;
+  }
+  return result;
 }

@@ -107,6 +107,16 @@ class Check(unittest.TestCase):
         self.totals(".ci/run", "--keep-going")
         self.assertLessEqual(CI_ONLY, set(self.calls))
 
+    def test_sigterm_ends_the_running_command(self) -> None:
+        self.write("bin/bazel", "#!/bin/sh\necho started\nexec sleep 600\n")
+        with subprocess.Popen(["tools/check"], cwd=self.tree, text=True, stdout=subprocess.PIPE,
+                              env={"PATH": f"{self.tree}/bin:{os.defpath}"}) as check:
+            self.assertIn("started\n", check.stdout)
+            check.terminate()
+            output = check.communicate(timeout=60)[0]  # ends once no child holds the pipe
+        self.assertEqual(check.returncode, 1)
+        self.assertIn("did not finish: default", output)
+
     def test_a_suite_without_results_fails(self) -> None:
         self.write("events", "")
         self.assertEqual(self.totals("tools/check", "default", "lint"), (3, 1, 0))

@@ -1,5 +1,5 @@
 // Compares the output of `sotto check`, which monitoring systems read, with golden/check*.txt.
-// After an intended change, run with SOTTO_UPDATE_GOLDEN=<source directory> and review the diff.
+// docs/internals/testing.md says how to update the golden files.
 #include <gtest/gtest.h>
 #include <unistd.h>
 

@@ -1,5 +1,5 @@
 // Every verb about a running daemon, in every form of -o, against the files in golden/.
-// After a change that is meant: SOTTO_UPDATE_GOLDEN=<folder of the source tree> and read the diff.
+// docs/internals/testing.md says how to update the golden files.
 #include <gtest/gtest.h>
 
 #include <cstdlib>

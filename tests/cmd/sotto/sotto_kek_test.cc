@@ -1,5 +1,5 @@
 // sotto kek ls, check, rekey and sotto store copy: the whole verbs on SQLite files.
-// After a change that is meant: SOTTO_UPDATE_GOLDEN=<folder of the source tree> and read the diff.
+// docs/internals/testing.md says how to update the golden files.
 #include <gtest/gtest.h>
 #include <sys/stat.h>
 
