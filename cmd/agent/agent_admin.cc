@@ -269,10 +269,11 @@ bool AgentAdmin::HasUnheardHosts() const {
 
 bool AgentAdmin::IsRemoved(const std::string& name) const {
   const auto verdict = parts_.roster().VerdictOn(name);
-  return parts_.roster().IsEvicted(name) || (verdict && verdict->kind >= Roster::Verdict::kLeft);
+  return IsRevoked(parts_.roster().FateOf(name)) ||
+         (verdict && verdict->kind >= Roster::Verdict::kLeft);
 }
 
-std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Evicted(); }
+std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Revoked(); }
 
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
   parts_.tls->Reconfigure(reload);

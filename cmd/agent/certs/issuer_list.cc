@@ -10,6 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/enroll/admission_entries.h"
 #include "crypto/sha256.h"
 
 namespace sotto {
@@ -27,8 +28,7 @@ std::optional<IssuerState> ParseState(std::string_view value) {
 }
 
 bool IsEvicted(const IssuerEntry& issuer, const ClusterRecord& record) {
-  const int64_t until_ms = record.evictions().UntilMs(issuer.name);
-  return until_ms != 0 && issuer.admitted_ms <= until_ms;
+  return IsRevoked(HistoryOfName(record, issuer.name).FateOf(issuer.admitted_ms));
 }
 
 }  // namespace

@@ -34,14 +34,38 @@ RecordEntry ReplacementEntry(const ClusterRecord& record, const std::string& nam
   return {kReplacedKind, name, until_ms, absl::StrCat(EvictedUntilMs(record, name))};
 }
 
-int64_t EvictedUntilMs(const ClusterRecord& record, std::string_view name) {
+HostFate NameHistory::FateOf(int64_t admitted_ms) const {
+  if (revoked_until_ms == 0) return HostFate::kUnaffected;
+  if (admitted_ms > revoked_until_ms) return HostFate::kReadmitted;
+  return has_successor ? HostFate::kReplaced : HostFate::kEvicted;
+}
+
+NameHistory HistoryOfName(const ClusterRecord& record, std::string_view name) {
   const int64_t until_ms = record.evictions().UntilMs(name);
   const RecordEntry* replaced = record.Find(kReplacedKind, name);
-  int64_t before_ms = 0;
-  if (replaced == nullptr || until_ms - replaced->version >= kAdmissionMarginMs ||
-      !absl::SimpleAtoi(replaced->value, &before_ms)) {
-    return until_ms;
+  return {until_ms, replaced != nullptr && until_ms - replaced->version < kAdmissionMarginMs};
+}
+
+std::map<std::string, NameHistory> HistoriesOfNames(const ClusterRecord& record) {
+  const std::vector<RecordEntry> entries = record.Entries(kReplacedKind);
+  const bool is_full = entries.size() >= ClusterRecord::kEntriesPerKindMax;
+  const auto oldest = std::ranges::min_element(entries, {}, &RecordEntry::version);
+  std::map<std::string, NameHistory> histories;
+  for (const std::string& name : record.evictions().Names()) {
+    NameHistory& history = histories[name] = HistoryOfName(record, name);
+    const int64_t earliest_ms = history.revoked_until_ms - kAdmissionMarginMs;
+    if (!is_full || oldest->version <= earliest_ms) continue;
+    const std::optional<Removal> removal = FindRemoval(record, name);
+    history.has_successor |= !removal || removal->until_ms <= earliest_ms;
   }
+  return histories;
+}
+
+int64_t EvictedUntilMs(const ClusterRecord& record, std::string_view name) {
+  const auto [until_ms, has_successor] = HistoryOfName(record, name);
+  const RecordEntry* replaced = record.Find(kReplacedKind, name);
+  int64_t before_ms = 0;
+  if (!has_successor || !absl::SimpleAtoi(replaced->value, &before_ms)) return until_ms;
   // The issuer that admitted the replacement may have missed an eviction.
   const std::optional<Removal> removal = FindRemoval(record, name);
   if (removal) before_ms = std::max(before_ms, removal->until_ms);

@@ -357,6 +357,8 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
       CertificateRef certificate,
       issuer.Sign(member, request.certificate_request(), session, admission, env_.UnixMs()));
   NoteAdmission(member.name);
+  // A full record must not keep the host out. The members that meet it see its certificate.
+  RecordReadmission(env_, issuer, member, AdmittedMs(*certificate)).IgnoreError();
   if (applicant.preshared == JoinRole::kIssuer) {
     SOTTO_RETURN_IF_ERROR(RecordNewIssuer(env_, issuer, member, AdmittedMs(*certificate)));
   }

@@ -72,6 +72,21 @@ absl::Status PublishLines(AgentEnv& env, const std::string& lines) {
   return absl::OkStatus();
 }
 
+absl::Status RecordReadmission(AgentEnv& env, const Issuer& issuer,
+                               const CertificateIdentity& member, int64_t admitted_ms) {
+  const TrustStoreRef trust = env.Trust();
+  const NameHistory history = HistoryOfName(trust->record(), member.name);
+  // An eviction that arrived during the admission may revoke the new host too.
+  if (history.FateOf(0) != HostFate::kEvicted ||
+      admitted_ms < EarliestAdmissionMs(trust->record(), member.name)) {
+    return absl::OkStatus();
+  }
+  const RecordEntry entry =
+      ReplacementEntry(trust->record(), member.name, history.revoked_until_ms);
+  SOTTO_ASSIGN_OR_RETURN(const std::string line, issuer.SignEntry(member.cluster, entry));
+  return PublishLines(env, line);
+}
+
 absl::Status AwaitStoredEviction(AgentEnv& env, const std::string& state_dir,
                                  const CertificateIdentity& member) {
   const auto end = env.Now() + kStoreWithin;

@@ -35,6 +35,11 @@ absl::Status PublishLines(AgentEnv& env, const std::string& lines);
 absl::Status AwaitStoredEviction(AgentEnv& env, const std::string& state_dir,
                                  const CertificateIdentity& member);
 
+// If the record calls the name evicted, tells the members that it has a host again. A token
+// without a name would otherwise leave no trace. Codes of Issuer::SignEntry and PublishLines.
+absl::Status RecordReadmission(AgentEnv& env, const Issuer& issuer,
+                               const CertificateIdentity& member, int64_t admitted_ms);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_ENROLL_REPLACEMENT_H_

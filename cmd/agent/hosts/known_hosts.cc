@@ -7,10 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "crypto/pki/certificate.h"
-#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 
@@ -75,13 +73,6 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
                                                               : member->state;
 }
 
-// A token for one name also revokes the name's earlier certificates, but does not evict the host.
-// Returns the time of that revocation, or 0 if the latest one is an eviction.
-int64_t ReplacedAtMs(const ClusterRecord& record, const std::string& name) {
-  const int64_t until_ms = record.evictions().UntilMs(name);
-  return EvictedUntilMs(record, name) < until_ms ? until_ms : 0;
-}
-
 }  // namespace
 
 KnownHosts::KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
@@ -119,11 +110,12 @@ bool KnownHosts::Step() {
   }
   if (ends_wait || compares) Store();
   ApplyForgotten(*env_.View());
+  const bool forgets_soon = ForgetEvicted(*env_.View());
   CheckRevocation();
   const bool reports_soon = ReportMissing(*view);
   const MutexLock lock(store_mutex_);
   is_unfinished_ = !is_stored_ || !are_peers_stored_ || (must_compare_ && !live_.empty());
-  return reports_soon || (awaited > 0 && !ends_wait);
+  return reports_soon || forgets_soon || (awaited > 0 && !ends_wait);
 }
 
 // Nobody dials an evicted node, and the hosts that left are no longer its contacts. They may be
@@ -202,11 +194,7 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   mutex_.lock();
   const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
   mutex_.unlock();
-  const auto replaced_ms = [&]() -> int64_t {
-    return roster_.IsEvicted(verdict.name) ? ReplacedAtMs(env_.Trust()->record(), verdict.name) : 0;
-  };
-  const bool has_changed =
-      roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict, replaced_ms()));
+  const bool has_changed = roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict));
   if (has_changed) {
     env_.Log({LogLevel::kInfo,
               "host_verdict",
@@ -278,6 +266,24 @@ void KnownHosts::ApplyForgotten(const NodeView& view) {
     if (!IsLiving(StateInTable(view, name))) peers_->Remove(name);
   }
   SavePeers();
+}
+
+// The evicting node tells the members only once to forget the host. The wait lets that message
+// arrive, so that only the members that missed it sign one of their own.
+bool KnownHosts::ForgetEvicted(const NodeView& view) {
+  const std::map<std::string, Instant> scheduled = std::exchange(forget_at_, {});
+  for (const MemberInfo& member : view.members) {
+    const bool is_down = member.state == MemberState::kDead || member.state == MemberState::kLeft;
+    if (member.is_self || !is_down || !roster_.IsEvicted(member.name)) continue;
+    const auto found = scheduled.find(member.name);
+    const Instant due = found == scheduled.end() ? env_.Now() + kWait : found->second;
+    if (env_.Now() < due) {
+      forget_at_[member.name] = due;
+    } else {
+      env_.Forget(member.name).IgnoreError();  // the table may have dropped the host meanwhile
+    }
+  }
+  return !forget_at_.empty();
 }
 
 // ---- dead hosts ---------------------------------------------------------------------------------
@@ -419,9 +425,7 @@ void KnownHosts::Store() {
   is_stored_ = roster_.Save().ok();
   // A host that was evicted while this node was down is in neither the member table nor the roster.
   for (const KnownPeer& peer : peers_->Peers()) {
-    if (roster_.IsEvicted(peer.name) && FindRemoval(env_.Trust()->record(), peer.name)) {
-      peers_->Remove(peer.name);
-    }
+    if (roster_.IsEvicted(peer.name)) peers_->Remove(peer.name);
   }
   SavePeers();
 }

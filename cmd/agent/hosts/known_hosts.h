@@ -6,6 +6,7 @@
 // - It waits for the hosts that were live when this node stopped, and then declares them dead.
 // - It compares verdicts with the other members after a start or a partition. A node thus learns
 //   which hosts left or were forgotten in its absence. A new node learns which hosts are dead.
+// - It removes the hosts from the member table that were evicted while this node was cut off.
 // - While it is alone, it asks the hosts that left whether its certificate was revoked.
 //
 // Ownership: the environment and the roster are borrowed. Threads: any but the node's own.
@@ -100,6 +101,8 @@ class KnownHosts final : public Reconciler {
   bool ReportMissing(const NodeView& view);
   void CheckRevocation();
   void ApplyForgotten(const NodeView& view);
+  // Returns true while an evicted host is still listed.
+  bool ForgetEvicted(const NodeView& view);
   void NotePeers(const NodeView& view, bool is_leaving) ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
   void ListDead() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
   void SavePeers() ABSL_EXCLUSIVE_LOCKS_REQUIRED(store_mutex_);
@@ -120,6 +123,7 @@ class KnownHosts final : public Reconciler {
   Instant report_at_ = Instant::Never();
   std::set<std::string> unreported_ = roster_.Unreported();  // not passed to on_missing_ yet
   Instant next_revocation_check_ = Instant::Never();
+  std::map<std::string, Instant> forget_at_;  // the evicted hosts that are still listed
   size_t revocation_checks_ = 0;
   std::vector<std::string> live_;  // at the last step, sorted, without this node
   bool must_compare_ = true;

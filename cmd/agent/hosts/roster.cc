@@ -66,7 +66,8 @@ void Roster::Parse(const std::string& body) {
         !absl::SimpleAtoi(absl::StripPrefix(words[1], "?"), &state) ||
         !absl::SimpleAtoi(words[2], &keys) || !absl::SimpleAtoi(words[3], &host.absent_ms) ||
         !absl::SimpleAtoi(words[4], &host.readmitted_ms) ||
-        !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2) {
+        !absl::SimpleAtoi(words[5], &host.asked_boot) || state > 2 || keys > 2 ||
+        host.readmitted_ms == INT64_MAX) {
       continue;
     }
     host.state = static_cast<State>(state);
@@ -105,43 +106,49 @@ void Roster::AppendMarks(const Host& host, std::string* text) {
   for (const Endpoint& address : host.left_from) absl::StrAppend(text, " at=", ToString(address));
 }
 
-void Roster::OnEvictions(const Evictions& evictions) {
+void Roster::OnRecord(const ClusterRecord& record) {
   const std::lock_guard lock(mutex_);
-  evicted_until_.clear();
-  for (const std::string& name : evictions.Names()) evicted_until_[name] = evictions.UntilMs(name);
+  histories_ = HistoriesOfNames(record);
 }
 
-bool Roster::IsEvicted(const std::string& name) const {
+HostFate Roster::FateOf(const std::string& name) const {
   const std::lock_guard lock(mutex_);
-  return IsEvictedLocked(name);
+  return FateLocked(name);
 }
 
-std::vector<std::string> Roster::Evicted() const {
+std::vector<std::string> Roster::Revoked() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
-  for (const auto& [name, until_ms] : evicted_until_) {
-    if (IsEvictedLocked(name)) names.push_back(name);
+  for (const auto& [name, history] : histories_) {
+    if (IsRevokedLocked(name)) names.push_back(name);
   }
   return names;
 }
 
-bool Roster::IsEvictedLocked(const std::string& name) const {
-  const auto until = evicted_until_.find(name);
-  if (until == evicted_until_.end()) return false;
+HostFate Roster::FateLocked(const std::string& name) const {
+  const auto history = histories_.find(name);
+  if (history == histories_.end()) return HostFate::kUnaffected;
   const auto host = hosts_.find(name);
-  return host == hosts_.end() || host->second.readmitted_ms < until->second;
+  return history->second.FateOf(host == hosts_.end() ? 0 : host->second.readmitted_ms + 1);
+}
+
+// Calls `admitted_at` without the lock, because the node calls OnRecord while it holds its own.
+std::map<std::string, int64_t> Roster::AdmissionsOfRevoked(const NodeView& view,
+                                                           const AdmittedAt& admitted_at) const {
+  std::map<std::string, int64_t> admitted;
+  std::unique_lock lock(mutex_);
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || member.state == MemberState::kForgotten) continue;
+    if (IsRevokedLocked(member.name)) admitted.emplace(member.name, 0);
+  }
+  lock.unlock();
+  for (auto& [name, admitted_ms] : admitted) admitted_ms = admitted_at(name);
+  return admitted;
 }
 
 void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
                     const std::map<std::string, int64_t>& ephemeral_s) {
-  // Asked without the lock, because the node calls OnEvictions while it holds its own.
-  std::map<std::string, int64_t> admitted;
-  const std::vector<std::string> evicted = Evicted();
-  for (const MemberInfo& member : view.members) {
-    if (member.is_self || member.state == MemberState::kForgotten) continue;
-    if (!std::ranges::binary_search(evicted, member.name)) continue;
-    admitted[member.name] = admitted_at(member.name);
-  }
+  const std::map<std::string, int64_t> admitted = AdmissionsOfRevoked(view, admitted_at);
   const std::lock_guard lock(mutex_);
   // Another thread may have brought a newer view.
   if (view.now < updated_) return;
@@ -156,16 +163,20 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
     if (member.is_self) continue;
     if (const auto at = admitted.find(member.name);
-        at != admitted.end() && at->second > evicted_until_[member.name]) {
+        at != admitted.end() &&
+        histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {
       hosts_[member.name].readmitted_ms = at->second - 1;
     }
-    if (member.state == MemberState::kForgotten || IsEvictedLocked(member.name)) {
-      if (const auto host = hosts_.extract(member.name); host && !IsEvictedLocked(member.name)) {
+    const HostFate fate = FateLocked(member.name);
+    const bool is_forgotten = member.state == MemberState::kForgotten;
+    if (is_forgotten || IsRevoked(fate)) {
+      if (const auto host = hosts_.extract(member.name); host && !IsRevoked(fate)) {
         // A tombstone from another member keeps its date.
         AddTombstone(member.name, host.mapped(), member.incarnation.boot_number(),
                      tombstones_.contains(member.name) ? 0 : options_.unix_ms());
       }
-      gone_.insert(member.name);
+      // The name of a replaced host still counts, because its successor needs the keys.
+      if (is_forgotten || fate == HostFate::kEvicted) gone_.insert(member.name);
       next = hosts_.upper_bound(member.name);
     } else if (hosts_.size() < kHostsMax || hosts_.contains(member.name)) {
       next = hosts_.try_emplace(next, member.name);
@@ -180,7 +191,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_shown = std::exchange(host.is_shown, false);
     host.absent_ms = host.state == State::kLive ? 0 : host.absent_ms + elapsed_ms;
     if (host.state == State::kLive && !is_shown) host.state = State::kDead;
-    const bool is_dropped = !is_shown && (IsEvictedLocked(name) || HasExpired(host));
+    const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
     entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
@@ -282,7 +293,7 @@ bool Roster::Forget(const std::string& name) {
 }
 
 bool Roster::IsGone(const std::string& name, const Host& host) const {
-  return host.state == State::kForgotten || IsEvictedLocked(name) ||
+  return host.state == State::kForgotten || IsRevokedLocked(name) ||
          (host.is_ephemeral && host.state != State::kLive);
 }
 
@@ -329,7 +340,7 @@ std::vector<std::string> Roster::Down() const {
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
     if (host.is_unverified) continue;
-    if (host.state <= State::kLeft && !host.is_ephemeral && !IsEvictedLocked(name))
+    if (host.state <= State::kLeft && !host.is_ephemeral && !IsRevokedLocked(name))
       names.push_back(name);
   }
   return names;
@@ -340,7 +351,7 @@ std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
   std::map<std::string, int64_t> dead;
   for (const auto& [name, host] : hosts_) {
     if (host.was_declared_dead && host.boot == 0 && host.state == State::kDead &&
-        !IsEvictedLocked(name)) {
+        !IsRevokedLocked(name)) {
       dead[name] = DeadMs(host);
     }
   }
@@ -351,7 +362,7 @@ std::vector<std::string> Roster::Awaited() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
-    if (host.is_awaited && !IsEvictedLocked(name)) names.push_back(name);
+    if (host.is_awaited && !IsRevokedLocked(name)) names.push_back(name);
   }
   return names;
 }
@@ -361,7 +372,7 @@ std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirme
   std::vector<std::string> dead;
   for (auto& [name, host] : hosts_) {
     if (host.is_awaited && !host.is_ephemeral && !unconfirmed.contains(name) &&
-        !IsEvictedLocked(name)) {
+        !IsRevokedLocked(name)) {
       DeclareDead(host, host.absent_ms);
       dead.push_back(name);
     }
@@ -388,7 +399,7 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
   const std::lock_guard lock(mutex_);
   std::vector<std::pair<std::string, std::vector<Endpoint>>> departed;
   for (const auto& [name, host] : hosts_) {
-    if (host.state == State::kLeft && !host.left_from.empty() && !IsEvictedLocked(name)) {
+    if (host.state == State::kLeft && !host.left_from.empty() && !IsRevokedLocked(name)) {
       departed.emplace_back(name, host.left_from);
     }
   }
@@ -399,7 +410,7 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
 
 std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
                                                      const Host& host) const {
-  if (host.state > State::kLeft || host.is_ephemeral || IsEvictedLocked(name)) return std::nullopt;
+  if (host.state > State::kLeft || host.is_ephemeral || IsRevokedLocked(name)) return std::nullopt;
   if (host.state == State::kLeft) return Verdict{name, host.last_boot, Verdict::kLeft};
   if (!host.was_declared_dead) return Verdict{name, host.last_boot, Verdict::kMissing};
   return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host)};
@@ -462,7 +473,7 @@ bool Roster::Merge(const Verdict& verdict) {
   return true;
 }
 
-bool Roster::AddUnverified(const Verdict& verdict, int64_t replaced_ms) {
+bool Roster::AddUnverified(const Verdict& verdict) {
   const std::lock_guard lock(mutex_);
   const std::string& name = verdict.name;
   if (verdict.kind != Verdict::kDead || verdict.boot == Verdict::kAnyBoot || verdict.dead_ms < 0 ||
@@ -472,8 +483,8 @@ bool Roster::AddUnverified(const Verdict& verdict, int64_t replaced_ms) {
   if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
     return false;
   }
-  const auto revoked = evicted_until_.find(name);
-  if (revoked != evicted_until_.end() && revoked->second > replaced_ms) return false;
+  const HostFate fate = FateLocked(name);
+  if (fate == HostFate::kEvicted) return false;
   const auto is_unverified = [](const auto& entry) { return entry.second.is_unverified; };
   if (hosts_.size() >= kHostsMax ||
       std::ranges::count_if(hosts_, is_unverified) >= kUnverifiedMax) {
@@ -481,7 +492,7 @@ bool Roster::AddUnverified(const Verdict& verdict, int64_t replaced_ms) {
   }
   Host& host = hosts_[name];
   host.is_unverified = true;
-  host.readmitted_ms = replaced_ms;
+  if (fate == HostFate::kReplaced) host.readmitted_ms = histories_.at(name).revoked_until_ms;
   host.last_boot = verdict.boot;
   host.absent_ms = verdict.dead_ms;
   DeclareDead(host, verdict.dead_ms);

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "crypto/pki/eviction.h"
+#include "cmd/agent/enroll/admission_entries.h"
 #include "gossip/node.h"
 #include "gossip/protocol/options.h"
 
@@ -90,7 +90,7 @@ class Roster {
   const absl::Status& damage() const { return damage_; }
   const Options& options() const { return options_; }
 
-  void OnEvictions(const Evictions& evictions);
+  void OnRecord(const ClusterRecord& record);
   // `ephemeral_s` is above 0 for ephemeral members. A host that it omits stays what it was.
   void Update(const NodeView& view, const AdmittedAt& admitted_at,
               const std::map<std::string, int64_t>& ephemeral_s = {});
@@ -98,10 +98,11 @@ class Roster {
   void NoteAnswer(const std::string& name, bool takes_keys);
   // Returns whether the host was counted.
   bool Forget(const std::string& name);
-  // Whether the record evicts this name, and no later host with the name was seen.
-  bool IsEvicted(const std::string& name) const;
-  // All such names, sorted.
-  std::vector<std::string> Evicted() const;
+  // Judges the latest host with this name that the node has seen.
+  HostFate FateOf(const std::string& name) const;
+  bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
+  // The names of the evicted and the replaced hosts, sorted.
+  std::vector<std::string> Revoked() const;
   Census Get() const;
   // Census::gone alone, which is much cheaper in a large cluster.
   std::set<std::string> Gone() const;
@@ -127,9 +128,9 @@ class Roster {
   // Applies a member's verdict on a known host. Returns whether it changed the host's state.
   bool Merge(const Verdict& verdict);
   // Adds a dead host that this node never met, and returns whether it did. The only evidence is one
-  // member's verdict, so the host is listed as dead but is not part of the census. A host whose
-  // certificates were revoked after `replaced_ms` counts as evicted, and is not added.
-  bool AddUnverified(const Verdict& verdict, int64_t replaced_ms);
+  // member's verdict, so the host is listed as dead but is not part of the census. An evicted
+  // host is not added.
+  bool AddUnverified(const Verdict& verdict);
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
@@ -181,7 +182,10 @@ class Roster {
   std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
   void See(const MemberInfo& member, Host& host);
   bool IsGone(const std::string& name, const Host& host) const;
-  bool IsEvictedLocked(const std::string& name) const;
+  HostFate FateLocked(const std::string& name) const;
+  bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
+  std::map<std::string, int64_t> AdmissionsOfRevoked(const NodeView& view,
+                                                     const AdmittedAt& admitted_at) const;
   bool HasExpired(const Host& host) const;
 
   const Options options_;
@@ -189,7 +193,7 @@ class Roster {
   mutable std::mutex mutex_;  // guards what follows
   std::map<std::string, Host> hosts_;
   std::map<std::string, Tombstone> tombstones_;
-  std::map<std::string, int64_t> evicted_until_;
+  std::map<std::string, NameHistory> histories_;  // of the names with a revocation
   std::set<std::string> gone_;
   bool has_met_member_ = false;
   bool is_self_ephemeral_ = false;

@@ -50,7 +50,7 @@ void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now
   for (auto& [name, host] : hosts_) {
     if (host.seen.since_ms == 0) host.seen.since_ms = now_ms;
     // The row belongs to a later host with the same name.
-    if (!roster.IsEvicted(name)) host = {host.removal, {host.seen.removal}};
+    if (!IsRevoked(roster.FateOf(name))) host = {host.removal, {host.seen.removal}};
   }
   Store();
 }
@@ -74,7 +74,7 @@ std::vector<std::string> EvictedRows::Writing(const Roster& roster) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, host] : hosts_) {
-    if (host.seen.has_written && !host.removal.has_store_access && roster.IsEvicted(name))
+    if (host.seen.has_written && !host.removal.has_store_access && IsRevoked(roster.FateOf(name)))
       names.push_back(name);
   }
   return names;

@@ -159,7 +159,7 @@ void KeyGossip::SeekMissing() {
 // ---- the record and the history -----------------------------------------------------------------
 
 void KeyGossip::OnRecord(const ClusterRecord& record) {
-  context_.roster.OnEvictions(record.evictions());
+  context_.roster.OnRecord(record);
   const bool is_rekey = context_.ledger.OnRecord(record);
   context_.orders.OnStart(context_.options.from_cache);
   context_.evicted_rows.OnRecord(record);

@@ -98,7 +98,7 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
   if (orders.is_table_behind()) {
     // A member that lacked the eviction may have updated these rows, so they prove no access.
     for (const KeyMember& row : rows->members) {
-      if (row.name != context_.options.node && context_.roster.IsEvicted(row.name))
+      if (row.name != context_.options.node && IsRevoked(context_.roster.FateOf(row.name)))
         table.ForgetMember(row.name).IgnoreError();
     }
     // A node that sees a majority knows every CA of the cluster.

@@ -166,7 +166,7 @@ bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
   std::vector<KeyMember> records = RecordsFrom(answers, rows, context_.options.node);
   // Only a member that uses this store itself may keep its row alive.
   std::erase_if(records, [&](const KeyMember& member) {
-    return context_.roster.IsEvicted(member.name) ||
+    return IsRevoked(context_.roster.FateOf(member.name)) ||
            !context_.sharing.MayRecord(*rows.FindMember(member.name));
   });
   if (records.empty()) return false;

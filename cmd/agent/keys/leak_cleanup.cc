@@ -56,14 +56,17 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
   return removed;
 }
 
+// Each member leaves out the evicted hosts itself. This node does not overrule it, because the
+// member may have met a later host with the name, whose admission is not in the record.
 std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
   const std::vector<std::string> own = context_.Down(rows);
   std::set<std::string> down(own.begin(), own.end());
   const Roster::Census census = context_.roster.Get();
   for (const auto& [member, answer] : survey_.Answers()) {
     for (const std::string& name : answer.claim.down) {
-      const bool is_settled = census.live.contains(name) || census.gone.contains(name) ||
-                              name == context_.options.node || context_.roster.IsEvicted(name);
+      const bool is_gone = census.gone.contains(name) && !IsRevoked(context_.roster.FateOf(name));
+      const bool is_settled =
+          is_gone || census.live.contains(name) || name == context_.options.node;
       if (!is_settled) down.insert(name);
     }
   }

@@ -16,6 +16,8 @@
 
 #include "cmd/agent/hosts/ephemeral_reaper.h"
 #include "cmd/agent/hosts/first_contacts.h"
+#include "crypto/pki/authority.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
 #include "tests/cmd/sottod/fake_backend.h"
@@ -248,6 +250,87 @@ TEST_F(KnownHostsTest, ANewNodeListsADeadHostButDoesNotCountIt) {
   EXPECT_FALSE(newcomer.roster->Get().Knows("x"));
   a_.hosts->AnnounceForgotten("x");
   EXPECT_THAT(newcomer.Dead(), IsEmpty());
+}
+
+// Changes the cluster record for the name x, and gives it to a and to the new node c.
+class HostFateTest : public KnownHostsTest {
+ protected:
+  void Evict(int64_t until_ms) { Add(*SignEviction(*ca_, "edge", "x", until_ms)); }
+  void Replace(int64_t until_ms) {
+    Add(*SignRecordEntry(*ca_, "edge", ReplacementEntry(record_, "x", until_ms)));
+    Evict(until_ms);
+  }
+  void Add(const std::string& line) {
+    record_.Merge(line, "edge", std::vector{ca_->certificate()});
+    for (FakeNode* node : {&a_, &c_}) node->roster->OnRecord(record_);
+  }
+  HostFate Fate(int64_t admitted_ms) { return HistoryOfName(record_, "x").FateOf(admitted_ms); }
+
+  const PemPair pem_ = *CreateAuthority("edge", SigningKeyKind::kP256, a_.UnixS());
+  const CredentialsRef ca_ = *Credentials::FromPem(pem_.certificate_pem, pem_.key_pem);
+  ClusterRecord record_;
+  FakeNode c_{"c"};
+};
+
+TEST_F(HostFateTest, FollowsTheLatestChangeOfTheName) {
+  EXPECT_EQ(Fate(0), HostFate::kUnaffected);
+  Replace(5'000);
+  EXPECT_EQ(Fate(0), HostFate::kReplaced);
+  EXPECT_EQ(Fate(6'000), HostFate::kReadmitted);
+  Evict(5'001);
+  EXPECT_EQ(Fate(0), HostFate::kReplaced) << "a new CA has only signed the line again";
+  Evict(6'000);
+  EXPECT_EQ(Fate(6'000), HostFate::kEvicted);
+  Replace(6'000);
+  EXPECT_EQ(Fate(6'000), HostFate::kReplaced);
+  EXPECT_EQ(EvictedUntilMs(record_, "x"), 6'000) << "the evicted host's tokens stay revoked";
+}
+
+TEST_F(HostFateTest, AFullRecordDoesNotTurnAReplacementIntoAnEviction) {
+  Replace(5'000);
+  for (size_t i = 0; i < ClusterRecord::kEntriesPerKindMax; ++i) {
+    Add(*SignRecordEntry(*ca_, "edge", ReplacementEntry(record_, std::to_string(i), 9'000)));
+  }
+  ASSERT_EQ(record_.Find("replaced", "x"), nullptr);
+  EXPECT_EQ(c_.roster->FateOf("x"), HostFate::kReplaced);
+  Evict(7'000);
+  Add(*SignRecordEntry(*ca_, "edge", EntryFor(Removal{"x", 7'000}, record_)));
+  EXPECT_EQ(c_.roster->FateOf("x"), HostFate::kEvicted);
+  Evict(20'000);
+  EXPECT_EQ(c_.roster->FateOf("x"), HostFate::kEvicted) << "a newer entry would have been kept";
+}
+
+TEST_F(HostFateTest, ANewNodeListsADeadSuccessorButNoEvictedHost) {
+  const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
+  Evict(5'000);
+  EXPECT_TRUE(c_.roster->IsEvicted("x"));
+  EXPECT_FALSE(c_.roster->AddUnverified(dead));
+  Replace(9'000);
+  EXPECT_FALSE(c_.roster->IsEvicted("x"));
+  EXPECT_THAT(c_.roster->Revoked(), ElementsAre("x"));
+  EXPECT_TRUE(c_.roster->AddUnverified(dead));
+  c_.RunFor(1);
+  EXPECT_THAT(c_.Dead(), ElementsAre("x"));
+}
+
+TEST_F(HostFateTest, AMemberThatMissedAnEvictionForgetsTheHost) {
+  Evict(5'000);
+  for (const MemberState state : {kDead, MemberState::kLeft}) {
+    a_.See("x", state);
+    EXPECT_TRUE(a_.hosts->Step()) << "it asks for another step";
+    EXPECT_EQ(a_.table["x"].state, state);
+    a_.RunFor(10);
+    EXPECT_EQ(a_.table["x"].state, MemberState::kForgotten);
+    EXPECT_THAT(a_.StoredPeers(), ElementsAre("b"));
+  }
+}
+
+TEST_F(HostFateTest, TheNameOfAReplacedHostStaysListed) {
+  Replace(5'000);
+  a_.See("x", kDead);
+  a_.RunFor(20);
+  EXPECT_EQ(a_.table["x"].state, kDead);
+  EXPECT_THAT(a_.roster->Gone(), IsEmpty());
 }
 
 TEST_F(KnownHostsTest, AnOutdatedRosterDoesNotSpread) {

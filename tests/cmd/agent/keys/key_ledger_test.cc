@@ -528,19 +528,12 @@ TEST_F(RosterTest, ForgetsAHostThatLeftUntilItReturns) {
 
 TEST_F(RosterTest, TellsAnEvictedHostFromItsSuccessor) {
   See({{"x", kAlive}});
-  roster_->OnEvictions(Evicting("x", false).evictions());
+  roster_->OnRecord(Evicting("x", false));
   EXPECT_FALSE(See({{"x", MemberState::kDead}}).Knows("x"));
   EXPECT_THAT(See({{"x", kAlive}}, kNow, kNow + 1).live, ElementsAre("x"));
   Start();
-  roster_->OnEvictions(Evicting("x", false).evictions());
+  roster_->OnRecord(Evicting("x", false));
   EXPECT_THAT(See({}).dead, ElementsAre("x"));
-}
-
-TEST_F(RosterTest, DoesNotListAnEvictedHostOnAnotherMembersVerdict) {
-  roster_->OnEvictions(Evicting("x", false).evictions());
-  const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
-  EXPECT_FALSE(roster_->AddUnverified(dead, /*replaced_ms=*/kNow - 1));
-  EXPECT_TRUE(roster_->AddUnverified(dead, /*replaced_ms=*/kNow));
 }
 
 TEST(KeyQuery, RoundTripsAndSkipsJunk) {

@@ -1,0 +1,75 @@
+#!/usr/bin/python3
+"""How real daemons treat a host that was evicted, replaced or readmitted before they started.
+
+  tests/e2e/removal_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import os
+import re
+import shutil
+import sys
+import unittest
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import Cluster, temporary_directory  # noqa: E402
+from waiting import wait_for  # noqa: E402
+
+
+class Removal(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        self.cluster.init("a")
+        self.cluster.join("x", self.cluster.invite("a", "x"))
+        self.cluster.wait_for_members()
+
+    def evict_x(self):
+        self.cluster.kill("x")
+        self.cluster.run("a", "evict", "x", "--yes", "--keep-key")
+        shutil.rmtree(self.cluster.home("x"))
+
+    def replacement_entries(self):
+        record = (self.cluster.home("a") / "state/evicted").read_text()
+        return re.findall(r"(?m)^\+replaced x \d+", record)
+
+    def restart_a(self):
+        """Ends all gossip about x."""
+        self.cluster.stop_for_restart("a")
+        self.cluster.start("a")
+
+    def assert_a_newcomer_keeps_the_keys_for_x(self):
+        self.cluster.stop("x")
+        self.cluster.wait_for_members("a")
+        self.restart_a()
+        self.cluster.join("new", self.cluster.invite("a"))
+        self.cluster.wait_for_members("a", "new")
+        rotation = self.cluster.attempt("new", "keys", "rotate", "--now")
+        self.assertEqual(rotation.returncode, 5, rotation.stderr)
+        self.assertIn("--yes-lock-out x", rotation.stderr)
+
+    def test_a_host_with_a_named_token_keeps_its_keys_until_it_is_forgotten(self):
+        self.assert_a_newcomer_keeps_the_keys_for_x()
+        self.cluster.run("new", "forget", "x", "--yes")
+        self.cluster.run("new", "keys", "rotate", "--now")
+
+    def test_a_host_that_was_readmitted_with_an_unnamed_token_is_not_locked_out(self):
+        self.evict_x()
+        before = self.replacement_entries()
+        self.cluster.join("x", self.cluster.invite("a"))
+        self.cluster.wait_for_members()
+        self.assert_a_newcomer_keeps_the_keys_for_x()
+        self.assertNotEqual(self.replacement_entries(), before)
+        self.cluster.start("x")
+        self.cluster.wait_for_members()
+
+    def test_a_voter_reset_names_the_flag_that_skips_an_evicted_voter(self):
+        self.cluster.run("a", "lock", "voters", "set", "x")
+        wait_for("a stores the list", (self.cluster.home("a") / "state/lock-voters").exists)
+        self.evict_x()
+        self.restart_a()
+        reset = ("lock", "voters", "reset", "a", "--token-floor", "9", "--yes")
+        self.assertRegex(self.cluster.attempt("a", *reset).stderr, r"--gone NAME.* evicted host")
+        self.cluster.run("a", *reset, "--gone", "x")
+
+
+if __name__ == "__main__":
+    unittest.main()
