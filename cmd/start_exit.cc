@@ -2,13 +2,15 @@
 
 #include <iterator>
 
+#include "gossip/base/retry.h"
+
 namespace sotto {
 
 StartExit ExitOfFindings(const std::vector<ConfigFinding>& findings) {
   StartExit exit = kStartReady;
   for (const ConfigFinding& finding : findings) {
     if (finding.level != FindingLevel::kError) continue;
-    if (!TimeMends(finding.code)) return kStartBadConfig;
+    if (!IsRetryable(finding.code, RetryWithin::kService)) return kStartBadConfig;
     exit = kStartTryAgain;
   }
   return exit;

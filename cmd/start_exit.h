@@ -7,7 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/agent/temporary_error.h"
 #include "cmd/config/config.h"
 
 namespace sotto {

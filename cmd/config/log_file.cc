@@ -94,9 +94,10 @@ absl::StatusOr<int> OpenLogFile(const std::string& path) {
   struct stat info {};
   int flags = O_WRONLY | O_APPEND | O_CREAT;
   if (stat(path.c_str(), &info) != 0) {
-    std::error_code ignored;  // what is missing then shows below
+    std::error_code error;  // other causes show below
     const std::filesystem::path folder = std::filesystem::path(path).parent_path();
-    if (!folder.empty()) std::filesystem::create_directories(folder, ignored);
+    if (!folder.empty()) std::filesystem::create_directories(folder, error);
+    if (error.value() == ENOSPC || error.value() == EDQUOT) return Failed(path, error.value());
   } else if (S_ISFIFO(info.st_mode)) {
     // Open at both ends, it needs no reader, and keeps what it holds for the next one.
     flags = O_RDWR;

@@ -5,6 +5,7 @@
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/context.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 
 namespace sotto::cli {
 namespace {
@@ -40,11 +41,7 @@ bool IsRefusal(std::string_view code) {
 }
 
 bool MayPass(const absl::Status& status) {
-  const std::string code = ErrorCode(status);
-  if (code == codes::kRowChanged || code == codes::kDbConflict) return true;
-  return !IsRefusal(code) && (status.code() == absl::StatusCode::kUnavailable ||
-                              status.code() == absl::StatusCode::kDeadlineExceeded ||
-                              status.code() == absl::StatusCode::kAborted);
+  return !IsRefusal(ErrorCode(status)) && IsRetryable(status, RetryWithin::kCommand);
 }
 
 ExitCode ExitCodeOf(const absl::Status& status) {

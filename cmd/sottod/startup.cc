@@ -3,16 +3,16 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/temporary_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/retry.h"
 #include "store/cluster_key.h"
 
 namespace sotto {
 
 DaemonExit ExitCodeOf(const absl::Status& status) {
   if (status.ok()) return kExitOk;
-  if (IsTemporary(status)) return kExitTryAgain;
+  if (IsRetryable(status, RetryWithin::kService)) return kExitTryAgain;
   return absl::IsInternal(status) || absl::IsUnknown(status) ? kExitFailed : kExitBadConfig;
 }
 

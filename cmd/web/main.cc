@@ -23,6 +23,7 @@
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 
 extern char** environ;
 
@@ -107,8 +108,7 @@ class Reloader {
 
 // systemd restarts the service after exit code 1, but not after 78.
 int ExitCodeOf(const absl::Status& status) {
-  const bool may_pass =
-      TimeMends(ErrorCode(status)) || absl::IsUnavailable(status) || absl::IsInternal(status);
+  const bool may_pass = IsRetryable(status, RetryWithin::kService) || absl::IsInternal(status);
   return may_pass ? 1 : kExitBadConfig;
 }
 

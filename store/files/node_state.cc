@@ -17,8 +17,10 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
+#include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
@@ -38,8 +40,9 @@ absl::StatusOr<Descriptor> TakeLock(const std::string& folder) {
   const std::string path = StateDirectory(folder).PathOf(StateFile::kLock);
   Descriptor fd(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!fd.ok()) {
-    return CodedError(absl::StatusCode::kPermissionDenied, codes::kStateUnwritable,
-                      absl::StrCat(path, ": cannot open the lock file (errno ", errno, ")"));
+    const int error = errno;
+    return WriteFailure(error, codes::kStateUnwritable,
+                        absl::StrCat(path, ": cannot open the lock file: ", ErrorText(error)));
   }
   if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     const int error = errno;

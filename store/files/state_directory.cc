@@ -12,6 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
@@ -32,9 +33,9 @@ absl::Status AsUnwritable(const absl::Status& status) {
 }
 
 absl::Status FailedTo(const char* verb, const std::string& path) {
-  const std::string reason = ErrorText(errno);
-  return AsUnwritable(
-      absl::PermissionDeniedError(path + ": cannot " + verb + " the file: " + reason));
+  const int error = errno;
+  return WriteFailure(error, codes::kStateUnwritable,
+                      path + ": cannot " + verb + " the file: " + ErrorText(error));
 }
 
 struct Inventory {

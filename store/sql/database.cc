@@ -7,6 +7,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/sql/sql_internal.h"
 
@@ -230,11 +231,7 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
 }
 
 bool Database::IsWorthRetrying(const absl::Status& status) const {
-  const std::string code = ErrorCode(status);
-  for (const char* passing :
-       {codes::kDbLocked, codes::kDbConflict, codes::kDbConnectionLost, codes::kDbTooManyClients}) {
-    if (code == passing) return true;
-  }
+  if (IsRetryable(status, RetryWithin::kTransaction)) return true;
   // A server that restarts. Before the first connection it is more likely a wrong address.
   return was_connected_ && IsServerDown(status);
 }

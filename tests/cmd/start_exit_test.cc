@@ -4,12 +4,14 @@
 
 #include <gtest/gtest.h>
 
+#include <cerrno>
 #include <string>
 #include <vector>
 
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/startup.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 
 namespace sotto {
 namespace {
@@ -96,6 +98,26 @@ TEST(StartExit, EveryErrorOfAStart) {
     if (row.exit == 1) continue;
     EXPECT_EQ(ExitOfFindings({Error(row.code)}), row.exit) << row.code;
   }
+}
+
+TEST(StartExit, AFullDiskIsRetriedWhicheverWriteFails) {
+  for (const char* code :
+       {"STATE_UNWRITABLE", "FILE_UNWRITABLE", "ADMIN_FOLDER_UNUSABLE", "ADMIN_SOCKET_UNUSABLE"}) {
+    EXPECT_EQ(ExitCodeOf(CodedError(Kind::kResourceExhausted, code, "")), 75) << code;
+    EXPECT_EQ(ExitCodeOf(WriteFailure(ENOSPC, code, "")), 75) << code;
+    EXPECT_EQ(ExitCodeOf(WriteFailure(EDQUOT, code, "")), 75) << code;
+    EXPECT_EQ(ExitCodeOf(WriteFailure(EACCES, code, "")), 78) << code;
+  }
+}
+
+TEST(StartExit, CallersWithLessTimeRetryFewerErrors) {
+  const absl::Status full = CodedError(Kind::kResourceExhausted, "DISK_FULL", "");
+  const absl::Status refused = CodedError(Kind::kUnavailable, "DB_REFUSED", "");
+  EXPECT_FALSE(IsRetryable(full, RetryWithin::kCommand));
+  EXPECT_TRUE(IsRetryable(refused, RetryWithin::kCommand));
+  EXPECT_FALSE(IsRetryable(refused, RetryWithin::kTransaction));
+  EXPECT_TRUE(IsRetryable("DB_LOCKED", RetryWithin::kTransaction));
+  EXPECT_FALSE(IsRetryable(absl::OkStatus(), RetryWithin::kService));
 }
 
 TEST(StartExit, OneLastingErrorIsEnough) {

@@ -30,6 +30,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_lines.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -42,8 +43,9 @@ namespace sotto {
 namespace {
 
 absl::Status FileError(const std::string& action, const std::string& path) {
-  return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnwritable,
-                    absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(errno)));
+  const int error = errno;
+  return WriteFailure(error, codes::kFileUnwritable,
+                      absl::StrCat("cannot ", action, " ", path, ": ", std::strerror(error)));
 }
 
 absl::Status DeleteStateFile(const StateDirectory& directory, StateFile file) {

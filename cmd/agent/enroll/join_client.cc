@@ -17,6 +17,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -85,8 +86,7 @@ bool IsFinal(const InviteToken& token, const absl::Status& status) {
            code == codes::kMemberNameInvalid;
   }
   // One of the token's addresses, such as a private one, may reach a different host from here.
-  return code != codes::kGuestWrongHost && code != codes::kJoinBusy &&
-         code != codes::kIssuerNotSynced;
+  return !IsRetryable(status, RetryWithin::kCommand);
 }
 
 // The result of trying each address once.

@@ -13,9 +13,9 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/keys/key_holders.h"
-#include "cmd/agent/temporary_error.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 #include "store/cluster_key.h"
@@ -288,7 +288,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   const absl::Status status = keeper_->Report().status;
   if (ErrorCode(status) == codes::kEvicted) return status;
-  const bool was_away = keys_.context().store_away && IsTemporary(status);
+  const bool was_away = keys_.context().store_away && IsRetryable(status, RetryWithin::kService);
   if (was_away) keeper_->Wake(KeyWake::kNow);
   if (was_away || keeper_->database()->dialect() != SqlDialect::kSqlite) {
     // A short probe tells whether the server is down, without the usual retries.

@@ -11,11 +11,11 @@
 #include "cmd/agent/keys/table_orders.h"
 #include "cmd/agent/keys/table_repair.h"
 #include "cmd/agent/settings.h"
-#include "cmd/agent/temporary_error.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -81,7 +81,7 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
                                FirstKeys* keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
-  const bool is_away = IsTemporary(table_status);
+  const bool is_away = IsRetryable(table_status, RetryWithin::kService);
   if (!is_away || !UsesKeyCache(config) || keys->policy.keks == nullptr) return table_status;
   absl::StatusOr<NodeKeys> ring =
       ReadCache(config, *keys->policy.keks, keys->policy.generation_seen);

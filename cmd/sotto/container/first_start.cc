@@ -28,6 +28,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -37,15 +38,9 @@ namespace {
 
 // Whether the same request can succeed later without an operator.
 bool IsWorthRetrying(const absl::Status& status, const InviteToken& token) {
-  const std::string code = ErrorCode(status);
-  if (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status)) return true;
-  for (const std::string_view passing :
-       {codes::kClusterNotCreated, codes::kIssuerNotSynced, codes::kJoinBusy, codes::kNodeNotReady,
-        codes::kGuestWrongHost}) {
-    if (code == passing) return true;
-  }
+  if (IsRetryable(status, RetryWithin::kCommand)) return true;
   // The name is free again when the node's predecessor is dead or forgotten.
-  return token.is_for_group && code == codes::kNameTaken;
+  return token.is_for_group && ErrorCode(status) == codes::kNameTaken;
 }
 
 // A failed attempt to join leaves only a private key. Anything else may belong to a cluster.

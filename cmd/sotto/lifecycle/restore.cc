@@ -24,6 +24,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
@@ -175,7 +176,7 @@ absl::Status Start(Context& context, const RestoreFlags& flags, HostPlace place)
   context.flags().config = place.config;
   for (const ConfigFinding& finding : FindingsOf(context, /*shallow=*/false)) {
     if (finding.level != FindingLevel::kError) continue;
-    if (flags.no_start && TimeMends(finding.code)) {
+    if (flags.no_start && IsRetryable(finding.code, RetryWithin::kService)) {
       context.Note("sottod cannot start yet: " + finding.message);
       continue;
     }

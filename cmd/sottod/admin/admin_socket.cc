@@ -20,6 +20,7 @@
 #include "cmd/config/config.h"
 #include "cmd/config/service_user.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -28,20 +29,18 @@ namespace {
 
 constexpr int kBacklog = 64;
 
-absl::Status Failed(absl::StatusCode kind, std::string_view code, std::string_view what,
-                    const std::string& path, int error) {
-  return CodedError(kind, code,
-                    absl::StrCat(std::string(what), " ", path, ": ", std::strerror(error)));
+absl::Status Failed(std::string_view code, std::string_view what, const std::string& path,
+                    int error) {
+  return WriteFailure(error, code,
+                      absl::StrCat(std::string(what), " ", path, ": ", std::strerror(error)));
 }
 
 absl::Status Unusable(std::string_view what, const std::string& path, int error) {
-  return Failed(absl::StatusCode::kPermissionDenied, codes::kAdminSocketUnusable, what, path,
-                error);
+  return Failed(codes::kAdminSocketUnusable, what, path, error);
 }
 
 absl::Status FolderUnusable(std::string_view what, const std::string& path, int error) {
-  return Failed(absl::StatusCode::kPermissionDenied, codes::kAdminFolderUnusable, what, path,
-                error);
+  return Failed(codes::kAdminFolderUnusable, what, path, error);
 }
 
 absl::Status InUse(const std::string& path) {
