@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/completion.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -31,19 +32,16 @@ class CommandPoll {
   const int64_t start_ns_ = SteadyNanos();
 };
 
-// The live members whose `progress` is below the generation.
-std::vector<std::string> MembersBehind(const KeyOverview& overview,
-                                       std::optional<uint64_t> KeyHolderView::*progress,
-                                       uint64_t generation) {
-  std::vector<std::string> names;
+std::vector<LiveMemberKeys> LiveMembersOf(const KeyOverview& overview) {
+  std::vector<LiveMemberKeys> live;
   for (const KeyHolderView& member : overview.members) {
-    const bool is_live = member.state && IsLiving(*member.state);
-    if (is_live && (member.*progress).value_or(0) < generation) names.push_back(member.name);
+    if (!member.state || !IsLiving(*member.state)) continue;
+    live.push_back({member.name, member.held.value_or(0), member.sealing.value_or(0)});
   }
-  return names;
+  return live;
 }
 
-// The members activate the key themselves. A newer key from a concurrent rotation counts too.
+// The members activate the key themselves.
 absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
                                       const CommandPoll& poll) {
   while (true) {
@@ -51,14 +49,13 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
     const auto used = std::ranges::find_if(overview.keys, &KeyRowView::seals_here);
     const bool is_used = used != overview.keys.end() && used->generation >= generation;
     absl::Status status = overview.store;
-    std::vector<std::string> behind = MembersBehind(overview, &KeyHolderView::held, generation);
-    if (behind.empty() && !is_used && status.ok()) {
+    const auto [stage, behind] =
+        JudgeKeyChange(generation, LiveMembersOf(overview), overview.exposed);
+    if (stage > KeyChangeStage::kSpreading && !is_used && status.ok()) {
       // They do not activate a key that an operator had prepared by hand.
       status = keys.ActivateKey({.generation = generation, .actor = kLibraryActor});
     }
-    if (behind.empty()) behind = MembersBehind(overview, &KeyHolderView::sealing, generation);
-    if (behind.empty()) behind = overview.exposed;
-    if (behind.empty() && is_used) return used->id;
+    if (stage == KeyChangeStage::kDone && is_used) return used->id;
     if (poll.Wait()) continue;
     return CodedError(absl::StatusCode::kDeadlineExceeded,
                       is_used ? codes::kKeySealStalled : codes::kKeySpreadStalled,
@@ -67,11 +64,19 @@ absl::StatusOr<KeyId> AwaitGeneration(KeyAdmin& keys, uint64_t generation,
   }
 }
 
-absl::Status EvictionUnconfirmed(const std::string& name, const EvictOutcome& outcome) {
-  return CodedError(
-      absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
-      absl::StrCat(NameList(outcome.unheard.empty() ? outcome.issuers_pending : outcome.unheard),
-                   " did not confirm the eviction of ", name));
+// Asks the members again until the eviction has reached `goal`.
+absl::Status AwaitEviction(ClusterAdmin& admin, const std::string& name, EvictionStage goal,
+                           const CommandPoll& poll, EvictOutcome* outcome) {
+  while (true) {
+    const auto [stage, waits_for] = JudgeEviction(*outcome);
+    if (stage >= goal) return absl::OkStatus();
+    if (!poll.Wait()) {
+      return CodedError(
+          absl::StatusCode::kDeadlineExceeded, codes::kEvictionUnconfirmed,
+          absl::StrCat(NameList(waits_for), " did not confirm the eviction of ", name));
+    }
+    *outcome = admin.Evict({.name = name, .check = true}).value_or(*outcome);
+  }
 }
 
 }  // namespace
@@ -87,25 +92,12 @@ absl::StatusOr<EvictOutcome> EvictAndWait(ClusterAdmin& admin, const std::string
                                           std::chrono::milliseconds timeout) {
   const CommandPoll poll(timeout);
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, admin.Evict({.name = name, .rekey = true}));
-  // A member of an earlier release may never confirm, and must not delay the key change.
-  const auto is_current = [&](const std::string& member) {
-    return std::ranges::count(outcome.earlier_release, member) == 0;
-  };
-  const auto ask_again = [&] {
-    outcome = admin.Evict({.name = name, .check = true}).value_or(outcome);
-  };
-  while (std::ranges::any_of(outcome.unheard, is_current)) {
-    if (!poll.Wait()) return EvictionUnconfirmed(name, outcome);
-    ask_again();
-  }
+  SOTTO_RETURN_IF_ERROR(AwaitEviction(admin, name, EvictionStage::kRevokingTokens, poll, &outcome));
   const absl::StatusOr<PrepareOutcome> key = admin.keys().ReplaceKey({.actor = kLibraryActor});
   const absl::Status status =
       key.ok() ? AwaitGeneration(admin.keys(), key->generation, poll).status() : key.status();
   if (!status.ok()) return WithContext(status, name + " is evicted, but may know the key in use");
-  while (!outcome.unheard.empty() || std::ranges::any_of(outcome.issuers_pending, is_current)) {
-    if (!poll.Wait()) return EvictionUnconfirmed(name, outcome);
-    ask_again();
-  }
+  SOTTO_RETURN_IF_ERROR(AwaitEviction(admin, name, EvictionStage::kDone, poll, &outcome));
   return outcome;
 }
 

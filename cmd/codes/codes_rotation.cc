@@ -30,7 +30,8 @@ constexpr CodeInfo kRotationPages[] = {
      "on an issuer, which changes the key again. Use one role per host; see docs/database.md."},
     {"INTERRUPTED", "The command was interrupted before it finished.",
      "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
-     "Run the same command again to resume."},
+     "Run the same command again. If a rotation has already activated its key, run `sotto keys "
+     "status --wait` instead."},
     {"KEY_AHEAD",
      "A member offered a key whose generation is far ahead of every key that this node knows.",
      "This node's database was unreachable for many rotations, or the key was not created by a "

@@ -52,20 +52,18 @@ std::vector<const NodeProgress*> RotationProgress::Of(NodeProgress::Kind kind) c
   return found;
 }
 
-bool RotationProgress::IsThrough() const {
-  // A daemon that knows nobody yet, not even itself, proves nothing.
-  const bool somebody = living > 0 || !Of(NodeProgress::Kind::kSkipped).empty();
-  return somebody && living_reached == living;
-}
-
 RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generation,
                             const std::vector<std::string>& skip) {
   RotationProgress progress;
   progress.step = step;
   if (!status.store.ok) progress.store_code = status.store.code;
+  std::vector<LiveMemberKeys> live;
   for (const KeyHolder& member : status.members) {
     // A host that stopped cleanly is down too, and needs the key when it starts.
     if (member.state == "forgotten") continue;
+    if (member.living) {
+      live.push_back({member.name, member.held.value_or(0), member.sealing.value_or(0)});
+    }
     using Kind = NodeProgress::Kind;
     const bool there = IsThere(member, step, generation);
     const bool skipped = absl::c_linear_search(skip, member.name);
@@ -82,6 +80,8 @@ RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generat
   }
   std::sort(progress.nodes.begin(), progress.nodes.end(),
             [](const auto& a, const auto& b) { return a.member.name < b.member.name; });
+  progress.completion =
+      JudgeKeyChange(generation, live, status.security.value_or(KeySecurity()).exposed, skip);
   return progress;
 }
 
@@ -91,7 +91,7 @@ Rotation::Rotation(KeyCalls* calls, Pause* pause, RotationView* view, RotationOr
 RotationRecord Rotation::Run() {
   const double began = pause_->Now();
   BeginStep(Step::kPrepare);
-  if (Open() && (record_.activated || Spread()) && Seal() && Retire()) {
+  if (Open() && Spread() && Seal() && Retire()) {
     record_.end = RotationEnd::kDone;
   }
   record_.seconds = pause_->Now() - began;
@@ -141,8 +141,6 @@ bool Rotation::Open() {
   const absl::Status named = CheckNames(status_, "--skip", order_.skip);
   if (!named.ok()) return Stop(RotationEnd::kFailed, named);
   if (pause_->interrupted()) return Stop(RotationEnd::kInterrupted);
-  const bool replaces = status_.security && (order_.now || order_.after_eviction);
-  if (!replaces && ResumeActivated()) return true;
   // sottod has already retried a database that it reports as down.
   const bool is_database_down = !status_.store.ok && status_.store.code.starts_with("DB_");
   const auto prepared = is_database_down ? Start() : Patiently([this] { return Start(); });
@@ -176,30 +174,6 @@ absl::StatusOr<PreparedKey> Rotation::Start() {
   return calls_->Prepare(order_.skip, automatic);
 }
 
-// A rotation that was stopped after its activation: it is brought to its end, and no further key is
-// made. One of long ago is over; whoever still lags behind it has another trouble.
-bool Rotation::ResumeActivated() {
-  if (status_.next.generation != 0 || status_.active.generation == 0) return false;
-  // An old backup shows a rotation of long ago as if it were under way; its key never seals again.
-  if (status_.store.code == codes::kKeyRollback) return false;
-  const auto at = ParseUtc(status_.active.activated_at), now = ParseUtc(status_.as_of);
-  if (!at || !now || static_cast<double>(*now - *at) > kResumeWithin * 1000) return false;
-  const RetiringKey* from = nullptr;
-  for (const RetiringKey& old : status_.retiring) {
-    if (from == nullptr || old.key.generation > from->key.generation) from = &old;
-  }
-  if (from == nullptr) return false;
-  const RotationProgress progress =
-      ProgressOf(status_, Step::kActivate, status_.active.generation, order_.skip);
-  if (progress.Of(NodeProgress::Kind::kWaiting).empty()) return false;
-  record_.from = from->key;
-  record_.to = status_.active;
-  record_.resumed = record_.activated = true;
-  BeginStep(Step::kActivate);
-  view_->Begin(record_);
-  return true;
-}
-
 // One look, and what it shows of the step. False: it cannot go on.
 bool Rotation::Look(Step step) {
   auto look = Patiently([this] { return calls_->Look(/*ask=*/true); });
@@ -207,6 +181,10 @@ bool Rotation::Look(Step step) {
   status_ = *std::move(look);
   CountDrops();
   record_.security = status_.security.value_or(KeySecurity());
+  // The members have replaced the key meanwhile, for example because it was exposed.
+  if (step == Step::kActivate && status_.active.generation > record_.to.generation) {
+    record_.to = status_.active;
+  }
   record_.progress = ProgressOf(status_, step, record_.to.generation, order_.skip);
   for (NodeProgress& node : record_.progress.nodes) {
     node.seconds = StepSeconds();
@@ -247,7 +225,7 @@ bool Rotation::Spread() {
                                  "removed, or replaced by another key"));
     }
     const double activation_began = pause_->Now();
-    if (!activated && record_.progress.IsThrough()) {
+    if (!activated && record_.progress.completion.stage > KeyChangeStage::kSpreading) {
       const std::optional<int64_t> retire_after =
           order_.now ? std::optional<int64_t>(0) : order_.retire_after_s;
       const absl::Status status = Patiently(
@@ -273,9 +251,12 @@ bool Rotation::Spread() {
 }
 
 bool Rotation::Seal() {
+  // After an eviction, the caller orders another key if this one is exposed too.
+  const KeyChangeStage goal =
+      order_.after_eviction ? KeyChangeStage::kExposed : KeyChangeStage::kDone;
   do {
     if (!Look(Step::kActivate)) return false;
-    if (record_.progress.IsThrough()) {
+    if (record_.progress.completion.stage >= goal) {
       view_->StepDone(Step::kActivate, StepSeconds(), record_);
       return true;
     }

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/completion.h"
 #include "cmd/sotto/rotation/key_calls.h"
 
 namespace sotto::cli {
@@ -45,11 +46,10 @@ struct RotationProgress {
   size_t reached = 0;               // of all known ones
   size_t living = 0;                // that are waited for
   size_t living_reached = 0;
+  Completion<KeyChangeStage> completion;
   std::string store_code;  // why the daemon cannot look into its database; or empty
 
   std::vector<const NodeProgress*> Of(NodeProgress::Kind kind) const;
-  // Every living member that counts is through.
-  bool IsThrough() const;
 };
 RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generation,
                             const std::vector<std::string>& skip);
@@ -62,7 +62,7 @@ struct RotationRecord {
   KeyName from, to;      // generation 0 of `to`: nothing was begun
   std::string kek;       // that wraps the new key in the store; or empty
   std::string remark;    // what the user is to know of the store: "CODE: …"; or empty
-  bool resumed = false;  // the key waited there already, or was active already
+  bool resumed = false;  // the key was already prepared
   bool activated = false;
   bool removed = false;
   bool automatic = false;         // the daemons finish the rotation without this program
@@ -104,8 +104,6 @@ class Rotation {
  public:
   // How long a call that fails is tried again: the daemon restarts, the row was just written.
   static constexpr double kPatience = 5;
-  // How long ago a key may have been activated for `rotate` to take that for its own, unfinished.
-  static constexpr double kResumeWithin = 3600;
 
   // All borrowed.
   Rotation(KeyCalls* calls, Pause* pause, RotationView* view, RotationOrder order);
@@ -114,7 +112,6 @@ class Rotation {
 
  private:
   bool Open();
-  bool ResumeActivated();
   bool Spread();
   bool Seal();
   bool Retire();

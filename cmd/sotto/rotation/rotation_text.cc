@@ -220,7 +220,18 @@ std::string FixText(const std::vector<const NodeProgress*>& waiting) {
   return "check the sottod log on " + JoinNames(NamesOf(waiting));
 }
 
+Complaint ExposedComplaint(const std::vector<std::string>& members) {
+  Complaint complaint{kExitPartial,
+                      codes::kKeyExposed,
+                      "the cluster key that is in use on " + JoinNames(members) +
+                          " has leaked, or an evicted host may know it",
+                      {}};
+  return complaint.Add("do", "run `sotto keys status` to see the progress");
+}
+
 Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& order) {
+  const Completion<KeyChangeStage>& completion = record.progress.completion;
+  if (completion.stage == KeyChangeStage::kExposed) return ExposedComplaint(completion.waits_for);
   const std::vector<const NodeProgress*> waiting = record.progress.Of(Kind::kWaiting);
   const std::vector<std::string> names = NamesOf(waiting);
   const bool spread = record.step == Step::kSpread;
@@ -403,12 +414,8 @@ std::string BeginText(const RotationRecord& record) {
   std::string text = "Rotating the key of " + record.cluster;
   if (record.from.generation != 0) text += " from " + KeyText(record.from);
   text += " to " + KeyText(record.to) + ". ";
-  if (record.activated) {
-    return text + "That key is already active, so this command resumes at step 3/4. " +
-           "Run it again afterwards if you want a newer key.";
-  }
   text += record.automatic ? "The members finish the rotation even if you interrupt this command."
-                           : "If you interrupt this command, run it again to resume.";
+                           : "If you interrupt this command before step 3/4, run it again.";
   return record.remark.empty() ? text : text + " Warning: " + record.remark;
 }
 

@@ -204,16 +204,6 @@ TEST(Screens, AResumedOne) {
   ExpectGolden("rotate.resumed.auto.txt", shown.text);
 }
 
-TEST(Screens, OneThatWasStoppedAfterItsActivation) {
-  RotationWorld world;
-  world.ActivateBefore("2026-11-21T14:00:00.000Z");
-  world.member("gw-2").seals_after = 3;
-  const Shown shown = RunIt(world, {}, "auto");
-  EXPECT_EQ(shown.exit, 0);
-  EXPECT_THAT(world.calls, IsEmpty()) << "no key beside that one";
-  ExpectGolden("rotate.resumed_late.auto.txt", shown.text);
-}
-
 TEST(Screens, ASkippedMember) {
   RotationWorld world;
   world.member("gw-3").takes_after = kNever;
@@ -424,31 +414,13 @@ TEST(Steps, AnAnswerWithoutAGenerationIsNone) {
   EXPECT_THAT(world.calls, ElementsAre("prepare"));
 }
 
-TEST(Steps, OnlyAFreshActivationIsTakenForAnUnfinishedRotation) {
-  // gw-2 has lagged behind since yesterday: that is no rotation under way.
+TEST(Steps, SuccessMeansANewKeyEvenIfAMemberMissedTheLastOne) {
   RotationWorld world;
-  world.ActivateBefore("2026-11-20T14:00:00.000Z");
+  world.ActivateBefore("2026-11-21T14:00:00.000Z");
   world.member("gw-2").seals_after = kNever;
-  RunIt(world, {.timeout_s = 1});
-  EXPECT_EQ(world.calls.front(), "prepare");
-  // All seal with it: done, so that this is another one.
-  RotationWorld done;
-  done.ActivateBefore("2026-11-21T14:00:00.000Z");
-  RunIt(done, {.timeout_s = 1});
-  EXPECT_EQ(done.calls.front(), "prepare");
-  // Who is skipped does not keep the next one from beginning.
-  RotationWorld skipped;
-  skipped.ActivateBefore("2026-11-21T14:00:00.000Z");
-  skipped.member("gw-2").seals_after = kNever;
-  RunIt(skipped, {.skip = {"gw-2"}, .timeout_s = 1});
-  EXPECT_EQ(skipped.calls.front(), "prepare");
-  // A key that waits is the one to go on with.
-  RotationWorld waits;
-  waits.ActivateBefore("2026-11-21T14:00:00.000Z");
-  waits.member("gw-2").seals_after = kNever;
-  waits.next = 14;
-  RunIt(waits, {.timeout_s = 1});
-  EXPECT_EQ(waits.calls.front(), "prepare");
+  world.At(3, [&] { world.member("gw-2").state = "dead"; });
+  EXPECT_EQ(RunIt(world).exit, 0);
+  EXPECT_THAT(world.calls, ElementsAre("prepare", "activate 14"));
 }
 
 TEST(Steps, ZeroMeansAsSoonAsNobodyNeedsIt) {
@@ -532,6 +504,21 @@ class CurrentDaemon : public ::testing::Test {
 
   RotationWorld world_;
 };
+
+TEST_F(CurrentDaemon, ARotationIsNotDoneWhileTheKeyIsExposed) {
+  world_.security->exposed = {"gw-2"};
+  const Shown shown = RunIt(world_, {.timeout_s = 2});
+  EXPECT_EQ(shown.exit, 3);
+  EXPECT_THAT(shown.text, HasSubstr("KEY_EXPOSED: the cluster key that is in use on gw-2"));
+  world_.At(9, [&] {
+    world_.next = 15;
+    world_.DoActivate();
+    world_.security->exposed.clear();
+  });
+  const Shown replaced = RunIt(world_);
+  EXPECT_EQ(replaced.exit, 0);
+  EXPECT_EQ(replaced.record.to.generation, 15u);
+}
 
 TEST_F(CurrentDaemon, NowWaitsUntilEveryMemberHasDestroyedTheOldKeys) {
   world_.security->has_leaked_keys = true;

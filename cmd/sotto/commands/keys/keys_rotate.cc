@@ -179,18 +179,15 @@ int RotateToNewKey(Context& context) {
   order.timeout_s = context.TimeoutOr(kTimeoutS);
   order.after_eviction = true;
   for (int round = 1;; ++round) {
-    const RotationRecord record = Watch(context, calls, order);
+    RotationRecord record = Watch(context, calls, order);
     // An older daemon resumes a key from before the eviction, which the evicted host may have.
     const bool is_old_key = record.resumed && !record.automatic && round == 1;
-    const bool is_exposed = is_old_key || !record.security.exposed.empty();
+    const bool is_exposed =
+        is_old_key || record.progress.completion.stage == KeyChangeStage::kExposed;
     if (record.end != RotationEnd::kDone || !is_exposed) return Finish(context, record, order);
     if (round < kRoundsMax) continue;
-    Complaint complaint{kExitPartial,
-                        codes::kKeyExposed,
-                        "the evicted host may know the cluster key that is still in use on " +
-                            JoinWords(record.security.exposed),
-                        {}};
-    return context.Fail(complaint.Add("do", "run `sotto keys status` to see the progress"));
+    record.end = RotationEnd::kStalled;
+    return Finish(context, record, order);
   }
 }
 

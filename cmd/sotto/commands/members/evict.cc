@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/completion.h"
 #include "cmd/agent/keys/unmet.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -110,15 +111,6 @@ absl::StatusOr<api::Response<api::Eviction>> Order(const ApiClient& client, cons
   return client.Call(api::kPostEvict, body);
 }
 
-// Those of `names` that run this version, and so can still confirm.
-std::vector<std::string> Awaited(const api::Eviction& data, std::vector<std::string> names) {
-  const std::vector<std::string>& earlier = data.earlier_release;
-  std::erase_if(names, [&](const std::string& name) {
-    return std::find(earlier.begin(), earlier.end(), name) != earlier.end();
-  });
-  return names;
-}
-
 // Asks again until every live member has stored the eviction, or the time is up.
 api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& client,
                                           const std::string& name,
@@ -126,11 +118,10 @@ api::Response<api::Eviction> AwaitMembers(Context& context, const ApiClient& cli
   RealPause pause;
   const double deadline = pause.Now() + context.TimeoutOr(kTimeoutS);
   for (int round = 0; pause.Now() < deadline; ++round) {
-    const api::Eviction& data = envelope.data;
+    const EvictionStage stage = JudgeEviction(envelope.data).stage;
     // A member of an earlier release gets a few chances, since it may be only slow.
-    const bool is_done = Awaited(data, data.unheard).empty() &&
-                         Awaited(data, data.issuers_pending).empty() &&
-                         (round >= 2 || data.unheard.empty());
+    const bool is_done =
+        stage >= (round < 2 ? EvictionStage::kDone : EvictionStage::kEarlierRelease);
     if (is_done || !pause.Sleep(kCheckEveryS)) break;
     auto again = client.Call(api::kPostEvict, {.name = name, .check = true});
     if (again.ok()) envelope = *std::move(again);
@@ -174,16 +165,16 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
 Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& data,
                                bool is_automatic) {
   const std::vector<std::string>& unheard = data.unheard;
-  Complaint complaint{kExitPartial,
-                      codes::kEvictionUnconfirmed,
-                      JoinWords(unheard.empty() ? Awaited(data, data.issuers_pending) : unheard) +
-                          " did not confirm the eviction of " + flags.name,
-                      {}};
+  Complaint complaint{
+      kExitPartial,
+      codes::kEvictionUnconfirmed,
+      JoinWords(JudgeEviction(data).waits_for) + " did not confirm the eviction of " + flags.name,
+      {}};
   if (const auto& full = data.unwritable; !full.empty()) {
     complaint.Add("what", JoinWords(full) + " blocked " + flags.name +
                               " but cannot save the eviction. Check the disk there");
   }
-  if (Awaited(data, data.unheard).size() < unheard.size()) {
+  if (std::ranges::find_first_of(unheard, data.earlier_release) != unheard.end()) {
     complaint.Add("do",
                   "upgrade the members that run an earlier release, or add the certificate to "
                   "their sync.tls.crl with `sotto certs revoke " +
@@ -258,14 +249,13 @@ int RunEvict(Context& context, const EvictFlags& flags) {
                     ". " + std::to_string(confirmed) + " of " + Plural(live, "live member") +
                     " confirmed it.");
   if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
-  // A member of this version that has not confirmed would hold up the key change too.
-  const bool may_rotate = !flags.keep_key && (!can_check || Awaited(data, data.unheard).empty());
+  const EvictionStage stage = JudgeEviction(data).stage;
+  const bool may_rotate = !flags.keep_key && (!can_check || stage > EvictionStage::kSpreading);
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
   if (exit == kExitOk && may_rotate && flags.access_removed) {
     exit = CheckAccessIsGone(context, *client, flags.name);
   }
-  const bool is_confirmed = confirmed == live && Awaited(data, data.issuers_pending).empty();
-  if (is_confirmed) return exit;
+  if (stage == EvictionStage::kDone) return exit;
   const int partial = context.Fail(UnconfirmedComplaint(flags, data, can_check));
   return exit == kExitOk ? partial : exit;
 }
