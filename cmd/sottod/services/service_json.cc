@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_format.h"
 #include "cmd/api/request_parser.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
@@ -108,6 +109,10 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
   std::vector<api::MemberDocument> list;
   bool needs_self = is_wanted(self);
   for (const StateDocument* document : state.Documents()) {
+    if (document->is_self && document->member_state == MemberState::kLeft && needs_self) {
+      return CodedError(absl::StatusCode::kUnavailable, codes::kStateNotReady,
+                        "this node is stopping, and no longer publishes its state");
+    }
     if (!document->visible || !is_wanted(document->member)) continue;
     const StateEntries entries = SelectStateKeys(*document->entries, request.prefix);
     if (entries.empty() && !document->is_self) continue;

@@ -30,7 +30,10 @@ class DocumentStream final : public HttpStream {
     const ClusterStateRef before = std::exchange(sent_, std::move(now));
     if (before == nullptr) {
       const auto documents = ListDocuments(*sent_, request_, self_);
-      if (!documents.ok()) return "";
+      if (!documents.ok()) {
+        sent_ = nullptr;
+        return "";
+      }
       return ServerEvent("snapshot",
                          Respond(api::kGetStateStream, {self_, UnixMillis()}, *documents));
     }

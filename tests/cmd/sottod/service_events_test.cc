@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/sottod/services/service_json.h"
+
 namespace sotto {
 namespace {
 
@@ -58,6 +60,17 @@ TEST_F(ServiceEvents, OneMemberCannotFillTheHistory) {
   EXPECT_THAT(Lines(), ::testing::Contains(::testing::HasSubstr("some changes are not listed")));
   Offer("b", {ServiceStatus::kPassing});
   EXPECT_EQ(Lines().back(), "b service_passing service web, instance 0");
+}
+
+TEST(ListDocuments, AStoppingNodeDoesNotShowItsStateAsEmpty) {
+  const StateDocument own{.member = "a",
+                          .version = 7,
+                          .entries = std::make_shared<const StateEntries>(),
+                          .is_self = true,
+                          .member_state = MemberState::kLeft};
+  const ClusterStateRef state = ClusterState().With({{"a", own}}, /*ready=*/true);
+  EXPECT_TRUE(absl::IsUnavailable(ListDocuments(*state, {}, "a").status()));
+  EXPECT_TRUE(ListDocuments(*state, {.member = "b"}, "a").ok());
 }
 
 }  // namespace
