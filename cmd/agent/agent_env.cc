@@ -1,8 +1,6 @@
 #include "cmd/agent/agent_env.h"
 
 #include <algorithm>
-#include <condition_variable>
-#include <mutex>
 
 #include "cmd/agent/certs/ephemeral_members.h"
 #include "gossip/base/clock.h"
@@ -36,10 +34,7 @@ std::map<std::string, int64_t> NodeEnv::EphemeralDelays() const {
 }
 
 bool NodeEnv::Sleep(std::chrono::milliseconds pause) {
-  std::mutex unshared;
-  std::unique_lock lock(unshared);
-  std::condition_variable_any().wait_for(lock, stop_.get_token(), pause, [] { return false; });
-  return !stop_.stop_requested();
+  return SleepUnlessStopped(stop_.get_token())(pause);
 }
 
 absl::StatusOr<AgentEnv::Answers> NodeEnv::Ask(QueryParams params) {

@@ -55,6 +55,8 @@ class AgentEnv {
   virtual void SyncSoon() = 0;
   virtual void CheckRevocation(const std::string& member,
                                const std::vector<Endpoint>& addresses) = 0;
+
+  // Events and queries wait for their budget, as in SendWithinBudget.
   // The event is not coalesced.
   virtual absl::Status SendEvent(std::string_view name, std::string_view payload) = 0;
   // Sends a query and ignores its answers.
@@ -105,10 +107,11 @@ class NodeEnv : public AgentEnv {
     node_->CheckRevocation(member, addresses);
   }
   absl::Status SendEvent(std::string_view name, std::string_view payload) override {
-    return node_->SendEvent(name, payload, /*coalesce=*/false);
+    return SendWithinBudget([&] { return node_->SendEvent(name, payload, /*coalesce=*/false); },
+                            SleepUnlessStopped(stop_.get_token()));
   }
   absl::Status Tell(QueryParams params) override {
-    return node_->Query(std::move(params), nullptr, nullptr).status();
+    return StartQuery(*node_, params, nullptr, nullptr, stop_.get_token());
   }
   absl::StatusOr<PingResult> Ping(std::string_view member,
                                   std::chrono::milliseconds timeout) override {

@@ -3,8 +3,6 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
-#include "gossip/base/status_macros.h"
-#include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -50,23 +48,6 @@ std::string AgentQueries::Answer(const ReceivedQuery& query) {
     finished_.notify_all();
   };
   return (*handler)(query.from, query.payload.substr(end + 1));
-}
-
-absl::StatusOr<std::map<std::string, std::string>> AskAgents(Node& node, std::string_view topic,
-                                                             std::string_view body,
-                                                             std::vector<std::string> names,
-                                                             std::chrono::milliseconds timeout,
-                                                             const std::stop_token& stop) {
-  QueryParams ask;
-  ask.name = std::string(kAgentQueryName);
-  ask.payload = std::string(topic) + "\n" + std::string(body);
-  ask.filter.names = std::move(names);
-  ask.timeout = timeout;
-  std::map<std::string, std::string> answers;
-  SOTTO_RETURN_IF_ERROR(AskAndWait(
-      node, std::move(ask), [&](const QueryReply& reply) { answers[reply.from] = reply.payload; },
-      stop));
-  return answers;
 }
 
 }  // namespace sotto

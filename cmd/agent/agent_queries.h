@@ -6,16 +6,11 @@
 #ifndef SOTTO_CMD_AGENT_AGENT_QUERIES_H_
 #define SOTTO_CMD_AGENT_AGENT_QUERIES_H_
 
-#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <map>
-#include <stop_token>
 #include <string>
-#include <string_view>
-#include <vector>
 
-#include "absl/status/statusor.h"
 #include "gossip/base/mutex.h"
 #include "gossip/node.h"
 
@@ -47,14 +42,6 @@ class AgentQueries {
   int running_ ABSL_GUARDED_BY(mutex_) = 0;
   std::condition_variable_any finished_;
 };
-
-// Asks the members in `names` (empty: all live members, this node included) and returns their
-// answers by name. Blocks, so do not call it from a handler. Codes of Node::Query.
-absl::StatusOr<std::map<std::string, std::string>> AskAgents(Node& node, std::string_view topic,
-                                                             std::string_view body,
-                                                             std::vector<std::string> names,
-                                                             std::chrono::milliseconds timeout,
-                                                             const std::stop_token& stop = {});
 
 }  // namespace sotto
 

@@ -9,8 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/agent/enroll/admissions.h"
-#include "cmd/agent/eviction/evictor.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
@@ -18,6 +16,7 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/events/send_budget.h"
 
 namespace sotto {
 namespace {
@@ -205,7 +204,8 @@ void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
 }
 
 absl::Status NodeBackend::SendEvent(const EventParams& params) {
-  // Without coalescing, members would take an event of these names for sottod's own.
+  // Without coalescing, members would take an event of these names for sottod's own,
+  // and it would use the agent's budget.
   const bool has_own_name = params.name == kAdmittedEvent || params.name == kEvictedEvent;
   return node_.SendEvent(params.name, params.payload, params.coalesce || has_own_name);
 }

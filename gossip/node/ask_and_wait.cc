@@ -5,8 +5,10 @@
 #include <condition_variable>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 
+#include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
 
@@ -17,6 +19,8 @@ namespace {
 constexpr std::chrono::milliseconds kMargin{1'000};
 // An eviction waits for two queries, and `sotto` gives a request 15 s.
 constexpr Duration kExtraTimeMax = Duration::Seconds(5);
+constexpr std::chrono::milliseconds kBudgetWaitMax{2'000};
+constexpr std::chrono::milliseconds kBudgetPause{20};
 
 // Shared with the node's callbacks, which may run after the caller has stopped waiting.
 struct Asking {
@@ -40,6 +44,31 @@ std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParam
   return params.timeout + std::chrono::milliseconds(extra.millis());
 }
 
+SleepFunction SleepUnlessStopped(std::stop_token stop) {
+  return [stop = std::move(stop)](std::chrono::milliseconds pause) {
+    std::mutex unshared;
+    std::unique_lock lock(unshared);
+    std::condition_variable_any().wait_for(lock, stop, pause, [] { return false; });
+    return !stop.stop_requested();
+  };
+}
+
+absl::Status SendWithinBudget(const std::function<absl::Status()>& send,
+                              const SleepFunction& pause) {
+  for (std::chrono::milliseconds waited{0};; waited += kBudgetPause) {
+    absl::Status status = send();
+    const std::string code = ErrorCode(status);
+    const bool is_refused = code == codes::kEventRateLimited || code == codes::kQueryLimit;
+    if (!is_refused || waited >= kBudgetWaitMax || !pause(kBudgetPause)) return status;
+  }
+}
+
+absl::Status StartQuery(Node& node, const QueryParams& params, const QueryReplyCallback& on_reply,
+                        const QueryEndCallback& on_end, const std::stop_token& stop) {
+  return SendWithinBudget([&] { return node.Query(params, on_reply, on_end).status(); },
+                          SleepUnlessStopped(stop));
+}
+
 absl::Status AskAndWait(Node& node, QueryParams params, const QueryReplyCallback& on_answer,
                         const std::stop_token& stop, ExtraTime extra) {
   const auto asking = std::make_shared<Asking>();
@@ -48,8 +77,8 @@ absl::Status AskAndWait(Node& node, QueryParams params, const QueryReplyCallback
   const bool returns_early = extra == ExtraTime::kNotAwaited && params.timeout > given;
   const std::chrono::milliseconds patience = returns_early ? given : params.timeout + kMargin;
   params.acks = false;
-  const absl::StatusOr<QueryId> begun = node.Query(
-      std::move(params),
+  absl::Status begun = StartQuery(
+      node, params,
       [asking, &on_answer](const QueryReply& reply) {
         const std::lock_guard lock(asking->mutex);
         if (!asking->is_over && !reply.is_ack) on_answer(reply);
@@ -58,8 +87,9 @@ absl::Status AskAndWait(Node& node, QueryParams params, const QueryReplyCallback
         const std::lock_guard lock(asking->mutex);
         asking->is_over = true;
         asking->ended.notify_all();
-      });
-  if (!begun.ok()) return begun.status();
+      },
+      stop);
+  if (!begun.ok()) return begun;
   std::unique_lock lock(asking->mutex);
   asking->ended.wait_for(lock, stop, patience, [&] { return asking->is_over; });
   asking->is_over = true;

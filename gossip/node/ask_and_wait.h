@@ -1,4 +1,4 @@
-// Sends a query to the cluster and waits for the answers.
+// Sends the agent's queries: waits for the node's send budget, and then for the answers.
 //
 // Threads: it blocks, so do not call it from a callback or a thread that runs the node's
 // io_context. Ownership: arguments are borrowed for the call. Errors: those of Node::Query.
@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <stop_token>
 
 #include "absl/status/status.h"
@@ -20,6 +21,19 @@ size_t CountLive(const NodeView& view);
 
 // `params.timeout`, plus up to 5 s in which a large cluster spreads its answers (decision 0039).
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params);
+
+// Returns false, without waiting further, if the caller should give up.
+using SleepFunction = std::function<bool(std::chrono::milliseconds)>;
+SleepFunction SleepUnlessStopped(std::stop_token stop);
+
+// Calls `send`, which sends one query or event. While the budget refuses it, the call is repeated
+// for up to 2 s. An error means that nothing was sent.
+absl::Status SendWithinBudget(const std::function<absl::Status()>& send,
+                              const SleepFunction& pause);
+
+// Node::Query through SendWithinBudget. It does not wait for the answers.
+absl::Status StartQuery(Node& node, const QueryParams& params, const QueryReplyCallback& on_reply,
+                        const QueryEndCallback& on_end, const std::stop_token& stop = {});
 
 // What happens with the time that ExtendedTimeout adds.
 enum class ExtraTime : uint8_t {

@@ -54,7 +54,7 @@ absl::StatusOr<RecordSpread> SpreadRecord(Node& node, std::string_view lines,
     const auto has_answered = [&](const std::string& name) { return answers.contains(name); };
     if (std::all_of(asked.begin(), asked.end(), has_answered)) all_answered.request_stop();
   };
-  // If the query is refused, for example by the rate limit, every member counts as pending.
+  // The lines are merged even if the query cannot be sent. Every member then counts as pending.
   AskAndWait(node, std::move(ask), on_answer, all_answered.get_token(), extra).IgnoreError();
   return ClassifyRecordAnswers(LiveMembers(node), answers);
 }

@@ -216,8 +216,8 @@ TEST_F(EmbeddedAgent, AHungWriteDelaysNoCallback) {
     // The query and its answer both pass through the callback thread.
     EXPECT_TRUE(Eventually(
         [&] {
-          const auto answers =
-              AskAgents(agent_->node(), KnownHosts::kTopic, "", {"app"}, Seconds(5));
+          NodeEnv env(&agent_->node(), nullptr);
+          const auto answers = env.AskAgents(KnownHosts::kTopic, "", {"app"}, Seconds(5));
           return answers.ok() && answers->contains("app");
         },
         Seconds(60)));

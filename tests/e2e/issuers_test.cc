@@ -123,7 +123,7 @@ TEST_F(Issuers, ConcurrentTransfersToOneMemberAllSucceed) {
   EXPECT_TRUE(Eventually([&] { return Lists(0, "n1, n2, n3"); }, Seconds(60))) << last_;
 }
 
-TEST_F(Issuers, ATransferWaitsForTheEventRateLimit) {
+TEST_F(Issuers, UserEventsDoNotBlockATransfer) {
   StartCluster(2);
   int sent = 0;
   while (sent < 1'000 && lab_->Post(0, "/v1/event", boost::json::object{{"name", "e"}}).ok())

@@ -372,8 +372,7 @@ void CaNode::Sync(const std::string& name) {
 
 // ---- queries ------------------------------------------------------------------------------------
 
-absl::StatusOr<size_t> CaNode::Send(const QueryParams& query,
-                                    const std::shared_ptr<Answers>& answers) {
+absl::Status CaNode::TakeQueryToken() {
   const ProtocolOptions limits;
   const int64_t cost_ms = 1'000 / limits.events_per_s;
   const int64_t paid_ms = std::max(queries_paid_ms_, world_.now_ms) + cost_ms;
@@ -383,6 +382,14 @@ absl::StatusOr<size_t> CaNode::Send(const QueryParams& query,
                       "too many queries");
   }
   queries_paid_ms_ = paid_ms;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<size_t> CaNode::Send(const QueryParams& query,
+                                    const std::shared_ptr<Answers>& answers) {
+  SOTTO_RETURN_IF_ERROR(
+      SendWithinBudget([this] { return TakeQueryToken(); },
+                       [this](std::chrono::milliseconds pause) { return Sleep(pause); }));
   std::vector<std::string> names = query.filter.names;
   if (names.empty()) {
     for (const auto& member : members_) names.push_back(member.first);

@@ -137,6 +137,7 @@ class CaNode final : public AgentEnv, public std::enable_shared_from_this<CaNode
   void Probe();
   void Sync(const std::string& name);
   // Returns the number of members that it asked.
+  absl::Status TakeQueryToken();
   absl::StatusOr<size_t> Send(const QueryParams& query, const std::shared_ptr<Answers>& answers);
   std::string Answer(const std::string& from, const QueryParams& query);
 

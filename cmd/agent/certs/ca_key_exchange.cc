@@ -57,10 +57,6 @@ void CaKeyExchange::Serve(AgentQueries* queries) {
   });
 }
 
-bool CaKeyExchange::PauseForRetry(Instant deadline) const {
-  return env_.Now() < deadline && env_.Sleep(kRetryPause);
-}
-
 absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entry) {
   RecordEntry next = EntryFor(entry, env_.Trust()->record());
   // The entry must replace a withdrawal that the receiver has published beyond a partition.
@@ -68,7 +64,7 @@ absl::Status CaKeyExchange::Record(const Issuer& issuer, const IssuerEntry& entr
     next.version = std::max(next.version + 1, env_.UnixMs());
   }
   SOTTO_ASSIGN_OR_RETURN(const std::string line, issuer.SignEntry(context_.cluster, next));
-  return Store(line, env_.Now() + kRetryWithin);
+  return Store(line);
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
@@ -76,12 +72,8 @@ absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
   return issuer.SignEntry(context_.cluster, EntryFor(entry, env_.Trust()->record()));
 }
 
-absl::Status CaKeyExchange::Store(const std::string& line, Instant deadline) {
-  RecordSpread spread;
-  // If not even this node answers, the rate limit for events and queries has refused the query.
-  do {
-    SOTTO_ASSIGN_OR_RETURN(spread, env_.SpreadRecord(line, kTimeout));
-  } while (spread.stored.empty() && spread.unwritable.empty() && PauseForRetry(deadline));
+absl::Status CaKeyExchange::Store(const std::string& line) {
+  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord(line, kTimeout));
   if (!spread.stored.empty()) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kUnavailable, codes::kStateUnwritable,
@@ -89,13 +81,9 @@ absl::Status CaKeyExchange::Store(const std::string& line, Instant deadline) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,
-                                               std::string_view body, Instant deadline) {
-  auto answers = env_.AskAgents(topic, body, {name}, kTimeout);
-  while (ErrorCode(answers.status()) == codes::kEventRateLimited && PauseForRetry(deadline)) {
-    answers = env_.AskAgents(topic, body, {name}, kTimeout);
-  }
-  SOTTO_RETURN_IF_ERROR(answers.status());
-  const std::string& answer = (*answers)[name];
+                                               std::string_view body) {
+  SOTTO_ASSIGN_OR_RETURN(auto answers, env_.AskAgents(topic, body, {name}, kTimeout));
+  const std::string& answer = answers[name];
   if (answer.empty()) return Pending(name + " did not answer");
   return answer;
 }
@@ -103,11 +91,11 @@ absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::str
 // Overlapping transfers share one offer, and the first key that arrives uses it up. The receiver
 // then has the key, so it answers another request for an offer with a confirmation.
 absl::StatusOr<std::string> CaKeyExchange::Exchange(const Issuer& issuer,
-                                                    const IssuerEntry& receiver, Instant deadline) {
-  const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca, deadline); };
+                                                    const IssuerEntry& receiver) {
+  const auto ask_for_offer = [&] { return Ask(receiver.name, kOfferTopic, receiver.ca); };
   SOTTO_ASSIGN_OR_RETURN(std::string answer, ask_for_offer());
   if (answer.front() != kOffer) return answer;
-  SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1), deadline));
+  SOTTO_ASSIGN_OR_RETURN(answer, SendKey(issuer, receiver, answer.substr(1)));
   if (answer.front() == kError && env_.Sleep(kRetryPause)) {
     absl::StatusOr<std::string> again = ask_for_offer();
     if (again.ok() && again->front() == kConfirmation) return again;
@@ -119,12 +107,12 @@ absl::StatusOr<std::string> CaKeyExchange::Exchange(const Issuer& issuer,
 // withdrawal. Send then repeats the exchange, which sends the key if the receiver lacks it.
 absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiver) {
   const Instant deadline = env_.Now() + kRetryWithin;
-  SOTTO_ASSIGN_OR_RETURN(std::string answer, Exchange(issuer, receiver, deadline));
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Exchange(issuer, receiver));
   for (int retries = 0; answer.front() == kConfirmation; ++retries) {
     if (answer.size() > 1) SOTTO_RETURN_IF_ERROR(env_.MergeRecord(answer.substr(1)));
     const TrustStoreRef trust = env_.Trust();
     // Spreads the newest entry. The receiver must see a "sent" entry before it can replace it.
-    Store(trust->record().LineOf(kIssuerKind, SubjectOf(receiver)), deadline).IgnoreError();
+    Store(trust->record().LineOf(kIssuerKind, SubjectOf(receiver))).IgnoreError();
     std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
     // A "sent" entry that arrived meanwhile is another transfer's, and does not undo the answer.
     if (state == IssuerState::kSent) state = StateOf(receiver, trust->record());
@@ -132,8 +120,8 @@ absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiv
     if (state == IssuerState::kWithdrawn) return KeyWasDeleted(receiver);
     if (retries == kConfirmationRetriesMax) break;
     // A crashed member delays each record past the deadline, so the first retry ignores it.
-    if (!(retries == 0 ? env_.Sleep(kRetryPause) : PauseForRetry(deadline))) break;
-    SOTTO_ASSIGN_OR_RETURN(answer, Exchange(issuer, receiver, deadline));
+    if ((retries > 0 && env_.Now() >= deadline) || !env_.Sleep(kRetryPause)) break;
+    SOTTO_ASSIGN_OR_RETURN(answer, Exchange(issuer, receiver));
   }
   return Pending(receiver.name + (answer.front() == kError ? " reports: " + answer.substr(1)
                                                            : " has not confirmed the key yet"));
@@ -141,7 +129,7 @@ absl::Status CaKeyExchange::Send(const Issuer& issuer, const IssuerEntry& receiv
 
 absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
                                                    const IssuerEntry& receiver,
-                                                   const std::string& offer, Instant deadline) {
+                                                   const std::string& offer) {
   const CertificateRef certificate = env_.MemberCertificates()[receiver.name];
   if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
     return Pending("another host now uses the name " + receiver.name);
@@ -159,11 +147,11 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
     SOTTO_ASSIGN_OR_RETURN(line, Sign(issuer, sent));
   }
   // An entry of an earlier attempt may exist only in memory.
-  SOTTO_RETURN_IF_ERROR(Store(line, deadline));
+  SOTTO_RETURN_IF_ERROR(Store(line));
   // An eviction may have arrived meanwhile.
   SOTTO_RETURN_IF_ERROR(
       env_.Trust()->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status());
-  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kKeyTopic, encrypted, deadline));
+  SOTTO_ASSIGN_OR_RETURN(std::string answer, Ask(receiver.name, kKeyTopic, encrypted));
   if (answer.front() != kError) {
     env_.Log({LogLevel::kInfo, "ca_key_sent", {{"member", receiver.name}}});
   }

@@ -37,19 +37,16 @@ class CaKeyExchange {
   absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
 
  private:
-  // False, without a pause, if the deadline has passed or the daemon is stopping.
-  bool PauseForRetry(Instant deadline) const;
   absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
   // OK: at least one member has `line` on disk.
-  absl::Status Store(const std::string& line, Instant deadline);
+  absl::Status Store(const std::string& line);
   // These return the receiver's answer, which is not empty. It may be a refusal.
   absl::StatusOr<std::string> Ask(const std::string& name, std::string_view topic,
-                                  std::string_view body, Instant deadline);
+                                  std::string_view body);
   // Asks for an offer, and sends the key if the receiver makes one.
-  absl::StatusOr<std::string> Exchange(const Issuer& issuer, const IssuerEntry& receiver,
-                                       Instant deadline);
+  absl::StatusOr<std::string> Exchange(const Issuer& issuer, const IssuerEntry& receiver);
   absl::StatusOr<std::string> SendKey(const Issuer& issuer, const IssuerEntry& receiver,
-                                      const std::string& offer, Instant deadline);
+                                      const std::string& offer);
 
   absl::StatusOr<std::string> AnswerOffer(const std::string& ca);
   absl::StatusOr<std::string> AnswerKey(const std::string& from, const std::string& encrypted);

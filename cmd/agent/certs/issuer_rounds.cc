@@ -21,7 +21,7 @@ namespace {
 constexpr Duration kFirstRoundPause = Duration::Seconds(3);
 constexpr Duration kRoundPauseMax = Duration::Seconds(300);
 constexpr Duration kFailedRoundPause = Duration::Seconds(10);
-// A node may send 16 queries at once and then 4 a second. Renewals leave some for other work.
+// The agent may send 16 queries at once and then 4 a second. Renewals leave some for other work.
 constexpr int64_t kRenewalBurst = 8;
 constexpr Duration kRenewalInterval = Duration::Millis(280);
 // A round ends after this time, because its requests and its member list become stale.
@@ -36,10 +36,6 @@ QueryParams RoundQuery(std::string_view name, std::string payload) {
   query.timeout = std::chrono::seconds(5);
   query.acks = false;
   return query;
-}
-
-bool IsThrottled(const absl::Status& status) {
-  return ErrorCode(status) == codes::kEventRateLimited || ErrorCode(status) == codes::kQueryLimit;
 }
 
 }  // namespace
@@ -85,26 +81,24 @@ bool IssuerRounds::RunRound() {
   if (std::exchange(ca_, AuthorityName(ca)) != AuthorityName(ca)) ready_.clear();
   SignEvictionsAgain(*issuer);
   const auto requests = env_.Ask(RoundQuery(kCertificateDueQueryName, ca_));
-  if (IsThrottled(requests.status())) pause_ = kFirstRoundPause;
-  if (!requests.ok()) return false;
+  if (!requests.ok()) {
+    pause_ = kFirstRoundPause;
+    return false;
+  }
 
   const std::vector<Renewal> renewals = Plan(ca, *requests);
   report_.failure = absl::OkStatus();
   on_report_(report_);
   const Instant start = env_.Now();
   Instant send_at = start - kRenewalInterval * kRenewalBurst;
-  for (auto renewal = renewals.begin(); renewal != renewals.end();) {
-    send_at = send_at + kRenewalInterval;
+  for (const Renewal& renewal : renewals) {
+    send_at = std::max(send_at + kRenewalInterval, env_.Now() - kRenewalInterval * kRenewalBurst);
     const Duration wait = std::max(send_at - env_.Now(), Duration());
     if (!env_.Sleep(std::chrono::milliseconds(wait.millis())) || context_.is_evicted())
       return false;
     if (env_.Now() - start > kRoundMax || NewestCa(*env_.Trust())->sha256() != newest) return true;
-    const absl::Status status = Renew(*issuer, *renewal);
-    if (IsThrottled(status)) {
-      send_at = env_.Now();
-      continue;
-    }
-    last_renewed_ = (renewal++)->member;
+    const absl::Status status = Renew(*issuer, renewal);
+    last_renewed_ = renewal.member;
     if (status.ok()) continue;
     report_.failure = WithContext(status, last_renewed_);
     on_report_(report_);

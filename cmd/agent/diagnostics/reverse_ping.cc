@@ -68,13 +68,13 @@ class Pinger {
 };
 
 // Repeats the request while the member's ping is in progress and there is time left.
-absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
+absl::StatusOr<std::string> AwaitAnswer(AgentEnv& env, const std::string& member,
                                         std::chrono::milliseconds timeout) {
   const Clock::time_point start = Clock::now();
   const std::string id = absl::StrCat(start.time_since_epoch().count());
   std::chrono::milliseconds left = timeout;
   for (std::chrono::milliseconds pause = kFirstPause;; pause = kLaterPause) {
-    SOTTO_ASSIGN_OR_RETURN(auto answers, AskAgents(node, kTopic, id, {member}, left));
+    SOTTO_ASSIGN_OR_RETURN(auto answers, env.AskAgents(kTopic, id, {member}, left));
     left = timeout - pause - std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
     if (answers[member] != kPending || left.count() <= 0) return answers[member];
     std::this_thread::sleep_for(pause);
@@ -90,10 +90,10 @@ void ServeReversePings(PingFunction ping, AgentQueries* queries) {
   });
 }
 
-absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
+absl::StatusOr<PingResult> AskForReversePing(AgentEnv& env, std::string_view member,
                                              std::chrono::milliseconds timeout) {
   const std::string name(member);
-  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout));
+  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(env, name, timeout));
   const std::vector<std::string> times = absl::StrSplit(answer, ' ');
   if (times.size() != 2) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kPingUnanswered,

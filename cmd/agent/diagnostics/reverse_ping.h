@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/agent_queries.h"
 #include "gossip/node.h"
 
@@ -24,7 +25,7 @@ void ServeReversePings(PingFunction ping, AgentQueries* queries);
 
 // Blocks. The member waits up to 2 s for its ping, so `timeout` should be longer.
 // DEADLINE_EXCEEDED PING_UNANSWERED: the member sent no result. Also the codes of Node::Query.
-absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
+absl::StatusOr<PingResult> AskForReversePing(AgentEnv& env, std::string_view member,
                                              std::chrono::milliseconds timeout);
 
 }  // namespace sotto

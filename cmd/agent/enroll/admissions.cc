@@ -19,6 +19,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/events/send_budget.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -29,9 +30,6 @@ constexpr int kJoinContactsMax = 5;
 constexpr Duration kOtherIssuersWait = Duration::Seconds(10);
 // As long as `sotto status` shows PEERS_REFUSED.
 constexpr int64_t kLockedOutForMs = 600'000;
-// Members accept only a few events per second from one node.
-constexpr Duration kAnnounceWithin = Duration::Seconds(2);
-constexpr std::chrono::milliseconds kAnnouncePause{100};
 
 absl::Status Refused(std::string_view code, std::string_view message) {
   return CodedError(absl::StatusCode::kPermissionDenied, code, message);
@@ -233,14 +231,9 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
 // The host gets no certificate unless this event is sent, so a stolen token is not used unseen.
 absl::Status Admissions::Announce(const std::string& name, const Certificate& certificate) const {
   const std::string text = absl::StrCat(name, " ", certificate.SerialHex());
-  const auto end = env_.Now() + kAnnounceWithin;
-  while (true) {
-    const absl::Status sent = env_.SendEvent(kAdmittedEvent, text);
-    if (ErrorCode(sent) != codes::kEventRateLimited) return sent;
-    if (env_.Now() > end || !env_.Sleep(kAnnouncePause)) {
-      return Refused(codes::kJoinBusy, "too many hosts are joining at the same time");
-    }
-  }
+  absl::Status sent = env_.SendEvent(kAdmittedEvent, text);
+  if (!absl::IsResourceExhausted(sent)) return sent;
+  return Refused(codes::kJoinBusy, "too many hosts are joining at the same time");
 }
 
 // A request that is refused here does not use up the token.

@@ -25,9 +25,6 @@
 
 namespace sotto {
 
-// The user event that announces an admission. Its payload is the name and the certificate's serial.
-inline constexpr std::string_view kAdmittedEvent = "sotto:admitted";
-
 class Admissions final : public JoinHandler {
  public:
   struct Options {

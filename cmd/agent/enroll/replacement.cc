@@ -67,7 +67,7 @@ absl::Status PublishLines(AgentEnv& env, const std::string& lines) {
   query.timeout = kSpreadWithin;
   query.timeout = ExtendedTimeout(*env.View(), query);
   query.acks = false;
-  // If the rate limit refuses the query, a TLS connection carries the record.
+  // If the query cannot be sent, a TLS connection carries the record.
   if (!env.Tell(std::move(query)).ok()) env.SyncSoon();
   return absl::OkStatus();
 }

@@ -16,6 +16,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/events/send_budget.h"
 
 namespace sotto {
 namespace {

@@ -20,9 +20,6 @@
 
 namespace sotto {
 
-// The user event that announces an eviction. Its payload is the name.
-inline constexpr std::string_view kEvictedEvent = "sotto:evicted";
-
 class Evictor {
  public:
   struct Parts {

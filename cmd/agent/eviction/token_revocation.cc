@@ -59,7 +59,7 @@ void AddAnswer(const std::string& member, const std::string& answer, TokenRevoca
 TokenRevocation AskTokenRevocation(AgentEnv& env, const std::string& name,
                                    std::chrono::milliseconds timeout) {
   const std::string body = absl::StrCat(name, " ", env.Trust()->evictions().UntilMs(name));
-  // If the query is refused, for example by the rate limit, every member counts as pending.
+  // If the query cannot be sent, every member counts as pending.
   const std::map<std::string, std::string> answers =
       env.AskAgents(kRevokeTokensTopic, body, {}, timeout)
           .value_or(std::map<std::string, std::string>());

@@ -60,7 +60,8 @@ class KeyHost {
   virtual absl::Status RefreshKeys() = 0;
   virtual void SeekKeys(std::string_view member) = 0;
   // Sends a `_sotto/keys` query to `names` (empty: all live members, this node included) and
-  // returns at once. After OK, KeySurvey::OnAnswer follows for each answer, then OnEnd(`number`).
+  // waits only for the send budget. After OK, KeySurvey::OnAnswer follows for each answer, then
+  // OnEnd(`number`).
   virtual absl::Status Ask(uint64_t number, std::string payload,
                            std::vector<std::string> names) = 0;
   virtual void Answer(const QueryId& query, std::string_view payload) = 0;

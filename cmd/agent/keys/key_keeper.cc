@@ -9,6 +9,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/said.h"
@@ -212,7 +213,7 @@ absl::Status KeyKeeper::Ask(uint64_t number, std::string payload, std::vector<st
     self->reconciler_.survey().OnEnd(number);
     self->NoteProgress();
   };
-  return node_->Query(std::move(params), on_reply, on_end).status();
+  return StartQuery(*node_, params, on_reply, on_end);
 }
 
 void KeyKeeper::Answer(const QueryId& query, std::string_view payload) {

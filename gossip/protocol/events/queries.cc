@@ -128,8 +128,9 @@ Say Queries::PrepareQuery(const QueryRequest& request) {
                   static_cast<uint8_t>(request.relays)};
   const SayResult may = gate_.MaySend(query, request.payload.size());
   if (may.verdict != SayVerdict::kOk) return {may, {}};
-  if (own_.full()) return {{SayVerdict::kTooMany}, {}};
-  query.lamport = gate_.Tick();
+  const SendBudget budget = BudgetOf(query);
+  if (own_.IsFull(budget)) return {{SayVerdict::kTooMany}, {}};
+  query.lamport = gate_.Tick(budget);
   return {{}, gate_.Draft(StatementKind::kQuery, std::move(query))};
 }
 

@@ -18,6 +18,12 @@ constexpr int kAnswered = 2;
 
 // ---- own ----------------------------------------------------------------------------------------
 
+bool OwnQueries::IsFull(SendBudget budget) const {
+  size_t count = 0;
+  for (const auto& [key, open] : open_) count += BudgetOf(*open.query->said) == budget;
+  return count >= kOpenMax;
+}
+
 void OwnQueries::Open(Instant now, const StatementRef& query, std::vector<std::string> expected,
                       Instant ends_at, Duration again_after) {
   Query entry{query, ends_at, now + again_after, again_after, {}, {}, 0, 0};
@@ -124,12 +130,14 @@ void HeardQueries::DropEnded(Instant now) {
 
 bool HeardQueries::Keep(Instant now, const StatementRef& query, Instant deadline) {
   DropEnded(now);
-  const auto of_origin = std::count_if(open_.begin(), open_.end(), [&](const auto& entry) {
-    return entry.second.query->signer == query->signer;
-  });
-  if (open_.size() >= kOpenMax || of_origin >= static_cast<std::ptrdiff_t>(kOpenPerOriginMax)) {
-    return false;
+  const SendBudget budget = BudgetOf(*query->said);
+  size_t of_budget = 0, of_origin = 0;
+  for (const auto& [key, open] : open_) {
+    if (BudgetOf(*open.query->said) != budget) continue;
+    ++of_budget;
+    of_origin += open.query->signer == query->signer;
   }
+  if (of_budget >= kOpenMax || of_origin >= kOpenPerOriginMax) return false;
   open_.insert_or_assign(KeyOfQuery(query->hash), Open{query, deadline, false});
   return true;
 }

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "gossip/base/time.h"
+#include "gossip/protocol/events/send_budget.h"
 #include "gossip/protocol/statement.h"
 
 namespace sotto {
@@ -27,7 +28,7 @@ namespace sotto {
 
 class OwnQueries {
  public:
-  static constexpr size_t kOpenMax = kOpenQueriesMax;
+  static constexpr size_t kOpenMax = kOpenQueriesMax;  // per budget
   static constexpr size_t kAskedAgainMax = 64;
 
   struct Ended {
@@ -42,7 +43,7 @@ class OwnQueries {
     kAnswer,
   };
 
-  bool full() const { return open_.size() >= kOpenMax; }
+  bool IsFull(SendBudget budget) const;
   size_t size() const { return open_.size(); }
 
   struct Again {
@@ -82,8 +83,8 @@ class OwnQueries {
 
 class HeardQueries {
  public:
-  static constexpr size_t kOpenMax = 1'024;
-  static constexpr size_t kOpenPerOriginMax = 64;
+  static constexpr size_t kOpenMax = 1'024;        // per budget
+  static constexpr size_t kOpenPerOriginMax = 64;  // per budget
   static constexpr size_t kOriginsMax = 4'096;
   static constexpr size_t kRecentMax = 64;
 

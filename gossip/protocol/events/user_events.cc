@@ -40,7 +40,7 @@ Say UserEvents::Prepare(std::string_view name, std::string_view payload, bool co
   SaidEvent event{std::string(name), std::string(payload), gate_.clock() + 1, coalesce};
   const SayResult may = gate_.MaySend(event, payload.size());
   if (may.verdict != SayVerdict::kOk) return {may, {}};
-  event.lamport = gate_.Tick();
+  event.lamport = gate_.Tick(BudgetOf(event));
   event.previous = gaps_.Newest(host_.self().name());
   return {{}, gate_.Draft(StatementKind::kUserEvent, std::move(event))};
 }

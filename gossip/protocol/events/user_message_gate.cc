@@ -11,6 +11,7 @@ namespace {
 // Receivers allow this multiple of the sender's own limit, so that a healed partition or clock
 // drift does not look like a flood.
 constexpr int kReceiveRateMultiple = 4;
+static_assert(kSendBudgets < kReceiveRateMultiple, "receivers count all budgets together");
 // How far one message may advance the clock. One sender needs 2^30 messages to exhaust it.
 constexpr uint64_t kLamportAheadMax = uint64_t{1} << 32;
 
@@ -44,12 +45,13 @@ SayResult UserMessageGate::MaySend(const Said& message, size_t payload_bytes) co
     return {.verdict = SayVerdict::kTooLarge, .payload_max = most};
   }
   if (is_answer) return {};
-  const Duration wait = own_tokens_.Wait(ctx_.now, own_limit_);
+  const Duration wait =
+      own_tokens_[static_cast<size_t>(BudgetOf(message))].Wait(ctx_.now, own_limit_);
   return {.verdict = wait > Duration() ? SayVerdict::kRateLimited : SayVerdict::kOk, .wait = wait};
 }
 
-uint64_t UserMessageGate::Tick() {
-  own_tokens_.Spend(ctx_.now, own_limit_);
+uint64_t UserMessageGate::Tick(SendBudget budget) {
+  own_tokens_[static_cast<size_t>(budget)].Spend(ctx_.now, own_limit_);
   return ++clock_;
 }
 

@@ -6,12 +6,14 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_MESSAGE_GATE_H_
 #define SOTTO_GOSSIP_PROTOCOL_EVENTS_USER_MESSAGE_GATE_H_
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
 #include "gossip/base/rate_limit.h"
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/detector/signer_record.h"
+#include "gossip/protocol/events/send_budget.h"
 #include "gossip/protocol/membership/membership.h"
 #include "gossip/protocol/said.h"
 
@@ -24,8 +26,8 @@ class UserMessageGate {
   // ---- sending
   // Whether this node may send the message now. Answers have no rate limit.
   SayResult MaySend(const Said& message, size_t payload_bytes) const;
-  // Takes a token and returns the next Lamport time.
-  uint64_t Tick();
+  // Takes a token from the budget and returns the next Lamport time.
+  uint64_t Tick(SendBudget budget);
   StatementDraft Draft(StatementKind kind, Said message) const;
 
   // ---- receiving
@@ -49,7 +51,7 @@ class UserMessageGate {
   ProtocolContext& ctx_;
   const Membership& members_;
   const RateLimit own_limit_;
-  TokenBucket own_tokens_;
+  std::array<TokenBucket, kSendBudgets> own_tokens_;
   SignerRecords sender_rates_;
   uint64_t clock_ = 0;
   uint64_t event_start_ = 0;

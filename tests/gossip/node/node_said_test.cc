@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "gossip/node.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/reach.h"
 #include "tests/gossip/node_fixture.h"
 
@@ -144,6 +145,32 @@ TEST_F(NodeSaidTest, TheRateOfANodeIsBounded) {
   EXPECT_EQ(ErrorCode(status), "EVENT_RATE_LIMITED");
   EXPECT_GE(said, 16);
   EXPECT_LT(said, 50);
+}
+
+TEST_F(NodeSaidTest, AnAgentQueryWaitsForItsBudget) {
+  auto a = Start(Options("a"));
+  ASSERT_TRUE(Eventually([&] { return a->View()->standing.announced; }));
+  QueryParams params;
+  params.name = kAgentQueryName;
+  for (int i = 0; i < ProtocolOptions().event_burst + 2; ++i) {
+    EXPECT_EQ(StartQuery(*a, params, nullptr, nullptr), absl::OkStatus());
+  }
+}
+
+TEST(SendWithinBudget, RepeatsOnlyARefusalAndGivesUp) {
+  const auto count_attempts = [](const char* code, bool may_sleep) {
+    int attempts = 0;
+    const auto send = [&] {
+      ++attempts;
+      return CodedError(absl::StatusCode::kResourceExhausted, code, "refused");
+    };
+    EXPECT_EQ(ErrorCode(SendWithinBudget(send, [&](milliseconds) { return may_sleep; })), code);
+    return attempts;
+  };
+  EXPECT_GT(count_attempts("EVENT_RATE_LIMITED", true), 1);
+  EXPECT_GT(count_attempts("QUERY_LIMIT", true), 1);
+  EXPECT_EQ(count_attempts("QUERY_LIMIT", false), 1);
+  EXPECT_EQ(count_attempts("NODE_NOT_READY", true), 1);
 }
 
 TEST_F(NodeSaidTest, AQueryEndsWhenAllHaveAnswered) {

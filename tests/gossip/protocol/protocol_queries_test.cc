@@ -461,6 +461,39 @@ TEST(ProtocolQueries, AStormOfQueriesIsBounded) {
 
 // ---- internal queries ---------------------------------------------------------------------------
 
+TEST(ProtocolQueries, TheAgentHasItsOwnRateLimit) {
+  CoreDriver me;
+  me.Meet("a");
+  const auto count_sent = [&](std::string_view name, bool coalesce) {
+    int sent = 0;
+    while (sent < 100 && me.SayEvent(name, "", coalesce) == SayVerdict::kOk) ++sent;
+    return sent;
+  };
+  EXPECT_EQ(count_sent("job", false), 16);
+  EXPECT_EQ(count_sent("sotto:evicted", true), 0) << "an application sent this one";
+  EXPECT_EQ(count_sent("sotto:admitted", false), 16);
+  AskAll(me, Ask("_sotto/keys"));
+  EXPECT_EQ(count_sent("sotto:evicted", false), 15);
+}
+
+TEST(ProtocolQueries, OpenUserQueriesLeaveRoomForTheAgent) {
+  CoreDriver me;
+  me.Meet("a");
+  me.Answer("a");
+  for (uint64_t i = 1; i <= kOpenQueriesMax; ++i) {
+    AskAll(me, Ask("load", Duration::Minutes(1)));
+    me.Tell("a", QueryOf("a", i, "load", {}, 0, 60'000));
+    me.RunFor(Duration::Millis(250));
+  }
+  EXPECT_EQ(me.Finish(me.core.PrepareQuery(me.now, Ask())), SayVerdict::kTooMany);
+  AskAll(me, Ask("_sotto/keys"));
+  me.queries.clear();
+  me.Tell("a", QueryOf("a", 100));
+  me.Tell("a", QueryOf("a", 101, "_sotto/keys"));
+  ASSERT_EQ(me.queries.size(), 1u);
+  EXPECT_EQ(me.queries[0].name, "_sotto/keys");
+}
+
 TEST(ProtocolQueries, PingIsAnsweredByTheNode) {
   CoreDriver me;
   me.Meet("a");
