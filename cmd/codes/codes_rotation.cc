@@ -77,7 +77,7 @@ constexpr CodeInfo kRotationPages[] = {
     {"KEY_SPREAD_STALLED",
      "The rotation stalled because a live member has not confirmed the new key.",
      "The member has an outdated key-encryption key (KEK), cannot reach its database, or is not "
-     "responding over UDP. The new key has not been activated.",
+     "responding. The new key has not been activated.",
      "Check `sotto keys status`, fix the member, and resume with `sotto keys rotate`. To continue "
      "without the member, use `sotto keys rotate --skip NAME`."},
     {"KEY_STATE", "The operation is not allowed in the key's current state.",

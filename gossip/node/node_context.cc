@@ -29,6 +29,7 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
     return certificate != nullptr && GroupMarkOf(*certificate).ephemeral_s > 0;
   });
   protocol_.EnableBus();
+  protocol_.EnableStreamQueries();
   if (options.on_lease_datagram) protocol_.EnableLeases();
   // NodeOptions::Validate has checked the first document.
   protocol_.EnableState(Sha256,

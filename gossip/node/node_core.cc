@@ -30,6 +30,7 @@ struct ActionRouter {
   void operator()(const PersistBoot& action) const { parts.boot_number.Perform(action); }
   void operator()(const StartSync& action) const { parts.syncs.Perform(action); }
   void operator()(const SendStreamPing& action) const { parts.dialer.Perform(action); }
+  void operator()(const SendStreamQuery& action) const { parts.query_streams.Perform(action); }
   void operator()(const EmitEvent& action) const {
     parts.views.Enqueue(action.event);
     parts.bus.driver().OnMembersChanged();

@@ -121,7 +121,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       dialer(sessions, *transport),
       syncs(sessions, dialer, joiner, transport->bound(), signer.advertised()),
       bus(sessions, dialer, options, resources.lock),
-      listener(sessions, bus, options),
+      listener(sessions, bus, query_streams, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
       messaging(sessions, dialer, bus, options) {}
 

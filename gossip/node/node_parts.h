@@ -30,6 +30,7 @@
 #include "gossip/node/statement_signer.h"
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/dialer.h"
+#include "gossip/node/stream/query_streams.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/node/stream/stream_listener.h"
 #include "gossip/node/stream/sync_driver.h"
@@ -66,6 +67,7 @@ class NodeParts {
   BootNumberWriter boot_number;
   const SessionParts sessions;
   Dialer dialer;
+  QueryStreams query_streams{sessions, dialer};
   SyncDriver syncs;
   BusStreams bus;
   StreamListener listener;

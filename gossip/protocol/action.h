@@ -142,10 +142,26 @@ struct DeliverLeaseDatagram {
   std::string payload;
 };
 
+// Open a stream to `to`, and request the answer of `member` to the query. If `to` is another
+// member, it acts as a relay. A reply goes to HandleStreamAnswer, and a failure needs no report.
+struct SendStreamQuery {
+  StatementRef to;
+  StatementRef query;
+  std::string member;
+  Instant deadline;
+};
+
+// What the driver does next with a query that arrived over a stream.
+struct StreamQueryStep {
+  StatementRef relay_to{};  // if set: send the request to this Alive, and return its reply
+  bool is_pending = false;  // if set: call PollStreamQuery soon
+  StatementRef answer{};    // otherwise: reply with this answer, which may be null
+};
+
 using Action = std::variant<SendPacket, SignStatement, PersistBoot, StartSync, SendStreamPing,
                             EmitEvent, MeasuredRtt, PingAnswered, DeliverDatagram, DeliverUserEvent,
                             DeliverQuery, QueryReplied, QueryEnded, LeaveFinished, StateChanged,
-                            StateReady, DeliverLeaseDatagram>;
+                            StateReady, DeliverLeaseDatagram, SendStreamQuery>;
 
 }  // namespace sotto
 

@@ -177,6 +177,22 @@ Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view 
   return router_->At(now).queries.PrepareAnswer(query, payload);
 }
 
+void Protocol::EnableStreamQueries() { router_->local.AddCapability(kCapabilityStreamQueries); }
+
+StreamQueryStep Protocol::HandleStreamQuery(Instant now, const Source& from,
+                                            const StatementRef& query, std::string_view member) {
+  return router_->At(now).queries.OnStreamQuery(from.name, query, member);
+}
+
+StreamQueryStep Protocol::PollStreamQuery(Instant now, const Hash256& query) {
+  return router_->At(now).queries.PollStreamQuery(query);
+}
+
+void Protocol::HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
+                                  uint64_t clock) {
+  router_->At(now).queries.OnStreamAnswer(from.name, answer, clock);
+}
+
 // ---- member state -------------------------------------------------------------------------------
 
 void Protocol::EnableState(StateHasher hasher, StateEntries initial,

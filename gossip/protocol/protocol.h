@@ -179,6 +179,18 @@ class Protocol {
   // The answer to a DeliverQuery, once; an empty one says "nothing to say".
   Say PrepareAnswer(Instant now, const Hash256& query, std::string_view payload);
 
+  // ---- queries over streams ---------------------------------------------------------------------
+  // Call it before Start if the driver performs SendStreamQuery and serves such streams.
+  void EnableStreamQueries();
+  // `from` requests the answer of `member` to a verified query.
+  StreamQueryStep HandleStreamQuery(Instant now, const Source& from, const StatementRef& query,
+                                    std::string_view member);
+  StreamQueryStep PollStreamQuery(Instant now, const Hash256& query);
+  // The reply to a SendStreamQuery. `answer` is verified or null. `clock` is the event_clock() of
+  // the member.
+  void HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
+                          uint64_t clock);
+
   // ---- commands ---------------------------------------------------------------------------------
   // Adds a contact; it is tried at once. The index is the driver's for the name it resolves.
   void AddContact(Instant now, ContactId contact);

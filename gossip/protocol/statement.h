@@ -57,6 +57,7 @@ inline constexpr size_t kSoftwareBytesMax = 32;
 inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
+inline constexpr uint64_t kCapabilityStreamQueries = 8;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {

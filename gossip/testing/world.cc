@@ -118,6 +118,7 @@ void World::Boot(Node& node) {
   if (!node.is_old_release) node.core->EnableState(testing::FakeHash, node.disk_state);
   if (!node.is_old_release) node.core->EnableLeases();
   if (!node.is_old_release) node.core->EnableBus();
+  if (!node.is_old_release) node.core->EnableStreamQueries();
   Input(node, "start", [](Protocol& core, Instant now) { core.Start(now); });
 }
 
@@ -271,6 +272,8 @@ void World::CarryOut(Node& node, Action& action) {
     Dial(node, *start);
   } else if (auto* ping = std::get_if<SendStreamPing>(&action)) {
     StreamPing(node, *ping);
+  } else if (auto* query = std::get_if<SendStreamQuery>(&action)) {
+    QueryOverStream(node, *query);
   } else if (auto* emit = std::get_if<EmitEvent>(&action)) {
     Tell(node, emit->event);
   } else if (std::holds_alternative<LeaveFinished>(action)) {

@@ -45,6 +45,7 @@ struct WorldCounters {
   uint64_t suspected = 0, refuted = 0, left = 0, returned = 0, forgotten = 0, accused = 0;
   uint64_t conflicts = 0, pauses_noticed = 0, boots_persisted = 0;
   uint64_t events_told = 0, events_replayed = 0, event_syncs = 0, events_synced = 0;
+  uint64_t stream_queries = 0;
   uint64_t acks = 0, message_bytes = 0;
   uint64_t state_bytes = 0, state_syncs = 0;  // heads and deltas in datagrams; streams opened
   uint64_t true_deaths = 0;                   // of a member that was not running
@@ -239,6 +240,13 @@ class World {
   void ServerGetsTable(const std::shared_ptr<Exchange>& exchange);
   void ClientGetsTombstones(const std::shared_ptr<Exchange>& exchange);
   void StreamPing(Node& client, const SendStreamPing& ping);
+  using AnswerCallback = std::function<void(const StatementRef& answer, uint64_t clock)>;
+  void QueryOverStream(Node& client, const SendStreamQuery& request);
+  void RequestAnswer(Node& client, const SendStreamQuery& request, const AnswerCallback& done);
+  void PollAnswer(const std::shared_ptr<Exchange>& exchange, const Hash256& query,
+                  const AnswerCallback& reply);
+  // Null if the member has no address. A failure of this exchange is not reported to the client.
+  std::shared_ptr<Exchange> ShortExchange(const Node& client, const Statement& alive);
   // Continues an acked stream ping as the node does (Protocol::AccusationForStream).
   void FetchRefutation(const std::shared_ptr<Exchange>& exchange);
   void TellOfHost(const Exchange& exchange, const Statement& to, bool takes);

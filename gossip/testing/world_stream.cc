@@ -310,11 +310,9 @@ void World::TellOfHost(const Exchange& exchange, const Statement& to, bool takes
   });
 }
 
-void World::StreamPing(Node& client, const SendStreamPing& ping) {
-  ++counters_.stream_pings;
-  std::optional<uint32_t> address = AddressOf(*ping.to);
-  if (!address) return;
-  Note(client, "stream ping", *address);
+std::shared_ptr<World::Exchange> World::ShortExchange(const Node& client, const Statement& alive) {
+  const std::optional<uint32_t> address = AddressOf(alive);
+  if (!address) return nullptr;
   auto exchange = std::make_shared<Exchange>();
   exchange->ping = true;
   exchange->client = client.index;
@@ -322,14 +320,23 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
   exchange->server = *address;
   exchange->server_process = At(*address).process;
   exchange->deadline = now_ + kWholeDeadline;
+  return exchange;
+}
+
+void World::StreamPing(Node& client, const SendStreamPing& ping) {
+  ++counters_.stream_pings;
+  const std::shared_ptr<Exchange> exchange = ShortExchange(client, *ping.to);
+  if (!exchange) return;
+  const uint32_t address = exchange->server;
+  Note(client, "stream ping", address);
   // A firewall that rejects inbound traffic needs only the way back.
-  const bool is_rejected = At(*address).refusals_forged && !network_.IsCut(*address, client.index);
+  const bool is_rejected = At(address).refusals_forged && !network_.IsCut(address, client.index);
   if (!is_rejected && !PathStands(*exchange)) return;
-  const bool takes = At(*address).core != nullptr && !is_rejected;
+  const bool takes = At(address).core != nullptr && !is_rejected;
   TellOfHost(*exchange, *ping.to, takes);
   if (!takes) return;
   ++counters_.stream_pings_accepted;
-  if (At(*address).identity.boot_id != ping.to->alive->boot_id) return;
+  if (At(address).identity.boot_id != ping.to->alive->boot_id) return;
   Continue(exchange, kHandshakeLegs + 1, [this, exchange, nonce = ping.nonce] {
     Input(At(exchange->server), "dialled",
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
@@ -362,6 +369,49 @@ void World::FetchRefutation(const std::shared_ptr<Exchange>& exchange) {
     Continue(exchange, 1, [&client, &server, owner, deliver] {
       if (owner) deliver(client, server, owner);
     });
+  });
+}
+
+void World::QueryOverStream(Node& client, const SendStreamQuery& request) {
+  const Source peer{request.to->subject, request.to->alive->boot_id};
+  RequestAnswer(client, request, [this, &client, peer](const StatementRef& answer, uint64_t clock) {
+    if (answer && client.Rejects(answer)) return;
+    Input(client, "stream answer",
+          [&](Protocol& core, Instant now) { core.HandleStreamAnswer(now, peer, answer, clock); });
+  });
+}
+
+void World::RequestAnswer(Node& client, const SendStreamQuery& request,
+                          const AnswerCallback& done) {
+  ++counters_.stream_queries;
+  const std::shared_ptr<Exchange> exchange = ShortExchange(client, *request.to);
+  if (!exchange || !PathStands(*exchange)) return;
+  Node& server = At(exchange->server);
+  if (!server.core || server.runs_old_release || server.Rejects(request.query)) return;
+  const AnswerCallback reply = [this, exchange, done](const StatementRef& answer, uint64_t clock) {
+    Continue(exchange, 1, [done, answer, clock] { done(answer, clock); });
+  };
+  Continue(exchange, kHandshakeLegs, [this, exchange, &client, &server, request, reply] {
+    StreamQueryStep step;
+    Input(server, "stream query", [&](Protocol& core, Instant now) {
+      step = core.HandleStreamQuery(now, {client.name, client.identity.boot_id}, request.query,
+                                    request.member);
+    });
+    if (step.is_pending) PollAnswer(exchange, request.query->hash, reply);
+    if (!step.relay_to) return;
+    RequestAnswer(server, {step.relay_to, request.query, request.member, request.deadline}, reply);
+  });
+}
+
+void World::PollAnswer(const std::shared_ptr<Exchange>& exchange, const Hash256& query,
+                       const AnswerCallback& reply) {
+  Node& server = At(exchange->server);
+  StreamQueryStep step;
+  Input(server, "poll answer",
+        [&](Protocol& core, Instant now) { step = core.PollStreamQuery(now, query); });
+  if (!step.is_pending) return reply(step.answer, server.core->event_clock());
+  After(Duration::Millis(10), [this, exchange, query, reply] {
+    Resumed(exchange, [this, exchange, query, reply] { PollAnswer(exchange, query, reply); });
   });
 }
 

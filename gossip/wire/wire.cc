@@ -466,6 +466,14 @@ struct StreamChecker {
     }
     return CheckStatements(m.statements);
   }
+  absl::Status operator()(const StreamQuery& m) const {
+    const bool is_valid = IsStatementSize(m.query.size()) && IsValidMemberName(m.member);
+    return is_valid ? absl::OkStatus() : Malformed("a query has an invalid length or member name");
+  }
+  absl::Status operator()(const StreamAnswer& m) const {
+    const bool is_valid = m.answer.empty() || IsStatementSize(m.answer.size());
+    return is_valid ? absl::OkStatus() : Malformed("an answer has an invalid length");
+  }
   absl::Status operator()(const KeyHistoryMessage& m) const {
     return m.history.size() <= kKeyHistoryBytesMax ? absl::OkStatus()
                                                    : TooLong("the key history is too long");
@@ -544,6 +552,14 @@ struct StreamEncoder {
     rows->mutable_wanted()->Add(m.wanted.begin(), m.wanted.end());
     rows->set_clock(m.clock);
   }
+  void operator()(const StreamQuery& m) const {
+    out->mutable_query()->set_query(m.query);
+    out->mutable_query()->set_member(m.member);
+  }
+  void operator()(const StreamAnswer& m) const {
+    out->mutable_answer()->set_answer(m.answer);
+    out->mutable_answer()->set_clock(m.clock);
+  }
   void operator()(const BusOpen& m) const { out->set_bus_open(m.session); }
   void operator()(const KeyHistoryMessage& m) const { out->set_key_history(m.history); }
   void operator()(const StateRows& m) const {
@@ -598,6 +614,15 @@ absl::StatusOr<StreamMessage> TakeStateRows(wire::StateRows& in) {
   return StateRows{std::move(control), Take(in.mutable_heads()), Take(in.mutable_documents())};
 }
 
+SyncRows TakeSyncRows(wire::SyncRows& in) {
+  return {Take(in.mutable_statements()),
+          Take(in.mutable_dead_names()),
+          in.last(),
+          in.events(),
+          in.clock(),
+          {in.ids().begin(), in.ids().end()}};
+}
+
 EventRows TakeEventRows(wire::EventRows& in) {
   return {Take(in.mutable_statements()), {in.wanted().begin(), in.wanted().end()}, in.clock()};
 }
@@ -612,15 +637,8 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
     }
     case wire::StreamMessage::kSyncEqual:
       return SyncEqual{in.sync_equal().events(), in.sync_equal().clock()};
-    case wire::StreamMessage::kSyncRows: {
-      wire::SyncRows* m = in.mutable_sync_rows();
-      return SyncRows{Take(m->mutable_statements()),
-                      Take(m->mutable_dead_names()),
-                      m->last(),
-                      m->events(),
-                      m->clock(),
-                      {m->ids().begin(), m->ids().end()}};
-    }
+    case wire::StreamMessage::kSyncRows:
+      return TakeSyncRows(*in.mutable_sync_rows());
     case wire::StreamMessage::kTombstones:
       return SyncTombstones{Take(in.mutable_tombstones()->mutable_items())};
     case wire::StreamMessage::kSyncDone:
@@ -662,6 +680,10 @@ absl::StatusOr<StreamMessage> TakeMessage(wire::StreamMessage& in) {
       return KeyHistoryMessage{std::move(*in.mutable_key_history())};
     case wire::StreamMessage::kStateRows:
       return TakeStateRows(*in.mutable_state_rows());
+    case wire::StreamMessage::kQuery:
+      return StreamQuery{in.query().query(), in.query().member()};
+    case wire::StreamMessage::kAnswer:
+      return StreamAnswer{in.answer().answer(), in.answer().clock()};
     case wire::StreamMessage::kBusOpen:
       return BusOpen{in.bus_open()};
     case wire::StreamMessage::KIND_NOT_SET:

@@ -262,11 +262,24 @@ struct BusOpen {
   friend bool operator==(const BusOpen&, const BusOpen&) = default;
 };
 
+// Requests the answer of `member` to a signed query. Any other receiver acts as a relay.
+struct StreamQuery {
+  std::string query;
+  std::string member;
+  friend bool operator==(const StreamQuery&, const StreamQuery&) = default;
+};
+// The member's signed answer (empty: none), and its Lamport clock.
+struct StreamAnswer {
+  std::string answer;
+  uint64_t clock = 0;
+  friend bool operator==(const StreamAnswer&, const StreamAnswer&) = default;
+};
+
 using StreamMessage =
     std::variant<SyncRequest, SyncEqual, SyncRows, SyncTombstones, SyncDone, WantCertificates,
                  CertificateBundle, StreamPing, StreamAck, StreamBusy, WantStatement,
                  StreamStatements, AppMessage, AppReceipt, EventIds, EventRows, KeyHistoryMessage,
-                 StateRows, BusOpen>;
+                 StateRows, BusOpen, StreamQuery, StreamAnswer>;
 
 // RESOURCE_EXHAUSTED MESSAGE_TOO_LONG: beyond a limit above.
 absl::StatusOr<std::string> EncodeStreamMessage(const StreamMessage& message);

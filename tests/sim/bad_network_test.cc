@@ -107,6 +107,57 @@ TEST(BrokenLink, BothEndsNameEachOtherUntilItHeals) {
   });
 }
 
+// How many members answer an agent query within the agent's shortest timeout.
+size_t CountAgentAnswers(World& world, uint32_t sender) {
+  size_t answered = 0;
+  world.WatchSaid([&](uint32_t node, const Action& action) {
+    if (const auto* asked = std::get_if<DeliverQuery>(&action)) {
+      EXPECT_TRUE(world.Answer(node, asked->query.id, "yes"));
+    }
+    if (const auto* ended = std::get_if<QueryEnded>(&action)) answered = ended->summary.answered;
+  });
+  world.Query(sender, {.name = "_sotto/keys", .timeout = Duration::Seconds(1)});
+  world.RunFor(Duration::Seconds(2));
+  world.WatchSaid([](uint32_t, const Action&) {});
+  return answered;
+}
+
+TEST(TcpOnly, AgentQueriesAreAnsweredBothWays) {
+  ForEachSeed(12, 5, [](World& world) {
+    SetLinksOfFirst(world, 1, {.drops_datagrams = true});
+    for (const uint32_t sender : {0, 1, 0, 1}) EXPECT_EQ(CountAgentAnswers(world, sender), 12u);
+  });
+}
+
+TEST(TcpOnly, ASenderWhoseClockIsBehindCatchesUp) {
+  ForEachSeed(3, 5, [](World& world) {
+    SetLinksOfFirst(world, 1, {.drops_datagrams = true});
+    for (int i = 0; i < 10; ++i) world.Query(1, {.name = "_sotto/ping"});
+    world.RunFor(kTenSeconds);
+    world.Restart(2);
+    world.RunFor(kTenSeconds * 2);
+    CountAgentAnswers(world, 0);
+    EXPECT_EQ(CountAgentAnswers(world, 0), 3u);
+  });
+}
+
+TEST(BrokenLink, AgentQueriesUseARelayUntilItHeals) {
+  ForEachSeed(4, 10, [](World& world) {
+    const auto count_streams = [&] {
+      const uint64_t before = world.counters().stream_queries;
+      EXPECT_EQ(CountAgentAnswers(world, 0), 4u);
+      return world.counters().stream_queries - before;
+    };
+    EXPECT_EQ(count_streams(), 0u);
+    world.network().CutBoth(0, 1);
+    EXPECT_EQ(count_streams(), 3u) << "the direct attempt, and two streams for the relay";
+    EXPECT_EQ(count_streams(), 2u);
+    world.network().MendAll();
+    count_streams();
+    EXPECT_EQ(count_streams(), 0u);
+  });
+}
+
 // How n0 reaches n1, as n2 learns it from the query behind `sotto reach`.
 Reach AskReach(World& world) {
   std::string answer;

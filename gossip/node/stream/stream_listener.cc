@@ -43,9 +43,13 @@ bool HasHungUp(tcp::socket& socket) {
 
 }  // namespace
 
-StreamListener::StreamListener(const SessionParts& sessions, BusStreams& bus,
+StreamListener::StreamListener(const SessionParts& sessions, BusStreams& bus, QueryStreams& queries,
                                const NodeOptions& options)
-    : sessions_(sessions), context_(sessions.context), on_guest_(options.on_guest), bus_(bus) {}
+    : sessions_(sessions),
+      context_(sessions.context),
+      on_guest_(options.on_guest),
+      bus_(bus),
+      queries_(queries) {}
 
 void StreamListener::Start(UdpTransport& transport) {
   for (tcp::acceptor& acceptor : transport.acceptors()) {
@@ -119,7 +123,7 @@ awaitable<void> StreamListener::Serve(SessionPartsRef held, tcp::socket accepted
     accepted = std::move(*socket);
   }
   if (HasHungUp(accepted)) co_return;
-  co_await ServeStream(held, &bus_, std::move(accepted), admission_, std::move(place));
+  co_await ServeStream(held, &bus_, &queries_, std::move(accepted), admission_, std::move(place));
 }
 
 void StreamListener::HandOverGuest(int fd) {

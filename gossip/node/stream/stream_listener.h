@@ -13,6 +13,7 @@
 
 #include "gossip/node.h"
 #include "gossip/node/stream/bus_streams.h"
+#include "gossip/node/stream/query_streams.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/node/stream/stream_admission.h"
 
@@ -22,7 +23,8 @@ class UdpTransport;
 
 class StreamListener {
  public:
-  StreamListener(const SessionParts& sessions, BusStreams& bus, const NodeOptions& options);
+  StreamListener(const SessionParts& sessions, BusStreams& bus, QueryStreams& queries,
+                 const NodeOptions& options);
 
   // Accepts until the transport is closed. `transport` belongs to the owner of the parts.
   void Start(UdpTransport& transport);
@@ -39,6 +41,7 @@ class StreamListener {
   const std::function<void(int fd)> on_guest_;
   const std::shared_ptr<StreamAdmission> admission_ = std::make_shared<StreamAdmission>();
   BusStreams& bus_;
+  QueryStreams& queries_;
 };
 
 }  // namespace sotto

@@ -346,7 +346,7 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
 
 // Answers requests until the stream ends. True if the bus has taken the stream over.
 awaitable<bool> AnswerAll(std::shared_ptr<Conversation> talk, BusStreams* bus,
-                          StreamAdmission* admission) {
+                          QueryStreams* queries, StreamAdmission* admission) {
   StreamAdmission::Place sync_place;
   StreamAdmission::Place idle_place;
   bool is_first_sync = true;
@@ -357,6 +357,11 @@ awaitable<bool> AnswerAll(std::shared_ptr<Conversation> talk, BusStreams* bus,
     idle_place = StreamAdmission::Place();
     if (const auto* open = std::get_if<BusOpen>(&*message)) {
       co_return co_await bus->Adopt(talk, open->session);
+    }
+    if (const auto* query = std::get_if<StreamQuery>(&*message)) {
+      const absl::Status served = co_await queries->Serve(talk, *query);
+      if (!served.ok()) co_return false;
+      continue;
     }
     if (std::holds_alternative<SyncDone>(*message)) {
       // A joining node may sync again on this stream.
@@ -376,8 +381,8 @@ awaitable<bool> AnswerAll(std::shared_ptr<Conversation> talk, BusStreams* bus,
 
 }  // namespace
 
-awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus, tcp::socket socket,
-                            std::shared_ptr<StreamAdmission> admission,
+awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus, QueryStreams* queries,
+                            tcp::socket socket, std::shared_ptr<StreamAdmission> admission,
                             std::shared_ptr<StreamAdmission::Place> place) {
   ++parts->context.stats().tls_accepted;
   auto channel = StreamChannel::Create(std::move(socket), parts->trust.tls(), true, std::string());
@@ -413,7 +418,7 @@ awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus, tcp::socket 
     parts->context.reporter().Log(
         LogLevel::kInfo, "stream_accepted",
         {{"peer", talk->peer().name}, {"address", remote}, {"tls", channel->tls_description()}});
-    const bool is_adopted = co_await AnswerAll(talk, bus, admission.get());
+    const bool is_adopted = co_await AnswerAll(talk, bus, queries, admission.get());
     if (is_adopted) co_return;
   }
   co_await Finish(talk);

@@ -17,6 +17,7 @@
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/node/stream/kept_streams.h"
+#include "gossip/node/stream/query_streams.h"
 #include "gossip/node/stream/stream_admission.h"
 #include "gossip/node/sync_result.h"
 #include "gossip/protocol/action.h"
@@ -40,9 +41,10 @@ boost::asio::awaitable<StreamPingResult> RunStreamPing(
 // Dials and fetches certificates, into the node's cache.
 boost::asio::awaitable<void> RunCertificateFetch(SessionPartsRef parts, StreamTarget target,
                                                  std::vector<Hash256> hashes);
-// Serves a connection until it ends or `bus` takes it over. The owner of `parts` owns `bus`.
+// Serves a connection until it ends or `bus` takes it over. The owner of `parts` owns `bus`
+// and `queries`.
 boost::asio::awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus,
-                                         boost::asio::ip::tcp::socket socket,
+                                         QueryStreams* queries, boost::asio::ip::tcp::socket socket,
                                          std::shared_ptr<StreamAdmission> admission,
                                          std::shared_ptr<StreamAdmission::Place> place);
 

@@ -97,9 +97,14 @@ bool Queries::OnMessage(const MemberEntry& from, const Message& message) {
   return true;
 }
 
+void Queries::OnMemberChanged(std::string_view name, const MemberEntry* member) {
+  if (!member || !member->IsLiving()) fallback_.DropRoute(name);
+}
+
 void Queries::OnTimer(uint32_t timer) {
   if (timer == kAnswerTimer) return SendAnswers();
   ResendQueries();
+  fallback_.RunDueSearches();
   EndQueries();
 }
 
@@ -153,6 +158,7 @@ void Queries::OnQuerySigned(const StatementRef& statement) {
   } else if (MemberEntry* receiver = host_.members().FindOther(query.filter.names.front())) {
     host_.Send(*receiver, statement);
   }
+  fallback_.OnQuerySent(statement, ends_at);
   if (matches_self) Deliver(statement, ends_at);
   EndQueries();
 }
@@ -196,9 +202,10 @@ void Queries::ResendQueries() {
 
 void Queries::EndQueries() {
   for (OwnQueries::Ended& ended : own_.TakeEnded(host_.now())) {
+    fallback_.OnQueryEnded(ended);
     host_.Output(QueryEnded{ended.id, std::move(ended.summary)});
   }
-  host_.Arm(kQueryTimer, own_.NextDue());
+  host_.Arm(kQueryTimer, std::min(own_.NextDue(), fallback_.NextDue()));
 }
 
 // ---- other members' queries ---------------------------------------------------------------------
@@ -307,6 +314,7 @@ void Queries::OnAnswer(const StatementRef& statement, const MemberEntry* source)
     if (sender && receipt_rates_.TakeToken(host_.now(), sender->name)) {
       host_.Send(*sender, AnswerReceipt{PrefixOf(statement->hash)});
     }
+    if (sender && sender == source) fallback_.DropRoute(sender->name);
     return OnReply(answer.query, statement->signer, answer.is_ack, answer.payload);
   }
   // Only an answer that came from its signer is relayed, so it travels one hop at most.
@@ -318,6 +326,46 @@ void Queries::OnAnswer(const StatementRef& statement, const MemberEntry* source)
   }
   ++host_.counters().answers_relayed;
   host_.Send(*origin, statement);
+}
+
+// ---- queries over streams -----------------------------------------------------------------------
+
+StreamQueryStep Queries::OnStreamQuery(std::string_view peer, const StatementRef& query,
+                                       std::string_view member) {
+  if (!IsAgentQuery(*query) || !gate_.IsAcceptable(*query)) {
+    ++host_.counters().ignored;
+    return {};
+  }
+  if (member == host_.self().name()) {
+    OnQuery(query, nullptr);
+    return {.is_pending = true};
+  }
+  // Only a query that came from its signer is relayed, so it passes one relay at most.
+  const MemberEntry* target = host_.members().FindLiving(member);
+  if (query->signer != peer || !target || !relay_rates_.TakeToken(host_.now(), peer)) {
+    ++host_.counters().ignored;
+    return {};
+  }
+  return {.relay_to = target->alive};
+}
+
+StreamQueryStep Queries::PollStreamQuery(const Hash256& query) {
+  const QueryKey key = KeyOfQuery(query);
+  return {.is_pending = received_.Find(host_.now(), key) != nullptr, .answer = outbox_.Find(key)};
+}
+
+// No receipt is sent. The member then still sends its datagram, which shows whether UDP works.
+void Queries::OnStreamAnswer(std::string_view peer, const StatementRef& statement, uint64_t clock) {
+  // Without gossip this node's clock falls behind, and a new member takes its queries for old ones.
+  gate_.AdvanceClock(clock);
+  if (!statement) return;
+  const auto* answer = std::get_if<SaidAnswer>(statement->said.get());
+  if (!answer || !gate_.IsAcceptable(*statement) || answer->origin != host_.self().name()) {
+    ++host_.counters().ignored;
+    return;
+  }
+  fallback_.OnStreamAnswer(statement->signer, peer);
+  OnReply(answer->query, statement->signer, answer->is_ack, answer->payload);
 }
 
 }  // namespace sotto

@@ -2,6 +2,7 @@
 //
 // A query is broadcast. An answer goes to the query's origin by datagram, directly and through the
 // requested number of relays. It is resent until a receipt arrives or the query times out.
+// The agent's queries also have a fallback to streams.
 // Ownership: it owns the open queries and the unconfirmed answers. Threads: none.
 // Errors: the Prepare methods return why a message is refused. A bad incoming one is counted.
 #ifndef SOTTO_GOSSIP_PROTOCOL_EVENTS_QUERIES_H_
@@ -13,6 +14,7 @@
 
 #include "gossip/protocol/detector/signer_record.h"
 #include "gossip/protocol/events/query_tables.h"
+#include "gossip/protocol/events/stream_fallback.h"
 #include "gossip/protocol/events/user_message_gate.h"
 #include "gossip/protocol/extension.h"
 
@@ -25,9 +27,16 @@ class Queries final : public Extension {
   Say PrepareQuery(const QueryRequest& request);
   Say PrepareAnswer(const Hash256& query, std::string_view payload);
 
+  // As the Protocol methods for queries over streams.
+  StreamQueryStep OnStreamQuery(std::string_view peer, const StatementRef& query,
+                                std::string_view member);
+  StreamQueryStep PollStreamQuery(const Hash256& query);
+  void OnStreamAnswer(std::string_view peer, const StatementRef& statement, uint64_t clock);
+
   bool OnStatement(const StatementRef& statement, const MemberEntry* source) override;
   bool OnSigned(const StatementRef& statement) override;
   bool OnMessage(const MemberEntry& from, const Message& message) override;
+  void OnMemberChanged(std::string_view name, const MemberEntry* member) override;
   void OnTimer(uint32_t timer) override;
 
  private:
@@ -49,6 +58,7 @@ class Queries final : public Extension {
   ExtensionHost host_;
   UserMessageGate& gate_;
   OwnQueries own_;
+  StreamFallback fallback_{host_, own_};
   HeardQueries received_;
   AnswerOutbox outbox_;
   SignerRecords relay_rates_;    // answers and queries relayed for each member

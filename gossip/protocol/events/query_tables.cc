@@ -58,6 +58,10 @@ QuerySummary OwnQueries::SummaryOf(const Query& query) {
   return summary;
 }
 
+std::vector<std::string> OwnQueries::Silent(const Hash256& query) const {
+  return SummaryOf(open_.at(KeyOfQuery(query))).silent;
+}
+
 std::vector<OwnQueries::Ended> OwnQueries::TakeEnded(Instant now) {
   std::vector<Ended> ended;
   std::erase_if(open_, [&](const auto& entry) {
@@ -178,6 +182,11 @@ void AnswerOutbox::Confirm(uint64_t prefix, std::string_view origin) {
     const Statement& answer = *entry.second.answer;
     return PrefixOf(answer.hash) == prefix && std::get<SaidAnswer>(*answer.said).origin == origin;
   });
+}
+
+StatementRef AnswerOutbox::Find(const QueryKey& query) const {
+  const auto it = entries_.find({query, false});
+  return it == entries_.end() ? nullptr : it->second.answer;
 }
 
 std::vector<AnswerOutbox::Due> AnswerOutbox::TakeDue(Instant now) {

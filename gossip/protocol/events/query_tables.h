@@ -24,6 +24,11 @@
 
 namespace sotto {
 
+inline bool IsAgentQuery(const Statement& statement) {
+  const auto* query = std::get_if<SaidQuery>(statement.said.get());
+  return query && IsShellQuery(query->name);
+}
+
 // ---- what this node has asked -------------------------------------------------------------------
 
 class OwnQueries {
@@ -57,6 +62,8 @@ class OwnQueries {
             Instant ends_at, Duration again_after);
   // An ack or answer of `from`; `*id` is the query's where it was expected.
   Heard Hear(const QueryKey& query, std::string_view from, bool is_ack, Hash256* id);
+  // The members that have not replied to this open query.
+  std::vector<std::string> Silent(const Hash256& query) const;
   // Takes out those that are answered by all or whose time is over.
   std::vector<Ended> TakeEnded(Instant now);
   // At most kAskedAgainMax of each query, and others the next time.
@@ -146,6 +153,8 @@ class AnswerOutbox {
   void Confirm(uint64_t prefix, std::string_view origin);
   // Its origin is dead or has left.
   void DropOf(std::string_view origin);
+  // The unconfirmed answer to the query, or null.
+  StatementRef Find(const QueryKey& query) const;
   std::vector<Due> TakeDue(Instant now);
   Instant NextDue() const;
   size_t size() const { return entries_.size(); }

@@ -67,12 +67,17 @@ bool UserMessageGate::IsAcceptable(const Statement& statement) const {
          !ctx_.self.IsSilent();
 }
 
-bool UserMessageGate::Admit(const Statement& statement, uint64_t lamport) {
+bool UserMessageGate::AdvanceClock(uint64_t lamport) {
   if (lamport >= kLamportEnd || lamport > clock_ + kLamportAheadMax) {
     ++ctx_.counters.events_ahead;
     return false;
   }
   clock_ = std::max(clock_, lamport);
+  return true;
+}
+
+bool UserMessageGate::Admit(const Statement& statement, uint64_t lamport) {
+  if (!AdvanceClock(lamport)) return false;
   // A message beyond the rate is not delivered, forwarded or stored. That bounds a sender's cost.
   if (!sender_rates_.TakeToken(ctx_.now, statement.signer)) {
     ++ctx_.counters.events_rate_limited;

@@ -42,6 +42,8 @@ class UserMessageGate {
   // Events and queries up to these times were sent before this node joined.
   uint64_t event_start() const { return event_start_; }
   uint64_t query_start() const { return query_start_; }
+  // False if the time is too far ahead.
+  bool AdvanceClock(uint64_t lamport);
   // A contact reported the cluster's clock.
   void StartFromContact(uint64_t lamport);
   // No contact did, so the newest signed event marks the start.

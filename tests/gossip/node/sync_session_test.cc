@@ -56,7 +56,8 @@ class SyncSession : public NodeTest {
                                  asio::ip::udp::socket /*sink*/) {
     while (true) {
       tcp::socket socket = co_await acceptor.async_accept(asio::use_awaitable);
-      co_await ServeStream(host->parts().sessions.Hold(), &host->parts().bus, std::move(socket),
+      co_await ServeStream(host->parts().sessions.Hold(), &host->parts().bus,
+                           &host->parts().query_streams, std::move(socket),
                            std::make_shared<StreamAdmission>(),
                            std::make_shared<StreamAdmission::Place>());
     }
@@ -70,7 +71,8 @@ class SyncSession : public NodeTest {
       if (error) return;
       asio::co_spawn(server->parts().context.executor(),
                      ServeStream(server->parts().sessions.Hold(), &server->parts().bus,
-                                 std::move(socket), std::make_shared<StreamAdmission>(),
+                                 &server->parts().query_streams, std::move(socket),
+                                 std::make_shared<StreamAdmission>(),
                                  std::make_shared<StreamAdmission::Place>()),
                      asio::detached);
     });
@@ -264,6 +266,25 @@ TEST_F(SyncSession, ASuspectThatOnlyTcpReachesRefutesOverTheStream) {
   ASSERT_TRUE(RunUntil([&] { return protocol.Find("suspect")->state == MemberState::kAlive; }));
   EXPECT_GT(protocol.Find("suspect")->incarnation, before.incarnation);
   EXPECT_EQ(prober->parts().Stats().udp_bytes_received, 0u);
+}
+
+TEST_F(SyncSession, AnAgentQueryIsAnsweredWithoutUdp) {
+  const auto sender = AddTcpOnlyHost("sender");
+  const auto member = AddTcpOnlyHost("member");
+  ASSERT_TRUE(RunUntil([&] { return sender->parts().context.protocol().own_alive() != nullptr; }));
+  ASSERT_TRUE(Sync(sender, member, SyncReason::kRoutine));
+  ASSERT_TRUE(ComesToKnow(*member, 2));
+  QueryParams params;
+  params.name = kAgentQueryName;
+  params.timeout = seconds(30);
+  const auto answered = std::make_shared<size_t>(0);
+  const auto on_end = [answered](const QuerySummary& summary) { *answered += summary.answered; };
+  // These need more streams than one peer gets at a time.
+  for (int i = 0; i < 5; ++i) {
+    ASSERT_TRUE(sender->parts().events.Query(params, nullptr, on_end).ok());
+  }
+  EXPECT_TRUE(RunUntil([&] { return *answered == 10; }));
+  EXPECT_EQ(sender->parts().Stats().udp_bytes_received, 0u);
 }
 
 TEST_F(SyncSession, RepeatedJoinsOnOneStreamAllowOnlyOneHello) {

@@ -142,6 +142,7 @@ class CoreDriver {
   std::vector<QueryEnded> ended_queries;
   std::vector<SyncCall> syncs;
   std::vector<SendStreamPing> stream_pings;
+  std::vector<SendStreamQuery> stream_queries;
   std::vector<MeasuredRtt> measured_rtts;
   std::vector<PingAnswered> pongs;
   std::vector<StatementRef> signed_statements;

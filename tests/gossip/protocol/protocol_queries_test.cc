@@ -494,6 +494,70 @@ TEST(ProtocolQueries, OpenUserQueriesLeaveRoomForTheAgent) {
   EXPECT_EQ(me.queries[0].name, "_sotto/keys");
 }
 
+// Starts `me` among the members m0, m1 and so on. All support stream queries.
+void StartWithStreamQueries(CoreDriver& me, int members) {
+  me.core.EnableStreamQueries();
+  me.core.Start(me.now);
+  me.Settle();
+  for (int i = 0; i < members; ++i) {
+    StatementDraft draft{StatementKind::kAlive, "m" + std::to_string(i), Inc(1), {}};
+    draft.capabilities = kCapabilityStreamQueries;
+    me.core.HandleStatement(me.now, testing::FakeSign(draft, me.Peer(draft.subject)));
+    me.Answer(draft.subject);
+  }
+  me.Settle();
+}
+
+TEST(ProtocolQueries, StreamsAreBoundedAmongThousands) {
+  constexpr int kMembers = 2'000;
+  CoreDriver me({.start = false});
+  StartWithStreamQueries(me, kMembers);
+  const auto count_streams = [&](int silent) {
+    me.stream_queries.clear();
+    const Hash256 id = AskAll(me, Ask("_sotto/keys", Duration::Seconds(4)));
+    me.RunFor(Duration::Seconds(2));
+    for (int i = silent; i < kMembers; ++i) {
+      const std::string name = "m" + std::to_string(i);
+      me.Tell(name, AnswerOf(name, id, "me"));
+    }
+    me.RunFor(Duration::Seconds(2));
+    return me.stream_queries.size();
+  };
+  EXPECT_EQ(count_streams(0), 0u);
+  ASSERT_EQ(count_streams(1), 2u) << "one to the member, and one to a relay";
+  EXPECT_EQ(me.stream_queries[0].to->subject, "m0");
+  EXPECT_EQ(count_streams(kMembers), 64u);
+  EXPECT_EQ(count_streams(kMembers - 1), 80u);
+}
+
+TEST(ProtocolQueries, UserQueriesAndOlderMembersGetNoStream) {
+  CoreDriver me({.start = false});
+  StartWithStreamQueries(me, 1);
+  me.Meet("old");
+  me.Answer("old");
+  AskAll(me, Ask("load"));
+  AskAll(me, Ask("_sotto/keys"));
+  me.RunFor(Duration::Seconds(5));
+  ASSERT_EQ(me.stream_queries.size(), 1u);
+  EXPECT_EQ(me.stream_queries[0].to->subject, "m0");
+  EXPECT_EQ(me.stream_queries[0].member, "m0");
+}
+
+TEST(ProtocolQueries, OnlyAnAgentQueryFromItsSignerIsRelayedOverAStream) {
+  CoreDriver me({.start = false});
+  StartWithStreamQueries(me, 3);
+  const auto relays = [&](const StatementRef& query, std::string_view member) {
+    return me.core.HandleStreamQuery(me.now, {"m0", {}}, query, member).relay_to != nullptr;
+  };
+  EXPECT_FALSE(relays(QueryOf("m2", 1, "_sotto/keys"), "m1"));
+  EXPECT_FALSE(relays(QueryOf("m0", 1, "_sotto/keys"), "unknown"));
+  EXPECT_FALSE(relays(QueryOf("m0", 1, "load"), "m1"));
+  EXPECT_FALSE(relays(me.AliveOf("m0", Inc(1)), "m1"));
+  int relayed = 0;
+  for (int i = 0; i < 100; ++i) relayed += relays(QueryOf("m0", 1, "_sotto/keys"), "m1");
+  EXPECT_EQ(relayed, 32);
+}
+
 TEST(ProtocolQueries, PingIsAnsweredByTheNode) {
   CoreDriver me;
   me.Meet("a");
