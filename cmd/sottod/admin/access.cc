@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/handlers.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/said.h"
 
 namespace sotto {
 namespace {
@@ -27,6 +28,9 @@ absl::Status CheckAppTrigger(const SocketPolicy& policy, const ApiRequest& reque
   Message message;
   // The route's handler parses the same bytes, and reports the error.
   if (!api::ParseRequest(request.target, request.body, &message).ok()) return absl::OkStatus();
+  if (kind == "query" && IsShellQuery(message.name)) {
+    return AccessDenied("this query name is reserved for sottod. Use a name without _sotto/");
+  }
   const std::string trigger = absl::StrCat(kind, ":", message.name);
   const auto allows = [&](const std::string& allowed) { return TriggerMatches(allowed, trigger); };
   if (std::ranges::any_of(policy.app_triggers, allows)) return absl::OkStatus();

@@ -230,6 +230,13 @@ TEST_F(AppSocketTest, OnlyAllowedEventsAndQueriesAreSent) {
   EXPECT_EQ(UnixHttp(path_).Post("/v1/event", R"({"name":"reboot"})").status, 200);
 }
 
+TEST_F(AppSocketTest, AWildcardDoesNotAllowTheAgentsQueries) {
+  AdminServer::Options options;
+  options.app_triggers = {"query:*"};
+  ServeApplications(std::move(options));
+  EXPECT_EQ(UnixHttp(app_path_).Post("/v1/query", R"({"name":"_sotto/keys"})").status, 403);
+}
+
 TEST_F(AppSocketTest, ApplicationsLeaveTheOperatorsConnections) {
   AdminServer::Options options;
   options.connections_max = options.streams_max = 2;
