@@ -179,6 +179,10 @@ Say Protocol::PrepareAnswer(Instant now, const Hash256& query, std::string_view 
 
 void Protocol::EnableStreamQueries() { router_->local.AddCapability(kCapabilityStreamQueries); }
 
+std::vector<SendStreamQuery> Protocol::TakeStreamQueries() {
+  return router_->queries.TakeStreamQueries();
+}
+
 StreamQueryStep Protocol::HandleStreamQuery(Instant now, const Source& from,
                                             const StatementRef& query, std::string_view member) {
   return router_->At(now).queries.OnStreamQuery(from.name, query, member);

@@ -182,6 +182,8 @@ class Protocol {
   // ---- queries over streams ---------------------------------------------------------------------
   // Call it before Start if the driver performs SendStreamQuery and serves such streams.
   void EnableStreamQueries();
+  // Call it after TakeActions() has returned nothing.
+  std::vector<SendStreamQuery> TakeStreamQueries();
   // `from` requests the answer of `member` to a verified query.
   StreamQueryStep HandleStreamQuery(Instant now, const Source& from, const StatementRef& query,
                                     std::string_view member);

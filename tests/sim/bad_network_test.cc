@@ -129,6 +129,15 @@ TEST(TcpOnly, AgentQueriesAreAnsweredBothWays) {
   });
 }
 
+TEST(TcpOnly, AMemberWithoutUdpRelaysAroundABrokenLink) {
+  ForEachSeed(3, 5, [](World& world) {
+    SetLinksOfFirst(world, 1, {.drops_datagrams = true});
+    EXPECT_EQ(CountAgentAnswers(world, 0), 3u);
+    world.network().CutBoth(0, 2);
+    EXPECT_EQ(CountAgentAnswers(world, 0), 3u);
+  });
+}
+
 TEST(TcpOnly, ASenderWhoseClockIsBehindCatchesUp) {
   ForEachSeed(3, 5, [](World& world) {
     SetLinksOfFirst(world, 1, {.drops_datagrams = true});

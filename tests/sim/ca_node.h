@@ -136,8 +136,8 @@ class CaNode final : public AgentEnv, public std::enable_shared_from_this<CaNode
   CaNode* Reach(const std::string& name) const;
   void Probe();
   void Sync(const std::string& name);
-  // Returns the number of members that it asked.
   absl::Status TakeQueryToken();
+  // Returns the number of members that it asked.
   absl::StatusOr<size_t> Send(const QueryParams& query, const std::shared_ptr<Answers>& answers);
   std::string Answer(const std::string& from, const QueryParams& query);
 

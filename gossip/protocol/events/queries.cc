@@ -357,7 +357,9 @@ StreamQueryStep Queries::PollStreamQuery(const Hash256& query) {
 // No receipt is sent. The member then still sends its datagram, which shows whether UDP works.
 void Queries::OnStreamAnswer(std::string_view peer, const StatementRef& statement, uint64_t clock) {
   // Without gossip this node's clock falls behind, and a new member takes its queries for old ones.
-  gate_.AdvanceClock(clock);
+  // The step is small, because the other members reject a clock that is far ahead of theirs.
+  constexpr uint64_t kClockStepMax = 1 << 16;
+  gate_.AdvanceClock(std::min(clock, gate_.clock() + kClockStepMax));
   if (!statement) return;
   const auto* answer = std::get_if<SaidAnswer>(statement->said.get());
   if (!answer || !gate_.IsAcceptable(*statement) || answer->origin != host_.self().name()) {

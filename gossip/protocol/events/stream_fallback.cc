@@ -99,25 +99,29 @@ void StreamFallback::Search(Pending& pending) {
     if (routes_.contains(member)) routes_[member].clear();
     // A dial over a broken link fails only after the query has ended, so both start together.
     Send(pending, member, FindCapable(member));
-    Send(pending, member, PickRelay());
+    Send(pending, member, PickRelay(member));
   }
 }
 
-const MemberEntry* StreamFallback::PickRelay() {
+// Prefers a member that answers over UDP to one that answers over a direct stream.
+const MemberEntry* StreamFallback::PickRelay(const std::string& member) {
   const std::vector<MemberEntry*>& living = host_.members().living();
   const size_t first = host_.rng().Below(living.size());
+  const MemberEntry* without_udp = nullptr;
   for (size_t i = 0; i < living.size(); ++i) {
     const MemberEntry* relay = living[(first + i) % living.size()];
-    if (!relay->suspicion && !routes_.contains(relay->name) && FindCapable(relay->name))
-      return relay;
+    if (relay->suspicion || relay->name == member || !FindCapable(relay->name)) continue;
+    const auto route = routes_.find(relay->name);
+    if (route == routes_.end()) return relay;
+    if (route->second == relay->name) without_udp = relay;
   }
-  return nullptr;
+  return without_udp;
 }
 
 void StreamFallback::Send(const Pending& pending, const std::string& member,
                           const MemberEntry* peer) {
   if (!peer || !host_.self().IsActive()) return;
-  host_.Output(SendStreamQuery{peer->alive, pending.query, member, pending.deadline});
+  requests_.push_back({peer->alive, pending.query, member, pending.deadline});
 }
 
 }  // namespace sotto

@@ -10,6 +10,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gossip/protocol/events/query_tables.h"
@@ -34,6 +35,7 @@ class StreamFallback {
   void OnStreamAnswer(std::string_view member, std::string_view peer);
   // The member has answered in a datagram, or is no longer live.
   void DropRoute(std::string_view member) { routes_.erase(std::string(member)); }
+  std::vector<SendStreamQuery> TakeRequests() { return std::exchange(requests_, {}); }
 
  private:
   struct Pending {
@@ -49,13 +51,14 @@ class StreamFallback {
   bool AddRoute(const std::string& member);
   void UseRoute(Pending& pending, const std::string& member);
   void Search(Pending& pending);
-  const MemberEntry* PickRelay();
+  const MemberEntry* PickRelay(const std::string& member);
   void Send(const Pending& pending, const std::string& member, const MemberEntry* peer);
 
   ExtensionHost& host_;
   const OwnQueries& own_;
   std::map<Hash256, Pending> pending_;
-  // For each member that datagrams have missed: the peer whose stream brought its answer. That is
+  std::vector<SendStreamQuery> requests_;
+  // For each member that did not answer over UDP: the peer whose stream brought its answer. That is
   // the member or a relay. It is empty until an answer arrives.
   std::map<std::string, std::string, std::less<>> routes_;
 };

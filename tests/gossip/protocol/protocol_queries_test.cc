@@ -558,6 +558,14 @@ TEST(ProtocolQueries, OnlyAnAgentQueryFromItsSignerIsRelayedOverAStream) {
   EXPECT_EQ(relayed, 32);
 }
 
+TEST(ProtocolQueries, AStreamAnswerMovesTheClockOnlyALittle) {
+  CoreDriver me({.start = false});
+  StartWithStreamQueries(me, 1);
+  const uint64_t before = me.core.event_clock();
+  me.core.HandleStreamAnswer(me.now, {"m0", {}}, nullptr, uint64_t{1} << 31);
+  EXPECT_EQ(me.core.event_clock(), before + 65'536);
+}
+
 TEST(ProtocolQueries, PingIsAnsweredByTheNode) {
   CoreDriver me;
   me.Meet("a");
