@@ -88,6 +88,50 @@ TEST_P(OwnFiles, AreBroughtTogetherByTheWordsOfTheManual) {
   EXPECT_TRUE(AllSealWith(All(), id));
 }
 
+// Three hosts with a network namespace and a database file each.
+class OnABadNetwork : public FilesTest {
+ protected:
+  void SetUp() override {
+    auto network = HostNetwork::Create(3);
+    if (absl::IsPermissionDenied(network.status())) {
+      GTEST_SKIP() << "network namespaces need root: " << network.status();
+    }
+    ASSERT_TRUE(network.ok()) << network.status();
+    network_ = std::move(*network);
+    LabOptions options;
+    for (int i = 0; i < 3; ++i) {
+      options.hosts.push_back({network_->ip(i), network_->net_namespace(i)});
+    }
+    MakeLab(options);
+    for (int i = 0; i < 3; ++i) {
+      Copy(lab_->store_path(), i);
+      AddNode("sqlite:" + FileOf(i), "500ms", "");
+    }
+    for (const int node : All()) ASSERT_TRUE(lab_->Start(node).ok());
+    ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(20))) << Views();
+  }
+
+  void ExpectNewKey() {
+    const std::string leaked = SealsWith(0);
+    ASSERT_EQ(Keys(0, {"rotate", "--now"}), 0) << last_;
+    EXPECT_NE(SealsWith(0), leaked);
+    EXPECT_TRUE(AllSealWith(All(), SealsWith(0)));
+  }
+
+  std::unique_ptr<HostNetwork> network_;
+};
+
+TEST_P(OnABadNetwork, AMemberWithoutUdpConfirmsTheKey) {
+  network_->RefuseSends(2, HostNetwork::Protocols::kUdp);
+  ExpectNewKey();
+}
+
+TEST_P(OnABadNetwork, AMemberBehindABrokenLinkConfirmsTheKey) {
+  network_->CutOneWay(0, 2);
+  network_->CutOneWay(2, 0);
+  ExpectNewKey();
+}
+
 // Two hosts with an address each, off loopback.
 class OnTwoHosts : public FilesTest {
  protected:
@@ -267,6 +311,7 @@ TEST_P(BesideAProgram, RotatesWhereItIsSkipped) {
 
 INSTANTIATE_TEST_SUITE_P(Files, BesideAProgram, testing::Values(SqlDialect::kSqlite), NameOfStore);
 INSTANTIATE_TEST_SUITE_P(Files, OnTwoHosts, testing::Values(SqlDialect::kSqlite), NameOfStore);
+INSTANTIATE_TEST_SUITE_P(Files, OnABadNetwork, testing::Values(SqlDialect::kSqlite), NameOfStore);
 INSTANTIATE_TEST_SUITE_P(Servers, OwnServers, testing::Values(SqlDialect::kPostgres), NameOfStore);
 INSTANTIATE_TEST_SUITE_P(Files, OwnFiles, testing::Values(SqlDialect::kSqlite), NameOfStore);
 
