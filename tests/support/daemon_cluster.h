@@ -38,9 +38,7 @@ class DaemonTest : public ::testing::Test {
   static constexpr int kSlow = 1;
 #endif
 
-  static Millis Seconds(double count) {
-    return Millis(static_cast<int64_t>(count * 1000 * kSlow));
-  }
+  static Millis Seconds(double count) { return Millis(static_cast<int64_t>(count * 1000 * kSlow)); }
 
   // A lab without nodes.
   void MakeLab(LabOptions options = {}) {
