@@ -186,8 +186,8 @@ std::string CheckToml(const ServiceCheck& check) {
 }  // namespace
 
 std::string_view ToString(CheckKind kind) {
-  constexpr std::string_view kWords[] = {"none", "http", "tcp", "run", "ttl"};
-  return kWords[static_cast<size_t>(kind)];
+  constexpr std::string_view kCheckKinds[] = {"none", "http", "tcp", "run", "ttl"};
+  return kCheckKinds[static_cast<size_t>(kind)];
 }
 
 CheckKind ServiceCheck::Kind() const {
