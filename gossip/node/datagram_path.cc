@@ -48,7 +48,7 @@ void DatagramPath::Receive(const Endpoint& from, std::span<const uint8_t> datagr
     ++stats.frames_received;
     const StatementRef sender = context_.protocol().FindBoot(frame.boot_id);
     if (!sender) return CountDrop(DropReason::kUnknownBoot, from, frame.key_id);
-    cipher_.NoteValidFrame(now, frame.boot_id);
+    cipher_.NoteValidFrame(frame.boot_id);
     keys_.ConsiderSealing(frame.key_id);
     ReceivePacket(from, sender, frame.to_former, frame.plaintext);
   }

@@ -74,9 +74,7 @@ OpenedFrame NodeCipher::Open(Instant now, std::span<const uint8_t> datagram,
   const bool is_key_drop =
       frame.drop == DropReason::kUnknownKey || frame.drop == DropReason::kBadTag;
   if (is_key_drop && frame.known_boot) {
-    Peer& peer = peers_[frame.boot_id];
-    peer.last_key_drop = now;
-    peer.has_key_drop = true;
+    peers_[frame.boot_id].OnFailure(now);
     last_key_drop_ = now;
   }
   return frame;
@@ -106,8 +104,7 @@ bool NodeCipher::HasKeyMismatch(Instant now) const {
     if (member.is_self || !IsLiving(member.state)) continue;
     ++others;
     const auto it = peers_.find(member.claims->boot_id);
-    if (it == peers_.end() || !it->second.has_key_drop) continue;
-    unreadable += now - it->second.last_key_drop < recent && now - it->second.last_valid > recent;
+    unreadable += it != peers_.end() && it->second.HasFailedFor(recent, now);
   }
   return unreadable * 2 > others;
 }

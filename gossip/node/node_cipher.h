@@ -18,6 +18,7 @@
 #include "gossip/base/boot_id_hash.h"
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
+#include "gossip/node/decryption_history.h"
 
 namespace sotto {
 
@@ -51,7 +52,7 @@ class NodeCipher {
   uint64_t FramesSealed() const { return codec_.FramesSealed(keyring_.sealing()->id()); }
 
   // Records that a datagram of this member process was decrypted.
-  void NoteValidFrame(Instant now, const BootId& sender) { peers_[sender].last_valid = now; }
+  void NoteValidFrame(const BootId& sender) { peers_[sender].OnSuccess(); }
   // Whether most live members send only frames that this node cannot decrypt. Anyone can forge a
   // frame under a known boot id, so a member whose valid frames also arrive does not count
   // (decision 0004).
@@ -60,12 +61,6 @@ class NodeCipher {
   void ForgetUnknownPeers();
 
  private:
-  struct Peer {
-    Instant last_valid;
-    Instant last_key_drop;
-    bool has_key_drop = false;
-  };
-
   const FramePeer* FindPeer(const BootId& boot_id);
 
   NodeContext& context_;
@@ -77,7 +72,7 @@ class NodeCipher {
   uint64_t sequence_rounds_ = 0;  // how often StreamSequences::kPerLife have been used
   uint64_t process_ = 0;          // the ProcessNumber() that identity_ belongs to
   uint64_t hellos_expected_ = 0;
-  std::unordered_map<BootId, Peer, BootIdHash> peers_;
+  std::unordered_map<BootId, DecryptionHistory, BootIdHash> peers_;
   Instant last_key_drop_;
 };
 

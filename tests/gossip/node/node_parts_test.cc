@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/node/certificate_fetcher.h"
 #include "gossip/node/contacts.h"
+#include "gossip/node/decryption_history.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/key_exchange.h"
 #include "gossip/node/node_cipher.h"
@@ -379,6 +380,20 @@ TEST_F(NodePartTest, CoroutinesKeepThePartsAliveAfterNodeCoreAndThenReleaseThem)
   EXPECT_FALSE(parts.expired());
   RunLoop();
   EXPECT_TRUE(parts.expired());
+}
+
+TEST(DecryptionHistory, OnlyAnUnbrokenSeriesOfFailuresCounts) {
+  const auto at = [](int seconds) { return Instant() + Duration::Seconds(seconds); };
+  const Duration period = Duration::Seconds(2);
+  DecryptionHistory peer;
+  peer.OnFailure(at(100));
+  EXPECT_FALSE(peer.HasFailedFor(period, at(101))) << "the first frame after a restart";
+  peer.OnFailure(at(102));
+  EXPECT_TRUE(peer.HasFailedFor(period, at(102)));
+  EXPECT_FALSE(peer.HasFailedFor(period, at(104))) << "the peer is silent";
+  peer.OnSuccess();
+  peer.OnFailure(at(200));
+  EXPECT_FALSE(peer.HasFailedFor(period, at(201))) << "the first frame after a partition";
 }
 
 TEST(RecordWriter, AHungWriteCountsAsFailedUntilItEnds) {
