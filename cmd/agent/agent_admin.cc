@@ -195,7 +195,12 @@ absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
   return ToString(token);
 }
 
-absl::StatusOr<size_t> AgentAdmin::EndInvitations() { return parts_.tokens->RevokeAll(); }
+absl::StatusOr<RevokeAllOutcome> AgentAdmin::EndInvitations() {
+  RevokeAllOutcome outcome;
+  SOTTO_ASSIGN_OR_RETURN(outcome.tokens, parts_.tokens->RevokeAll());
+  SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, parts_.tokens->ConfirmRevocations());
+  return outcome;
+}
 
 absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.tokens->List(); }
 

@@ -40,7 +40,7 @@ class AgentAdmin final : public ClusterAdmin {
   std::vector<MemberCertificate> MemberCertificates() override;
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
-  absl::StatusOr<size_t> EndInvitations() override;
+  absl::StatusOr<RevokeAllOutcome> EndInvitations() override;
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
   absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
   KeyAdmin& keys() override;

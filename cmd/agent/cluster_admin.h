@@ -42,8 +42,8 @@ class ClusterAdmin {
   virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
   // Creates a join token. This and the next three have the codes of TokenDesk.
   virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
-  // Revokes all of this issuer's tokens, and returns their number.
-  virtual absl::StatusOr<size_t> EndInvitations() = 0;
+  // Revokes all of this issuer's tokens, and all group tokens.
+  virtual absl::StatusOr<RevokeAllOutcome> EndInvitations() = 0;
   virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
   virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
   virtual KeyAdmin& keys() = 0;

@@ -250,7 +250,7 @@ SOTTO_MESSAGE(Token, "", SOTTO_FIELD(id),
 
 SOTTO_MESSAGE(TokenRevoked, "", SOTTO_FIELD(id), SOTTO_FIELD(unconfirmed));
 
-SOTTO_MESSAGE(InvitationsEnded, "", SOTTO_FIELD(ended));
+SOTTO_MESSAGE(InvitationsEnded, "", SOTTO_FIELD(ended), SOTTO_FIELD(unconfirmed, kOptional));
 
 Payload EncodePayload(const std::string& bytes) {
   Payload content{.payload_base64 = absl::Base64Escape(bytes)};

@@ -600,6 +600,7 @@ struct TokenRevoked {
 
 struct InvitationsEnded {
   uint64_t ended = 0;
+  std::optional<Strings> unconfirmed;  // issuers; absent up to 0.3.0
   static const Type& Describe();
 };
 

@@ -11,7 +11,7 @@ import sys
 import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import Cluster, temporary_directory  # noqa: E402
+from local_cluster import Cluster, call_api, temporary_directory  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 
@@ -45,6 +45,18 @@ class Removal(unittest.TestCase):
         rotation = self.cluster.attempt("new", "keys", "rotate", "--now")
         self.assertEqual(rotation.returncode, 5, rotation.stderr)
         self.assertIn("--yes-lock-out x", rotation.stderr)
+
+    def test_revoking_all_tokens_stays_unfinished_while_an_issuer_is_down(self):
+        self.cluster.run("a", "issuer", "add", "x", "--yes")
+        for group in ("web", "db", "cache", "batch"):
+            self.cluster.invite("a", "--group", group)
+        self.cluster.stop("x")
+        revoke = ("a", "invite", "--revoke-all", "--yes")
+        self.assertEqual([self.cluster.attempt(*revoke).returncode for _ in range(2)], [3, 3])
+        answer = call_api(self.cluster.socket_path("a"), "invite/end", {})
+        self.assertEqual(answer["unconfirmed"], ["x"])
+        self.cluster.start("x")
+        wait_for("x confirms", lambda: self.cluster.attempt(*revoke).returncode == 0)
 
     def test_a_host_with_a_named_token_keeps_its_keys_until_it_is_forgotten(self):
         self.assert_a_newcomer_keeps_the_keys_for_x()

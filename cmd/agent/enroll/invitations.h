@@ -41,6 +41,11 @@ struct TokenInfo {
 // The issuers that have not confirmed the revocation of a group token, sorted.
 using UnconfirmedIssuers = std::vector<std::string>;
 
+struct RevokeAllOutcome {
+  size_t tokens = 0;  // revoked by this call
+  UnconfirmedIssuers unconfirmed;
+};
+
 // What the eviction of one host did to the tokens of one issuer.
 struct RevokedTokens {
   size_t tokens = 0;                  // revoked before their expiry

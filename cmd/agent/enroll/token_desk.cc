@@ -26,6 +26,7 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::milliseconds kIssuersConfirmWithin{1'500};
+constexpr std::chrono::milliseconds kRecordFetchPause{500};
 
 absl::Status InvalidToken(const std::string& message) {
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid, message);
@@ -75,7 +76,11 @@ absl::StatusOr<InviteToken> AddressedToken(const AgentEnv& env, const InvitePara
 
 // The issuers that have not stored this node's record. This node is among them if it has not.
 absl::StatusOr<UnconfirmedIssuers> ConfirmRecord(AgentEnv& env, const std::string& lines) {
-  SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env.SpreadRecord(lines, kIssuersConfirmWithin));
+  SOTTO_ASSIGN_OR_RETURN(RecordSpread spread, env.SpreadRecord(lines, kIssuersConfirmWithin));
+  // Members fetch the lines that do not fit a query, and can confirm them only to a later one.
+  if (!spread.differing.empty() && env.Sleep(kRecordFetchPause)) {
+    SOTTO_ASSIGN_OR_RETURN(spread, env.SpreadRecord(lines, kIssuersConfirmWithin));
+  }
   std::set<std::string> issuers;
   for (const IssuerEntry& issuer : PossibleIssuers(env.Trust()->record())) {
     issuers.insert(issuer.name);
@@ -163,6 +168,16 @@ absl::StatusOr<size_t> TokenDesk::RevokeAll() {
   SOTTO_ASSIGN_OR_RETURN(const size_t ended, invitations_.EndAll(env_.UnixS()));
   SOTTO_RETURN_IF_ERROR(Reconcile());
   return ended;
+}
+
+absl::StatusOr<UnconfirmedIssuers> TokenDesk::ConfirmRevocations() {
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, invitations_.List(env_.UnixS()));
+  const TrustStoreRef trust = env_.Trust();
+  std::string lines;
+  for (const TokenInfo& token : tokens) {
+    if (token.state == "revoked") lines += trust->record().LineOf(kGroupTokenKind, token.id);
+  }
+  return lines.empty() ? UnconfirmedIssuers() : ConfirmRecord(env_, lines);
 }
 
 absl::Status TokenDesk::Reconcile() {

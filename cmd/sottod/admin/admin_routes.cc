@@ -312,8 +312,9 @@ Answer PostTokenRevoke(const Call& call, const api::RevokeTokenRequest& request)
 }
 
 Answer PostInviteEnd(const Call& call, const api::EmptyRequest&) {
-  SOTTO_ASSIGN_OR_RETURN(const size_t ended, call.backend.cluster().EndInvitations());
-  return Respond(api::kPostInviteEnd, CurrentObserver(call.backend), {ended});
+  SOTTO_ASSIGN_OR_RETURN(const RevokeAllOutcome outcome, call.backend.cluster().EndInvitations());
+  return Respond(api::kPostInviteEnd, CurrentObserver(call.backend),
+                 {outcome.tokens, outcome.unconfirmed}, outcome.unconfirmed.empty());
 }
 
 Observer StateObserver(const StateAdmin& state) { return {state.self, UnixMillis()}; }

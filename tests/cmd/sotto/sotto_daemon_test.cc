@@ -345,15 +345,16 @@ TEST(Commands, AnUnknownMemberBringsTheNearestName) {
 TEST(Commands, RevokeAllIsPartialUntilEveryIssuerConfirms) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));
-  daemon.Answer("GET /v1/invite/tokens",
-                Envelope("tokens", R"([{"id":"0123456789abcdef","state":"valid","group":"web"}])"));
+  daemon.Answer(
+      "GET /v1/invite/tokens",
+      Envelope("tokens", R"([{"id":"0123456789abcdef","state":"revoked","group":"web"}])"));
   daemon.Answer("POST /v1/invite/end", Envelope("invitations_ended", R"({"ended":1})"));
   daemon.Answer("POST /v1/invite/revoke", Envelope("token_revoked", R"({"unconfirmed":["gw-2"]})"));
   daemon.Answer("POST /v1/invite/revoke", Envelope("token_revoked", R"({"unconfirmed":[]})"));
   const std::vector<std::string> args = {"--target", dir.File("s"), "invite", "--revoke-all"};
   const RunResult result = RunSotto(args);
   EXPECT_EQ(result.exit, 3);
-  EXPECT_TRUE(Has(result.err, "0123456789abcdef")) << result.err;
+  EXPECT_TRUE(Has(result.err, "Not confirmed by gw-2")) << result.err;
   EXPECT_FALSE(Has(result.out, "No token")) << result.out;
   EXPECT_EQ(RunSotto(args).exit, 0);
 }

@@ -323,7 +323,7 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
     return CodedError(absl::StatusCode::kFailedPrecondition, "NO_ISSUER", "no authority here");
   }
 
-  absl::StatusOr<size_t> EndInvitations() override { return 2; }
+  absl::StatusOr<RevokeAllOutcome> EndInvitations() override { return RevokeAllOutcome{2}; }
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override {
     return std::vector<TokenInfo>{
         {"0123456789abcdef", "web", "", "gw-1", "seeds.example:7950", "valid", 1, 2, 600, 0, 7},

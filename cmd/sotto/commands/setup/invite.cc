@@ -2,6 +2,7 @@
 #include <cmath>
 #include <memory>
 #include <ostream>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -131,6 +132,14 @@ int List(Context& context, const ApiClient& client) {
   return PrintList(context, envelope->json, view);
 }
 
+int ExitOfRevocation(Context& context, const std::vector<std::string>& unconfirmed, int exit) {
+  if (unconfirmed.empty()) return exit;
+  context.Note("Not confirmed by " + JoinWords(unconfirmed) +
+               ". An issuer can accept a revoked group token until it reconnects. Run the command "
+               "again to check.");
+  return kExitPartial;
+}
+
 int Revoke(Context& context, const ApiClient& client, const std::string& text) {
   const absl::StatusOr<InviteToken> token = ParseToken(text);
   const std::string id = token.ok() ? TokenIdOf(*token) : text;
@@ -140,54 +149,36 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
   }
   const auto envelope = client.Call(api::kPostTokenRevoke, {.id = id});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::vector<std::string>& issuers = envelope->data.unconfirmed;
   const int exit =
       PrintDone(context, *envelope, "Revoked the token " + id + ". Its hosts remain members.");
-  if (issuers.empty()) return exit;
-  context.Note(
-      "Not confirmed by " + JoinWords(issuers) +
-      ". An issuer can accept the token until it reconnects. Run the command again to check.");
-  return kExitPartial;
+  return ExitOfRevocation(context, envelope->data.unconfirmed, exit);
 }
 
-// A daemon that cannot list tokens is of an earlier release or no issuer, and has no group tokens.
-std::vector<std::string> ValidGroupTokens(const ApiClient& client) {
-  const auto envelope = client.Call(api::kGetTokens);
-  if (!envelope.ok()) return {};
-  std::vector<std::string> ids;
-  for (const api::Token& row : envelope->data) {
-    if (row.state != "valid" || row.group.empty()) continue;
-    ids.push_back(row.id);
+// A daemon up to 0.3.0 confirms one token at a time. If it cannot list tokens, it has no groups.
+absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& client) {
+  const auto tokens = client.Call(api::kGetTokens);
+  std::set<std::string> issuers;
+  for (const api::Token& row : tokens.ok() ? tokens->data : std::vector<api::Token>()) {
+    if (row.state != "revoked" || row.group.empty()) continue;
+    const auto envelope = client.Call(api::kPostTokenRevoke, {.id = row.id});
+    if (!envelope.ok()) return envelope.status();
+    issuers.insert(envelope->data.unconfirmed.begin(), envelope->data.unconfirmed.end());
   }
-  return ids;
-}
-
-// Notes each revoked group token that another issuer may still accept. True if there is none.
-bool ConfirmRevoked(Context& context, const ApiClient& client,
-                    const std::vector<std::string>& ids) {
-  bool is_confirmed = true;
-  for (const std::string& id : ids) {
-    const auto envelope = client.Call(api::kPostTokenRevoke, {.id = id});
-    if (envelope.ok() && envelope->data.unconfirmed.empty()) continue;
-    is_confirmed = false;
-    context.Note("Another issuer may still accept the group token " + id +
-                 ". To check: sotto invite --revoke " + id);
-  }
-  return is_confirmed;
+  return std::vector<std::string>(issuers.begin(), issuers.end());
 }
 
 int RevokeAll(Context& context, const ApiClient& client) {
-  const std::vector<std::string> group_tokens = ValidGroupTokens(client);
   auto envelope = client.Call(api::kPostInviteEnd);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  const bool is_confirmed = ConfirmRevoked(context, client, group_tokens);
+  const auto& reported = envelope->data.unconfirmed;
+  const auto issuers = reported ? *reported : ConfirmEachGroupToken(client);
+  const bool is_confirmed = issuers.ok() && issuers->empty();
   if (!is_confirmed) envelope->json.as_object()["complete"] = false;
-  const auto ended = envelope->data.ended;
   const int exit =
       PrintDone(context, *envelope,
-                "Revoked " + Plural(ended, "join token") +
+                "Revoked " + Plural(envelope->data.ended, "join token") +
                     (is_confirmed ? ". No token from this host is valid any more." : "."));
-  return is_confirmed ? exit : kExitPartial;
+  return ExitOfRevocation(context, issuers.value_or(api::Strings{"the other issuers"}), exit);
 }
 
 int RunInvite(Context& context, const InviteFlags& flags) {
