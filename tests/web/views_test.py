@@ -266,7 +266,7 @@ class ViewsTest(SiteTest):
 
     def test_keys_and_certificates(self):
         page = self.open("troubled", "keys")
-        page.expect(".steps", "Installed 3 of 4", "Active 0 of 4")
+        page.expect(".steps", "Installed 3 of 4", "Active 0 of 4", "removed on this node")
         page.expect("#keys tr", "web-10 not installed", f"gw-2 installed {NEW_KEY}", "web-2 dead")
         page.expect("#unmet", "old-1 has the active key")
         page.expect("#certificates tr", "gw-1 alive issuer")

@@ -127,7 +127,7 @@ std::string StateText(const RotationRecord& record, const RotationOrder& order) 
   if (record.step == Step::kActivate && code.starts_with("DAEMON_")) {
     return "every live member has " + to + ", but sottod did not confirm that it activated the key";
   }
-  std::string text = "all nodes still encrypt with " + Generation(record.from);
+  std::string text = "the active key is still " + Generation(record.from);
   if (order.now) text += ", which has leaked";
   if (order.after_eviction) text += ", which the evicted host may have";
   if (code == codes::kKeyState) return text;
@@ -240,9 +240,8 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   Complaint complaint;
   complaint.exit = kExitPartial;
   complaint.code = spread ? codes::kKeySpreadStalled : codes::kKeySealStalled;
-  complaint.message =
-      spread ? who + " did not receive " + Generation(record.to) + " within " + limit
-             : who + " did not start encrypting with " + Generation(record.to) + " within " + limit;
+  complaint.message = who + " did not confirm " + (spread ? "receiving " : "encrypting with ") +
+                      Generation(record.to) + " within " + limit;
   AddCauses(record, waiting, &complaint);
   complaint.Add("state", StateText(record, order));
   complaint.Add("do", FixText(waiting) + ", then " + ResumeText(record, order));

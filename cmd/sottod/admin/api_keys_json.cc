@@ -25,6 +25,14 @@ api::Error ErrorOf(const absl::Status& status) {
   return {code.empty() ? codes::kInternal : code, std::string(status.message())};
 }
 
+// A member reports only its newest key and the key that it encrypts with. A member that shares
+// this database also loads its retired keys. Any other member may have joined after them.
+bool IsKnownToHoldOldKey(const KeyHolderView& member, const KeyRowView& key) {
+  if (member.held == key.generation || member.sealing == key.generation) return true;
+  if (member.held_id == key.id || member.sealing_id == key.id) return true;
+  return key.state == "retired" && member.in_store && member.held > key.generation;
+}
+
 api::Key KeysToApi(const KeyRowView& key, const KeyOverview& keys) {
   api::Key out{.id = ToString(key.id),
                .state = key.state,
@@ -44,10 +52,10 @@ api::Key KeysToApi(const KeyRowView& key, const KeyOverview& keys) {
   for (const KeyHolderView& member : keys.members) {
     // Only the database shows who else uses it.
     if (keys.store.ok() && !member.in_store) ++out.other_stores;
-    // A member with a newer key has had this one, or no longer needs it.
-    const bool holds = member.held.value_or(0) >= key.generation;
+    const bool holds =
+        in_use ? member.held.value_or(0) >= key.generation : IsKnownToHoldOldKey(member, key);
     if (holds) ++out.held_by;
-    if (member.sealing == key.generation) ++out.seals_for;
+    if (member.sealing == key.generation || member.sealing_id == key.id) ++out.seals_for;
     if (holds || !in_use) continue;
     out.missing.push_back({.name = member.name,
                            .state = TextOrEmpty(member.state),

@@ -37,7 +37,7 @@ function progressOf(member, keys) {
   if (member.trouble) return {level: "critical", label: member.trouble};
   if (!member.living) return {level: "unknown", label: member.state ?? "not a member"};
   if (target && uses(member, target)) return {level: "ok", label: "active"};
-  if (member.held === null || !target) return {level: "unknown", label: "not reported"};
+  if (isUnreported(member) || !target) return {level: "unknown", label: "not reported"};
   return holds(member, target) ? {level: "info", label: "installed"} :
     {level: "warning", label: "not installed"};
 }
@@ -55,10 +55,11 @@ function rotationSteps(keys) {
   };
   const old = keys.next ? [keys.active, ...keys.retiring].filter(Boolean) : keys.retiring;
   const until = !keys.next && old.map((key) => key.retire_at).filter(Boolean).sort().at(-1);
+  // Members do not report their old keys, so the last step describes only this node.
   return h("ol.steps", {}, counted("Installed", holds), counted("Active", uses),
-    step("Old keys removed", !old.length, muted(old.length ?
+    step("Old keys removed on this node", !old.length, muted(old.length ?
       [nameList(old.map((key) => key.id), 2), " still accepted",
-        until && ` until ${dateTime(until)}`] : "No other key is accepted")));
+        until && ` until ${dateTime(until)}`] : "Other members may still accept old keys")));
 }
 
 function rotationCard(keys) {

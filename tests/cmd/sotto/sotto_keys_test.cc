@@ -199,8 +199,8 @@ TEST_F(Keys, AStalledRotationIsExit3) {
   EXPECT_EQ(result.exit, 3);
   EXPECT_EQ(result.out, "");
   EXPECT_THAT(result.err,
-              HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not receive generation 13"));
-  EXPECT_THAT(result.err, HasSubstr("\n  state   all nodes still encrypt with generation 12"));
+              HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not confirm receiving generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("\n  state   the active key is still generation 12"));
   EXPECT_EQ(Posts().size(), 1u);
 }
 

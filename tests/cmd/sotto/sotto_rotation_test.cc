@@ -338,7 +338,7 @@ TEST(Steps, ARefusalBecauseItIsNotSpreadIsWaitedOut) {
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text, HasSubstr("KEY_SPREAD_STALLED"));
   EXPECT_THAT(shown.text, HasSubstr("is not held by gw-9"));
-  EXPECT_THAT(shown.text, HasSubstr("all nodes still encrypt with generation 12"));
+  EXPECT_THAT(shown.text, HasSubstr("the active key is still generation 12"));
 }
 
 TEST(Steps, WhatTheLeaderActivatedIsNotActivatedAgain) {

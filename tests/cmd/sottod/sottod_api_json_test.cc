@@ -119,6 +119,20 @@ TEST(ApiJson, KeyStatusSaysWhereARotationStands) {
   EXPECT_EQ(status().at("retiring").as_array().size(), 1u);
 }
 
+TEST(ApiJson, AnOldKeyCountsOnlyTheMembersThatAreKnownToHoldIt) {
+  KeyOverview keys;
+  keys.keys = {{.generation = 3, .state = "active"},
+               {.generation = 2, .state = "retired"},
+               {.generation = 1, .state = "removed"}};
+  keys.members = {{.name = "self", .held = 3, .sealing = 3, .in_store = true},
+                  {.name = "joined-later", .held = 3, .sealing = 3},
+                  {.name = "behind", .held = 3, .sealing = 2}};
+  const boost::json::value rows = Data(KeysJson({"self", 0}, keys));
+  EXPECT_EQ(rows.at(0).at("held_by").as_int64(), 3);
+  EXPECT_EQ(rows.at(1).at("held_by").as_int64(), 2);
+  EXPECT_EQ(rows.at(2).at("held_by").as_int64(), 0);
+}
+
 TEST(ApiJson, OrdersAboutKeysAreChecked) {
   const auto activate =
       Parsed(api::kPostKeyActivate, R"({"generation":13,"skip":["gw-3"],"retire_after_s":0})");

@@ -24,7 +24,10 @@ Field Minutes(const char* name, const RowText& time, bool wide) {
 
 Field PartOfKnown(const char* name, const std::vector<api::Key>& rows, uint64_t api::Key::*part) {
   const auto text = [part](const api::Key& key) {
-    return PlainOf(key.*part) + " of " + PlainOf(key.known);
+    const bool is_old = key.state == "retired" || key.state == "removed";
+    const bool is_minimum =
+        is_old && key.other_stores > 0 && part == &api::Key::held_by && key.held_by < key.known;
+    return PlainOf(key.*part) + (is_minimum ? "+ of " : " of ") + PlainOf(key.known);
   };
   return {name, Cells(rows, text), Cells(rows, part)};
 }
@@ -105,10 +108,13 @@ int ListKeys(Context& context, bool removed) {
   for (const api::Key& row : envelope->data) {
     const uint64_t others = row.other_stores;
     if (others == 0) continue;
-    view.footer = {Plural(others, "member") +
-                   (others == 1 ? " uses a separate database" : " use separate databases") +
-                   ". GEN is the key's number in this node's database. FINGERPRINT is the same on "
-                   "every node."};
+    view.footer = {
+        Plural(others, "member") +
+            (others == 1 ? " uses a separate database" : " use separate databases") +
+            ". GEN is the key's number in this node's database. FINGERPRINT is the same on "
+            "every node.",
+        "A member with a separate database does not report its old keys, and may have some that "
+        "are not listed."};
     break;
   }
   return PrintList(context, envelope->json, view);

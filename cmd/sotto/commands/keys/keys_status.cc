@@ -97,7 +97,8 @@ std::string OtherStoresText(const KeyStatus& status) {
   const std::string who =
       names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
   return who + (is_one ? " uses a separate database" : " use separate databases") +
-         ". Generation numbers refer to this node's database. Keys are compared by fingerprint";
+         ". Generation numbers refer to this node's database. Keys are compared by fingerprint. "
+         "Only the retiring keys of this node are listed";
 }
 
 std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
@@ -116,7 +117,7 @@ std::string ScheduleText(const KeyStatus& status) {
       next.empty() ? "no rotation is scheduled" : "next rotation at " + MinuteText(next);
   if (next.empty() && !status.store.ok) text = "unknown until the database recovers";
   if (!next.empty() && !leader.empty()) text += ", started by " + leader;
-  return text + "; members accept an old key for " +
+  return text + "; this node accepts an old key for " +
          HumanDuration(static_cast<double>(status.retire_after_s));
 }
 
