@@ -132,9 +132,19 @@ def check_current(machines: Iterable[Machine]) -> None:
             f"apt update && apt install {' '.join(outdated)}; or pass --allow-outdated")
 
 
+def _source_properties(name: str, version: str) -> list[dict[str, str]]:
+    """Trivy ignores the purl's source package, and reads these instead."""
+    epoch, _, version = re.sub(r"(\+b|cross)\d+$", "", version).rpartition(":")
+    upstream, _, revision = version.rpartition("-") if "-" in version else (version, "", "")
+    values = {"SrcName": name, "SrcEpoch": epoch, "SrcVersion": upstream, "SrcRelease": revision}
+    return [{"name": f"aquasecurity:trivy:{key}", "value": value}
+            for key, value in values.items() if value]
+
+
 def sbom(machine: Machine, release: str) -> bytes:
     """A CycloneDX document. Scanners find Debian's advisories by the source package."""
-    components = []
+    components: list[dict[str, object]] = [
+        {"type": "operating-system", "name": "debian", "version": "12"}]
     for one in IN_IMAGE:
         package = _package(machine, one)
         version = machine.version_of(package)
@@ -145,6 +155,7 @@ def sbom(machine: Machine, release: str) -> bytes:
         components.append({
             "type": "library", "name": package, "version": version,
             "description": one.name if one in IN_PROGRAMS else f"{one.name} (only in the image)",
+            "properties": _source_properties(source, version),
             "purl": f"pkg:deb/debian/{urllib.parse.quote(package)}@{urllib.parse.quote(version)}"
                     f"?{query}"})
     return json.dumps({

@@ -29,6 +29,19 @@ int main(void) {
 """
 
 
+class Sbom(unittest.TestCase):
+    def test_trivy_finds_the_distribution_and_the_source_version(self):
+        with mock.patch.object(machine.Machine, "version_of", return_value="1:3.0.2-1~deb12u2+b1"):
+            system, *libraries = json.loads(bundled.sbom(machine.native(), "1.0"))["components"]
+        self.assertEqual(system, {"type": "operating-system", "name": "debian", "version": "12"})
+        openssl, = (one for one in libraries if one["name"] == "libssl-dev")
+        self.assertEqual(
+            {one["name"].removeprefix("aquasecurity:trivy:"): one["value"]
+             for one in openssl["properties"]},
+            {"SrcName": "openssl", "SrcEpoch": "1", "SrcVersion": "3.0.2",
+             "SrcRelease": "1~deb12u2"})
+
+
 class Image(unittest.TestCase):
     def test_the_image_has_linked_and_loaded_libraries(self):
         entries = image.files(machine.native(), {"true": "/bin/true"})
