@@ -27,8 +27,23 @@ TEST_F(TlsContextTest, TwoNodesOfOneCluster) {
   SOTTO_EXPECT_OK(client.first_read);
   EXPECT_EQ(client.peer.identity.name, "gw-1");
   EXPECT_EQ(server.peer.identity.name, "gw-2");
-  EXPECT_EQ(DescribeTls(client.ssl.get()), "TLSv1.3 TLS_AES_256_GCM_SHA384 X25519");
+  const std::string group = OpenSSL_version_num() >= 0x30500000 ? "X25519MLKEM768" : "X25519";
+  EXPECT_EQ(DescribeTls(client.ssl.get()), "TLSv1.3 TLS_AES_256_GCM_SHA384 " + group);
   EXPECT_EQ(DescribeTls(server.ssl.get()), DescribeTls(client.ssl.get()));
+}
+
+TEST_F(TlsContextTest, EitherPeerMayLackPostQuantumKeyExchange) {
+  for (const bool is_server_older : {false, true}) {
+    End client, server;
+    Ours(*client_, false, &client);
+    Ours(*server_, true, &server);
+    std::string groups = "X25519:P-256";
+    ASSERT_EQ(SSL_set1_groups_list((is_server_older ? server : client).ssl.get(), groups.data()),
+              1);
+    Shake(&client, client_.get(), &server, server_.get());
+    SOTTO_ASSERT_OK(client.first_read);
+    EXPECT_EQ(DescribeTls(client.ssl.get()), "TLSv1.3 TLS_AES_256_GCM_SHA384 X25519");
+  }
 }
 
 TEST_F(TlsContextTest, Ed25519Works) {
