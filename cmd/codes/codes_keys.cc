@@ -112,9 +112,10 @@ constexpr CodeInfo kKeysPages[] = {
      "server on the same host, use its Unix socket, or add sslmode=disable (MySQL: "
      "ssl-mode=DISABLED) to store.url."},
     {"DB_TLS_UNTRUSTED", "The database server's certificate is not trusted.",
-     "The certificate is signed by a private CA or has expired, or another host is answering at "
-     "that address.",
-     "Add the server's CA certificate to store.url: sslrootcert=/path for PostgreSQL, or "
+     "The certificate is signed by a private CA or has expired, this host's clock is wrong, or "
+     "another host is answering at that address.",
+     "Check the clock. Add the server's CA certificate to store.url: sslrootcert=/path for "
+     "PostgreSQL, or "
      "ssl-ca=/path for MySQL."},
     {"DB_TLS_WRONG_NAME",
      "The database server's certificate does not match the host name in store.url.",

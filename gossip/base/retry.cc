@@ -43,7 +43,8 @@ constexpr RetryRule kRetryRules[] = {
     {codes::kAdminGroupUnknown, RetryWithin::kService},  // a directory service is not up yet
     {codes::kAdminSocketInUse, RetryWithin::kService},
     {codes::kDbFull, RetryWithin::kService},
-    {codes::kDbReadOnly, RetryWithin::kService},  // a failover is in progress
+    {codes::kDbReadOnly, RetryWithin::kService},      // a failover is in progress
+    {codes::kDbTlsUntrusted, RetryWithin::kService},  // the clock may not be set yet
     {codes::kDiskFull, RetryWithin::kService},
     {codes::kKeyRingFull, RetryWithin::kService},
     {codes::kStateInUse, RetryWithin::kService},
