@@ -15,7 +15,7 @@
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
-#include "cmd/agent/keys/gift.h"
+#include "cmd/agent/keys/exchange/join_secrets.h"
 #include "cmd/agent/paused_loop_internal.h"
 #include "cmd/agent/settings.h"
 #include "cmd/agent/ticker_internal.h"

@@ -15,7 +15,7 @@
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
-#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"

@@ -4,10 +4,10 @@
 #include <optional>
 #include <string_view>
 
-#include "cmd/agent/keys/key_answers.h"
-#include "cmd/agent/keys/key_ledger.h"
-#include "cmd/agent/keys/key_query.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/key_answers.h"
+#include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/check.h"
 
 namespace sotto {

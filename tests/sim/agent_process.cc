@@ -6,8 +6,8 @@
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
-#include "cmd/agent/keys/gift.h"
-#include "cmd/agent/keys/key_service.h"
+#include "cmd/agent/keys/exchange/join_secrets.h"
+#include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
 #include "tests/sim/rotation_network.h"
 

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/keys/key_labels.h"
-#include "cmd/agent/keys/rotation_plan.h"
+#include "cmd/agent/keys/revocation/key_labels.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "crypto/keyring.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"

@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/keys/key_agent.h"
-#include "cmd/agent/keys/rotation_plan.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "crypto/kek/kek.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"

@@ -12,7 +12,7 @@
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/certs/staged_ca.h"
-#include "cmd/agent/keys/key_keeper.h"
+#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "crypto/pki/authority.h"
 
 namespace sotto {

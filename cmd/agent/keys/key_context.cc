@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "cmd/agent/hosts/name_cursor.h"
-#include "cmd/agent/keys/rotation_plan.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"

@@ -14,14 +14,14 @@
 
 #include "absl/status/status.h"
 #include "cmd/agent/hosts/roster.h"
-#include "cmd/agent/keys/evicted_rows.h"
-#include "cmd/agent/keys/key_agent.h"
-#include "cmd/agent/keys/key_cache_keeper.h"
+#include "cmd/agent/keys/database/evicted_rows.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/key_host.h"
-#include "cmd/agent/keys/key_ledger.h"
-#include "cmd/agent/keys/rotation_plan.h"
-#include "cmd/agent/keys/sharing_watch.h"
-#include "cmd/agent/keys/table_orders.h"
+#include "cmd/agent/keys/keyring/key_cache_keeper.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "store/files/node_state.h"
 
 namespace sotto {

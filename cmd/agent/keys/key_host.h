@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/agent/keys/key_waker.h"
+#include "cmd/agent/keys/scheduling/key_waker.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
 #include "store/tables/key_table.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/member_release.h"
-#include "cmd/agent/keys/key_holders.h"
+#include "cmd/agent/keys/exchange/key_holders.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"

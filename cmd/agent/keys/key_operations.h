@@ -10,9 +10,9 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/key_admin.h"
-#include "cmd/agent/keys/key_answers.h"
-#include "cmd/agent/keys/key_keeper.h"
+#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "gossip/node.h"
 
 namespace sotto {

@@ -16,13 +16,13 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/keys/database/table_repair.h"
+#include "cmd/agent/keys/exchange/key_gossip.h"
+#include "cmd/agent/keys/exchange/key_survey.h"
 #include "cmd/agent/keys/key_context.h"
-#include "cmd/agent/keys/key_gossip.h"
-#include "cmd/agent/keys/key_removals.h"
-#include "cmd/agent/keys/key_survey.h"
-#include "cmd/agent/keys/leak_cleanup.h"
-#include "cmd/agent/keys/rotation_driver.h"
-#include "cmd/agent/keys/table_repair.h"
+#include "cmd/agent/keys/legacy/key_removals.h"
+#include "cmd/agent/keys/revocation/leak_cleanup.h"
+#include "cmd/agent/keys/rotation/rotation_driver.h"
 #include "cmd/agent/keys/unmet.h"
 
 namespace sotto {

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/keys/key_cache.h"
-#include "cmd/agent/keys/key_lineage.h"
-#include "cmd/agent/keys/table_orders.h"
-#include "cmd/agent/keys/table_repair.h"
+#include "cmd/agent/keys/database/table_orders.h"
+#include "cmd/agent/keys/database/table_repair.h"
+#include "cmd/agent/keys/keyring/key_cache.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
 #include "cmd/agent/settings.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/clock.h"

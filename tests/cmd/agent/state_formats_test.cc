@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cmd/agent/certs/renewed_pair.h"
-#include "cmd/agent/keys/key_cache.h"
-#include "cmd/agent/keys/key_lineage.h"
+#include "cmd/agent/keys/keyring/key_cache.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"

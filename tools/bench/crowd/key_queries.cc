@@ -3,10 +3,10 @@
 #include <optional>
 #include <variant>
 
-#include "cmd/agent/keys/key_agent.h"
-#include "cmd/agent/keys/key_fetch.h"
-#include "cmd/agent/keys/key_query.h"
-#include "cmd/agent/keys/key_waker.h"
+#include "cmd/agent/keys/exchange/key_fetch.h"
+#include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/scheduling/key_waker.h"
 
 namespace sotto::crowd {
 namespace {

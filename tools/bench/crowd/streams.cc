@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
-#include "cmd/agent/keys/key_lineage.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/stream_channel.h"

@@ -1,5 +1,5 @@
 // What a node remembers of members with another store.
-#include "cmd/agent/keys/key_apart.h"
+#include "cmd/agent/keys/database/key_apart.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

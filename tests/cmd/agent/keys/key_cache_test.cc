@@ -1,4 +1,4 @@
-#include "cmd/agent/keys/key_cache.h"
+#include "cmd/agent/keys/keyring/key_cache.h"
 
 #include <gtest/gtest.h>
 #include <sys/stat.h>

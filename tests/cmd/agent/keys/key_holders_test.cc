@@ -1,5 +1,5 @@
 // Tests how a member's key report is read when its store uses different generation numbers.
-#include "cmd/agent/keys/key_holders.h"
+#include "cmd/agent/keys/exchange/key_holders.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "cmd/agent/keys/key_labels.h"
+#include "cmd/agent/keys/revocation/key_labels.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <limits>
 #include <string>
 
-#include "cmd/agent/keys/key_lineage.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
 #include "store/tables/key_table.h"
 
 namespace sotto {

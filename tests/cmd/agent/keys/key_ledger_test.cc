@@ -1,5 +1,5 @@
 // Marks on keys, the age of the active key, the roster, and the words of a key query.
-#include "cmd/agent/keys/key_ledger.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -13,8 +13,8 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/hosts/roster.h"
-#include "cmd/agent/keys/key_query.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
 #include "crypto/kek/envelope.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/removal.h"

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/keys/key_agent.h"
-#include "cmd/agent/keys/key_lineage.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/status_matchers.h"

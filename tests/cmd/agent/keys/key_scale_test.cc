@@ -12,8 +12,8 @@
 
 #include "absl/strings/str_format.h"
 #include "cmd/agent/hosts/name_cursor.h"
-#include "cmd/agent/keys/key_keeper.h"
 #include "cmd/agent/keys/key_reconciler.h"
+#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "store/open_store.h"

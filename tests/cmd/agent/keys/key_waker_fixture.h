@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <thread>
 
-#include "cmd/agent/keys/key_waker.h"
+#include "cmd/agent/keys/scheduling/key_waker.h"
 
 namespace sotto {
 

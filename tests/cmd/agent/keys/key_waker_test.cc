@@ -1,5 +1,5 @@
 // What wakes the key keeper, and how soon.
-#include "cmd/agent/keys/key_waker.h"
+#include "cmd/agent/keys/scheduling/key_waker.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // What the leader does next, for every state of the table.
-#include "cmd/agent/keys/rotation_plan.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,6 +1,6 @@
 // Tests how a node infers from the rows in its store which members share it. The store is an SQLite
 // file or a server on this host.
-#include "cmd/agent/keys/sharing_watch.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,0 +1,105 @@
+// What this node knows of the stores of the others, from its list of members, their rows here, and
+// what it has kept on disk (key_apart.h): whether a key that is made here would reach them.
+//
+// On a server nothing is kept: there the living count, as they are (CheckShared). But one whose URL
+// leads to this machine may be each host's own. It may as well be that of all, or a proxy to it: so
+// only a member that writes no row there, and says that it reads its own store well, is apart.
+// Threads: every method from any thread; Note writes to the disk now and then.
+#ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_SHARING_WATCH_H_
+#define SOTTO_CMD_AGENT_KEYS_DATABASE_SHARING_WATCH_H_
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/agent/keys/database/key_apart.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/rotation/rotation_plan.h"
+#include "gossip/node.h"
+#include "store/tables/key_rows.h"
+
+namespace sotto {
+
+class SharingWatch {
+ public:
+  struct Options {
+    bool one_machine = false;           // the store is an SQLite file
+    bool local_server = false;          // it is a server that others may not have (local_server.h)
+    std::string state_dir;              // where the mark lies
+    std::vector<std::string> known;     // members of before, by name
+    std::chrono::milliseconds poll{0};  // members refresh their rows that often at most
+  };
+
+  explicit SharingWatch(Options options);
+
+  // Takes in what the node sees, with the rows of the same moment. What is new is durable on
+  // return, or STATE_UNWRITABLE, and counts all the same.
+  // `is_gone`: whether a name no longer counts as a member (roster.h); null: all count.
+  absl::Status Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
+                    const std::function<bool(const std::string&)>& is_gone = nullptr);
+  // Whether the members are to be asked now, to tell who has another store.
+  bool WantsAnswers(int64_t now_ms);
+  // The member said what it holds, and what is in its way; nothing: that nobody keeps its keys.
+  void NoteAnswer(const std::string& name, const KeyClaim* claim);
+  // Whether the row of a member may be written by others, from its word. On a server that may be
+  // each host's own only once the member was seen to write it, since a row that moves proves that.
+  bool MayRecord(const KeyMember& row) const;
+  // It is gone for good. Whether it was kept as one with another store.
+  bool Forget(std::string_view name);
+
+  // Whether it matters whom this node meets.
+  bool is_kept() const { return options_.one_machine || options_.local_server; }
+  const absl::Status& damage() const { return apart_.damage(); }
+  bool HasApart() const;
+  bool HasUnsure() const;
+  bool IsApart(const std::string& name) const;
+  // For what happens by itself. Without the roster's counts (KeyContext::Sharing).
+  StoreSharing Get() const;
+  // For what an operator orders: on a server, which may well be that of all, no row is waited for.
+  StoreSharing GetForOrder() const;
+
+ private:
+  struct NextAsk {
+    int64_t at_ms = 0;
+    int64_t pause_ms = 0;
+  };
+
+  RowSays Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const;
+  bool Counts(const SeenMember& member) const;
+  void UpdateToAsk(const std::vector<SeenMember>& seen);
+  void NoteBoots(const NodeView& view);
+
+  const Options options_;
+  mutable std::mutex mutex_;  // guards what follows
+  KeyApart apart_;
+  FirstRows first_rows_;
+  std::set<std::string> unsure_;
+  std::set<std::string> known_;     // members of before that no look has judged yet
+  std::set<std::string> programs_;  // that embed a node without a keeper of keys
+  std::set<std::string> readers_;   // that read their store, and had no trouble with it
+  std::set<std::string> takers_;    // that take keys from members
+  // The members that have answered, with their boot number once a step has seen it.
+  std::map<std::string, std::optional<uint32_t>> answered_;
+  // Live members of this version count as takers until they answer.
+  std::vector<std::string> presumed_takers_;
+  // Members without a fresh row who are in neither.
+  std::map<std::string, NextAsk> to_ask_;
+  bool has_contacts_ = false;
+  bool reached_ = false;
+};
+
+// Whether `contact` ("host:port") is this node itself, as far as its text tells: where only DNS
+// knows, the node finds out once it has asked there (ContactInfo::is_self).
+bool IsOwnAddress(const std::string& contact, const NodeView& view);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_DATABASE_SHARING_WATCH_H_

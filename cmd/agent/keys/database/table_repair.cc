@@ -1,0 +1,210 @@
+#include "cmd/agent/keys/database/table_repair.h"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/schema.h"
+#include "store/tables/order_rows.h"
+
+namespace sotto {
+namespace {
+
+constexpr int64_t kRepairTurnMs = 1'000;
+// Time for a restore to load its rows, or for a member with newer keys to repair the table first.
+constexpr int64_t kRepairPatienceMs = 5'000;
+// A false row must not use up the generations.
+constexpr uint64_t kLostGenerationsMax = 10'000;
+
+// Whether `held` can be written without giving a key two generations, or a generation two keys.
+bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
+  return std::ranges::all_of(held, [&](const KeyTable::HeldKey& key) {
+    const KeyRow* row = rows.Find(key.key->id());
+    const bool is_removed = row != nullptr && row->state == KeyState::kRemoved;
+    return row == rows.Find(key.key->generation()) &&
+           !(is_removed && key.state == KeyState::kActive);
+  });
+}
+
+// False for a key that this node got from a member and has not yet seen in the table.
+bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->provisional; }
+
+absl::Status WriteOrCreate(KeyTable& table, bool may_create,
+                           const std::function<absl::Status()>& write) {
+  const absl::Status status = write();
+  if (!may_create || ErrorCode(status) != codes::kDbTableMissing) return status;
+  SOTTO_RETURN_IF_ERROR(CreateMissingTables(
+      table.database(), std::chrono::steady_clock::now() + std::chrono::seconds(5)));
+  return write();
+}
+
+}  // namespace
+
+void RecordRefusedStart(const KeyAgent& agent, KeyTable& table) {
+  KeyMember row = agent.Ack(table.Now());
+  if (row.trouble != codes::kKeyRollback) return;
+  row.sealing = agent.generation_seen();
+  table.Acknowledge(row).IgnoreError();  // the next start tries again
+}
+
+uint64_t LostGeneration(const KeyRows& rows) {
+  uint64_t lost = 0;
+  for (const KeyMember& row : rows.members) {
+    const uint64_t used = row.sealing.value_or(0);
+    if (row.trouble == codes::kKeyRollback && IsBehind(rows, used) &&
+        used <= rows.newest() + kLostGenerationsMax)
+      lost = std::max(lost, used);
+  }
+  return lost;
+}
+
+void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
+  // An operator can still delete a row that never held a valid key.
+  if (rows->row != kClusterKeyRow && !context_.ledger.has_own_row() &&
+      (rows->has_own_row_marker ||
+       ParseClusterKey(rows->value, table.cluster(), context_.agent->policy()).ok())) {
+    context_.ledger.NoteOwnRow();
+  }
+  if (!context_.ledger.has_own_row() || !rows->moved_to.empty()) return;
+  RequireOwnRow(table.cluster(), rows);
+  // An empty table may be in the middle of a restore.
+  if (rows->has_own_row_marker || rows->keys.empty()) return;
+  const auto write = [&](SqlTransaction& transaction) {
+    return WriteOwnRowMarker(transaction, table.cluster());
+  };
+  marker_log_.Report(context_.host, "own_row_not_recorded",
+                     table.database().Transact(SqlMode::kLocked, write), LogLevel::kWarn);
+}
+
+absl::Status TableRepair::Check(const KeyRows& rows) const {
+  const NodeKeys ring = context_.agent->ring();
+  const NodeKey* own = ring.Find(ring.sealing);
+  const KeyRow* active = rows.active();
+  const KeyLedger& ledger = context_.ledger;
+  if (rows.Find(ring.sealing) != nullptr) {
+    // A host that was locked out can write its key back with a higher generation.
+    if (active == nullptr || !rows.moved_to.empty() ||
+        ledger.Verdict(active->id) != KeyMark::kDestroyed) {
+      return absl::OkStatus();
+    }
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
+                      absl::StrCat("the active key in the database, ", ToString(active->id),
+                                   ", may be older than the last `sotto keys rotate --now`"));
+  }
+  // The reconciler is about to store a key that a member sent for this host's own table.
+  if (own == nullptr || (own->provisional && own->wrapped.empty())) return absl::OkStatus();
+  const bool is_unsafe =
+      active != nullptr && ledger.Verdict(active->id) > ledger.Verdict(ring.sealing);
+  const bool has_lost_row = rows.keys.empty() && ledger.has_own_row() && !rows.row_status.ok();
+  if (!rows.moved_to.empty() || (!is_unsafe && !has_lost_row)) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
+      absl::StrCat(
+          "the database has lost the key ", ToString(ring.sealing),
+          ", which this node uses. The database was probably restored from an old backup"));
+}
+
+TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
+  const std::string code = ErrorCode(look.status);
+  if (code == codes::kDbTableMissing)
+    return context_.options.may_create_tables ? Fault::kLost : Fault::kNone;
+  const KeyRows& rows = look.rows;
+  if (rows.row.empty() || !rows.moved_to.empty() || !rows.malformed.empty()) return Fault::kNone;
+  if (rows.keys.empty()) return Fault::kLost;
+  const KeyRow* active = rows.active();
+  if (active == nullptr) return Fault::kNone;
+  const NodeKeys ring = context_.agent->ring();
+  if (IsActiveKeyStored(ring) && active->generation < ring.sealing_generation()) {
+    return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
+  }
+  const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
+  if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
+  if (!context_.is_apart && LostGeneration(rows) != 0) return Fault::kDiverged;
+  if (code == codes::kKeyMissing) return Fault::kLost;
+  // Only Systems was restored, and its key is older than an eviction or a leak.
+  return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
+                                                                             : Fault::kNone;
+}
+
+// A minority repairs too, only later. The other hosts may be unable to start until it does.
+int64_t TableRepair::DelayMs(Fault fault, const KeyLook& look) const {
+  const size_t rank = RankAmong(survey_.Living(look.rows), context_.options.node);
+  const bool is_clear = fault == Fault::kBehind && !look.status.ok();
+  const bool is_informed = context_.SeesMajority() && IsActiveKeyStored(context_.agent->ring());
+  return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +
+         (is_clear ? 0 : kRepairPatienceMs) + (is_informed ? 0 : kRepairPatienceMs);
+}
+
+bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
+  const Fault fault = Diagnose(look);
+  if (fault == Fault::kNone) {
+    timer_.Reset();
+    return false;
+  }
+  KeyHost& host = context_.host;
+  host.Wake(KeyWake::kHint);
+  context_.UpdateRoster(*host.View());
+  const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
+  if (timer_.ElapsedMs(active, host.SteadyMs()) < DelayMs(fault, look)) return false;
+  const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
+  const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
+  const absl::Status status =
+      fault == Fault::kDiverged || !IsActiveKeyStored(context_.agent->ring())
+          ? WriteNewKey(attached, actor, look.rows)
+          : WriteBack(attached, actor, context_.options.may_create_tables);
+  // Another member was faster.
+  if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
+    return false;
+  log_.Report(host, "store_not_repaired", status, LogLevel::kError);
+  if (!status.ok()) return false;
+  timer_.Reset();
+  host.Log(
+      {LogLevel::kWarn,
+       "store_repaired",
+       {{"store", table.database().display_url()},
+        {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
+  // The repair may have written another row than the one that the restored table used.
+  if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok()) context_.WarnIfRowShared(*rows);
+  survey_.Ask({context_.agent->ring().newest()});  // wakes the members that share the table
+  return true;
+}
+
+absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
+  return WriteBack(context_.orders.Attach(table, TableOrders::IfForeign::kDiscard), actor,
+                   /*may_create=*/true);
+}
+
+std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
+  const NodeKeys ring = context_.agent->ring();
+  std::vector<KeyTable::HeldKey> held;
+  for (const NodeKey& key : ring.keys) {
+    // A member must not be able to bring a key into a shared table.
+    if (!key.provisional) held.push_back({key.key, ring.StateOf(key), key.automatic});
+  }
+  return held;
+}
+
+absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
+  return WriteOrCreate(table, may_create, [&] {
+    return table.Restore(context_.agent->policy(), HeldKeys(),
+                         context_.options.rotation.retire_after_ms, actor,
+                         context_.ledger.has_own_row());
+  });
+}
+
+absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
+                                      const KeyRows& rows) {
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
+  KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
+  params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
+  params.above = std::max(
+      {context_.agent->ring().newest(), context_.agent->generation_seen(), LostGeneration(rows)});
+  return WriteOrCreate(table, context_.options.may_create_tables,
+                       [&] { return context_.ReplaceAtOnce(table, params); });
+}
+
+}  // namespace sotto

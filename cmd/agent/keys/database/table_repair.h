@@ -1,0 +1,60 @@
+// Repairs a key table that is behind or lost, as after a restore or a failover to a lagging
+// replica.
+//
+// A table that is merely behind gets this node's keys back. If it has changed in another way
+// meanwhile, it gets a new key with a generation above all, which every node can follow. A repair
+// only raises the active generation, so repairs by several nodes converge.
+// Threads: Restore from any thread; the rest from the reconciler. They block on the database.
+#ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_TABLE_REPAIR_H_
+#define SOTTO_CMD_AGENT_KEYS_DATABASE_TABLE_REPAIR_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/keys/exchange/key_survey.h"
+#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/rotation/rotation_driver.h"
+
+namespace sotto {
+
+// A node that cannot start on an outdated table says so in its row. The running nodes may have
+// missed the lost keys, and would otherwise never notice.
+void RecordRefusedStart(const KeyAgent& agent, KeyTable& table);
+// The highest generation above the active one that such a row names; 0 if there is none.
+uint64_t LostGeneration(const KeyRows& rows);
+
+class TableRepair {
+ public:
+  TableRepair(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
+
+  // Once the cluster has its own Systems row, it never falls back to the shared one. The ledger and
+  // the database both record this, because a restore or a new host lacks one of them.
+  void KeepOwnRow(KeyRows* rows, KeyTable& table);
+  // KEY_ROLLBACK if the table has lost this node's key, and following it would undo an eviction or
+  // the response to a leak, or would take another cluster's key.
+  absl::Status Check(const KeyRows& rows) const;
+  // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
+  bool Run(const KeyLook& look, KeyTable& table);
+  // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
+  // KEY_STATE: nothing needs a repair.
+  absl::Status Restore(KeyTable& table, const std::string& actor);
+
+ private:
+  enum class Fault : uint8_t { kNone, kLost, kBehind, kDiverged };
+
+  Fault Diagnose(const KeyLook& look) const;
+  int64_t DelayMs(Fault fault, const KeyLook& look) const;
+  std::vector<KeyTable::HeldKey> HeldKeys() const;
+  absl::Status WriteBack(KeyTable table, const std::string& actor, bool may_create);
+  absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows);
+
+  KeyContext& context_;
+  KeySurvey& survey_;
+  KeyTimer timer_;
+  StatusLog log_, marker_log_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_DATABASE_TABLE_REPAIR_H_

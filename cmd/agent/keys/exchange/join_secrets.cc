@@ -1,0 +1,96 @@
+#include "cmd/agent/keys/exchange/join_secrets.h"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "cmd/agent/keys/database/table_repair.h"
+#include "cmd/agent/settings.h"
+#include "crypto/base64.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+#include "store/schema.h"
+
+namespace sotto {
+namespace {
+
+// The joining host waits 4 s for the whole exchange.
+constexpr std::chrono::seconds kAdmissionReadTimeout{2};
+
+// Reads only the Systems row if sotto's own tables are missing or forbidden.
+absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
+  const SqlTime deadline = std::chrono::steady_clock::now() + kAdmissionReadTimeout;
+  KeyRows rows;
+  bool has_tables = true;
+  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables));
+    return absl::OkStatus();
+  };
+  absl::Status status = database.Transact(SqlMode::kRead, read, deadline);
+  if (ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status)) {
+    has_tables = false;
+    status = database.Transact(SqlMode::kRead, read, deadline);
+  }
+  if (!status.ok()) return status;
+  return rows;
+}
+
+// Whether a host that starts from `rows` encrypts with the key of `ring` or with a successor.
+bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const KeyAgent& agent) {
+  if (rows.keys.empty()) {
+    const auto key = ParseClusterKey(rows.value, agent.cluster(), agent.policy());
+    return key.ok() && (*key)->id() == ring.sealing &&
+           (*key)->generation() >= ring.sealing_generation();
+  }
+  const KeyRow* active = rows.active();
+  return active != nullptr && LostGeneration(rows) == 0 && rows.Find(ring.sealing) != nullptr &&
+         active->generation >= ring.sealing_generation();
+}
+
+// A new host remembers no key, so it cannot detect an outdated database by itself.
+absl::Status CheckDatabaseForNewHost(Database& database, const KeyAgent& agent,
+                                     const KekRingRef& keks) {
+  const auto refuse = [](const std::string& why) {
+    return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
+                      why + ". The token is still valid");
+  };
+  const NodeKeys ring = agent.ring();  // first, so that a concurrent rotation is no rollback
+  const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, agent.cluster());
+  if (!rows.ok())
+    return refuse("the issuer cannot read the cluster's database: " + Describe(rows.status()));
+  if (!HasCurrentKey(*rows, ring, agent)) {
+    return refuse(
+        "the cluster's database lacks the current key. Try again when the members have repaired "
+        "it");
+  }
+  const std::string& stored = rows->keys.empty() ? rows->value : rows->active()->value;
+  if (keks == nullptr || WrappingKekOf(stored) == keks->active()->id()) return absl::OkStatus();
+  return refuse(
+      "a new host gets only the active KEK, and the stored key is not encrypted with it yet. Run "
+      "`sotto kek rekey` on a member");
+}
+
+}  // namespace
+
+absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
+                                   Database& database) {
+  ClusterGift gift;
+  gift.profile = config.gossip.profile;
+  const KekRingRef keks = agent.policy().keks;
+  if (IsRemoteStore(config)) SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, agent, keks));
+  if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
+  if (IsRemoteStore(config)) {
+    gift.store_url = config.store.url;
+    return gift;
+  }
+  const NodeKeys ring = agent.ring();
+  const NodeKey* sealing = ring.Find(ring.sealing);
+  if (sealing == nullptr) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,
+                      "the inviting host has no cluster key");
+  }
+  gift.key = EncodeBase64(sealing->key->secret().view());
+  return gift;
+}
+
+}  // namespace sotto

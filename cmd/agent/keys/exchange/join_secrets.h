@@ -1,0 +1,20 @@
+// Collects the settings and secrets that this node sends to a joining host.
+#ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_JOIN_SECRETS_H_
+#define SOTTO_CMD_AGENT_KEYS_EXCHANGE_JOIN_SECRETS_H_
+
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent_config.h"
+#include "cmd/agent/enroll/cluster_gift.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+
+namespace sotto {
+
+// With a shared database server, the result has its URL without a password, and the host reads the
+// key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
+// ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
+absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
+                                   Database& database);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_EXCHANGE_JOIN_SECRETS_H_

@@ -1,0 +1,41 @@
+// The payload of a `_sotto/keys` query: words separated by spaces (docs/internals/rotation.md).
+//
+//   GENERATION [FP] [-FP]... [hold=FP | use=FP] [settled=FP] [leaks=DIGEST] [waits=NAME,...]
+//   [orders=DIGEST] [fresh]
+//
+// Earlier releases read the first three forms and skip the others. Threads: as plain functions.
+#ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_
+#define SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "crypto/keyring.h"
+
+namespace sotto {
+
+struct KeyQuery {
+  static constexpr size_t kWaitsForMax = 3;
+
+  uint64_t generation = 0;       // the newest one in the sender's store; 0: nothing is new
+  std::optional<KeyId> hold;     // fetch and store this key, then answer
+  std::optional<KeyId> use;      // every live member holds this key: activate it, then answer
+  std::optional<KeyId> settled;  // every live member encrypts with this key
+  uint64_t leak_digest = 0;      // KeyMarks::LeakDigest: fetch the marks if yours differ; 0: no
+  std::vector<KeyId> removed;    // by an operator; for earlier releases, and for abandoned keys
+  std::vector<std::string> waits_for;  // the members that hold up the change
+  uint64_t orders_digest = 0;  // KeyLabels::LeakDigest: fetch the orders if yours differ; 0: no
+  bool is_fresh = false;  // the key in `hold` or `use` has a label that covers all orders: fetch it
+};
+
+std::string EncodeKeyQuery(const KeyQuery& query);
+// Reads the named words. The node itself reads the others (KeyCourier).
+KeyQuery DecodeKeyQuery(std::string_view payload);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_

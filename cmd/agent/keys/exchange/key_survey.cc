@@ -1,0 +1,178 @@
+#include "cmd/agent/keys/exchange/key_survey.h"
+
+#include <algorithm>
+#include <limits>
+#include <set>
+#include <utility>
+
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+namespace {
+
+// How long questions repeat an activation or a removal.
+constexpr int64_t kRepeatActivationMs = 30'000;
+constexpr int64_t kRepeatRemovalMs = 15'000;
+constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
+
+}  // namespace
+
+KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
+  KeyQuery query;
+  const KeyMarks marks = context_.ledger.marks();
+  if (marks.LeakDigest() != KeyMarks().LeakDigest()) query.leak_digest = marks.LeakDigest();
+  const KeyLabels labels = context_.ledger.labels();
+  if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
+  const int64_t now_ms = context_.host.SteadyMs();
+  const std::lock_guard lock(mutex_);
+  const KeyRow* active = rows.active();
+  if (const KeyRow* next = rows.next()) {
+    query.generation = next->generation;
+    query.hold = next->id;
+  } else if (active != nullptr && activated_ == active->id &&
+             now_ms - activated_ms_ < kRepeatActivationMs) {
+    query.generation = active->generation;
+    query.use = active->id;
+  }
+  if (const std::optional<KeyId> key = query.hold ? query.hold : query.use) {
+    query.is_fresh = labels.has_orders() && labels.Judge(*key) == KeyMark::kNone;
+  }
+  for (const auto& [id, until_ms] : removed_until_) {
+    if (now_ms < until_ms) query.removed.push_back(id);
+  }
+  return query;
+}
+
+void KeySurvey::NoteActivated(KeyId id) {
+  const std::lock_guard lock(mutex_);
+  if (activated_ == id) return;
+  activated_ = id;
+  activated_ms_ = context_.host.SteadyMs();
+  is_activation_sent_ = false;
+}
+
+void KeySurvey::NoteRemoved(KeyId id) {
+  if (!context_.is_apart) return;
+  const int64_t now_ms = context_.host.SteadyMs();
+  const std::lock_guard lock(mutex_);
+  std::erase_if(removed_until_, [now_ms](const auto& key) { return key.second <= now_ms; });
+  if (removed_until_.size() < kRemovedMax) removed_until_[id] = now_ms + kRepeatRemovalMs;
+}
+
+bool KeySurvey::HasNews() const {
+  const int64_t now_ms = context_.host.SteadyMs();
+  const std::lock_guard lock(mutex_);
+  return (!is_activation_sent_ && now_ms - activated_ms_ < kRepeatActivationMs) ||
+         std::any_of(removed_until_.begin(), removed_until_.end(),
+                     [now_ms](const auto& key) { return now_ms < key.second; });
+}
+
+uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
+  if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
+  // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
+  KeyQuery compared = query;
+  if (IsLargeCluster(*context_.host.View())) compared.waits_for.clear();
+  const Open ask{EncodeKeyQuery(compared), std::move(names), context_.host.UnixMs()};
+  std::unique_lock lock(mutex_);
+  for (const auto& [number, open] : open_) {
+    if (open.payload == ask.payload && open.names == ask.names) return number;
+  }
+  const uint64_t number = ++last_number_;
+  open_[number] = ask;
+  asked_ms_ = context_.host.SteadyMs();
+  lock.unlock();
+  const absl::Status status = context_.host.Ask(number, EncodeKeyQuery(query), ask.names);
+  lock.lock();
+  ask_log_.Report(context_.host, "keys_not_asked", status, LogLevel::kInfo);
+  if (!status.ok()) {
+    open_.erase(number);
+    return 0;
+  }
+  // A newer key makes the announcement pointless.
+  if (ask.names.empty() && (query.use || query.hold)) is_activation_sent_ = true;
+  return number;
+}
+
+bool KeySurvey::IsOpen(uint64_t number) const {
+  const std::lock_guard lock(mutex_);
+  return open_.contains(number);
+}
+
+uint64_t KeySurvey::AnyOpen() const {
+  const std::lock_guard lock(mutex_);
+  return open_.empty() ? 0 : open_.rbegin()->first;
+}
+
+int64_t KeySurvey::SinceLastAsk() const {
+  const std::lock_guard lock(mutex_);
+  return asked_ms_ ? context_.host.SteadyMs() - *asked_ms_ : std::numeric_limits<int64_t>::max();
+}
+
+void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::string& payload) {
+  const std::optional<KeyClaim> claim = DecodeKeyClaim(payload);
+  // An empty answer comes from a program that manages its keys itself.
+  if (!claim && !payload.empty()) return;
+  context_.sharing.NoteAnswer(member, claim ? &*claim : nullptr);
+  const bool is_cut_off =
+      claim && !claim->takes_keys && claim->leak_digest == 0 && context_.sharing.IsApart(member);
+  context_.roster.NoteAnswer(member, !is_cut_off);
+  if (!claim) return;
+  const int64_t now_ms = context_.host.UnixMs();
+  const std::lock_guard lock(mutex_);
+  answers_[member] = {*claim, now_ms};
+  // An answer can be as old as its query, so it must not replace a row that the member wrote since.
+  // The lower bound keeps the paced answers of a large cluster fresh enough to be recorded.
+  const auto query = open_.find(number);
+  const int64_t asked_ms = query == open_.end() ? now_ms : query->second.asked_unix_ms;
+  unrecorded_[member] = {*claim, std::clamp(asked_ms, now_ms - kKeyAnswerFreshMs / 2, now_ms)};
+}
+
+void KeySurvey::OnEnd(uint64_t number) {
+  {
+    const std::lock_guard lock(mutex_);
+    open_.erase(number);
+    // This bounds both maps, because only a live member can answer, and only an open query.
+    const int64_t now_ms = context_.host.UnixMs();
+    answers_ = FreshAnswers(answers_, now_ms);
+    unrecorded_ = FreshAnswers(unrecorded_, now_ms);
+  }
+  context_.host.Wake(KeyWake::kNow);
+}
+
+KeyAnswers KeySurvey::Answers() const {
+  const std::lock_guard lock(mutex_);
+  return FreshAnswers(answers_, context_.host.UnixMs());
+}
+
+std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
+  std::vector<std::string> living;
+  const std::shared_ptr<const NodeView> view = context_.host.View();
+  const std::set<std::string> gone = context_.roster.Gone();
+  living.reserve(view->members.size());
+  for (const MemberInfo& member : view->members) {
+    if (!IsLiving(member.state) || gone.contains(member.name)) continue;
+    living.push_back(member.name);
+  }
+  return WithAnswers(living, rows, Answers(), context_.options.node,
+                     context_.agent->ring().newest());
+}
+
+bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
+  const std::lock_guard recording(record_mutex_);
+  std::unique_lock lock(mutex_);
+  const KeyAnswers answers = FreshAnswers(std::exchange(unrecorded_, {}), context_.host.UnixMs());
+  lock.unlock();
+  std::vector<KeyMember> records = RecordsFrom(answers, rows, context_.options.node);
+  // Only a member that uses this store itself may keep its row alive.
+  std::erase_if(records, [&](const KeyMember& member) {
+    return IsRevoked(context_.roster.FateOf(member.name)) ||
+           !context_.sharing.MayRecord(*rows.FindMember(member.name));
+  });
+  if (records.empty()) return false;
+  const absl::Status status = table.Record(records);
+  record_log_.Report(context_.host, "key_answers_not_recorded", status, LogLevel::kInfo);
+  return status.ok();
+}
+
+}  // namespace sotto

@@ -1,0 +1,235 @@
+#include "cmd/agent/keys/revocation/leak_cleanup.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/member_release.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/event.h"
+
+namespace sotto {
+namespace {
+
+// Frames under the old key that are still in flight arrive within this time.
+constexpr int64_t kInFlightWaitMs = 500;
+
+}  // namespace
+
+absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
+  {
+    const std::lock_guard lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(context_.ledger.AddLeak(std::move(lock_out), context_.host.UnixMs()));
+    awaited_.clear();
+  }
+  context_.host.Wake(KeyWake::kNow);
+  return context_.ledger.Save();
+}
+
+absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
+  {
+    const std::lock_guard lock(mutex_);
+    context_.ledger.Destroy(ids);
+    is_informing_ = true;
+  }
+  context_.host.Wake(KeyWake::kNow);
+  return context_.ledger.Save();
+}
+
+absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable& table) {
+  bool removed = false;
+  for (const KeyRow& row : rows.keys) {
+    if (row.state != KeyState::kRetired || context_.ledger.Verdict(row.id) != KeyMark::kDestroyed)
+      continue;
+    SOTTO_RETURN_IF_ERROR(table.Remove({row.generation,
+                                        {},
+                                        absl::StrCat("destruction (", context_.options.node, ")"),
+                                        {},
+                                        /*is_forced=*/true}));
+    context_.host.Log({LogLevel::kInfo,
+                       "key_removed",
+                       {{"generation", absl::StrCat(row.generation)},
+                        {"why", "an operator ordered the key destroyed"}}});
+    removed = true;
+  }
+  return removed;
+}
+
+// Each member leaves out the evicted hosts itself. This node does not overrule it, because the
+// member may have met a later host with the name, whose admission is not in the record.
+std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
+  const std::vector<std::string> own = context_.Down(rows);
+  std::set<std::string> down(own.begin(), own.end());
+  const Roster::Census census = context_.roster.Get();
+  for (const auto& [member, answer] : survey_.Answers()) {
+    for (const std::string& name : answer.claim.down) {
+      const bool is_gone = census.gone.contains(name) && !IsRevoked(context_.roster.FateOf(name));
+      const bool is_settled =
+          is_gone || census.live.contains(name) || name == context_.options.node;
+      if (!is_settled) down.insert(name);
+    }
+  }
+  return down;
+}
+
+std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
+  const KeyAnswers answers = survey_.Answers();
+  const auto is_safe = [&](const KeyRow* key) {
+    return key != nullptr && key->state != KeyState::kRemoved &&
+           context_.ledger.Verdict(key->id) < KeyMark::kLeaked;
+  };
+  const auto has_moved = [&](const std::string& name) {
+    if (const auto answer = answers.find(name); answer != answers.end()) {
+      // `held` counts only what the member has stored.
+      const KeyClaim& claim = answer->second.claim;
+      return is_safe(rows.FindLive(claim.sealing_id)) && claim.held >= claim.sealing;
+    }
+    const KeyMember* row = rows.FindMember(name);
+    return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
+  };
+  std::set<std::string> known = DownAnywhere(rows);
+  // A host that shares the database server reads the new key there when it returns.
+  if (!context_.own_store) {
+    std::erase_if(known, [&](const std::string& name) { return rows.FindMember(name) != nullptr; });
+  }
+  for (LivingMember& member : survey_.Living(rows)) known.insert(std::move(member.name));
+  std::vector<std::string> names(known.begin(), known.end());
+  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
+  std::erase_if(names, [&](const std::string& name) {
+    if (name == context_.options.node) return is_safe(rows.active());
+    return has_moved(name) || (lock_out && lock_out->contains(name));
+  });
+  return names;
+}
+
+std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
+  const uint64_t digest = context_.ledger.marks().LeakDigest();
+  const uint64_t orders = context_.ledger.labels().LeakDigest();
+  const KeyAnswers answers = survey_.Answers();
+  const std::set<std::string> programs = context_.sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = context_.host.View();
+  std::set<std::string_view> earlier;
+  for (const MemberInfo& member : view->members) {
+    if (!HasCapabilities(member)) earlier.insert(member.name);
+  }
+  std::set<std::string> asked;
+  for (LivingMember& member : survey_.Living(rows)) asked.insert(std::move(member.name));
+  const std::vector<std::string> down = context_.Down(rows);
+  {
+    const std::lock_guard lock(mutex_);
+    for (const std::string& name : down) {
+      if (awaited_.contains(name)) asked.insert(name);
+    }
+  }
+  std::vector<std::string> names;
+  for (const std::string& name : asked) {
+    if (earlier.contains(name) || programs.contains(name)) continue;
+    KeyClaim claim;
+    if (name == context_.options.node) {
+      context_.ledger.Describe(&claim);
+    } else if (const auto answer = answers.find(name); answer != answers.end()) {
+      claim = answer->second.claim;
+    }
+    const bool lacks_orders = claim.orders_digest != 0 && claim.orders_digest != orders;
+    if (lacks_orders || claim.leak_digest != digest || claim.stale_keys != 0) names.push_back(name);
+  }
+  return names;
+}
+
+std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
+  std::unique_lock lock(mutex_);
+  const bool is_informing = is_informing_;
+  lock.unlock();
+  std::vector<std::string> names;
+  if (is_informing) names = Unconfirmed(rows);
+  const KeyLabels labels = context_.ledger.labels();
+  if (labels.leaks.size() == labels.OpenLeaks().size()) return names;
+  std::set<std::string> all(names.begin(), names.end());
+  const std::shared_ptr<const NodeView> view = context_.host.View();
+  for (const MemberInfo& member : view->members) {
+    if (member.is_self || !IsLiving(member.state) || KnowsLeakOrders(member)) continue;
+    if (!context_.roster.IsEvicted(member.name)) all.insert(member.name);
+  }
+  return {all.begin(), all.end()};
+}
+
+void LeakCleanup::Finish(const KeyRows& rows) {
+  const KeyRow* active = rows.active();
+  if (active == nullptr) return;
+  // Both are read before the members' keys are judged, so a later order is not closed with them.
+  const std::set<LeakId> open = context_.ledger.labels().OpenLeaks();
+  const std::set<KeyId> leaked = context_.ledger.Leaked();
+  const bool is_closed = open.empty() && leaked.empty();
+  const bool is_ordered_here = context_.ledger.LockOutConsent().has_value();
+  std::unique_lock lock(mutex_);
+  is_informing_ = is_informing_ || is_ordered_here;
+  if (is_closed && !is_informing_) return timer_.Reset();
+  lock.unlock();
+  // The rotation driver replaces the key first.
+  if (context_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
+      leaked.contains(active->id))
+    return;
+  const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
+  if (is_closed) return Inform(rows, lasted_ms);
+  const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
+  if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
+    return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+  }
+  KeyQuery query = survey_.QueryFor(rows);
+  query.waits_for = Needing(rows);
+  if (!query.waits_for.empty()) {
+    // A host that is down may stay down for long, so most members leave the asking to a few.
+    const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
+    if (is_due) AskPaced(context_, survey_, query, lasted_ms);
+    return;
+  }
+  Order(open, leaked, rows);
+}
+
+void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
+  const std::vector<std::string> open = Unconfirmed(rows);
+  const std::set<std::string> live = context_.roster.Get().live;
+  const auto is_live = [&](const std::string& name) { return live.contains(name); };
+  if (std::any_of(open.begin(), open.end(), is_live)) {
+    AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
+  }
+  const std::lock_guard lock(mutex_);
+  // An operator may have reported another leak meanwhile.
+  if (context_.ledger.HasLeak()) return;
+  std::erase_if(awaited_, [&](const std::string& name) {
+    return !std::binary_search(open.begin(), open.end(), name);
+  });
+  is_informing_ = !open.empty();
+}
+
+void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
+                        const KeyRows& rows) {
+  std::set<std::string> known = context_.roster.Get().live;
+  for (std::string& name : context_.Down(rows)) {
+    // A host that shares the database server finds the order there when it returns.
+    if (context_.own_store || rows.FindMember(name) == nullptr) known.insert(std::move(name));
+  }
+  std::unique_lock lock(mutex_);
+  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
+  context_.ledger.Destroy(leaked);
+  context_.ledger.CloseLeaks(open);
+  // The ledger keeps a key that is newer than the one in use. A later step tries again.
+  std::set<KeyId> destroyed = leaked;
+  for (const KeyId id : context_.ledger.Leaked()) destroyed.erase(id);
+  if (destroyed.empty() && open.empty()) return;
+  std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
+  awaited_ = std::move(known);
+  is_informing_ = true;
+  context_.host.Log({LogLevel::kWarn,
+                     "leaked_keys_destroyed",
+                     {{"keys", absl::StrCat(destroyed.size())},
+                      {"locked_out", lock_out ? absl::StrJoin(*lock_out, ",") : ""}}});
+  lock.unlock();
+  for (const KeyId id : destroyed) {
+    if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
+  }
+  context_.host.Wake(KeyWake::kNow);
+}
+
+}  // namespace sotto

@@ -1,0 +1,66 @@
+// Destroys leaked keys: the second half of `sotto keys rotate --now`.
+//
+// A leaked key is destroyed only after every known member encrypts with a newer key,
+// except the hosts that the operator agreed to lock out. Otherwise two sides of a partition could
+// destroy the last key that they share.
+// Threads: Finish and RemoveDestroyed from the reconciler; the rest from any thread.
+#ifndef SOTTO_CMD_AGENT_KEYS_REVOCATION_LEAK_CLEANUP_H_
+#define SOTTO_CMD_AGENT_KEYS_REVOCATION_LEAK_CLEANUP_H_
+
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/keys/exchange/key_survey.h"
+#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/rotation/rotation_driver.h"
+
+namespace sotto {
+
+class LeakCleanup {
+ public:
+  LeakCleanup(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
+
+  // Records that every existing key has leaked. This node finishes the work without the hosts in
+  // `lock_out`, also after a restart. Blocks on the disk. STATE_UNWRITABLE: the order applies, but
+  // is not on disk yet.
+  absl::Status Begin(std::set<std::string> lock_out);
+  // Destroys retired keys on every member. Blocks on the disk.
+  absl::Status Destroy(const std::set<KeyId>& ids);
+
+  // Removes the rows of destroyed keys. Returns whether it removed one.
+  absl::StatusOr<bool> RemoveDestroyed(const KeyRows& rows, KeyTable& table);
+  // Orders the leaked keys destroyed once that is safe, and sends the order to the members.
+  void Finish(const KeyRows& rows);
+
+  // The hosts that are down, as this node or a member knows. A member that joined later has never
+  // seen them.
+  std::set<std::string> DownAnywhere(const KeyRows& rows) const;
+  // The known hosts that may still need a leaked key, sorted.
+  std::vector<std::string> Needing(const KeyRows& rows) const;
+  // The members of this version that have not confirmed this node's orders, sorted: the live ones,
+  // and those that this node's order was meant for.
+  std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
+  // The members that may still accept destroyed keys, sorted. They have not confirmed this node's
+  // order, or they are live and their release cannot enforce a leak order.
+  std::vector<std::string> Uninformed(const KeyRows& rows) const;
+
+ private:
+  void Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked, const KeyRows& rows);
+  void Inform(const KeyRows& rows, int64_t lasted_ms);
+
+  KeyContext& context_;
+  KeySurvey& survey_;
+  mutable std::mutex mutex_;  // guards what follows
+  bool is_informing_ = false;
+  // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
+  std::set<std::string> awaited_;
+  KeyTimer timer_;  // by the reconciler alone
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_REVOCATION_LEAK_CLEANUP_H_

@@ -1,0 +1,99 @@
+// Moves a key change forward without an operator: prepares, spreads, activates and removes keys.
+//
+// Three things start a change: the schedule, a newest key that is not fresh (key_labels.h), and an
+// automatic key in the table. The node that made a key drives its change. The leader drives too,
+// and the next members in name order step in after a delay. Several drivers are harmless, because
+// every step is one transaction of key_table.h that can be repeated.
+// Threads: Drive from the reconciler; Prepare and Replace from any thread. They block on the
+// database.
+#ifndef SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
+#define SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/keys/exchange/key_gossip.h"
+#include "cmd/agent/keys/exchange/key_survey.h"
+#include "cmd/agent/keys/key_context.h"
+
+namespace sotto {
+
+// Measures how long a condition on one key has held, by the steady clock.
+class KeyTimer {
+ public:
+  int64_t ElapsedMs(KeyId id, int64_t now_ms) {
+    if (id_ != id) *this = KeyTimer(id, now_ms);
+    return now_ms - since_ms_;
+  }
+  void Reset() { id_.reset(); }
+  KeyTimer() = default;
+
+ private:
+  KeyTimer(KeyId id, int64_t now_ms) : id_(id), since_ms_(now_ms) {}
+
+  std::optional<KeyId> id_;
+  int64_t since_ms_ = 0;
+};
+
+// This node's position among the live members in name order. The leader has 0.
+size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self);
+// How long the member at `rank` leaves urgent work to the members before it.
+int64_t TakeOverDelayMs(size_t rank);
+// Asks the members, more rarely the longer the change has lasted, and arranges the next step.
+void AskPaced(KeyContext& context, KeySurvey& survey, const KeyQuery& query, int64_t lasted_ms);
+
+class RotationDriver {
+ public:
+  RotationDriver(KeyContext* context, KeyGossip* gossip, KeySurvey* survey)
+      : context_(*context), gossip_(*gossip), survey_(*survey) {}
+
+  // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing
+  // while this node waits for answers that may change it.
+  std::optional<RotationPlan> Drive(const KeyRows& rows, KeyTable& table);
+
+  // Adds a new key, or returns the prepared one. This node then drives an automatic key.
+  absl::StatusOr<KeyTable::Prepared> Prepare(KeyTable& table, KeyTable::PrepareParams params);
+  // Returns the newest key if it is fresh, and otherwise prepares its replacement now.
+  // `skip`: programs that manage their own keys. STORE_NOT_SHARED, DB_*.
+  absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
+                                             const std::vector<std::string>& skip);
+
+ private:
+  void Follow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
+  absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);
+  // Why the table's newest key must be replaced; empty if it need not be.
+  std::string WhyReplace(const KeyRows& rows) const;
+  bool IsDueToFollow(const KeyRow& next, const KeyRows& rows,
+                     const std::vector<LivingMember>& living);
+  RotationPlan Plan(const KeyRows& rows, const std::vector<LivingMember>& living);
+  std::optional<RotationPlan> PlanStale(const KeyRows& rows,
+                                        const std::vector<LivingMember>& living, size_t rank);
+  bool DrivesNext(const KeyRow& next, size_t rank);
+  std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
+                                        const KeyRows& rows) const;
+  bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
+  absl::Status DoStep(const RotationPlan& plan, const KeyRows& rows,
+                      const std::vector<LivingMember>& living, KeyTable& table);
+  void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
+
+  KeyContext& context_;
+  KeyGossip& gossip_;
+  KeySurvey& survey_;
+  std::mutex mutex_;           // guards made_
+  std::optional<KeyId> made_;  // the last key that this process made
+
+  // By the reconciler alone.
+  KeyTimer stale_, prepared_, overdue_;
+  uint64_t first_ask_ = 0;  // the question that a step waits for
+  bool has_asked_first_ = false;
+  std::optional<KeyId> settled_;  // this node has announced it
+  StatusLog follow_log_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
