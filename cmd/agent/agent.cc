@@ -8,6 +8,7 @@
 #include "cmd/agent/awaited_commands.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/enroll/enrollment.h"
+#include "cmd/agent/hosts/member_list.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -55,6 +56,23 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
 Node& Agent::node() { return *parts_->node; }
 
 Leases& Agent::leases() { return parts_->leases->driver(); }
+
+std::vector<MemberInfo> Agent::Members(bool all) const {
+  const std::lock_guard lock(parts_->stop_mutex);
+  if (parts_->is_stopping) return {};
+  AgentStatus status;
+  status.view = parts_->env->View();
+  status.dead_before_start = parts_->hosts->Dead();
+  const ProtocolOptions& protocol = parts_->config.gossip.protocol;
+  const Instant now = parts_->env->Now();
+  std::vector<MemberInfo> members;
+  for (const MemberInfo* member : ListedMembers(status)) {
+    if (all || IsShown(*member, now, protocol.show_dead, protocol.show_left)) {
+      members.push_back(*member);
+    }
+  }
+  return members;
+}
 
 bool Agent::is_evicted() const { return parts_->eviction_guard->is_evicted(); }
 

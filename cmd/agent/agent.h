@@ -87,6 +87,11 @@ class Agent {
   // For work that at most one member may do at a time.
   Leases& leases();
 
+  // The list of `sotto members`, sorted by name. Unlike the node's view, it keeps dead hosts across
+  // a restart. `all` adds forgotten members and those that died or left long ago.
+  // Empty if a callback calls it while the agent is being destroyed.
+  std::vector<MemberInfo> Members(bool all = false) const;
+
   // Whether the members reject this node as evicted. It then needs a new token.
   bool is_evicted() const;
   // False if a failover must ignore the event: to an evicted node, healthy members look dead.

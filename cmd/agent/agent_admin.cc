@@ -13,6 +13,8 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/keys/key_notes.h"
+#include "cmd/agent/settings.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/bytes.h"
@@ -59,7 +61,9 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
     if (!status.ok()) notes.push_back(DiscoveryNote(status));
   }
   for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
-  for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
+  if (parts.leases) {
+    for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
+  }
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
   parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
@@ -76,7 +80,7 @@ void RecheckLosses(AgentParts& parts) {
   for (RecoverableFile& file : parts.checked_files) wake(file);
 }
 
-StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
+StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int64_t unix_ms) {
   StoreSummary out;
   out.url = url;
   out.ok = report.status.ok();
@@ -86,8 +90,7 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report) {
     out.message = std::string(report.status.message());
   }
   if (report.last_read_ms != 0) {
-    out.last_read_s_ago =
-        std::max(0.0, static_cast<double>(UnixMillis() - report.last_read_ms) / 1e3);
+    out.last_read_s_ago = std::max(0.0, static_cast<double>(unix_ms - report.last_read_ms) / 1e3);
   }
   if (report.read_time.count() > 0) {
     out.read_ms = std::chrono::duration<double, std::milli>(report.read_time).count();
@@ -117,7 +120,7 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
                 {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
   }
   // Without its row, no rotation waits for this node. A database error does not fail the leave.
-  const absl::Status forgotten = parts_.keys->keeper()->reconciler().GiveUpRow();
+  const absl::Status forgotten = parts_.keys->DeleteOwnRow();
   if (!forgotten.ok()) {
     parts_.log({LogLevel::kWarn,
                 "key_row_not_removed",
@@ -214,18 +217,18 @@ AgentStatus AgentAdmin::Status() const {
   AgentStatus out;
   out.cluster = parts_.config.node.cluster;
   out.node = parts_.config.node.name;
-  out.view = parts_.node->View();
+  out.view = parts_.env->View();
   out.dead_before_start = parts_.hosts->Dead();
-  const int64_t now_ns = SteadyNanos();
+  const int64_t now_ns = parts_.env->Now().nanos();
   const int64_t up_ms = (now_ns - parts_.started_ns) / 1'000'000;
   out.up_s = static_cast<double>(up_ms) / 1000;
-  out.unix_ms = UnixMillis();
+  out.unix_ms = parts_.env->UnixMs();
   out.now = Instant::FromNanos(now_ns);
-  out.locks = parts_.leases->Statistics();
+  if (parts_.leases) out.locks = parts_.leases->Statistics();
   out.is_first_node = parts_.is_first_node;
-  const KeyReport report = parts_.keys->keeper()->Report();
-  out.store = SummarizeStore(parts_.keys->keeper()->database()->display_url(), report);
-  const NodeKeys ring = parts_.keys->keeper()->agent().ring();
+  const KeyReport report = parts_.keys->Report();
+  out.store = SummarizeStore(parts_.database->display_url(), report, out.unix_ms);
+  const NodeKeys ring = parts_.keys->context().keyring->ring();
   for (const NodeKey& key : ring.keys) {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
                         key.key->id() == ring.sealing ? report.kek : ""});
@@ -240,10 +243,10 @@ AgentStatus AgentAdmin::Status() const {
          "a write of " + *path +
              " has not finished within 10 s. Check the disk and the kernel log"});
   }
-  const int64_t trouble_ns = parts_.events->key_failure_ns();
+  const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
-  for (HealthNote& note : parts_.keys->Notes(report, *out.view, &out.unmet)) {
+  for (HealthNote& note : KeyNotes(parts_.keys->context(), report, *out.view, &out.unmet)) {
     out.lasting_notes.push_back(std::move(note));
   }
   return out;
@@ -251,10 +254,10 @@ AgentStatus AgentAdmin::Status() const {
 
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
-  status->refusals = parts_.node->Refusals();
-  const KeyContext& context = parts_.keys->keeper()->reconciler().context();
+  status->refusals = parts_.env->Refusals();
+  const KeyContext& context = parts_.keys->context();
   std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : context.agent->removed()) former_keys.insert(id);
+  for (const auto& [generation, id] : context.keyring->removed()) former_keys.insert(id);
   if (std::optional<HealthNote> lockout = FindLockout(*status, former_keys);
       lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));
@@ -283,14 +286,14 @@ absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) {
   return parts_.tls->ApplyReconfigured(files);
 }
 
-KekRingRef AgentAdmin::keks() const { return parts_.keys->keeper()->agent().policy().keks; }
+KekRingRef AgentAdmin::keks() const { return parts_.keys->context().keyring->policy().keks; }
 
 absl::StatusOr<KekRingRef> AgentAdmin::ReadKeks(const AgentConfig& next) {
-  return parts_.keys->ReadKeks(next);
+  return parts_.kek_loader.Load(KekSettingsOf(next));
 }
 
 void AgentAdmin::ApplyKeks(const AgentConfig& next, const KekRingRef& ring) {
-  parts_.keys->ApplyKeks(next, ring);
+  parts_.keys->SetKeks(ring, next.encryption.accept_plain_update);
 }
 
 void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }

@@ -67,7 +67,7 @@ class AgentAdmin final : public ClusterAdmin {
   void ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload);
   absl::Status ApplyTls(const TlsFiles& files);
   KekRingRef keks() const;
-  // As in KeyService.
+  // The KEKs that `next` names; null for none. Call these two one at a time.
   absl::StatusOr<KekRingRef> ReadKeks(const AgentConfig& next);
   void ApplyKeks(const AgentConfig& next, const KekRingRef& ring);
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/agent/certs/ephemeral_members.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/said.h"
@@ -23,6 +24,18 @@ absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, st
   ask.filter.names = std::move(names);
   ask.timeout = timeout;
   return Ask(std::move(ask));
+}
+
+int64_t AgentEnv::AdmittedMsOf(const std::string& member) const {
+  const std::map<std::string, CertificateRef> certificates = MemberCertificates();
+  const auto found = certificates.find(member);
+  return found == certificates.end() ? 0 : AdmittedMs(*found->second);
+}
+
+AgentEnv::FrameCounts NodeEnv::CountFrames() const {
+  const NodeStats stats = node_->Stats();
+  return {stats.frames_sealed, stats.drops[static_cast<size_t>(DropReason::kUnknownKey)] +
+                                   stats.drops[static_cast<size_t>(DropReason::kBadTag)]};
 }
 
 Instant NodeEnv::Now() const { return Instant::FromNanos(SteadyNanos()); }

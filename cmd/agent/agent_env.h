@@ -1,4 +1,4 @@
-// What the agent's reconcilers need from the outside: the clocks, the log and the node.
+// What the agent's parts need from the outside: the clocks, the log and the node.
 //
 // NodeEnv implements it over a running node. Tests implement it in virtual time.
 // Threads: any but the node's own. Errors: those of the Node method with the same name.
@@ -30,9 +30,15 @@ class AgentEnv {
  public:
   using Answers = std::map<std::string, std::string>;  // by member
 
+  struct FrameCounts {
+    uint64_t frames_sealed = 0;  // under the active key
+    uint64_t key_drops = 0;      // frames dropped because of their key
+  };
+
   virtual ~AgentEnv() = default;
 
   virtual Instant Now() const = 0;
+  int64_t SteadyMs() const { return Now().nanos() / 1'000'000; }
   virtual int64_t UnixMs() const = 0;
   int64_t UnixS() const { return UnixMs() / 1'000; }
   // Returns false, without waiting further, if the agent is stopping.
@@ -44,6 +50,8 @@ class AgentEnv {
   virtual bool IsResponsive() const = 0;
   virtual TrustStoreRef Trust() const = 0;
   virtual std::map<std::string, CertificateRef> MemberCertificates() const = 0;
+  // The admission time in the member's certificate; 0 if it is unknown.
+  int64_t AdmittedMsOf(const std::string& member) const;
   // As in cmd/agent/certs/ephemeral_members.h.
   virtual std::map<std::string, int64_t> EphemeralDelays() const = 0;
   virtual absl::Status Forget(std::string_view name) = 0;
@@ -51,16 +59,22 @@ class AgentEnv {
   virtual TlsMaterial Tls() const = 0;
   virtual absl::Status ReloadTls(const TlsMaterial& tls) = 0;
   virtual absl::Status MergeRecord(std::string_view lines) = 0;
-  // Soon opens a TLS connection to some member. The connection carries the record and the keys.
-  virtual void SyncSoon() = 0;
+  virtual absl::Status RefreshKeys() = 0;
+  virtual FrameCounts CountFrames() const = 0;
+  // Soon opens a TLS connection, which carries the record and the keys. Empty `member`: to any.
+  virtual void SyncSoon(std::string_view member) = 0;
   virtual void CheckRevocation(const std::string& member,
                                const std::vector<Endpoint>& addresses) = 0;
 
   // Events and queries wait for their budget, as in SendWithinBudget.
   // The event is not coalesced.
   virtual absl::Status SendEvent(std::string_view name, std::string_view payload) = 0;
-  // Sends a query and ignores its answers.
-  virtual absl::Status Tell(QueryParams params) = 0;
+  // Sends a query without waiting for its answers. Both callbacks may be null.
+  virtual absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
+                                  const QueryEndCallback& on_end) = 0;
+  absl::Status Tell(const QueryParams& params) { return StartQuery(params, nullptr, nullptr); }
+  // Does nothing if the query has ended.
+  virtual void Answer(const QueryId& query, std::string_view payload) = 0;
 
   // The methods below also wait for other members.
   virtual absl::StatusOr<PingResult> Ping(std::string_view member,
@@ -81,7 +95,11 @@ class NodeEnv : public AgentEnv {
  public:
   // The node is borrowed. While it is null, only the clocks and the log work.
   NodeEnv(Node* node, LogSink log) : node_(node), log_(std::move(log)) {}
-  void SetNode(Node* node) { node_ = node; }
+  // `node_log` is used if the constructor got no log.
+  void SetNode(Node* node, const LogSink& node_log = nullptr) {
+    node_ = node;
+    if (!log_) log_ = node_log;
+  }
 
   // Ends every Sleep and Ask, now and later.
   void Stop() { stop_.request_stop(); }
@@ -102,7 +120,9 @@ class NodeEnv : public AgentEnv {
   TlsMaterial Tls() const override { return node_->Tls(); }
   absl::Status ReloadTls(const TlsMaterial& tls) override { return node_->ReloadTls(tls); }
   absl::Status MergeRecord(std::string_view lines) override { return node_->MergeRecord(lines); }
-  void SyncSoon() override { node_->SeekKeys(); }
+  absl::Status RefreshKeys() override { return node_->RefreshKeys(); }
+  FrameCounts CountFrames() const override;
+  void SyncSoon(std::string_view member) override { node_->SeekKeys(member); }
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses) override {
     node_->CheckRevocation(member, addresses);
   }
@@ -110,8 +130,12 @@ class NodeEnv : public AgentEnv {
     return SendWithinBudget([&] { return node_->SendEvent(name, payload, /*coalesce=*/false); },
                             SleepUnlessStopped(stop_.get_token()));
   }
-  absl::Status Tell(QueryParams params) override {
-    return StartQuery(*node_, params, nullptr, nullptr, stop_.get_token());
+  absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
+                          const QueryEndCallback& on_end) override {
+    return sotto::StartQuery(*node_, params, on_reply, on_end, stop_.get_token());
+  }
+  void Answer(const QueryId& query, std::string_view payload) override {
+    node_->Answer(query, payload).IgnoreError();
   }
   absl::StatusOr<PingResult> Ping(std::string_view member,
                                   std::chrono::milliseconds timeout) override {
@@ -126,7 +150,7 @@ class NodeEnv : public AgentEnv {
 
  private:
   Node* node_;
-  const LogSink log_;
+  LogSink log_;
   std::stop_source stop_;
 };
 

@@ -16,6 +16,7 @@
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
+#include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/paused_loop_internal.h"
 #include "cmd/agent/settings.h"
 #include "cmd/agent/ticker_internal.h"
@@ -28,8 +29,6 @@
 
 namespace sotto {
 namespace {
-
-constexpr std::chrono::seconds kAgentTickInterval{5};
 
 absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
                                                      const LogSink& log) {
@@ -53,20 +52,33 @@ bool IsFirstNode(const AgentConfig& config, const PeerBook& peers) {
          access(CaKeyPathIn(config.node.state_dir).c_str(), F_OK) == 0;
 }
 
+absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  KeyStartup start{config, parts.state, parts.peers->Peers(), parts.log, accept_rollback};
+  start.database = parts.database;
+  start.unix_ms = std::bind_front(&AgentEnv::UnixMs, parts.env);
+  SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
+  SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
+  parts.database = options.database;
+  parts.host_roster = std::make_unique<Roster>(RosterOptionsOf(config, start.peers, start.unix_ms));
+  parts.keys = std::make_shared<KeyReconciler>(std::move(options), parts.env, &parts.roster(),
+                                               &parts.key_scheduler);
+  return absl::OkStatus();
+}
+
 // Reads everything that the node needs from the disk and the database.
-absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& parts,
-                                          std::unique_ptr<PeerBook>& peers) {
+absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& parts) {
+  std::unique_ptr<PeerBook>& peers = parts.peers;
   const AgentConfig& config = parts.config;
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
   SOTTO_ASSIGN_OR_RETURN(parts.state, OpenState(config, parts.log));
   SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
-  parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log);
-  parts.env = std::make_unique<NodeEnv>(nullptr, parts.log);
-  parts.tokens = std::make_unique<TokenDesk>(parts.env.get(), config.node.state_dir, [&parts] {
-    return parts.eviction_guard->CheckMayAdmit();
-  });
+  parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log,
+                                            std::bind_front(&AgentEnv::UnixS, parts.env));
+  parts.tokens = std::make_unique<TokenDesk>(
+      parts.env, config.node.state_dir, [&parts] { return parts.eviction_guard->CheckMayAdmit(); });
   parts.eviction_guard = std::make_unique<EvictionGuard>(
-      parts.env.get(), parts.tokens.get(), config.node.name, config.node.state_dir,
+      parts.env, parts.tokens.get(), config.node.name, config.node.state_dir,
       parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
   parts.runner.Add(parts.eviction_guard.get());
   // A node cannot start without a key, and a server has the key that replaced the evicted node's.
@@ -74,18 +86,17 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   // A start undoes `sotto leave`.
   StateDirectory(config.node.state_dir).Remove(StateFile::kLeft).IgnoreError();
   peers = OpenPeers(config, parts.log);
-  SOTTO_ASSIGN_OR_RETURN(parts.keys, KeyService::Open({config, parts.state, peers->Peers(),
-                                                       parts.log, accept_rollback}));
-  if (IsServerStore(config) && !parts.keys->started_from_cache()) {
-    SOTTO_RETURN_IF_ERROR(
-        CheckStoredEvictions(config, parts.tls->files(), *parts.keys->keeper()->database()));
+  SOTTO_RETURN_IF_ERROR(OpenRosterAndKeys(accept_rollback, parts));
+  const bool is_from_cache = parts.keys->context().options.from_cache;
+  if (IsServerStore(config) && !is_from_cache) {
+    SOTTO_RETURN_IF_ERROR(CheckStoredEvictions(config, parts.tls->files(), *parts.database));
   }
-  parts.eviction_guard->GuardDatabase(parts.keys->keeper().get());
-  parts.boot_number = parts.state->boot_number();  // KeyService::Open has raised it
-  const bool wants_hints = config.discovery.enabled && !parts.keys->started_from_cache();
-  FirstContacts contacts = ChooseFirstContacts(
-      config, parts.boot_number, parts.roster().Get().gone,
-      wants_hints ? parts.keys->keeper()->database() : nullptr, peers.get(), parts.log);
+  parts.eviction_guard->GuardDatabase(&parts.keys->context());
+  parts.boot_number = parts.state->boot_number();  // OpenKeys has raised it
+  const bool wants_hints = config.discovery.enabled && !is_from_cache;
+  FirstContacts contacts =
+      ChooseFirstContacts(config, parts.boot_number, parts.roster().Get().gone,
+                          wants_hints ? parts.database : nullptr, peers.get(), parts.log);
   if (peers->left() && !config.gossip.rejoin_after_leave) {
     // This node does not dial its former peers, so their silence means nothing.
     const std::vector<std::string> former = parts.roster().Awaited();
@@ -95,16 +106,16 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   return contacts;
 }
 
-void MakeJoinServer(AgentParts& parts) {
+void MakeAdmissions(AgentParts& parts) {
   const AgentConfig::Node& own = parts.config.node;
-  const std::shared_ptr<KeyKeeper>& keeper = parts.keys->keeper();
   Admissions::Options options{
       own.cluster, own.state_dir,
-      [&parts, keeper] { return GiftOf(parts.config, keeper->agent(), *keeper->database()); },
+      [&parts] {
+        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+      },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   parts.admissions =
-      std::make_unique<Admissions>(parts.env.get(), parts.tokens.get(), std::move(options));
-  parts.join_server = std::make_shared<JoinServer>(parts.admissions.get(), parts.log);
+      std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
 }
 
 // The node binds its sockets, but does nothing until its loop is released.
@@ -119,7 +130,6 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.expected_members = parts.roster().Awaited();
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
-  parts.document = std::make_unique<DocumentFile>(config.node.state_dir);
   options.state = parts.document->Load(parts.log);
   options.persist_state = std::bind_front(&DocumentFile::Save, parts.document.get());
   if (configure) configure(options);
@@ -127,8 +137,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.name = config.node.name;
   options.tls = ToMaterial(parts.tls->files());
   options.certificates = parts.tls->keeper();
-  options.keys = parts.keys->keeper()->agent().ring().Keys();
-  options.courier = parts.keys->keeper()->courier();
+  options.keys = parts.keys->context().keyring->ring().Keys();
+  options.courier = {parts.keys, &parts.keys->gossip()};
   options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
   options.on_agent_query = std::bind_front(&AgentQueries::Answer, parts.queries);
   options.agent_query_uses_disk = std::bind_front(&AgentQueries::UsesDisk, parts.queries);
@@ -148,7 +158,6 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
-  parts.env->SetNode(parts.node.get());
   parts.leases->SetNode(parts.node.get());
   return absl::OkStatus();
 }
@@ -158,13 +167,13 @@ void MakeCertificateServices(AgentParts& parts) {
   const CertContext context{own.cluster,
                             own.name,
                             own.state_dir,
-                            parts.env.get(),
-                            std::bind_front(&ReconcilerRunner::Wake, &parts.runner),
+                            parts.env,
+                            std::bind_front(&Scheduler::Wake, &parts.runner),
                             [&parts] { return parts.eviction_guard->is_evicted(); }};
   parts.issuers = std::make_unique<IssuerService>(context, parts.tls->keeper().get());
   const auto replace_secrets = [&parts]() -> absl::Status {
     SOTTO_RETURN_IF_ERROR(parts.tokens->RevokeAll().status());
-    return ResetClusterKey(*parts.keys->keeper(), parts.config.node.cluster);
+    return parts.keys->ResetKey();
   };
   // A stolen CA key may have evicted this node. Under its new CA, the node needs the database back.
   const auto reload_tls = [&parts] {
@@ -181,6 +190,7 @@ void MakeCertificateServices(AgentParts& parts) {
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
+  if (parts.events == nullptr) return;
   parts.callbacks.Post([&parts, member] {
     const std::lock_guard lock(parts.report_mutex);
     if (parts.is_stopping || parts.eviction_guard->is_evicted()) return;
@@ -192,30 +202,28 @@ void PostDeath(const MemberInfo& member, AgentParts& parts) {
 void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   Node* const node = parts.node.get();
-  KeyKeeper* const keeper = parts.keys->keeper().get();
   parts.hosts = std::make_unique<KnownHosts>(
-      parts.env.get(), &parts.roster(), std::move(peers),
-      [&parts, keeper](const std::string& name) {
-        keeper->Wake(KeyWake::kNow);
+      parts.env, &parts.roster(), std::move(peers),
+      [&parts](const std::string& name) {
+        parts.key_scheduler.Wake(KeyWake::kNow);
         parts.ca->Forget(name);
       },
       [&parts](const MemberInfo& member) { PostDeath(member, parts); });
   parts.evictor = std::make_unique<Evictor>(
-      parts.env.get(),
-      Evictor::Parts{config.node.state_dir, keeper->reconciler(), *parts.hosts, *parts.tokens,
-                     *parts.eviction_guard,
+      parts.env,
+      Evictor::Parts{config.node.state_dir, parts.roster(), *parts.keys, *parts.hosts,
+                     *parts.tokens, *parts.eviction_guard,
                      [&parts](const std::string& name) { return parts.ca->Forget(name); }});
-  parts.key_operations =
-      std::make_unique<KeyOperations>(keeper, node, keeper->database()->display_url());
+  parts.key_operations = std::make_unique<KeyOperations>(parts.keys.get());
   if (config.discovery.enabled) {
     const std::chrono::milliseconds interval(config.discovery.interval.millis());
     parts.discovery = std::make_unique<DiscoveryKeeper>(
         DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log},
-        keeper->database(), node);
+        parts.database, node);
   }
   MakeCertificateServices(parts);
   parts.reaper = std::make_unique<EphemeralReaper>(
-      parts.env.get(), parts.roster().Get().gone,
+      parts.env, parts.roster().Get().gone,
       [&parts](const std::string& name) { return parts.evictor->Forget(name); });
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
   parts.runner.Add(&parts.hosts->first_peer_writer());
@@ -234,35 +242,71 @@ std::string ViewDigest(const Node& node) {
   return absl::StrCat(node.View()->set_hash.low, " ", versions);
 }
 
-void TickServices(AgentParts& parts) {
-  parts.callbacks.Tick();
-  if (parts.env->IsResponsive()) parts.eviction_guard->Update();
-  parts.runner.Tick();
-}
-
 }  // namespace
 
 AgentParts::AgentParts() = default;
 
+AgentParts::AgentParts(AgentRuntime runtime)
+    : env(runtime.env),
+      runner(*runtime.runner),
+      key_scheduler(*runtime.key_scheduler),
+      database(std::move(runtime.database)) {}
+
+absl::StatusOr<FirstContacts> AgentParts::Open(bool accept_rollback) {
+  SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, OpenStorage(accept_rollback, *this));
+  MakeAdmissions(*this);
+  document = std::make_unique<DocumentFile>(config.node.state_dir);
+  return contacts;
+}
+
+absl::Status AgentParts::Connect() {
+  MakeServices(std::move(peers), *this);
+  SOTTO_RETURN_IF_ERROR(tls->Begin(env));
+  queries->Register(KnownHosts::kTopic, [this](const std::string& from, const std::string& body) {
+    std::string answer = hosts->Answer(from, body);
+    runner.Wake(hosts.get());
+    return answer;
+  });
+  started_ns = env->Now().nanos();
+  return absl::OkStatus();
+}
+
+void AgentParts::Begin() {
+  queries->RegisterDiskWork(std::string(kRevokeTokensTopic),
+                            [this](const std::string&, const std::string& body) {
+                              return AnswerTokenRevocation(*env, *tokens, body);
+                            });
+  eviction_guard->ReconcileTokens();
+  issuers->Begin(queries.get());
+}
+
+void AgentParts::OnView(const NodeView& view) {
+  if (hosts->NoteFirstPeer(view)) runner.Wake(&hosts->first_peer_writer());
+  eviction_guard->OnView(view);
+  runner.Wake(hosts.get());
+}
+
+void AgentParts::Tick() {
+  if (env->IsResponsive()) eviction_guard->Update();
+  runner.Tick();
+}
+
 absl::Status AgentParts::Start(const AgentHost& host,
                                const std::function<void(NodeOptions&)>& configure_node,
                                EventFeed::Consumers consumers) {
-  std::unique_ptr<PeerBook> peers;
-  SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, OpenStorage(host.accept_rollback, *this, peers));
-  MakeJoinServer(*this);
+  SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, Open(host.accept_rollback));
+  join_server = std::make_shared<JoinServer>(admissions.get(), log);
   SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
-  MakeServices(std::move(peers), *this);
-  SOTTO_RETURN_IF_ERROR(tls->Begin(env.get()));
-  ticker = std::make_unique<Ticker>(timers, kAgentTickInterval, [this] { TickServices(*this); });
+  SOTTO_RETURN_IF_ERROR(Connect());
+  ticker = std::make_unique<Ticker>(timers, kTickInterval, [this] {
+    callbacks.Tick();
+    Tick();
+  });
 
   consumers.log = log;
-  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
-    if (hosts->NoteFirstPeer(*view)) runner.Wake(&hosts->first_peer_writer());
-    eviction_guard->OnView(*view);
-    runner.Wake(hosts.get());
-  };
+  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) { OnView(*view); };
   consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
                                                                     const NodeView& view) {
     if (IsUrgent(event)) ticker->TickSoon();
@@ -272,26 +316,15 @@ absl::Status AgentParts::Start(const AgentHost& host,
     if (next && reported) next(*reported, view);
   };
   events = std::make_unique<EventFeed>(timers, node.get(), std::move(consumers));
-  started_ns = SteadyNanos();
   events->Subscribe();
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });
-  queries->Register(KnownHosts::kTopic, [this](const std::string& from, const std::string& body) {
-    std::string answer = hosts->Answer(from, body);
-    runner.Wake(hosts.get());
-    return answer;
-  });
   protocol_loop->Release();
   leases->Begin();
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
   join_server->Begin();
-  queries->RegisterDiskWork(std::string(kRevokeTokensTopic),
-                            [this](const std::string&, const std::string& body) {
-                              return AnswerTokenRevocation(*env, *tokens, body);
-                            });
-  eviction_guard->ReconcileTokens();
-  issuers->Begin(queries.get());
+  Begin();
   if (timer_loop) timer_loop->Release();
   return absl::OkStatus();
 }
@@ -307,9 +340,9 @@ AgentParts::~AgentParts() {
     is_stopping = true;
   }
   join_server->Stop();
-  env->Stop();
+  node_env.Stop();
   queries->Clear();
-  runner.Stop();
+  step_threads.Stop();
   disk_queue.Step();
   hosts->Store();
   eviction_guard->Update();

@@ -31,13 +31,15 @@
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
 #include "cmd/agent/hosts/ephemeral_reaper.h"
+#include "cmd/agent/hosts/first_contacts.h"
 #include "cmd/agent/hosts/known_hosts.h"
-#include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/keys/key_operations.h"
+#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/agent/reconciler.h"
 #include "cmd/agent/state_loss.h"
 #include "gossip/node.h"
+#include "store/files/kek_source.h"
 #include "store/files/node_state.h"
 
 namespace sotto {
@@ -45,8 +47,18 @@ namespace sotto {
 class PausedLoop;
 class Ticker;
 
+// What the simulator supplies in place of the node, the threads and the database connection.
+struct AgentRuntime {
+  AgentEnv* env = nullptr;
+  Scheduler* runner = nullptr;
+  KeyScheduler* key_scheduler = nullptr;
+  std::shared_ptr<Database> database;
+};
+
 struct AgentParts {
   AgentParts();
+  // Do not call Start then. `node`, `leases`, `events` and `join_server` stay null.
+  explicit AgentParts(AgentRuntime runtime);
   // Locks the state directory, reads the keys, raises the boot number and starts everything.
   // `config` and `log` must be set. The feed's `on_view` and `log` are filled in here.
   absl::Status Start(const AgentHost& host, const std::function<void(NodeOptions&)>& configure_node,
@@ -54,8 +66,18 @@ struct AgentParts {
   // Stops the parts that the node and other parts call into.
   ~AgentParts();
 
+  // The phases of Start that need no socket or thread, in their order. The simulator calls them.
+  absl::StatusOr<FirstContacts> Open(bool accept_rollback);  // before the node exists
+  absl::Status Connect();                                    // before the node runs
+  void Begin();
+
+  // The node's news, and the timer.
+  static constexpr std::chrono::seconds kTickInterval{5};
+  void OnView(const NodeView& view);
+  void Tick();
+
   // The one list of the cluster's hosts. `hosts` keeps it up to date.
-  Roster& roster() const { return keys->keeper()->reconciler().context().roster; }
+  Roster& roster() const { return *host_roster; }
 
   AgentAdmin admin{this};
   AgentConfig config;  // as started
@@ -73,13 +95,21 @@ struct AgentParts {
   bool is_stopping = false;
 
   // The node uses these.
-  std::unique_ptr<NodeEnv> env;
-  ReconcilerRunner runner;
+  NodeEnv node_env{nullptr, [this](const LogRecord& record) { log(record); }};
+  ReconcilerRunner step_threads;
+  KeyThread key_thread{&node_env};
+  AgentEnv* const env = &node_env;
+  Scheduler& runner = step_threads;
+  KeyScheduler& key_scheduler = key_thread;
   DiskQueue disk_queue{&runner};
   std::shared_ptr<NodeState> state;
   std::list<RecoverableFile> checked_files;
   std::unique_ptr<DocumentFile> document;
-  std::unique_ptr<KeyService> keys;
+  std::unique_ptr<PeerBook> peers;  // `hosts` takes it
+  std::unique_ptr<Roster> host_roster;
+  std::shared_ptr<Database> database;
+  KekLoader kek_loader;
+  std::shared_ptr<KeyReconciler> keys;
   std::unique_ptr<TlsIdentity> tls;
   std::unique_ptr<TokenDesk> tokens;
   std::unique_ptr<EvictionGuard> eviction_guard;

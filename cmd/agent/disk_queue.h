@@ -15,7 +15,7 @@ namespace sotto {
 
 class DiskQueue final : public Reconciler {
  public:
-  explicit DiskQueue(ReconcilerRunner* runner) : runner_(*runner) { runner_.Add(this); }
+  explicit DiskQueue(Scheduler* runner) : runner_(*runner) { runner_.Add(this); }
 
   // For NodeOptions::post_disk_work. The node limits the length of the queue.
   void Post(std::function<void()> work);
@@ -24,7 +24,7 @@ class DiskQueue final : public Reconciler {
   bool Step() override;
 
  private:
-  ReconcilerRunner& runner_;
+  Scheduler& runner_;
   Mutex mutex_;
   std::vector<std::function<void()>> queue_ ABSL_GUARDED_BY(mutex_);
 };

@@ -10,8 +10,10 @@
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
 #include "cmd/agent/keys/key_startup.h"
+#include "cmd/agent/keys/standalone_keys.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/node_state.h"
@@ -81,14 +83,15 @@ KeyStartup KeyStartupOf(const NodeFiles& files, const std::string& cluster, cons
 }
 
 // The message of an error begins with "kek", "store" or "state".
-absl::StatusOr<std::shared_ptr<KeyKeeper>> OpenKeyKeeper(const KeyStartup& start) {
+absl::StatusOr<std::shared_ptr<StandaloneKeys>> OpenStandaloneKeys(const KeyStartup& start) {
   const absl::StatusOr<KekRingRef> keks = KekLoader().Load(KekSettingsOf(start.config));
   if (!keks.ok()) return WithContext(keks.status(), "kek");
   const absl::StatusOr<FirstKeys> keys = ReadFirstKeys(start, *keks);
   if (!keys.ok()) return WithContext(keys.status(), "store");
-  const absl::Status stored = RecordStart(*keys->agent, start.state.get());
+  const absl::Status stored = RecordStart(*keys->keyring, start.state.get());
   if (!stored.ok()) return WithContext(stored, "state");
-  return MakeKeyKeeper(start, *keys, /*cache=*/nullptr);
+  return std::make_shared<StandaloneKeys>(KeyOptionsOf(start, *keys),
+                                          RosterOptionsOf(start.config, {}, UnixMillis));
 }
 
 // The pair that took the place of the one in the files, if any, and who sees to the next.
@@ -127,16 +130,16 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
       NodeState::Open(StateFolderIn(files.state), cluster, name);
   if (!opened.ok()) return WithContext(opened.status(), "state");
   const std::shared_ptr<NodeState> state = *std::move(opened);
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyKeeper> keeper,
-                         OpenKeyKeeper(KeyStartupOf(files, cluster, name, state)));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<StandaloneKeys> standalone,
+                         OpenStandaloneKeys(KeyStartupOf(files, cluster, name, state)));
 
   options->certificates = Renew(cluster, name, state->folder(), options->log, &tls);
   options->cluster = cluster;
   options->name = name;
   options->tls = std::move(tls);
-  options->keys = keeper->agent().ring().Keys();
-  options->courier = keeper->courier();
-  options->boot_number = state->boot_number();  // OpenKeyKeeper has raised it
+  options->keys = standalone->keys.context().keyring->ring().Keys();
+  options->courier = standalone->courier();
+  options->boot_number = state->boot_number();  // OpenStandaloneKeys has raised it
   options->persist_boot = [state](uint32_t boot) { return state->RaiseTo(boot); };
   return absl::OkStatus();
 }

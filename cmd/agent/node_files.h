@@ -44,7 +44,7 @@ struct NodeFiles {
 // gone, so one folder never serves two nodes at a time. After an error the options are as they
 // were.
 //   Codes of ReadPlainFile and ReadSecretFile, of the certificate (CERT_UNREADABLE,
-//   CERT_NO_IDENTITY), of KekLoader, KeyAgent, LoadClusterKey and NodeState; the message begins
+//   CERT_NO_IDENTITY), of KekLoader, LocalKeyring, LoadClusterKey and NodeState; the message begins
 //   with the field.
 absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options);
 

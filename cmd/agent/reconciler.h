@@ -27,17 +27,27 @@ class Reconciler {
   virtual bool Step() = 0;
 };
 
-class ReconcilerRunner {
+// Decides when steps run. The simulator implements it in virtual time.
+class Scheduler {
  public:
+  virtual ~Scheduler() = default;
+
   // At least `pause` passes between two steps. Add all reconcilers before the first Tick or Wake.
-  void Add(Reconciler* reconciler, std::chrono::milliseconds pause = {});
+  virtual void Add(Reconciler* reconciler, std::chrono::milliseconds pause = {}) = 0;
   // Starts a step of each reconciler that is due.
-  void Tick();
+  virtual void Tick() = 0;
   // Starts a step now, or after the one that is running. It never blocks.
-  void Wake(Reconciler* reconciler);
+  virtual void Wake(Reconciler* reconciler) = 0;
+};
+
+class ReconcilerRunner final : public Scheduler {
+ public:
+  void Add(Reconciler* reconciler, std::chrono::milliseconds pause = {}) override;
+  void Tick() override;
+  void Wake(Reconciler* reconciler) override;
   // Waits for the running steps, and starts no more.
   void Stop();
-  ~ReconcilerRunner() { Stop(); }
+  ~ReconcilerRunner() override { Stop(); }
 
  private:
   static constexpr size_t kStepsAtOnceMax = 16;  // more than there are reconcilers

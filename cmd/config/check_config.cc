@@ -318,7 +318,7 @@ class Checker {
     absl::Status status = EnsureSchema(*database, deadline);
     KeyPolicy policy = KeyPolicyOf(config_, keks_);
     policy.generation_seen = memory_.key_generation;
-    KeyAgent agent({config_.node.cluster, config_.node.name, policy, memory_.removed_keys}, {});
+    LocalKeyring agent({config_.node.cluster, config_.node.name, policy, memory_.removed_keys}, {});
     if (status.ok()) {
       KeyTable table(database, config_.node.cluster);
       status = agent.Look(table).status;

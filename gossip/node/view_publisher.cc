@@ -19,6 +19,15 @@ constexpr int64_t kFlushFreeMembers = 32;
 constexpr Duration kFlushDelayPerMember = Duration::Micros(400);
 constexpr Duration kFlushDelayMax = Duration::Millis(200);
 
+// A starting node has no Alive statement until it announces itself.
+void AddOwnAddresses(NodeView* view) {
+  const auto self = std::ranges::find_if(view->members, &MemberInfo::is_self);
+  if (self == view->members.end() || !self->claims->addresses.empty()) return;
+  auto claims = std::make_shared<AliveClaims>(*self->claims);
+  claims->addresses = view->advertised;
+  self->claims = std::move(claims);
+}
+
 }  // namespace
 
 struct ViewPublisher::Timer : boost::asio::steady_timer {
@@ -65,6 +74,7 @@ void ViewPublisher::Publish() {
   view->views_agree = agreement.agree;
   view->views_known = agreement.known;
   describe_(view.get());
+  AddOwnAddresses(view.get());
   is_outdated_ = false;
   const std::lock_guard lock(view_mutex_);
   view_ = std::move(view);

@@ -130,6 +130,21 @@ class EmbeddedAgent : public DaemonTest {
   std::unique_ptr<Agent> agent_;
 };
 
+TEST_F(EmbeddedAgent, ListsADeadMemberAfterARestart) {
+  SOTTO_ASSERT_OK(Restart(Invite()));
+  ASSERT_TRUE(BecomesMember()) << Views();
+  const auto dead = [&] {
+    return std::ranges::count(agent_->Members(), MemberState::kDead, &MemberInfo::state);
+  };
+  lab_->Kill(1);
+  ASSERT_TRUE(Eventually([&] { return dead() == 1; }, Seconds(60)));
+  SOTTO_ASSERT_OK(Restart(""));
+  EXPECT_EQ(dead(), 1);
+  for (const MemberInfo& member : agent_->Members()) {
+    EXPECT_FALSE(member.claims->addresses.empty()) << member.name;
+  }
+}
+
 TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   const std::string token = Invite();
   SOTTO_ASSERT_OK(Restart(token));

@@ -22,12 +22,12 @@ void CheckLedger(std::string_view bytes) {
   NodeKeys ring;
   ring.keys.push_back({key, KeyState::kActive});
   ring.sealing = key->id();
-  KeyAgent agent({"edge", "n1"}, ring);
+  LocalKeyring agent({"edge", "n1"}, ring);
   KeyLedger ledger(&agent, nullptr);
   SOTTO_CHECK(!ledger.MergeLabels(bytes, kNowMs));
   ledger.Merge(bytes, kNowMs);
   ledger.Merge(ledger.Export(0, kNowMs), kNowMs);
-  ledger.ApplyToAgent();
+  ledger.ApplyToKeyring();
   SOTTO_CHECK(agent.ring().Find(key->id()) != nullptr);
 }
 

@@ -164,11 +164,11 @@ TEST(ServerConformance, AHostIsAdmittedOnlyIfItCanReadTheCurrentKey) {
   SOTTO_ASSERT_OK(EnsureSchema(*base, steady_clock::now() + seconds(60)));
   SOTTO_ASSERT_OK(LoadOrCreateClusterKey(*OpenTable(database), "edge", {.may_create = true}));
   SOTTO_ASSERT_OK(table.Adopt({}, "gw-1"));
-  KeyAgent agent({"edge", "gw-1"}, {});
+  LocalKeyring agent({"edge", "gw-1"}, {});
   SOTTO_ASSERT_OK(agent.Look(table).status);
   AgentConfig config;
   config.store.url = "postgres://db.invalid/app";  // only parsed
-  const auto admit = [&] { return GiftOf(config, agent, *base).status(); };
+  const auto admit = [&] { return CollectJoinSecrets(config, agent, *base).status(); };
   SOTTO_ASSERT_OK(table.Prepare({}, {.actor = "test"}));
   SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
   SOTTO_EXPECT_OK(admit());  // the table may be ahead of the issuer

@@ -52,7 +52,7 @@ RotationLab::RotationLab(RotationOptions options) : options_(std::move(options))
 }
 
 RotationLab::~RotationLab() {
-  for (const auto& keeper : keepers_) keeper->Stop();
+  for (const auto& keeper : keepers_) keeper->thread.Stop();
   lab_ = nullptr;
   keepers_.clear();
   std::error_code ignored;
@@ -96,27 +96,25 @@ absl::Status RotationLab::Adjust(size_t index, NodeOptions& options) {
   const auto database = std::make_shared<Database>(
       MakeSwitchedDriver(MakeSqliteDriver(FileOf(index), std::nullopt, ""), away_.back()),
       std::chrono::seconds(5), false);
-  KeyAgent::Options agent_options;
+  LocalKeyring::Options agent_options;
   agent_options.cluster = kLabCluster;
   agent_options.node = ClusterLab::NameOf(index);
   agent_options.policy = policy_;
-  const auto agent = std::make_shared<KeyAgent>(std::move(agent_options), NodeKeys());
+  const auto agent = std::make_shared<LocalKeyring>(std::move(agent_options), NodeKeys());
   KeyTable table(database, kLabCluster);
   SOTTO_RETURN_IF_ERROR(agent->Look(table).status);
-  KeyKeeper::Options keeper;
+  KeyOptions keeper;
   keeper.cluster = kLabCluster;
   keeper.node = ClusterLab::NameOf(index);
   keeper.rotation = {0, kRetireAfterMs};
-  keeper.log = [log = options_.cluster.log, name = keeper.node](LogRecord record) {
-    record.fields.insert(record.fields.begin(), {"node", name});
-    if (log) log(std::move(record));
-  };
+  keeper.database = database;
+  keeper.keyring = agent;
   if (options_.own_stores) {
     keeper.sharing.one_machine = true;
     keeper.sharing.state_dir = absl::StrCat(folder_, "/", index);
     std::filesystem::create_directory(keeper.sharing.state_dir, error);
   }
-  keepers_.push_back(std::make_shared<KeyKeeper>(std::move(keeper), database, agent));
+  keepers_.push_back(std::make_shared<StandaloneKeys>(std::move(keeper), Roster::Options()));
   options.keys = agent->ring().Keys();
   options.courier = keepers_.back()->courier();
   return absl::OkStatus();
@@ -143,7 +141,8 @@ absl::Status RotationLab::Start() {
   lab_->Go();
   SOTTO_RETURN_IF_ERROR(Await("join", [this] { return AllCount(n()); }));
   if (options_.own_stores) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
+                         keepers_[0]->keys.context().Table());
   SOTTO_RETURN_IF_ERROR(Await("all in the table", [&] { return AllHold(*table, 1); }));
   const size_t end = n() - (options_.cut ? 1 : 0);
   for (size_t i = end - options_.without_database; i < end; ++i) *away_[i] = true;
@@ -162,8 +161,8 @@ absl::StatusOr<double> RotationLab::Rotate() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawKey());
   ++rotations_;
   if (options_.own_stores) return RotateApart(number, key);
-  KeyKeeper& keeper = *keepers_[0];
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper.Table());
+  KeyReconciler& keys = keepers_[0]->keys;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows before, table->Read());
   if (before.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const uint64_t old = before.active()->generation;
@@ -175,12 +174,12 @@ absl::StatusOr<double> RotationLab::Rotate() {
   Clock::time_point asked = begun - kAskAgain;
   const auto ask = [&](uint64_t generation) {
     if (Clock::now() - asked < kAskAgain) return;
-    keeper.Wake(KeyWake::kNow);
+    keys.context().Wake(KeyWake::kNow);
     const absl::StatusOr<KeyRows> rows = table->Read();
     if (!rows.ok()) return;
-    KeyQuery query = keeper.reconciler().survey().QueryFor(*rows);
+    KeyQuery query = keys.survey().QueryFor(*rows);
     query.generation = generation;
-    keeper.AskAndWait(query, std::chrono::steady_clock::now() + std::chrono::seconds(12));
+    keys.survey().Await(keys.survey().Ask(query), keys.context().env.Now() + Duration::Seconds(12));
     asked = Clock::now();
   };
   const absl::Status spread = Await(number + ", spreading", [&] {
@@ -193,7 +192,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
     if (Counts(i)) params.must_hold.push_back(ClusterLab::NameOf(i));
   }
   SOTTO_RETURN_IF_ERROR(table->Activate(policy_, params));
-  keeper.reconciler().survey().NoteActivated(next.id);
+  keys.survey().NoteActivated(next.id);
   SOTTO_RETURN_IF_ERROR(Await(number + ", sealing", [&] {
     ask(next.generation);
     return AllSeal(next.id) && NobodyNeeds(*table, old);
@@ -213,12 +212,11 @@ absl::StatusOr<double> RotationLab::Rotate() {
 
 absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
                                                 const ClusterKeyRef& key) {
-  KeyKeeper& keeper = *keepers_[0];
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keeper.Table());
-  KeyReconciler& keys = keeper.reconciler();
+  KeyReconciler& keys = keepers_[0]->keys;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   SOTTO_RETURN_IF_ERROR(Await(number + ", knowing all", [&] {
-    return keys.CheckReach(rows).ok() && keys.context().is_apart;
+    return keys.CheckReach(rows).ok() && keys.context().has_separate_stores;
   }));
   // As `sotto keys rotate`: the daemons do every step after this one.
   const Clock::time_point begun = Clock::now();
@@ -255,7 +253,7 @@ std::string RotationLab::OnRecord(KeyTable& table) const {
     absl::StrAppend(&out, " ", row.name, " ", row.held.value_or(0), " ", row.sealing.value_or(0),
                     " ", row.trouble, ";");
   }
-  const std::map<std::string, KeyAnswer> answers = keepers_[0]->reconciler().survey().Answers();
+  const std::map<std::string, KeyAnswer> answers = keepers_[0]->keys.survey().Answers();
   for (const auto& [name, answer] : answers) {
     absl::StrAppend(&out, " ", name, " said ", answer.claim.held, ";");
   }
@@ -295,7 +293,8 @@ absl::Status RotationLab::Cut() {
 }
 
 absl::StatusOr<double> RotationLab::Heal() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
+                         keepers_[0]->keys.context().Table());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   if (rows.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const KeyId active = rows.active()->id;

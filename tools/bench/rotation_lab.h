@@ -17,7 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/agent/keys/scheduling/key_thread.h"
+#include "cmd/agent/keys/standalone_keys.h"
 #include "gossip/node.h"
 #include "store/cluster_key.h"
 #include "tools/bench/cluster_lab.h"
@@ -80,7 +80,7 @@ class RotationLab {
   std::string folder_;
   KeyPolicy policy_;
   std::vector<SqlSwitch> away_;
-  std::vector<std::shared_ptr<KeyKeeper>> keepers_;
+  std::vector<std::shared_ptr<StandaloneKeys>> keepers_;
   std::unique_ptr<ClusterLab> lab_;
   size_t rotations_ = 0;
   bool is_cut_ = false;

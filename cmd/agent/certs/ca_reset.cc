@@ -9,7 +9,6 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/status_macros.h"
-#include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -67,16 +66,6 @@ absl::Status CaReset::Finish() {
   if (!are_secrets_replaced_) SOTTO_RETURN_IF_ERROR(parts_.replace_secrets());
   are_secrets_replaced_ = true;
   return staged_.Install();
-}
-
-absl::Status ResetClusterKey(KeyKeeper& keys, const std::string& cluster) {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.Table());
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(cluster, 1));
-  KeyContext& context = keys.reconciler().context();
-  // The evictions in the table were signed by the former CA.
-  KeyTable attached = context.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(context.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
-  return keys.DestroyOlderKeys();
 }
 
 }  // namespace sotto

@@ -12,19 +12,15 @@
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/certs/staged_ca.h"
-#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "crypto/pki/authority.h"
 
 namespace sotto {
-
-// Replaces the cluster key at once, and destroys all older keys.
-absl::Status ResetClusterKey(KeyKeeper& keys, const std::string& cluster);
 
 class CaReset {
  public:
   struct Parts {
     AgentConfig config;
-    // Revokes all join tokens, and calls ResetClusterKey.
+    // Revokes all join tokens, and calls KeyReconciler::ResetKey.
     std::function<absl::Status()> replace_secrets;
     // Makes the node read its certificates from the disk again.
     std::function<absl::Status()> reload_tls;

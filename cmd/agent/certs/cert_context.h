@@ -25,7 +25,7 @@ struct CertContext {
 
   std::string cluster, name, state_dir;
   AgentEnv* env = nullptr;
-  std::function<void(Reconciler*)> wake;  // ReconcilerRunner::Wake
+  std::function<void(Reconciler*)> wake;  // Scheduler::Wake
   std::function<bool()> is_evicted;
 };
 

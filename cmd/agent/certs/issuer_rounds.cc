@@ -166,7 +166,7 @@ void IssuerRounds::SignEvictionsAgain(const Issuer& issuer) {
   if (lines.empty()) return;
   QueryParams query = RoundQuery(kEvictedQueryName, std::move(lines));
   query.timeout = ExtendedTimeout(*env_.View(), query);
-  env_.Tell(std::move(query)).IgnoreError();  // the next round repeats it
+  env_.Tell(query).IgnoreError();  // the next round repeats it
 }
 
 absl::Status IssuerRounds::Renew(const Issuer& issuer, const Renewal& renewal) {
@@ -188,7 +188,7 @@ absl::Status IssuerRounds::Renew(const Issuer& issuer, const Renewal& renewal) {
   }
   QueryParams query = RoundQuery(kCertificateQueryName, certificate->der());
   query.filter.names = {member};
-  return env_.Tell(std::move(query));
+  return env_.Tell(query);
 }
 
 }  // namespace sotto

@@ -68,7 +68,7 @@ absl::Status PublishLines(AgentEnv& env, const std::string& lines) {
   query.timeout = ExtendedTimeout(*env.View(), query);
   query.acks = false;
   // If the query cannot be sent, a TLS connection carries the record.
-  if (!env.Tell(std::move(query)).ok()) env.SyncSoon();
+  if (!env.Tell(query).ok()) env.SyncSoon({});
   return absl::OkStatus();
 }
 

@@ -186,7 +186,7 @@ absl::Status TokenDesk::Reconcile() {
     lines += issuer->SignEntry(trust->cluster(), entry).value_or("");
   }
   // The connection carries the record.
-  if (!lines.empty() && env_.MergeRecord(lines).ok()) env_.SyncSoon();
+  if (!lines.empty() && env_.MergeRecord(lines).ok()) env_.SyncSoon({});
   return absl::OkStatus();
 }
 

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/keys/key_host.h"
+#include "cmd/agent/keys/key_context.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
@@ -80,7 +80,7 @@ absl::Status EvictionGuard::CheckMayUseDatabase() const {
   return DatabaseRefusal();
 }
 
-void EvictionGuard::GuardDatabase(KeyHost* keys) {
+void EvictionGuard::GuardDatabase(KeyContext* keys) {
   const MutexLock lock(mutex_);
   keys_ = keys;
   if (!DatabaseRefusal().ok()) ApplyToDatabase();
@@ -88,9 +88,9 @@ void EvictionGuard::GuardDatabase(KeyHost* keys) {
 
 void EvictionGuard::ApplyToDatabase() {
   if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
-    keys_->database()->Resume();
+    keys_->database->Resume();
   } else {
-    keys_->database()->Suspend(std::move(refusal));
+    keys_->database->Suspend(std::move(refusal));
   }
   keys_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
 }

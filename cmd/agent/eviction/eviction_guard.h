@@ -22,7 +22,7 @@
 
 namespace sotto {
 
-class KeyHost;
+struct KeyContext;
 
 class EvictionGuard final : public Reconciler {
  public:
@@ -34,7 +34,7 @@ class EvictionGuard final : public Reconciler {
   // because the node needs the current key before a member can accept it again.
   absl::Status CheckMayUseDatabase() const;
   // Suspends the database whenever that check fails. Call it before the node starts.
-  void GuardDatabase(KeyHost* keys);
+  void GuardDatabase(KeyContext* keys);
 
   // Decides now whether this node is evicted. Call it every few seconds, even while a step hangs.
   void Update();
@@ -72,7 +72,7 @@ class EvictionGuard final : public Reconciler {
 
   mutable Mutex mutex_;  // never held while something blocks
   SelfEviction self_ ABSL_GUARDED_BY(mutex_);
-  KeyHost* keys_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  KeyContext* keys_ ABSL_GUARDED_BY(mutex_) = nullptr;
   absl::Status store_status_ ABSL_GUARDED_BY(mutex_);
   absl::Status token_status_ ABSL_GUARDED_BY(mutex_);
   std::string reconciled_inputs_ ABSL_GUARDED_BY(mutex_);  // at the last success

@@ -48,7 +48,7 @@ bool SharesStore(KeyContext& keys, const std::string& name) {
   // A missing row proves nothing on a remote server: `forget` or the host itself can delete it.
   if (!keys.options.sharing.one_machine) return true;
   if (keys.sharing.IsApart(name)) return false;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.host.Table();
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.Table();
   const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
   return !rows.ok() || rows->FindMember(name) != nullptr;
 }
@@ -86,7 +86,7 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   } else {
     SOTTO_ASSIGN_OR_RETURN(lines,
                            issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
-                                        keys.host.AdmittedMsOf(order.name),
+                                        env.AdmittedMsOf(order.name),
                                         env.UnixMs() + UnseenAdmissionMarginMs(env, order.name)));
     removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
   }
@@ -126,8 +126,7 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std:
   }
   if (!lines.ends_with('\n')) lines += '\n';
   if (is_new) {
-    SOTTO_RETURN_IF_ERROR(
-        CheckLines(lines, order.name, *trust, keys.host.AdmittedMsOf(order.name)));
+    SOTTO_RETURN_IF_ERROR(CheckLines(lines, order.name, *trust, env.AdmittedMsOf(order.name)));
   }
   return lines;
 }
@@ -146,7 +145,7 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
     const bool is_live = IsLiving(member.state) && member.name != order.name;
     if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
   }
-  keys.UpdateRoster(*view);
+  UpdateRoster(env, *view, &keys.roster);
   outcome.down = keys.Down(KeyRows());
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
@@ -156,14 +155,24 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
   return outcome;
 }
 
+// Returns whether the roster or the database knew the host.
+absl::StatusOr<bool> ForgetStored(const Evictor::Parts& parts, const std::string& name) {
+  const bool was_listed = parts.roster.Forget(name);
+  const absl::Status saved = parts.roster.Save();
+  const absl::StatusOr<bool> had_row = parts.keys.Forget(name);
+  SOTTO_RETURN_IF_ERROR(saved);
+  SOTTO_RETURN_IF_ERROR(had_row.status());
+  return *had_row || was_listed;
+}
+
 }  // namespace
 
 absl::Status Evictor::Forget(const std::string& name) {
-  const bool was_counted = parts_.keys.context().roster.Get().Knows(name);
+  const bool was_counted = parts_.roster.Get().Knows(name);
   const absl::Status status = env_.Forget(name);
   // A host that the member table lacks may still have a row that keeps a key in use.
   if (!status.ok() && ErrorCode(status) != codes::kMemberUnknown) return status;
-  const absl::StatusOr<bool> had_row = parts_.keys.Forget(name);
+  const absl::StatusOr<bool> had_row = ForgetStored(parts_, name);
   const bool was_awaited = parts_.stop_awaiting(name);
   if (!status.ok() && !was_counted) {
     return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;

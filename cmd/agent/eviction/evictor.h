@@ -24,6 +24,7 @@ class Evictor {
  public:
   struct Parts {
     std::string state_dir;
+    Roster& roster;
     KeyReconciler& keys;
     KnownHosts& hosts;
     TokenDesk& tokens;

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
-#include "crypto/pki/certificate.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 
@@ -409,11 +409,7 @@ bool KnownHosts::FirstPeerWriter::Step() {
 void KnownHosts::Store() {
   const MutexLock storing(store_mutex_);
   const std::shared_ptr<const NodeView> view = env_.View();
-  const auto admitted_at = [this](const std::string& name) {
-    const CertificateRef certificate = env_.MemberCertificates()[name];
-    return certificate == nullptr ? 0 : AdmittedMs(*certificate);
-  };
-  roster_.Update(*view, admitted_at, env_.EphemeralDelays());
+  UpdateRoster(env_, *view, &roster_);
   ListDead();
   mutex_.lock();
   const std::shared_ptr<const NodeView> before_leave = std::exchange(view_at_leave_, nullptr);

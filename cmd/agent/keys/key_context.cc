@@ -8,59 +8,77 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
 
-Roster::Options WithClock(Roster::Options options, KeyHost* host) {
-  options.unix_ms = [host] { return host->UnixMs(); };
-  return options;
-}
+constexpr std::chrono::seconds kSchemaDeadline{5};
 
 }  // namespace
 
-void StatusLog::Report(KeyHost& host, std::string_view event, const absl::Status& status,
+absl::StatusOr<std::shared_ptr<KeyTable>> OpenKeyTable(std::shared_ptr<Database> database,
+                                                       const std::string& cluster,
+                                                       KeyTable::Clock clock) {
+  SOTTO_RETURN_IF_ERROR(
+      EnsureSchema(*database, std::chrono::steady_clock::now() + kSchemaDeadline));
+  return std::make_shared<KeyTable>(std::move(database), cluster, std::move(clock));
+}
+
+void StatusLog::Report(AgentEnv& env, std::string_view event, const absl::Status& status,
                        LogLevel level) {
   std::string code = ErrorCode(status);
   if (!status.ok() && code.empty()) code = codes::kInternal;
   if (code == std::exchange(code_, code) || status.ok()) return;
-  host.Log({level,
-            std::string(event),
-            {{"code", std::move(code)}, {"message", std::string(status.message())}}});
+  env.Log({level,
+           std::string(event),
+           {{"code", std::move(code)}, {"message", std::string(status.message())}}});
 }
 
-KeyContext::KeyContext(KeyOptions key_options, KeyHost* key_host,
-                       std::shared_ptr<KeyAgent> key_agent)
+KeyContext::KeyContext(KeyOptions key_options, AgentEnv* agent_env, Roster* hosts,
+                       KeyScheduler* key_scheduler)
     : options(std::move(key_options)),
-      host(*key_host),
-      agent(std::move(key_agent)),
-      ledger(agent.get(), options.state),
-      roster(WithClock(options.roster, key_host)),
+      env(*agent_env),
+      roster(*hosts),
+      scheduler(*key_scheduler),
+      ledger(keyring.get(), options.state),
       sharing(options.sharing) {
   ledger.NoteDamage(roster.damage());
   ledger.NoteDamage(sharing.damage());
-  const std::string& state_dir = options.roster.state_dir;
+  const std::string& state_dir = roster.options().state_dir;
   if (ledger.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
     ledger.NoteDamage(
         absl::DataLossError(StateDirectory(state_dir).PathOf(StateFile::kRoster) + " is missing"));
   }
   // From now on each of the files proves that the others existed. A step reports a failure.
   if (ledger.Save().ok()) roster.Save().IgnoreError();
-  store_away = options.from_cache;
-  is_apart = sharing.HasApart();
-  own_store = options.sharing.one_machine || is_apart;
+  is_store_down = options.from_cache;
+  has_separate_stores = sharing.HasApart();
+  own_store = options.sharing.one_machine || has_separate_stores;
 }
 
-void KeyContext::UpdateRoster(const NodeView& view) {
-  roster.Update(
-      view, [this](const std::string& name) { return host.AdmittedMsOf(name); },
-      host.EphemeralDelays());
+absl::StatusOr<std::shared_ptr<KeyTable>> KeyContext::Table() {
+  {
+    const std::lock_guard lock(mutex_);
+    if (table_ != nullptr) return table_;
+  }
+  absl::StatusOr<std::shared_ptr<KeyTable>> table =
+      OpenKeyTable(database, options.cluster, [this] { return env.UnixMs(); });
+  const std::lock_guard lock(mutex_);
+  if (table.ok()) table_ = *table;
+  return table;
+}
+
+bool KeyContext::IsJoining() const {
+  if (ledger.had_history()) return false;
+  const StoreSharing seen = sharing.Get();
+  return seen.has_contacts && !seen.reached;
 }
 
 absl::Status KeyContext::ObserveMembers(const KeyRows& rows, Roster::Census* census) {
-  const std::shared_ptr<const NodeView> view = host.View();
-  const int64_t now_ms = host.UnixMs();
-  UpdateRoster(*view);
+  const std::shared_ptr<const NodeView> view = env.View();
+  const int64_t now_ms = env.UnixMs();
+  UpdateRoster(env, *view, &roster);
   *census = roster.Get();
   NameCursor live(census->live);
   // Until a member is met, the names on disk are all that says that this store is not shared.
@@ -69,8 +87,8 @@ absl::Status KeyContext::ObserveMembers(const KeyRows& rows, Roster::Census* cen
     return census->has_met_member && !live.Contains(name) && !census->Knows(name);
   };
   absl::Status status = sharing.Note(*view, rows, now_ms, is_gone);
-  is_apart = sharing.HasApart();
-  own_store = options.sharing.one_machine || is_apart;
+  has_separate_stores = sharing.HasApart();
+  own_store = options.sharing.one_machine || has_separate_stores;
   status.Update(roster.Save());
   return status;
 }
@@ -123,30 +141,30 @@ bool KeyContext::SeesMajority() const {
 }
 
 void KeyContext::WarnIfRowShared(const KeyRows& rows) const {
-  if (CheckOwnTable(rows).ok() || agent->policy().keks != nullptr) return;
-  host.Log({LogLevel::kWarn,
-            "shared_row_changed",
-            {{"code", codes::kSystemsShared},
-             {"row", rows.row},
-             {"message", "the row has a new key. Restart any other program that reads it"}}});
+  if (CheckOwnTable(rows).ok() || keyring->policy().keks != nullptr) return;
+  env.Log({LogLevel::kWarn,
+           "shared_row_changed",
+           {{"code", codes::kSystemsShared},
+            {"row", rows.row},
+            {"message", "the row has a new key. Restart any other program that reads it"}}});
 }
 
 void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {
   const absl::StatusOr<KeyRows> rows = table.Read();
-  if (rows.ok() && rows->Find(id) == nullptr) agent->ForgetSecretOf(id);
+  if (rows.ok() && rows->Find(id) == nullptr) keyring->ForgetSecretOf(id);
 }
 
 absl::Status KeyContext::ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params) {
   params.has_own_row = ledger.has_own_row();
   params.before_row = [this](const ClusterKey& key) { return NoteMade(key); };
-  const absl::Status status = table.Replace(agent->policy(), params).status();
+  const absl::Status status = table.Replace(keyring->policy(), params).status();
   if (!status.ok()) ForgetUnstored(params.key->id(), table);
   return status;
 }
 
 absl::Status KeyContext::NoteMade(const ClusterKey& key) {
   ledger.LabelNew(key.id());
-  SOTTO_RETURN_IF_ERROR(agent->NoteMade(key));
+  SOTTO_RETURN_IF_ERROR(keyring->NoteMade(key));
   return ledger.Save();
 }
 

@@ -1,6 +1,7 @@
 // The state that the parts of key management share on one node.
 //
-// Threads: every member is safe on any thread. Ownership: the host is borrowed.
+// Threads: every member is safe on any thread. Ownership: the constructor's pointers are
+// borrowed.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_CONTEXT_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_CONTEXT_H_
 
@@ -8,23 +9,36 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/evicted_rows.h"
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/database/table_orders.h"
-#include "cmd/agent/keys/key_host.h"
 #include "cmd/agent/keys/keyring/key_cache_keeper.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "cmd/agent/keys/rotation/rotation_plan.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
 #include "store/files/node_state.h"
 
 namespace sotto {
+
+// How long a `_sotto/keys` query waits for answers.
+inline constexpr int64_t kKeyQueryTimeoutMs = 1'000;
+// How long a new host waits for a member to send the label of its first key.
+inline constexpr int64_t kFirstLabelWaitMs = 60'000;
+
+// Creates sotto's tables if they are missing and the role may do so, and returns the key table.
+absl::StatusOr<std::shared_ptr<KeyTable>> OpenKeyTable(std::shared_ptr<Database> database,
+                                                       const std::string& cluster,
+                                                       KeyTable::Clock clock = nullptr);
 
 struct KeyOptions {
   std::string cluster, node;
@@ -33,18 +47,18 @@ struct KeyOptions {
   uint64_t frames_max = 0;    // rotate after this node has encrypted this many frames; 0: never
   absl::Status table_status;  // the result of reading the table at the start
   bool from_cache = false;    // the node started with the keys of its cache
-  LogSink log;                // null: the node's
+  std::shared_ptr<Database> database;  // may be down
+  std::shared_ptr<LocalKeyring> keyring;
   std::shared_ptr<NodeState> state;
-  KeyCacheKeeper* cache = nullptr;  // borrowed; may be null
+  std::shared_ptr<KeyCacheKeeper> cache;  // may be null
   SharingWatch::Options sharing;
-  Roster::Options roster;
   bool may_create_tables = false;  // store.create
 };
 
 // Logs a status only when its code differs from the one before. One thread at a time.
 class StatusLog {
  public:
-  void Report(KeyHost& host, std::string_view event, const absl::Status& status, LogLevel level);
+  void Report(AgentEnv& env, std::string_view event, const absl::Status& status, LogLevel level);
   const std::string& code() const { return code_; }
 
  private:
@@ -52,9 +66,15 @@ class StatusLog {
 };
 
 struct KeyContext {
-  KeyContext(KeyOptions key_options, KeyHost* key_host, std::shared_ptr<KeyAgent> key_agent);
+  KeyContext(KeyOptions key_options, AgentEnv* agent_env, Roster* hosts,
+             KeyScheduler* key_scheduler);
 
-  void UpdateRoster(const NodeView& view);
+  void Wake(KeyWake wake) const { scheduler.Wake(wake); }
+  // Every step and command gets the key table here. SCHEMA_NOT_ALLOWED, DB_*. It may block.
+  absl::StatusOr<std::shared_ptr<KeyTable>> Table();
+
+  // Whether this is a new host that has not reached a member yet.
+  bool IsJoining() const;
   // Brings the roster and the sharing watch up to date, and stores them. STATE_UNWRITABLE.
   // `census` receives the roster's new census.
   absl::Status ObserveMembers(const KeyRows& rows, Roster::Census* census);
@@ -78,18 +98,24 @@ struct KeyContext {
   absl::Status ReplaceAtOnce(KeyTable& table, KeyTable::ReplaceParams params);
 
   const KeyOptions options;
-  KeyHost& host;
-  const std::shared_ptr<KeyAgent> agent;
+  AgentEnv& env;
+  Roster& roster;
+  KeyScheduler& scheduler;
+  const std::shared_ptr<Database> database = options.database;
+  const std::shared_ptr<LocalKeyring> keyring = options.keyring;
   KeyLedger ledger;
-  TableOrders orders{&host, agent.get(), &ledger};
+  TableOrders orders{&env, options.node, database.get(), keyring.get(), &ledger};
   EvictedRows evicted_rows{&ledger};
-  Roster roster;
   SharingWatch sharing;
 
-  std::atomic<bool> store_away{false};          // the last step could not read the table
-  std::atomic<bool> own_store{false};           // this store may belong to this host alone
-  std::atomic<bool> is_apart{false};            // a known member uses another store
-  std::atomic<bool> has_met_known_host{false};  // a host from before this start is live
+  std::atomic<bool> is_store_down{false};        // the last step could not read the table
+  std::atomic<bool> own_store{false};            // this store may belong to this host alone
+  std::atomic<bool> has_separate_stores{false};  // a known member uses another store
+  std::atomic<bool> has_met_known_host{false};   // a host from before this start is live
+
+ private:
+  std::mutex mutex_;                 // guards table_
+  std::shared_ptr<KeyTable> table_;  // null until the database has sotto's tables
 };
 
 }  // namespace sotto

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <map>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -13,7 +12,6 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
-#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -24,14 +22,12 @@
 namespace sotto {
 namespace {
 
-using Clock = std::chrono::steady_clock;
-
 // A progress display asks twice a second; the members are asked once.
-constexpr std::chrono::milliseconds kAskAgain{900};
+constexpr Duration kAskAgain = Duration::Millis(900);
 // How long one request waits for all its queries together. `sotto` gives a request 15 s.
-constexpr std::chrono::seconds kAnswersWithin{12};
+constexpr Duration kAnswersWithin = Duration::Seconds(12);
 constexpr std::chrono::seconds kProbeWithin{1};
-constexpr std::chrono::seconds kRowsWithin{3};
+constexpr Duration kRowsWithin = Duration::Seconds(3);
 // As long a refusal is told of in the status.
 constexpr int64_t kMismatchMs = 600'000;
 
@@ -41,13 +37,13 @@ std::string KekText(const std::string& value) {
 }
 
 // After a repair, the members that share the server need a moment to write their rows again.
-void AwaitMemberRows(KeyTable& table, KeySurvey& survey) {
+void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
   if (table.database().dialect() == SqlDialect::kSqlite) return;
-  const Clock::time_point end = Clock::now() + kRowsWithin;
-  while (Clock::now() < end) {
+  const Instant end = env.Now() + kRowsWithin;
+  while (env.Now() < end) {
     const absl::StatusOr<KeyRows> rows = table.Read();
     if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
-    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    if (!env.Sleep(std::chrono::milliseconds(100))) return;
   }
 }
 
@@ -64,29 +60,26 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
 
 }  // namespace
 
-KeyOperations::KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url)
-    : keeper_(keeper), keys_(keeper->reconciler()), node_(node), store_url_(std::move(store_url)) {}
-
-void KeyOperations::Ask(KeyTable* table, bool is_news, Clock::time_point deadline) {
+void KeyOperations::Ask(KeyTable* table, bool is_news, Instant deadline) {
   const std::lock_guard lock(ask_mutex_);
   const auto read = [table] {
     absl::StatusOr<KeyRows> rows = table == nullptr ? KeyRows() : table->Read();
     return rows.ok() ? *std::move(rows) : KeyRows();
   };
-  if (is_news) keeper_->Wake(KeyWake::kNow);
+  if (is_news) context_.Wake(KeyWake::kNow);
   const KeyRows rows = read();
   const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
   const std::pair table_state(active, rows.newest());
   // Answers from before a change of the table would show members as lagging.
   if (std::exchange(asked_about_, table_state) != table_state || is_news ||
-      Clock::now() - asked_ >= kAskAgain) {
+      env_.Now() - asked_ >= kAskAgain) {
     KeyQuery query = keys_.survey().QueryFor(rows);
     // A generation makes the members that share the table read it.
     if (is_news && query.generation == 0) query.generation = active;
-    keeper_->AskAndWait(query, deadline);
-    asked_ = Clock::now();
+    keys_.survey().Await(keys_.survey().Ask(query), deadline);
+    asked_ = env_.Now();
   } else {
-    keeper_->AwaitAnswers(deadline);
+    keys_.survey().Await(keys_.survey().AnyOpen(), deadline);
   }
   if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
 }
@@ -94,20 +87,20 @@ void KeyOperations::Ask(KeyTable* table, bool is_news, Clock::time_point deadlin
 // ---- what there is ------------------------------------------------------------------------------
 
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  const Instant deadline = env_.Now() + kAnswersWithin;
   KeyOverview out;
-  const std::shared_ptr<const NodeView> view = node_->View();
-  keys_.context().UpdateRoster(*view);
-  out.cluster = keeper_->agent().cluster();
-  out.store_url = store_url_;
+  const std::shared_ptr<const NodeView> view = env_.View();
+  UpdateRoster(env_, *view, &context_.roster);
+  out.cluster = context_.keyring->cluster();
+  out.store_url = context_.database->display_url();
   out.leader = view->leader;
-  out.retire_after_s = keys_.context().options.rotation.retire_after_ms / 1'000;
-  const KeyReport report = keeper_->Report();
+  out.retire_after_s = context_.options.rotation.retire_after_ms / 1'000;
+  const KeyReport report = keys_.Report();
   out.store = report.status;
   out.blocked = report.blocked;
 
-  const bool is_away = keys_.context().store_away && !report.status.ok();
-  if (is_away) keeper_->Wake(KeyWake::kHint);
+  const bool is_away = context_.is_store_down && !report.status.ok();
+  if (is_away) context_.Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
@@ -123,7 +116,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   } else if (rows.ok()) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
-    out.next_rotation_ms = NextRotationAt(*rows, keys_.context().options.rotation);
+    out.next_rotation_ms = NextRotationAt(*rows, context_.options.rotation);
     AddObstacles(*rows, report, &out);
   } else {
     out.store = rows.status();
@@ -137,10 +130,10 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
 
 void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
   out->unmet = keys_.FindUnmet(rows);
-  const KeyLedger& ledger = keys_.context().ledger;
+  const KeyLedger& ledger = context_.ledger;
   const KeyAnswers answers = keys_.survey().Answers();
-  const std::set<std::string> programs = keys_.context().sharing.Get().programs;
-  const std::shared_ptr<const NodeView> view = node_->View();
+  const std::set<std::string> programs = context_.sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = env_.View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state)) continue;
     const auto answer = answers.find(member.name);
@@ -181,8 +174,8 @@ void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
 }
 
 void KeyOperations::AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const {
-  const NodeKeys ring = keeper_->agent().ring();
-  const uint64_t sealed = node_->Stats().frames_sealed;
+  const NodeKeys ring = context_.keyring->ring();
+  const uint64_t sealed = env_.CountFrames().frames_sealed;
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
     if (row->state == KeyState::kRemoved && !removed) continue;
     KeyRowView view;
@@ -206,7 +199,7 @@ void KeyOperations::AddKeys(const KeyRows& rows, bool removed, KeyOverview* out)
 
 // Without the table: what this node has.
 void KeyOperations::AddHeldKeys(KeyOverview* out) const {
-  const NodeKeys ring = keeper_->agent().ring();
+  const NodeKeys ring = context_.keyring->ring();
   for (const NodeKey& held : ring.keys) {
     KeyRowView view;
     view.generation = held.key->generation();
@@ -217,7 +210,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
     view.kek = KekText(held.wrapped);
     view.algorithm = held.key->algorithm();
     view.held_here = true;
-    if (view.seals_here) view.frames_sealed = node_->Stats().frames_sealed;
+    if (view.seals_here) view.frames_sealed = env_.CountFrames().frames_sealed;
     out->keys.push_back(std::move(view));
   }
 }
@@ -234,9 +227,9 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
 }
 
 void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
-  const KeyClaim own = keys_.gossip().OwnClaim(node_->View()->sealing_key);
-  const Roster::Census census = keys_.context().roster.Get();
-  const int64_t now_ms = UnixMillis();
+  const KeyClaim own = keys_.gossip().OwnClaim(env_.View()->sealing_key);
+  const Roster::Census census = context_.roster.Get();
+  const int64_t now_ms = env_.UnixMs();
   std::map<std::string, KeyHolderView> holders;
   for (const KeyMember& row : rows.members) {
     KeyHolderView& holder = holders[row.name];
@@ -246,8 +239,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
     holder.seen_s_ago = std::max<double>(0, static_cast<double>(now_ms - row.last_seen_ms) / 1e3);
     holder.in_store = true;
   }
-  const NodeStats stats = node_->Stats();
-  const std::shared_ptr<const NodeView> view = node_->View();
+  const std::shared_ptr<const NodeView> view = env_.View();
   const KeyAnswers heard = Heard(*view);
   for (const MemberInfo& member : view->members) {
     const bool is_gone =
@@ -260,8 +252,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
     if (member.is_self) {
       claim = &own;
       holder.seen_s_ago = 0;
-      holder.key_drops = stats.drops[static_cast<size_t>(DropReason::kUnknownKey)] +
-                         stats.drops[static_cast<size_t>(DropReason::kBadTag)];
+      holder.key_drops = env_.CountFrames().key_drops;
       holder.answered = true;
     } else if (answer != heard.end()) {
       const int64_t age_ms = now_ms - answer->second.at_ms;
@@ -276,7 +267,7 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
-  for (const std::string& name : keys_.context().Down(rows)) holders[name];
+  for (const std::string& name : context_.Down(rows)) holders[name];
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
@@ -286,18 +277,19 @@ void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
 // ---- the steps ----------------------------------------------------------------------------------
 
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
-  const absl::Status status = keeper_->Report().status;
+  const absl::Status status = keys_.Report().status;
   if (ErrorCode(status) == codes::kEvicted) return status;
-  const bool was_away = keys_.context().store_away && IsRetryable(status, RetryWithin::kService);
-  if (was_away) keeper_->Wake(KeyWake::kNow);
-  if (was_away || keeper_->database()->dialect() != SqlDialect::kSqlite) {
+  const bool was_away = context_.is_store_down && IsRetryable(status, RetryWithin::kService);
+  if (was_away) context_.Wake(KeyWake::kNow);
+  if (was_away || context_.database->dialect() != SqlDialect::kSqlite) {
     // A short probe tells whether the server is down, without the usual retries.
     const absl::Status probe =
-        ReadSchemaVersion(*keeper_->database(), Clock::now() + kProbeWithin).status();
+        ReadSchemaVersion(*context_.database, std::chrono::steady_clock::now() + kProbeWithin)
+            .status();
     if (was_away && !probe.ok()) return status;
     if (IsServerDown(probe)) return probe;
   }
-  return keeper_->Table();
+  return context_.Table();
 }
 
 absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
@@ -307,8 +299,7 @@ absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
-                                                       KeyTable& table,
-                                                       Clock::time_point deadline) {
+                                                       KeyTable& table, Instant deadline) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
   PrepareOutcome out;
   out.generation = prepared.generation;
@@ -326,7 +317,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
   // The answers tell who cannot receive keys.
@@ -336,8 +327,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
-  const bool is_stale =
-      newest != nullptr && keys_.context().ledger.Verdict(newest->id) != KeyMark::kNone;
+  const bool is_stale = newest != nullptr && context_.ledger.Verdict(newest->id) != KeyMark::kNone;
   SOTTO_ASSIGN_OR_RETURN(
       const KeyTable::Prepared prepared,
       is_stale ? keys_.driver().Replace(*table, order.actor, order.skip)
@@ -346,8 +336,8 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
-  if (const absl::Status status = keeper_->Report().status; ErrorCode(status) == codes::kEvicted) {
+  const Instant deadline = env_.Now() + kAnswersWithin;
+  if (const absl::Status status = keys_.Report().status; ErrorCode(status) == codes::kEvicted) {
     return status;
   }
   if (order.leaked) {
@@ -384,12 +374,12 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
   ActivateOrder order = asked;
   // Two were made at once, each in a store of its own: the newer one is everybody's.
-  if (const KeyRow* next = rows.next(); next != nullptr && keys_.context().is_apart) {
+  if (const KeyRow* next = rows.next(); next != nullptr && context_.has_separate_stores) {
     order.generation = std::max(order.generation, next->generation);
   }
   std::vector<LivingMember> living = keys_.survey().Living(rows);
@@ -402,13 +392,13 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   params.generation = order.generation;
   params.actor = order.actor;
   params.retire_after_ms = order.retire_after_s ? *order.retire_after_s * 1'000
-                                                : keys_.context().options.rotation.retire_after_ms;
+                                                : context_.options.rotation.retire_after_ms;
   const KeyRow* row = rows.Find(order.generation);
   if (row != nullptr && row->state == KeyState::kPrepared) {
     SOTTO_RETURN_IF_ERROR(CheckUnsharedHold(rows, living, order, &params.must_hold));
   }
   params.without = order.skip;
-  SOTTO_RETURN_IF_ERROR(table->Activate(keeper_->agent().policy(), params));
+  SOTTO_RETURN_IF_ERROR(table->Activate(context_.keyring->policy(), params));
   if (row != nullptr) keys_.survey().NoteActivated(row->id);
   Ask(table.get(), /*is_news=*/true, deadline);
   return absl::OkStatus();
@@ -419,11 +409,11 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
 absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const {
   const KeyAnswers answers = keys_.survey().Answers();
   std::vector<std::string> needed;
-  std::vector<std::string> known = keys_.context().Down(rows);
+  std::vector<std::string> known = context_.Down(rows);
   for (LivingMember& member : keys_.survey().Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
   for (const std::string& name : known) {
-    const bool counts = name != keys_.context().options.node && rows.FindMember(name) == nullptr;
+    const bool counts = name != context_.options.node && rows.FindMember(name) == nullptr;
     if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
     const auto answer = answers.find(name);
     const KeyRow* sealing =
@@ -439,7 +429,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveO
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
-  const std::set<std::string> uncounted = keys_.context().Uncounted(rows);
+  const std::set<std::string> uncounted = context_.Uncounted(rows);
   rows.DropMembers(uncounted);
   const KeyRow* row = rows.Find(order.generation);
   const bool was_used = row != nullptr && row->activated_ms != 0;
@@ -451,12 +441,12 @@ absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order)
   // The schedule lets a host that was down trade this key for the new one. An operator ends that.
   keys_.survey().NoteRemoved(row->id);
   if (was_used || row->state == KeyState::kRetired) return keys_.cleanup().Destroy({row->id});
-  keeper_->agent().ForgetSecretOf(row->id);
+  context_.keyring->ForgetSecretOf(row->id);
   return absl::OkStatus();
 }
 
 absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_RETURN_IF_ERROR(table->Read().status());
   // A live member's row may be older than what it does.
@@ -481,14 +471,14 @@ absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) 
 // Members refuse this node for its key, and none takes it in: the store is not to be set to what is
 // held here.
 absl::Status KeyOperations::CheckNotSplit() const {
-  const std::shared_ptr<const NodeView> view = node_->View();
+  const std::shared_ptr<const NodeView> view = env_.View();
   const bool has_company = std::any_of(
       view->members.begin(), view->members.end(),
       [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
   if (has_company) return absl::OkStatus();
-  const std::vector<Refusal> refusals = node_->Refusals();
-  const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [](const Refusal& refusal) {
-    return refusal.code == codes::kKeyMismatch && UnixMillis() - refusal.unix_ms < kMismatchMs;
+  const std::vector<Refusal> refusals = env_.Refusals();
+  const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [&](const Refusal& refusal) {
+    return refusal.code == codes::kKeyMismatch && env_.UnixMs() - refusal.unix_ms < kMismatchMs;
   });
   if (last == refusals.rend()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMismatch, last->message);
@@ -496,7 +486,7 @@ absl::Status KeyOperations::CheckNotSplit() const {
 
 absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                                                                 const std::string& actor) {
-  const Clock::time_point deadline = Clock::now() + kAnswersWithin;
+  const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   bool repaired = false;
   const absl::Status not_split = CheckNotSplit();
@@ -506,7 +496,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
     if (!status.ok() && ErrorCode(status) != codes::kKeyState) return status;
     if (repaired) {
       Ask(table.get(), /*is_news=*/true, deadline);
-      AwaitMemberRows(*table, keys_.survey());
+      AwaitMemberRows(env_, *table, keys_.survey());
     }
   }
   // Whoever has another store says by the key's id what it holds.
@@ -523,19 +513,19 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                         : CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
                                      "the table ClusterKeys must have exactly one ACTIVE key"));
   add("the table is as new as this node's keys",
-      IsBehind(rows, keeper_->agent().generation_seen())
-          ? Rollback(rows, keeper_->agent().generation_seen())
+      IsBehind(rows, context_.keyring->generation_seen())
+          ? Rollback(rows, context_.keyring->generation_seen())
           : absl::OkStatus());
   for (const KeyRow& row : rows.keys) {
     if (row.state == KeyState::kRemoved) continue;
-    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), keeper_->agent().policy());
+    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), context_.keyring->policy());
     absl::Status status = key.ok() ? SelfTestKey(**key) : key.status();
     add(absl::StrCat("generation ", row.generation, " (", ToString(row.id),
                      ") passes an encryption test"),
         std::move(status));
   }
   add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
-      CheckSystemsRow(rows, table->cluster(), keeper_->agent().policy()));
+      CheckSystemsRow(rows, table->cluster(), context_.keyring->policy()));
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // Hosts with a file each are made so.

@@ -1,4 +1,4 @@
-// What operators ask of the cluster's keys (key_admin.h), over the keeper's table and node.
+// Carries out the operator's key commands (key_admin.h). Threads: as KeyAdmin.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_
 
@@ -12,15 +12,15 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/key_admin.h"
-#include "cmd/agent/keys/scheduling/key_thread.h"
+#include "cmd/agent/keys/key_reconciler.h"
 #include "gossip/node.h"
 
 namespace sotto {
 
 class KeyOperations final : public KeyAdmin {
  public:
-  // Both borrowed; `store_url` without a password.
-  KeyOperations(KeyKeeper* keeper, Node* node, std::string store_url);
+  // The reconciler is borrowed.
+  explicit KeyOperations(KeyReconciler* keys) : keys_(*keys) {}
 
   absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
   absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override;
@@ -34,9 +34,9 @@ class KeyOperations final : public KeyAdmin {
   // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers
   // of the last second are good enough. `table` null: the database is down. All queries of one
   // request share its `deadline`.
-  void Ask(KeyTable* table, bool is_news, std::chrono::steady_clock::time_point deadline);
+  void Ask(KeyTable* table, bool is_news, Instant deadline);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
-                                          std::chrono::steady_clock::time_point deadline);
+                                          Instant deadline);
   void AddUnmet(const KeyRows& rows, KeyOverview* out) const;
   void AddObstacles(const KeyRows& rows, const KeyReport& report, KeyOverview* out) const;
   void AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const;
@@ -52,12 +52,11 @@ class KeyOperations final : public KeyAdmin {
   // Fails quickly if this node is evicted or the database is known to be down.
   absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
 
-  KeyKeeper* const keeper_;
   KeyReconciler& keys_;
-  Node* const node_;
-  const std::string store_url_;
+  KeyContext& context_ = keys_.context();
+  AgentEnv& env_ = context_.env;
   std::mutex ask_mutex_;  // one question at a time; guards what follows
-  std::chrono::steady_clock::time_point asked_;
+  Instant asked_;
   std::pair<uint64_t, uint64_t> asked_about_;  // the active and the newest generation
   std::mutex heard_mutex_;                     // guards what follows
   KeyAnswers heard_;  // what each member said last, also of those who went away since

@@ -18,6 +18,7 @@ namespace {
 constexpr int64_t kFutureMs = 3'600'000;
 // A live member writes its row at least this often.
 constexpr int64_t kRowLifeMs = 180'000;
+constexpr int64_t kDestroyWithinMs = 10'000;
 
 std::string KekOf(const NodeKeys& ring) {
   const NodeKey* key = ring.Find(ring.sealing);
@@ -41,11 +42,14 @@ absl::Status UnlessRaced(const absl::Status& status) {
 
 }  // namespace
 
-KeyReconciler::KeyReconciler(KeyOptions options, KeyHost* host, std::shared_ptr<KeyAgent> agent)
-    : context_(std::move(options), host, std::move(agent)) {
+KeyReconciler::KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster,
+                             KeyScheduler* scheduler)
+    : context_(std::move(options), env, roster, scheduler) {
+  scheduler->Add(this);
   report_.status = context_.options.table_status;
+  if (report_.status.ok()) report_.last_read_ms = env->UnixMs();  // the start has read the table
   report_.from_cache = context_.options.from_cache;
-  report_.kek = KekOf(context_.agent->ring());
+  report_.kek = KekOf(context_.keyring->ring());
 }
 
 KeyReport KeyReconciler::Report() const {
@@ -56,43 +60,46 @@ KeyReport KeyReconciler::Report() const {
 // ---- one step -----------------------------------------------------------------------------------
 
 void KeyReconciler::Step() {
+  const Instant begun = context_.env.Now();
   write_status_ = absl::OkStatus();
-  refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.host.Table();
-  absl::StatusOr<KeyLook> look =
-      table.ok() ? absl::StatusOr<KeyLook>(ReadTable(**table)) : table.status();
-  absl::Status status = look.ok() ? look->status : look.status();
-  const bool has_rows = look.ok() && look->read;
+  refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.Table();
+  absl::StatusOr<TableRead> loaded =
+      table.ok() ? absl::StatusOr<TableRead>(ReadTable(**table)) : table.status();
+  absl::Status status = loaded.ok() ? loaded->status : loaded.status();
+  const bool has_rows = loaded.ok() && loaded->read;
   bool is_read = has_rows;
   if (has_rows) {
-    Reconcile(&look->rows, **table);
+    Reconcile(&loaded->rows, **table);
   } else {
     const bool is_row_alone = IsNotAllowed(status);
-    if (is_row_alone) status = ReadRowAlone();
-    context_.agent->NoteTrouble(status);
+    if (is_row_alone) status = ReadSystemsRowOnly();
+    context_.keyring->NoteTrouble(status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
   }
-  context_.store_away = !is_read;
+  context_.is_store_down = !is_read;
   // This also stores what the node learned from members while the database was down.
   const absl::Status saved = context_.ledger.Save();
-  state_log_.Report(context_.host, "state_not_kept", saved, LogLevel::kWarn);
+  state_log_.Report(context_.env, "state_not_kept", saved, LogLevel::kWarn);
   write_status_.Update(saved);
-  if (!write_status_.ok()) context_.host.Wake(KeyWake::kHint);
-  Publish(status, has_rows ? &look->rows : nullptr);
+  if (!write_status_.ok()) context_.Wake(KeyWake::kHint);
+  Publish(status, has_rows ? &loaded->rows : nullptr);
   gossip_.AnswerHeld();
   gossip_.SeekMissing();
+  const std::lock_guard lock(mutex_);
+  report_.read_time = std::chrono::microseconds((context_.env.Now() - begun).nanos() / 1'000);
 }
 
 // Exchanges the orders with the table, and only then takes its keys.
-KeyLook KeyReconciler::Look(KeyTable& table) {
+TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   using IfForeign = TableOrders::IfForeign;
   TableOrders& orders = context_.orders;
-  KeyLook look;
+  TableRead loaded;
   absl::StatusOr<KeyRows> rows = orders.Attach(table, IfForeign::kSkip).Read();
   if (!rows.ok()) {
-    look.status = rows.status();
-    return look;
+    loaded.status = rows.status();
+    return loaded;
   }
   repair_.KeepOwnRow(&*rows, table);
   if (orders.is_table_behind()) {
@@ -106,41 +113,41 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
         context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
     write_status_.Update(orders.Attach(table, if_foreign).RunHook());
   } else {
-    context_.evicted_rows.Observe(*rows, context_.roster, context_.host.UnixMs());
+    context_.evicted_rows.Observe(*rows, context_.roster, context_.env.UnixMs());
   }
-  refresh_due_ = context_.ledger.ApplyToAgent() || refresh_due_;
-  look.status = repair_.Check(*rows);
-  if (!look.status.ok()) {
-    look.rows = *std::move(rows);
-    return look;
+  refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
+  loaded.status = repair_.Check(*rows);
+  if (!loaded.status.ok()) {
+    loaded.rows = *std::move(rows);
+    return loaded;
   }
-  look = context_.agent->Judge(*std::move(rows));
+  loaded = context_.keyring->Judge(*std::move(rows));
   // The key that was in use until now may be one that must be destroyed.
-  if (look.ring_changed) context_.ledger.ApplyToAgent();
-  refresh_due_ = refresh_due_ || look.ring_changed;
-  return look;
+  if (loaded.ring_changed) context_.ledger.ApplyToKeyring();
+  refresh_due_ = refresh_due_ || loaded.ring_changed;
+  return loaded;
 }
 
-KeyLook KeyReconciler::ReadTable(KeyTable& table) {
-  KeyLook look = Look(table);
-  const auto read_again = [&] { look = Look(table); };
-  if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
-    look.read = false;
-    look.status = table.Adopt(context_.agent->policy(), context_.options.node);
-    if (look.status.ok()) read_again();
+TableRead KeyReconciler::ReadTable(KeyTable& table) {
+  TableRead loaded = LoadKeys(table);
+  const auto read_again = [&] { loaded = LoadKeys(table); };
+  if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
+    loaded.read = false;
+    loaded.status = table.Adopt(context_.keyring->policy(), context_.options.node);
+    if (loaded.status.ok()) read_again();
   }
-  if (repair_.Run(look, table)) read_again();
-  if (!look.read) return look;
-  ObserveMembers(look.rows);
-  if (context_.own_store && StoreTakenKeys(look.rows.newest(), table)) read_again();
-  if (look.read && survey_.RecordAnswers(look.rows, table)) read_again();
-  if (look.read && look.status.ok()) {
-    const absl::StatusOr<bool> removed = cleanup_.RemoveDestroyed(look.rows, table);
+  if (repair_.Run(loaded, table)) read_again();
+  if (!loaded.read) return loaded;
+  ObserveMembers(loaded.rows);
+  if (context_.own_store && StoreTakenKeys(loaded.rows.newest(), table)) read_again();
+  if (loaded.read && survey_.RecordAnswers(loaded.rows, table)) read_again();
+  if (loaded.read && loaded.status.ok()) {
+    const absl::StatusOr<bool> removed = cleanup_.RemoveDestroyed(loaded.rows, table);
     write_status_.Update(removed.status());
     if (removed.value_or(false)) read_again();
   }
-  if (look.read && look.external) FollowSystemsRow(&look, table);
-  return look;
+  if (loaded.read && loaded.external) FollowSystemsRow(&loaded, table);
+  return loaded;
 }
 
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
@@ -155,67 +162,68 @@ void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   // of a key change only where the rows do not show who shares its store, and asks members of
   // earlier releases whether they can receive keys.
   const bool rows_tell = context_.options.sharing.one_machine && !context_.sharing.HasUnsure();
-  if (!rows_tell && context_.sharing.WantsAnswers(context_.host.SteadyMs())) survey_.Ask({});
+  if (!rows_tell && context_.sharing.WantsAnswers(context_.env.SteadyMs())) survey_.Ask({});
   std::vector<std::string> unasked;
   for (const std::string& name : census.unasked) {
     if (context_.sharing.IsApart(name)) unasked.push_back(name);
   }
   if (unasked.empty()) return;
-  if (survey_.SinceLastAsk() >= 2 * KeyHost::kAskTimeoutMs) survey_.Ask({}, std::move(unasked));
-  context_.host.Wake(KeyWake::kHint);
+  if (survey_.SinceLastAsk() >= 2 * kKeyQueryTimeoutMs) survey_.Ask({}, std::move(unasked));
+  context_.Wake(KeyWake::kHint);
 }
 
 // A key from a member is in this store before the node reports that it holds the key.
 bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
   absl::Status status;
-  const std::vector<NodeKey> taken = context_.agent->TakenKeys();
+  const std::vector<NodeKey> taken = context_.keyring->TakenKeys();
   for (const NodeKey& key : taken) {
     KeyTable::PrepareParams params{key.key, key.automatic, kActorMember, /*own_store=*/true};
     params.before_row = [this, &key](const ClusterKey& /*stored*/) {
-      SOTTO_RETURN_IF_ERROR(context_.agent->NoteStored(key));
+      SOTTO_RETURN_IF_ERROR(context_.keyring->NoteStored(key));
       return context_.ledger.Save();
     };
     status.Update(context_.orders.Attach(table, TableOrders::IfForeign::kSkip)
-                      .TakeOver(context_.agent->policy(), params, newest++));
+                      .TakeOver(context_.keyring->policy(), params, newest++));
   }
-  if (ErrorCode(status) == codes::kKeyReturns) return false;  // the agent drops such a key
+  if (ErrorCode(status) == codes::kKeyReturns) return false;  // the keyring drops such a key
   if (!status.ok()) {
-    context_.agent->KeepTaken();
-    context_.host.Wake(KeyWake::kHint);
+    context_.keyring->KeepTaken();
+    context_.Wake(KeyWake::kHint);
   }
-  taken_log_.Report(context_.host, "key_not_stored", UnlessRaced(status), LogLevel::kError);
+  taken_log_.Report(context_.env, "key_not_stored", UnlessRaced(status), LogLevel::kError);
   write_status_.Update(UnlessRaced(status));
   return !taken.empty() && status.ok();
 }
 
 // Somebody has written a new key into the Systems row.
-void KeyReconciler::FollowSystemsRow(KeyLook* look, KeyTable& table) {
-  if (context_.sharing.WantsAnswers(context_.host.SteadyMs())) survey_.Ask({});
+void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
+  if (context_.sharing.WantsAnswers(context_.env.SteadyMs())) survey_.Ask({});
   if (survey_.AnyOpen() != 0) return;
-  if (const absl::Status reach = CheckReach(look->rows); !reach.ok()) {
-    look->status = WithContext(
-        reach, absl::StrCat("the row ", look->rows.row, " holds a new key, which is not used"));
+  if (const absl::Status reach = CheckReach(loaded->rows); !reach.ok()) {
+    loaded->status = WithContext(
+        reach, absl::StrCat("the row ", loaded->rows.row, " holds a new key, which is not used"));
     return;
   }
   // The new value would otherwise block an urgent replacement, or a rotation that has begun.
-  const bool makes_room = look->rows.next() != nullptr ||
-                          context_.ledger.Verdict(context_.agent->ring().sealing) != KeyMark::kNone;
-  look->status = table.TakeExternal(context_.agent->policy(), makes_room);
-  if (!look->status.ok()) return;
-  context_.host.Log({LogLevel::kInfo,
-                     "key_written_by_hand",
-                     {{"row", look->rows.row}, {"store", table.database().display_url()}}});
-  *look = Look(table);
+  const bool makes_room =
+      loaded->rows.next() != nullptr ||
+      context_.ledger.Verdict(context_.keyring->ring().sealing) != KeyMark::kNone;
+  loaded->status = table.TakeExternal(context_.keyring->policy(), makes_room);
+  if (!loaded->status.ok()) return;
+  context_.env.Log({LogLevel::kInfo,
+                    "key_written_by_hand",
+                    {{"row", loaded->rows.row}, {"store", table.database().display_url()}}});
+  *loaded = LoadKeys(table);
 }
 
 // For a database role that may not create sotto's tables. A change of the Systems row is only
 // reported, because no node could tell when all have the new key.
-absl::Status KeyReconciler::ReadRowAlone() {
-  SystemsTable table(context_.host.database());
-  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored,
-                         LoadClusterKey(table, context_.options.cluster, context_.agent->policy()));
+absl::Status KeyReconciler::ReadSystemsRowOnly() {
+  SystemsTable table(context_.database);
+  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored, LoadClusterKey(table, context_.options.cluster,
+                                                                context_.keyring->policy()));
   context_.ledger.NoteRowKey(stored.key->id());
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   const NodeKey* key = ring.Find(ring.sealing);
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
   return CodedError(
@@ -233,21 +241,21 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
     refresh_due_ = true;
   }
   const std::optional<KeyGossip::Sighting> announced = gossip_.reports().announced;
-  if (announced && context_.agent->DropUnnumbered(announced->id)) refresh_due_ = true;
+  if (announced && context_.keyring->DropUnnumbered(announced->id)) refresh_due_ = true;
   // The node's generation is on disk before it encrypts with a newer key.
   if (refresh_due_) write_status_.Update(context_.ledger.Save());
   RefreshNode();
-  if (context_.options.cache != nullptr) context_.options.cache->Note(context_.agent->ring());
+  if (context_.options.cache != nullptr) context_.options.cache->Note(context_.keyring->ring());
   if (!refresh_due_) Acknowledge(*rows, table);
   const std::optional<RotationPlan> plan = driver_.Drive(*rows, table);
   cleanup_.Finish(*rows);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
-  if (context_.ledger.ApplyToAgent()) {
+  if (context_.ledger.ApplyToKeyring()) {
     refresh_due_ = true;
     RefreshNode();
   }
   if (!plan) return;
-  blocked_log_.Report(context_.host, "rotation_blocked", plan->blocked,
+  blocked_log_.Report(context_.env, "rotation_blocked", plan->blocked,
                       plan->by_design ? LogLevel::kInfo : LogLevel::kWarn);
   const std::lock_guard lock(mutex_);
   report_.blocked = plan->blocked;
@@ -259,7 +267,7 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
 void KeyReconciler::Adjust(KeyRows* rows) {
   context_.DropUncounted(rows);
   if (rows->active() == nullptr) return;
-  const int64_t now_ms = context_.host.UnixMs();
+  const int64_t now_ms = context_.env.UnixMs();
   const int64_t since_ms = context_.ledger.ActiveSince(*rows->active(), now_ms);
   bool was_clock_ahead = false;
   for (auto key = rows->keys.rbegin(); key != rows->keys.rend(); ++key) {
@@ -279,8 +287,7 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
   const auto is_expired = [&](const KeyMember& row) {
     return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
   };
-  if (context_.host.View()->leader != node || std::ranges::none_of(rows.members, is_expired))
-    return;
+  if (context_.env.View()->leader != node || std::ranges::none_of(rows.members, is_expired)) return;
   const Roster::Census census = context_.roster.Get();
   if (!census.has_met_member) return;
   for (const KeyMember& row : rows.members) {
@@ -291,8 +298,8 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
 
 void KeyReconciler::RefreshNode() {
   if (!refresh_due_) return;
-  const NodeKeys ring = context_.agent->ring();
-  const absl::Status status = context_.host.RefreshKeys();
+  const NodeKeys ring = context_.keyring->ring();
+  const absl::Status status = context_.env.RefreshKeys();
   refresh_due_ = !status.ok();
   LogRecord record{
       status.ok() ? LogLevel::kInfo : LogLevel::kError,
@@ -303,26 +310,26 @@ void KeyReconciler::RefreshNode() {
           absl::StrAppend(out, key.key->generation());
         })}}};
   if (!status.ok()) record.fields.emplace_back("message", std::string(status.message()));
-  context_.host.Log(record);
+  context_.env.Log(record);
 }
 
 void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
   const std::lock_guard lock(row_mutex_);
   const int64_t now_ms = table.Now();
-  if (has_left_ || !context_.agent->NeedsAck(rows, now_ms)) return;
-  ack_log_.Report(context_.host, "key_not_acknowledged",
-                  table.Acknowledge(context_.agent->Ack(now_ms)), LogLevel::kWarn);
+  if (has_left_ || !context_.keyring->NeedsAck(rows, now_ms)) return;
+  ack_log_.Report(context_.env, "key_not_acknowledged",
+                  table.Acknowledge(context_.keyring->Ack(now_ms)), LogLevel::kWarn);
 }
 
 // ---- reporting ----------------------------------------------------------------------------------
 
 void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   if (status.ok() && !store_log_.code().empty()) {
-    context_.host.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
+    context_.env.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
   }
-  store_log_.Report(context_.host, "store_trouble", status, LogLevel::kError);
-  damage_log_.Report(context_.host, "state_recovered", context_.ledger.damage(), LogLevel::kWarn);
+  store_log_.Report(context_.env, "store_trouble", status, LogLevel::kError);
+  damage_log_.Report(context_.env, "state_recovered", context_.ledger.damage(), LogLevel::kWarn);
   gossip_.SetWriteStatus(write_status_.ok()
                              ? write_status_
                              : CodedError(write_status_.code(), codes::kStateUnwritable,
@@ -333,17 +340,25 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
   report_.status = status;
   report_.unmet = std::move(unmet);
   report_.kek = KekOf(ring);
-  if (!context_.store_away) report_.from_cache = false;
-  if (status.ok()) report_.last_read_ms = context_.host.UnixMs();
+  if (!context_.is_store_down) report_.from_cache = false;
+  if (status.ok()) report_.last_read_ms = context_.env.UnixMs();
   if (rows == nullptr) report_.waits_for.clear();
+}
+
+// A new host gets its key and the evictions from the issuer, and the key's label from the first
+// member that it reaches. Until then it cannot tell whether the key is newer than the evictions.
+bool KeyReconciler::AwaitsFirstLabel() const {
+  return context_.own_store && context_.env.SteadyMs() - started_ms_ < kFirstLabelWaitMs &&
+         !context_.ledger.has_new_evictions() && context_.IsJoining();
 }
 
 std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   std::vector<Unmet> unmet;
   const KeyGossip::Reports reports = gossip_.reports();
   const KeyReport report = Report();
-  const KeyId key = context_.agent->ring().sealing;
-  if (const KeyMark mark = context_.ledger.Verdict(key); mark != KeyMark::kNone) {
+  const KeyId key = context_.keyring->ring().sealing;
+  const KeyMark tolerated = AwaitsFirstLabel() ? KeyMark::kExposed : KeyMark::kNone;
+  if (const KeyMark mark = context_.ledger.Verdict(key); mark > tolerated) {
     unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
@@ -385,21 +400,55 @@ absl::Status KeyReconciler::CheckReach(const KeyRows& rows, const std::vector<st
   return CheckShared(rows, survey_.Living(rows), context_.Sharing(/*for_operator=*/true), skip);
 }
 
-absl::Status KeyReconciler::GiveUpRow() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.host.Table());
+absl::Status KeyReconciler::DeleteOwnRow() {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
   const std::lock_guard lock(row_mutex_);
   has_left_ = true;
   return table->ForgetMember(context_.options.node).status();
 }
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
-  const bool was_counted = context_.roster.Forget(name);
   const bool was_apart = context_.sharing.Forget(name);
-  context_.host.Wake(KeyWake::kNow);
-  SOTTO_RETURN_IF_ERROR(context_.roster.Save());
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.host.Table());
+  context_.Wake(KeyWake::kNow);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
   SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
-  return had_row || was_apart || was_counted;
+  return had_row || was_apart;
+}
+
+void KeyReconciler::SetKeks(const KekRingRef& keks, bool accept_plain) {
+  context_.keyring->SetKeks(keks, accept_plain);
+  if (context_.options.cache != nullptr) context_.options.cache->SetKeks(keks);
+  context_.Wake(KeyWake::kNow);
+}
+
+absl::Status KeyReconciler::ResetKey() {
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
+  // The evictions in the table were signed by the former CA.
+  KeyTable attached = context_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
+  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
+  return DestroyOlderKeys(*table);
+}
+
+absl::Status KeyReconciler::DestroyOlderKeys(KeyTable& table) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
+  const KeyRow* active = rows.active();
+  context_.Wake(KeyWake::kNow);
+  bool is_done = active != nullptr && context_.scheduler.Await(kDestroyWithinMs, [&] {
+    return context_.keyring->ring().sealing == active->id;
+  });
+  if (is_done) {
+    const std::vector<KeyId> known = context_.keyring->lineage().ids();
+    std::set<KeyId> older(known.begin(), known.end());
+    for (const NodeKey& key : context_.keyring->ring().keys) older.insert(key.key->id());
+    older.erase(active->id);
+    SOTTO_RETURN_IF_ERROR(cleanup_.Destroy(older));
+    is_done = context_.scheduler.Await(kDestroyWithinMs,
+                                       [&] { return context_.env.View()->keys.size() == 1; });
+  }
+  if (is_done) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kKeyNotDestroyed,
+                    "this node has not destroyed its older keys yet. `sotto status` shows why");
 }
 
 }  // namespace sotto

@@ -3,9 +3,9 @@
 //
 // Each Step reads the key table, gives the node its key ring, stores what members sent, and works
 // toward what the orders and the schedule require. The last good ring stays in use whatever happens
-// to the database. KeyKeeper runs the steps in a daemon; the simulator runs the same code.
+// to the database. ARCHITECTURE.md follows a rotation through the parts.
 // Threads: Step from one thread, and it blocks on the database. The rest from any thread.
-// Ownership: the host is borrowed.
+// Ownership: the constructor's pointers are borrowed.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 
@@ -38,14 +38,15 @@ struct KeyReport {
   std::vector<std::string> waits_for;  // live members that lack the next key
   std::vector<Unmet> unmet;
   int64_t last_read_ms = 0;                // Unix time of the last step without an error
-  std::chrono::microseconds read_time{0};  // how long the last step took; set by KeyKeeper
+  std::chrono::microseconds read_time{0};  // how long the last step took
 };
 
 class KeyReconciler {
  public:
-  KeyReconciler(KeyOptions options, KeyHost* host, std::shared_ptr<KeyAgent> agent);
+  KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster, KeyScheduler* scheduler);
+  ~KeyReconciler() { context_.scheduler.Stop(); }
 
-  // Call it at the start, every `poll`, and when the host is asked to wake it.
+  // The scheduler calls it at the start, every `poll`, and when it is woken.
   void Step();
   KeyReport Report() const;
 
@@ -56,9 +57,15 @@ class KeyReconciler {
   // Whether a key made in this store reaches every live member except the programs in `skip`.
   absl::Status CheckReach(const KeyRows& rows, const std::vector<std::string>& skip = {});
   // This node leaves the cluster: its row is deleted and not written again.
-  absl::Status GiveUpRow();
-  // An operator says that the host will not return. Returns whether it was known.
+  absl::Status DeleteOwnRow();
+  // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
+  // anything.
   absl::StatusOr<bool> Forget(const std::string& name);
+  // Applies the key-encryption keys of a reload.
+  void SetKeks(const KekRingRef& keks, bool accept_plain);
+  // After a CA compromise: replaces the key at once, and destroys all older ones on this node.
+  // STATE_UNWRITABLE, KEY_NOT_DESTROYED, DB_*.
+  absl::Status ResetKey();
 
   KeyContext& context() { return context_; }
   KeyGossip& gossip() { return gossip_; }
@@ -68,11 +75,13 @@ class KeyReconciler {
   TableRepair& repair() { return repair_; }
 
  private:
-  KeyLook Look(KeyTable& table);
-  KeyLook ReadTable(KeyTable& table);
+  TableRead LoadKeys(KeyTable& table);
+  TableRead ReadTable(KeyTable& table);
   bool StoreTakenKeys(uint64_t newest, KeyTable& table);
-  void FollowSystemsRow(KeyLook* look, KeyTable& table);
-  absl::Status ReadRowAlone();
+  void FollowSystemsRow(TableRead* loaded, KeyTable& table);
+  absl::Status ReadSystemsRowOnly();
+  absl::Status DestroyOlderKeys(KeyTable& table);
+  bool AwaitsFirstLabel() const;
   void RefreshNode();
   void Acknowledge(const KeyRows& rows, KeyTable& table);
   void Reconcile(KeyRows* rows, KeyTable& table);
@@ -81,6 +90,7 @@ class KeyReconciler {
   void Publish(const absl::Status& status, const KeyRows* rows);
 
   KeyContext context_;
+  const int64_t started_ms_ = context_.env.SteadyMs();
   KeyRemovals removals_{&context_};
   KeyGossip gossip_{&context_, &removals_};
   KeySurvey survey_{&context_};
@@ -94,7 +104,7 @@ class KeyReconciler {
   bool has_left_ = false;
 
   // By Step alone.
-  bool refresh_due_ = false;  // the node does not have the agent's ring yet
+  bool refresh_due_ = false;  // the node does not have the keyring's ring yet
   const std::vector<std::string> known_at_start_ = context_.roster.Down();
   absl::Status write_status_;  // the first write of this step that failed
   StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_;

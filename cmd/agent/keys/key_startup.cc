@@ -67,11 +67,11 @@ absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& kek
   return ring;
 }
 
-std::shared_ptr<KeyAgent> MakeAgent(const KeyStartup& start, const KeyPolicy& policy,
-                                    NodeKeys ring) {
-  return std::make_shared<KeyAgent>(
-      KeyAgent::Options{start.config.node.cluster, start.config.node.name, policy,
-                        start.state->removed_keys(), KeyLineage::Load(start.state->folder())},
+std::shared_ptr<LocalKeyring> MakeKeyring(const KeyStartup& start, const KeyPolicy& policy,
+                                          NodeKeys ring) {
+  return std::make_shared<LocalKeyring>(
+      LocalKeyring::Options{start.config.node.cluster, start.config.node.name, policy,
+                            start.state->removed_keys(), KeyLineage::Load(start.state->folder())},
       std::move(ring));
 }
 
@@ -98,7 +98,7 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
        {{"code", ErrorCode(table_status)},
         {"message", std::string(table_status.message())},
         {"key", ToString(ring->sealing)}}});
-  keys->agent = MakeAgent(start, keys->policy, *std::move(ring));
+  keys->keyring = MakeKeyring(start, keys->policy, *std::move(ring));
   return absl::OkStatus();
 }
 
@@ -141,7 +141,7 @@ void UseSingleKey(const KeyStartup& start, ClusterKeyRef key, FirstKeys* keys) {
   NodeKeys ring;
   ring.sealing = key->id();
   ring.keys.push_back({std::move(key), KeyState::kActive, ""});
-  keys->agent = MakeAgent(start, keys->policy, std::move(ring));
+  keys->keyring = MakeKeyring(start, keys->policy, std::move(ring));
 }
 
 // For a database role that may not use the key table.
@@ -154,15 +154,16 @@ absl::Status StartWithRowAlone(const KeyStartup& start, const absl::Status& why,
   return absl::OkStatus();
 }
 
-// Takes the keys of the table, or that of Systems if the table is missing or empty. The keeper
+// Takes the keys of the table, or that of Systems if the table is missing or empty. A step
 // fills the table later.
 absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
   KeyTable table(keys->database, start.config.node.cluster);
-  keys->agent = MakeAgent(start, keys->policy, NodeKeys());
-  const KeyLook look = keys->agent->Look(table);
-  if (!keys->agent->ring().keys.empty()) {
-    return IsServerStore(start.config) ? CheckKeyAtStart(*keys->agent, start.state->folder(), table)
-                                       : absl::OkStatus();
+  keys->keyring = MakeKeyring(start, keys->policy, NodeKeys());
+  const TableRead look = keys->keyring->Look(table);
+  if (!keys->keyring->ring().keys.empty()) {
+    return IsServerStore(start.config)
+               ? CheckKeyAtStart(*keys->keyring, start.state->folder(), table)
+               : absl::OkStatus();
   }
   const std::string code = ErrorCode(look.status);
   if (code != codes::kKeyTableEmpty && code != codes::kDbTableMissing) return look.status;
@@ -183,42 +184,67 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
-                         OpenKeyTable(keys->database, config.node.cluster));
-  keys->agent = MakeAgent(start, keys->policy, NodeKeys());
-  KeyLook look = keys->agent->Look(*table);
+                         OpenKeyTable(keys->database, config.node.cluster, start.unix_ms));
+  keys->keyring = MakeKeyring(start, keys->policy, NodeKeys());
+  TableRead look = keys->keyring->Look(*table);
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
     SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
     SOTTO_RETURN_IF_ERROR(table->Adopt(keys->policy, config.node.name));
-    look = keys->agent->Look(*table);
+    look = keys->keyring->Look(*table);
   }
   const std::string code = ErrorCode(look.status);
   if ((code == codes::kKeyRollback || code == codes::kKeyReturns) && start.accept_rollback) {
-    keys->agent->AcceptRollback();
-    look = keys->agent->Look(*table);
+    keys->keyring->AcceptRollback();
+    look = keys->keyring->Look(*table);
     // Keep the stored generation if the table has no usable key.
-    if (keys->agent->ring().keys.empty()) return look.status;
-    SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(keys->agent->ring().sealing_generation()));
+    if (keys->keyring->ring().keys.empty()) return look.status;
+    SOTTO_RETURN_IF_ERROR(
+        start.state->AcceptRollbackTo(keys->keyring->ring().sealing_generation()));
     log({LogLevel::kWarn,
          "rollback_accepted",
-         {{"generation", absl::StrCat(keys->agent->ring().sealing_generation())}}});
+         {{"generation", absl::StrCat(keys->keyring->ring().sealing_generation())}}});
   }
   // An invalid Systems row does not prevent the start if the key table has keys.
-  if (keys->agent->ring().keys.empty()) {
-    if (IsServerStore(config)) RecordRefusedStart(*keys->agent, *table);
+  if (keys->keyring->ring().keys.empty()) {
+    if (IsServerStore(config)) RecordRefusedStart(*keys->keyring, *table);
     return look.status;
   }
   if (IsServerStore(config) && !start.accept_rollback) {
-    SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->agent, start.state->folder(), *table));
+    SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->keyring, start.state->folder(), *table));
   }
   keys->table_status = look.status;
   // Write the row before this node appears alive, so that members know that it shares the database.
-  const absl::Status acknowledged = table->Acknowledge(keys->agent->Ack(table->Now()));
+  const absl::Status acknowledged = table->Acknowledge(keys->keyring->Ack(table->Now()));
   if (!acknowledged.ok()) {
     log({LogLevel::kWarn,
          "key_not_acknowledged",
          {{"code", ErrorCode(acknowledged)}, {"message", std::string(acknowledged.message())}}});
   }
   return absl::OkStatus();
+}
+
+// Running members repair a shared database that is behind or lost, so a later start can succeed.
+absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& status) {
+  constexpr std::string_view kRepairable[] = {codes::kDbDatabaseMissing, codes::kDbTableMissing,
+                                              codes::kKeyMissing,        codes::kKeyReturns,
+                                              codes::kKeyRollback,       codes::kKeyTableEmpty};
+  const std::string code = ErrorCode(status);
+  if (!IsServerStore(start.config) || start.state->key_generation() == 0 || start.accept_rollback ||
+      std::ranges::count(kRepairable, code) == 0) {
+    return status;
+  }
+  return CodedError(
+      absl::StatusCode::kUnavailable, code,
+      absl::StrCat(status.message(),
+                   ". This node can start once a running member has repaired the database"));
+}
+
+std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
+  if (!UsesKeyCache(start.config)) return nullptr;
+  auto cache = std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log);
+  cache->SetKeks(keys.policy.keks);
+  if (!keys.from_cache) cache->Note(keys.keyring->ring());
+  return cache;
 }
 
 }  // namespace
@@ -234,7 +260,10 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
       IsServerStore(config) || (MayMintKey(config) && !KnowsOtherMachines(config, start.peers));
   keys.policy.may_create = keys.policy.generation_seen == 0 && is_first && !start.is_read_only;
   const StoreOptions options = StoreOptionsOf(config);
-  SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
+  keys.database = start.database;
+  if (keys.database == nullptr) {
+    SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
+  }
   absl::Status status = CheckStore(*keys.database, options.create);
   if (start.is_read_only) {
     SOTTO_RETURN_IF_ERROR(status);
@@ -248,22 +277,13 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   return keys;
 }
 
-absl::Status RecordStart(const KeyAgent& agent, NodeState* state) {
-  return state->BumpWithKeys(agent.generation_seen(), agent.removed()).status();
+absl::Status RecordStart(const LocalKeyring& keyring, NodeState* state) {
+  return state->BumpWithKeys(keyring.generation_seen(), keyring.removed()).status();
 }
 
-std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
-  if (!UsesKeyCache(start.config)) return nullptr;
-  auto cache = std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log);
-  cache->SetKeks(keys.policy.keks);
-  if (!keys.from_cache) cache->Note(keys.agent->ring());
-  return cache;
-}
-
-std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKeys& keys,
-                                         KeyCacheKeeper* cache) {
+KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
   const AgentConfig& config = start.config;
-  KeyKeeper::Options options;
+  KeyOptions options;
   options.cluster = config.node.cluster;
   options.node = config.node.name;
   options.poll = std::chrono::milliseconds(config.store.poll.millis());
@@ -272,22 +292,24 @@ std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKey
   options.frames_max = static_cast<uint64_t>(config.rotation.frames_max);
   options.table_status = keys.table_status;
   options.from_cache = keys.from_cache;
-  if (!start.is_read_only) options.log = start.log;
+  options.database = keys.database;
+  options.keyring = keys.keyring;
   options.state = start.state;
-  options.cache = cache;
+  options.cache = MakeKeyCache(start, keys);
   options.may_create_tables = StoreOptionsOf(config).create;
   options.sharing.one_machine = !IsServerStore(config);
   options.sharing.local_server = IsLocalServer(config.store.url);
   options.sharing.state_dir = config.node.state_dir;
   options.sharing.poll = options.poll;
-  options.roster = {config.node.state_dir, config.gossip.protocol.keep_dead.millis(),
-                    config.gossip.protocol.keep_left.millis()};
-  for (const KnownPeer& peer : start.peers) {
-    options.sharing.known.push_back(peer.name);
-    options.roster.peers[peer.name] =
-        std::max<int64_t>(UnixSeconds() - peer.seen_unix_s, 0) * 1'000;
-  }
-  return std::make_shared<KeyKeeper>(std::move(options), keys.database, keys.agent);
+  for (const KnownPeer& peer : start.peers) options.sharing.known.push_back(peer.name);
+  return options;
+}
+
+absl::StatusOr<KeyOptions> OpenKeys(const KeyStartup& start, KekRingRef keks) {
+  const absl::StatusOr<FirstKeys> keys = ReadFirstKeys(start, std::move(keks));
+  if (!keys.ok()) return RetryableIfRepairable(start, keys.status());
+  SOTTO_RETURN_IF_ERROR(RecordStart(*keys->keyring, start.state.get()));
+  return KeyOptionsOf(start, *keys);
 }
 
 }  // namespace sotto

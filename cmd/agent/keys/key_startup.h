@@ -1,4 +1,4 @@
-// Reads the cluster keys for the start of a node, and creates the keeper that maintains them.
+// Reads the cluster keys for the start of a node.
 //
 // Threads: as plain functions; they block on the disk and the database.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_STARTUP_H_
@@ -10,9 +10,9 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
+#include "cmd/agent/keys/key_context.h"
 #include "cmd/agent/keys/keyring/key_cache_keeper.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
-#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "gossip/base/log.h"
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
@@ -26,14 +26,16 @@ struct KeyStartup {
   std::vector<KnownPeer> peers;  // remembered from earlier runs
   LogSink log = [](const LogRecord&) {};
   bool accept_rollback = false;  // trust a database that is older than this node, once
-  // Write no key to the database before the node runs, and let the keeper use the node's log.
+  // Write no key to the database before the node runs.
   bool is_read_only = false;
+  std::shared_ptr<Database> database = nullptr;  // null: the one in `config`
+  KeyTable::Clock unix_ms = nullptr;             // null: the system clock
 };
 
 struct FirstKeys {
   std::shared_ptr<Database> database;  // may be down
   KeyPolicy policy;
-  std::shared_ptr<KeyAgent> agent;
+  std::shared_ptr<LocalKeyring> keyring;
   absl::Status table_status;  // what is wrong with the database, although there are keys to use
   bool from_cache = false;
 };
@@ -43,14 +45,13 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
 
 // Raises the boot number, which must be on disk before the node sends anything. The same write
 // stores the key generation and the removed keys, so that a later start detects a rollback.
-absl::Status RecordStart(const KeyAgent& agent, NodeState* state);
+absl::Status RecordStart(const LocalKeyring& keyring, NodeState* state);
 
-// Null if store.when_down forbids the cache.
-std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys);
+// The options of a KeyReconciler that continues with these keys. It also writes the key cache.
+KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys);
 
-// The keeper starts to work when a node takes its courier. `cache` may be null, and is borrowed.
-std::shared_ptr<KeyKeeper> MakeKeyKeeper(const KeyStartup& start, const FirstKeys& keys,
-                                         KeyCacheKeeper* cache);
+// The three steps above, for an agent. UNAVAILABLE if a running member can repair the database.
+absl::StatusOr<KeyOptions> OpenKeys(const KeyStartup& start, KekRingRef keks);
 
 }  // namespace sotto
 

@@ -126,34 +126,8 @@ std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertise
   return notes;
 }
 
-std::vector<const MemberInfo*> ListedMembers(const DaemonSnapshot& snapshot) {
-  const std::vector<MemberInfo>& table = snapshot.view->members;
-  std::vector<const MemberInfo*> listed;
-  for (const MemberInfo& member : table) listed.push_back(&member);
-  for (const MemberInfo& member : snapshot.dead_before_start) {
-    const auto place = std::ranges::lower_bound(listed, member.name, {}, &MemberInfo::name);
-    if (place == listed.end() || (*place)->name != member.name) {
-      listed.insert(place, &member);
-    } else if ((*place)->state == MemberState::kSuspect) {
-      *place = &member;
-    }
-  }
-  return listed;
-}
-
 bool IsShown(const DaemonSnapshot& s, const MemberInfo& member) {
-  switch (member.state) {
-    case MemberState::kAlive:
-    case MemberState::kSuspect:
-      return true;
-    case MemberState::kDead:
-      return s.now - member.since <= s.show_dead;
-    case MemberState::kLeft:
-      return s.now - member.since <= s.show_left;
-    case MemberState::kForgotten:
-      return false;
-  }
-  return true;
+  return IsShown(member, s.now, s.show_dead, s.show_left);
 }
 
 std::vector<HealthCheck> CheckLiveness(const DaemonSnapshot& s) {

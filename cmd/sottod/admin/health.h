@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/hosts/member_list.h"
 #include "cmd/config/own_address.h"
 #include "cmd/sottod/admin/admin_backend.h"
 
@@ -37,9 +38,6 @@ std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& snapshot);
 
 // Whether a member is listed: the dead and the left are for a while.
 bool IsShown(const DaemonSnapshot& snapshot, const MemberInfo& member);
-// The member table and the hosts that died before this node's start, sorted by name. The pointers
-// refer to `snapshot`.
-std::vector<const MemberInfo*> ListedMembers(const DaemonSnapshot& snapshot);
 
 // "healthy", "warning" or "critical": the worst of the notes.
 std::string_view OverallHealth(const std::vector<HealthNote>& notes);

@@ -245,6 +245,9 @@ TEST_F(NodeTest, ASecondProcessOfOneNameIsSilentAndTheFirstGoesOn) {
     auto second = Start(std::move(options));
     EXPECT_TRUE(Eventually([&] { return second->View()->standing.name_conflict; }));
     EXPECT_FALSE(second->View()->standing.announced);
+    const std::shared_ptr<const NodeView> view = second->View();
+    const auto self = std::ranges::find_if(view->members, &MemberInfo::is_self);
+    EXPECT_EQ(self->claims->addresses, view->advertised) << "also before the announcement";
   }
   EXPECT_EQ(2u, Alive(*a));
   EXPECT_EQ(before, b->View()->incarnation);

@@ -22,33 +22,33 @@ struct TableKeys {
   std::map<KeyId, uint64_t> added;
 };
 
-TableKeys KeysOfTable(const KeyRows& rows, const KeyAgent& agent, const KeyMarks& marks) {
+TableKeys KeysOfTable(const KeyRows& rows, const LocalKeyring& keyring, const KeyMarks& marks) {
   TableKeys keys;
-  KeyPolicy policy = agent.policy();
+  KeyPolicy policy = keyring.policy();
   std::set<KeyId> removed = marks.With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : agent.removed()) removed.insert(id);
+  for (const auto& [generation, id] : keyring.removed()) removed.insert(id);
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
     if (row->state == KeyState::kRemoved || keys.ids.size() >= kTableLabelsMax) continue;
     keys.ids.insert(row->id);
-    const absl::StatusOr<ClusterKeyRef> key = KeyOfRow(*row, agent.cluster(), policy);
+    const absl::StatusOr<ClusterKeyRef> key = KeyOfRow(*row, keyring.cluster(), policy);
     // A removed key may have leaked, so it must not authenticate labels.
-    if (!key.ok() || (removed.contains(row->id) && row->id != agent.ring().sealing)) continue;
+    if (!key.ok() || (removed.contains(row->id) && row->id != keyring.ring().sealing)) continue;
     keys.secrets[row->id] = HandOverSecret(**key).value_or(nullptr);
     // A key that was adopted, restored or received from a member can have any age.
     const bool is_copy = row->actor == kActorMember || row->activated_ms == row->created_ms;
     if (!is_copy) keys.added[row->id] = row->generation;
   }
   if (!rows.row_status.ok()) return keys;
-  const bool is_accepted = KeyInSystems(rows, agent.cluster(), policy).ok();
+  const bool is_accepted = KeyInSystems(rows, keyring.cluster(), policy).ok();
   // A value that this node refuses is listed too, because another setting may import it later.
   policy.accept_plain = policy.allow_weak = policy.allow_hex_looking = true;
-  const absl::StatusOr<SystemsKey> pending = KeyInSystems(rows, agent.cluster(), policy);
+  const absl::StatusOr<SystemsKey> pending = KeyInSystems(rows, keyring.cluster(), policy);
   if (!pending.ok() || pending->key == nullptr) return keys;
   const KeyId id = pending->key->id();
   keys.ids.insert(id);
   if (!is_accepted || removed.contains(id)) return keys;
   keys.secrets[id] = HandOverSecret(*pending->key).value_or(nullptr);
-  if (agent.NumberOf(id) == 0) keys.added[id] = rows.newest() + 1;
+  if (keyring.NumberOf(id) == 0) keys.added[id] = rows.newest() + 1;
   return keys;
 }
 
@@ -80,9 +80,9 @@ bool HasNewClosedLeak(const KeyLabels& table, const KeyLabels& own) {
 
 }  // namespace
 
-absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir,
+absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& state_dir,
                              const KeyTable& table) {
-  const KeyId active = agent.ring().sealing;
+  const KeyId active = keyring.ring().sealing;
   const KeyLabels own = ReadStoredLabels(state_dir);
   // A node may continue with the key that it was about to replace.
   if (own.Judge(active) != KeyMark::kDestroyed || KeyLineage::Load(state_dir).Knows(active))
@@ -90,13 +90,13 @@ absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir
   bool is_destroyed = false;
   KeyTable merging =
       table.With([&](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {
-        const TableKeys keys = KeysOfTable(rows, agent, {});
+        const TableKeys keys = KeysOfTable(rows, keyring, {});
         KeyLabels labels = WithAddedKeys(VerifyLabels(rows.labels, keys.secrets), keys);
         const bool has_changed = labels.Merge(own.For(keys.ids), table.Now());
         is_destroyed = labels.Judge(active) == KeyMark::kDestroyed;
         if (!is_locked || !has_changed) return absl::OkStatus();
         labels.generation = rows.newest();
-        return WriteLabelsRow(transaction, agent.cluster(),
+        return WriteLabelsRow(transaction, keyring.cluster(),
                               EncodeLabels(labels.For(keys.ids), keys.secrets));
       });
   SOTTO_RETURN_IF_ERROR(merging.Read().status());
@@ -117,7 +117,7 @@ KeyTable TableOrders::Attach(const KeyTable& table, IfForeign if_foreign) {
 
 void TableOrders::OnStart(bool from_cache) {
   if (has_started_.exchange(true)) return;
-  const KeyLabels table = DecodeLabels(agent_.table_labels());
+  const KeyLabels table = DecodeLabels(keyring_.table_labels());
   const bool knows_evictions =
       table.evictions == 0 || table.evictions == ledger_.evictions()->digest;
   may_pass_keys_ = from_cache ? !ledger_.has_lost_evictions()
@@ -141,11 +141,11 @@ absl::Status TableOrders::Exchange(SqlTransaction& transaction, const KeyRows& r
   }
   if (evictions.is_same && settled_ == ShortDigest(both)) return absl::OkStatus();
 
-  const TableKeys keys = KeysOfTable(rows, agent_, ledger_.marks());
+  const TableKeys keys = KeysOfTable(rows, keyring_, ledger_.marks());
   KeyLabels stored = VerifyLabels(rows.labels, keys.secrets);
   // An evicted host could have predicted the digest, but not the signed lines.
   if (!evictions.is_same) stored.SetEvictions(0);
-  const int64_t now_ms = host_.UnixMs();
+  const int64_t now_ms = env_.UnixMs();
   ledger_.MergeTable(WithAddedKeys(stored, keys), keys.ids, now_ms);
   KeyLabels own = ledger_.labels().For(keys.ids);
   own.SetEvictions(evictions.own->digest);  // the node may have learned another eviction just now
@@ -159,7 +159,7 @@ absl::Status TableOrders::Exchange(SqlTransaction& transaction, const KeyRows& r
   if (!is_locked || !is_table_behind_) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const bool may_write, MayWrite(evictions.foreign, if_foreign));
   if (!may_write) return absl::OkStatus();
-  const std::string& cluster = agent_.cluster();
+  const std::string& cluster = keyring_.cluster();
   if (!evictions.is_same) {
     SOTTO_RETURN_IF_ERROR(WriteEvictionRows(transaction, cluster, evictions.own->lines));
   }
@@ -174,13 +174,13 @@ absl::StatusOr<TableOrders::Comparison> TableOrders::LearnEvictions(SqlTransacti
     return result;
   }
   SOTTO_ASSIGN_OR_RETURN(const std::set<std::string> lines,
-                         ReadEvictionRows(transaction, agent_.cluster()));
+                         ReadEvictionRows(transaction, keyring_.cluster()));
   std::string unknown;
   for (const std::string& line : lines) {
     if (!result.own->lines.contains(line)) unknown += line;
   }
   if (!unknown.empty()) {
-    const absl::Status merged = host_.MergeRecord(unknown);
+    const absl::Status merged = MergeEvictions(unknown);
     if (ErrorCode(merged) == codes::kEvicted) return merged;
     if (!merged.ok()) result.foreign = ShortDigest(unknown);
     result.own = ledger_.evictions();
@@ -188,6 +188,17 @@ absl::StatusOr<TableOrders::Comparison> TableOrders::LearnEvictions(SqlTransacti
   result.is_same = digest == result.own->digest && lines == result.own->lines;
   if (result.is_same) confirmed_ = result.own;
   return result;
+}
+
+absl::Status TableOrders::MergeEvictions(std::string_view lines) {
+  const TrustStoreRef trust = env_.Trust();
+  Evictions evictions;
+  evictions.Add(lines, trust->cluster(), trust->authorities());
+  const absl::Status own = CheckNotEvicted(evictions, node_, env_.Tls().cert_pem);
+  // EvictionGuard resumes the database after a new admission.
+  if (ErrorCode(own) == codes::kEvicted) database_.Suspend(own);
+  SOTTO_RETURN_IF_ERROR(own);
+  return env_.MergeRecord(lines);
 }
 
 absl::StatusOr<bool> TableOrders::MayWrite(uint64_t foreign, IfForeign if_foreign) {

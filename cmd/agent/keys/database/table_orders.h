@@ -15,15 +15,15 @@
 #include <set>
 #include <string>
 
-#include "cmd/agent/keys/key_host.h"
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "store/tables/key_table.h"
 
 namespace sotto {
 
-// For a start on a shared table, after `agent` has read it. KEY_ROLLBACK: the active key misses a
+// For a start on a shared table, after `keyring` has read it. KEY_ROLLBACK: the active key misses a
 // closed leak order. The table then gets this node's orders, so that running nodes replace the key.
-absl::Status CheckKeyAtStart(const KeyAgent& agent, const std::string& state_dir,
+absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& state_dir,
                              const KeyTable& table);
 
 class TableOrders {
@@ -36,9 +36,14 @@ class TableOrders {
     kDiscard,      // for an operator's command
   };
 
-  // All three are borrowed.
-  TableOrders(KeyHost* host, KeyAgent* agent, KeyLedger* ledger)
-      : host_(*host), agent_(*agent), ledger_(*ledger) {}
+  // The pointers are borrowed. `node` is this node's name.
+  TableOrders(AgentEnv* env, std::string node, Database* database, LocalKeyring* keyring,
+              KeyLedger* ledger)
+      : env_(*env),
+        node_(std::move(node)),
+        database_(*database),
+        keyring_(*keyring),
+        ledger_(*ledger) {}
 
   // The same table, with the exchange in each read and each change.
   KeyTable Attach(const KeyTable& table, IfForeign if_foreign);
@@ -61,11 +66,15 @@ class TableOrders {
   absl::Status Exchange(SqlTransaction& transaction, const KeyRows& rows, bool is_locked,
                         IfForeign if_foreign);
   absl::StatusOr<Comparison> LearnEvictions(SqlTransaction& transaction, uint64_t digest);
+  // EVICTED: the lines evict this node, which then stops using the database.
+  absl::Status MergeEvictions(std::string_view lines);
   // Whether the table's orders may be overwritten.
   absl::StatusOr<bool> MayWrite(uint64_t foreign, IfForeign if_foreign);
 
-  KeyHost& host_;
-  KeyAgent& agent_;
+  AgentEnv& env_;
+  const std::string node_;
+  Database& database_;
+  LocalKeyring& keyring_;
   KeyLedger& ledger_;
   std::atomic<bool> is_table_behind_{false}, may_pass_keys_{false}, has_started_{false};
 

@@ -44,10 +44,10 @@ absl::Status WriteOrCreate(KeyTable& table, bool may_create,
 
 }  // namespace
 
-void RecordRefusedStart(const KeyAgent& agent, KeyTable& table) {
-  KeyMember row = agent.Ack(table.Now());
+void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table) {
+  KeyMember row = keyring.Ack(table.Now());
   if (row.trouble != codes::kKeyRollback) return;
-  row.sealing = agent.generation_seen();
+  row.sealing = keyring.generation_seen();
   table.Acknowledge(row).IgnoreError();  // the next start tries again
 }
 
@@ -66,7 +66,7 @@ void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
   // An operator can still delete a row that never held a valid key.
   if (rows->row != kClusterKeyRow && !context_.ledger.has_own_row() &&
       (rows->has_own_row_marker ||
-       ParseClusterKey(rows->value, table.cluster(), context_.agent->policy()).ok())) {
+       ParseClusterKey(rows->value, table.cluster(), context_.keyring->policy()).ok())) {
     context_.ledger.NoteOwnRow();
   }
   if (!context_.ledger.has_own_row() || !rows->moved_to.empty()) return;
@@ -76,12 +76,12 @@ void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
   const auto write = [&](SqlTransaction& transaction) {
     return WriteOwnRowMarker(transaction, table.cluster());
   };
-  marker_log_.Report(context_.host, "own_row_not_recorded",
+  marker_log_.Report(context_.env, "own_row_not_recorded",
                      table.database().Transact(SqlMode::kLocked, write), LogLevel::kWarn);
 }
 
 absl::Status TableRepair::Check(const KeyRows& rows) const {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   const NodeKey* own = ring.Find(ring.sealing);
   const KeyRow* active = rows.active();
   const KeyLedger& ledger = context_.ledger;
@@ -108,7 +108,7 @@ absl::Status TableRepair::Check(const KeyRows& rows) const {
           ", which this node uses. The database was probably restored from an old backup"));
 }
 
-TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
+TableRepair::Fault TableRepair::Diagnose(const TableRead& look) const {
   const std::string code = ErrorCode(look.status);
   if (code == codes::kDbTableMissing)
     return context_.options.may_create_tables ? Fault::kLost : Fault::kNone;
@@ -117,13 +117,13 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
   if (rows.keys.empty()) return Fault::kLost;
   const KeyRow* active = rows.active();
   if (active == nullptr) return Fault::kNone;
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   if (IsActiveKeyStored(ring) && active->generation < ring.sealing_generation()) {
     return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
   }
   const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
-  if (!context_.is_apart && LostGeneration(rows) != 0) return Fault::kDiverged;
+  if (!context_.has_separate_stores && LostGeneration(rows) != 0) return Fault::kDiverged;
   if (code == codes::kKeyMissing) return Fault::kLost;
   // Only Systems was restored, and its key is older than an eviction or a leak.
   return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
@@ -131,45 +131,45 @@ TableRepair::Fault TableRepair::Diagnose(const KeyLook& look) const {
 }
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
-int64_t TableRepair::DelayMs(Fault fault, const KeyLook& look) const {
+int64_t TableRepair::DelayMs(Fault fault, const TableRead& look) const {
   const size_t rank = RankAmong(survey_.Living(look.rows), context_.options.node);
   const bool is_clear = fault == Fault::kBehind && !look.status.ok();
-  const bool is_informed = context_.SeesMajority() && IsActiveKeyStored(context_.agent->ring());
+  const bool is_informed = context_.SeesMajority() && IsActiveKeyStored(context_.keyring->ring());
   return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +
          (is_clear ? 0 : kRepairPatienceMs) + (is_informed ? 0 : kRepairPatienceMs);
 }
 
-bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
+bool TableRepair::Run(const TableRead& look, KeyTable& table) {
   const Fault fault = Diagnose(look);
   if (fault == Fault::kNone) {
     timer_.Reset();
     return false;
   }
-  KeyHost& host = context_.host;
-  host.Wake(KeyWake::kHint);
-  context_.UpdateRoster(*host.View());
+  AgentEnv& env = context_.env;
+  context_.Wake(KeyWake::kHint);
+  UpdateRoster(env, *env.View(), &context_.roster);
   const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
-  if (timer_.ElapsedMs(active, host.SteadyMs()) < DelayMs(fault, look)) return false;
+  if (timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
   const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
   const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
   const absl::Status status =
-      fault == Fault::kDiverged || !IsActiveKeyStored(context_.agent->ring())
+      fault == Fault::kDiverged || !IsActiveKeyStored(context_.keyring->ring())
           ? WriteNewKey(attached, actor, look.rows)
           : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
     return false;
-  log_.Report(host, "store_not_repaired", status, LogLevel::kError);
+  log_.Report(env, "store_not_repaired", status, LogLevel::kError);
   if (!status.ok()) return false;
   timer_.Reset();
-  host.Log(
+  env.Log(
       {LogLevel::kWarn,
        "store_repaired",
        {{"store", table.database().display_url()},
         {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
   // The repair may have written another row than the one that the restored table used.
   if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok()) context_.WarnIfRowShared(*rows);
-  survey_.Ask({context_.agent->ring().newest()});  // wakes the members that share the table
+  survey_.Ask({context_.keyring->ring().newest()});  // wakes the members that share the table
   return true;
 }
 
@@ -179,7 +179,7 @@ absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
 }
 
 std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   std::vector<KeyTable::HeldKey> held;
   for (const NodeKey& key : ring.keys) {
     // A member must not be able to bring a key into a shared table.
@@ -190,7 +190,7 @@ std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
 
 absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
   return WriteOrCreate(table, may_create, [&] {
-    return table.Restore(context_.agent->policy(), HeldKeys(),
+    return table.Restore(context_.keyring->policy(), HeldKeys(),
                          context_.options.rotation.retire_after_ms, actor,
                          context_.ledger.has_own_row());
   });
@@ -201,8 +201,8 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
-  params.above = std::max(
-      {context_.agent->ring().newest(), context_.agent->generation_seen(), LostGeneration(rows)});
+  params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
+                           LostGeneration(rows)});
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

@@ -20,7 +20,7 @@ namespace sotto {
 
 // A node that cannot start on an outdated table says so in its row. The running nodes may have
 // missed the lost keys, and would otherwise never notice.
-void RecordRefusedStart(const KeyAgent& agent, KeyTable& table);
+void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table);
 // The highest generation above the active one that such a row names; 0 if there is none.
 uint64_t LostGeneration(const KeyRows& rows);
 
@@ -35,7 +35,7 @@ class TableRepair {
   // the response to a leak, or would take another cluster's key.
   absl::Status Check(const KeyRows& rows) const;
   // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
-  bool Run(const KeyLook& look, KeyTable& table);
+  bool Run(const TableRead& look, KeyTable& table);
   // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
   // KEY_STATE: nothing needs a repair.
   absl::Status Restore(KeyTable& table, const std::string& actor);
@@ -43,8 +43,8 @@ class TableRepair {
  private:
   enum class Fault : uint8_t { kNone, kLost, kBehind, kDiverged };
 
-  Fault Diagnose(const KeyLook& look) const;
-  int64_t DelayMs(Fault fault, const KeyLook& look) const;
+  Fault Diagnose(const TableRead& look) const;
+  int64_t DelayMs(Fault fault, const TableRead& look) const;
   std::vector<KeyTable::HeldKey> HeldKeys() const;
   absl::Status WriteBack(KeyTable table, const std::string& actor, bool may_create);
   absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows);

@@ -36,9 +36,9 @@ absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::stri
 }
 
 // Whether a host that starts from `rows` encrypts with the key of `ring` or with a successor.
-bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const KeyAgent& agent) {
+bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const LocalKeyring& keyring) {
   if (rows.keys.empty()) {
-    const auto key = ParseClusterKey(rows.value, agent.cluster(), agent.policy());
+    const auto key = ParseClusterKey(rows.value, keyring.cluster(), keyring.policy());
     return key.ok() && (*key)->id() == ring.sealing &&
            (*key)->generation() >= ring.sealing_generation();
   }
@@ -48,17 +48,17 @@ bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const KeyAgent& ag
 }
 
 // A new host remembers no key, so it cannot detect an outdated database by itself.
-absl::Status CheckDatabaseForNewHost(Database& database, const KeyAgent& agent,
+absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& keyring,
                                      const KekRingRef& keks) {
   const auto refuse = [](const std::string& why) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
                       why + ". The token is still valid");
   };
-  const NodeKeys ring = agent.ring();  // first, so that a concurrent rotation is no rollback
-  const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, agent.cluster());
+  const NodeKeys ring = keyring.ring();  // first, so that a concurrent rotation is no rollback
+  const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, keyring.cluster());
   if (!rows.ok())
     return refuse("the issuer cannot read the cluster's database: " + Describe(rows.status()));
-  if (!HasCurrentKey(*rows, ring, agent)) {
+  if (!HasCurrentKey(*rows, ring, keyring)) {
     return refuse(
         "the cluster's database lacks the current key. Try again when the members have repaired "
         "it");
@@ -72,18 +72,19 @@ absl::Status CheckDatabaseForNewHost(Database& database, const KeyAgent& agent,
 
 }  // namespace
 
-absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
-                                   Database& database) {
+absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
+                                               const LocalKeyring& keyring, Database& database) {
   ClusterGift gift;
   gift.profile = config.gossip.profile;
-  const KekRingRef keks = agent.policy().keks;
-  if (IsRemoteStore(config)) SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, agent, keks));
+  const KekRingRef keks = keyring.policy().keks;
+  if (IsRemoteStore(config))
+    SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks));
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
     gift.store_url = config.store.url;
     return gift;
   }
-  const NodeKeys ring = agent.ring();
+  const NodeKeys ring = keyring.ring();
   const NodeKey* sealing = ring.Find(ring.sealing);
   if (sealing == nullptr) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,

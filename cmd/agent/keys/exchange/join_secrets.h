@@ -12,8 +12,8 @@ namespace sotto {
 // With a shared database server, the result has its URL without a password, and the host reads the
 // key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
 // ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
-absl::StatusOr<ClusterGift> GiftOf(const AgentConfig& config, const KeyAgent& agent,
-                                   Database& database);
+absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
+                                               const LocalKeyring& keyring, Database& database);
 
 }  // namespace sotto
 

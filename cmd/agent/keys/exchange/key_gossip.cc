@@ -31,7 +31,7 @@ std::string ChooseSource(const std::set<std::string>& live, const std::string& s
 KeyGossip::Reports KeyGossip::reports() const {
   const std::lock_guard lock(mutex_);
   Reports reports = reports_;
-  if (context_.host.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
+  if (context_.env.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
   return reports;
 }
 
@@ -41,13 +41,13 @@ void KeyGossip::SetWriteStatus(absl::Status status) {
 }
 
 void KeyGossip::Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const {
-  if (id && (!*sighting || (*sighting)->id != *id)) *sighting = {*id, context_.host.SteadyMs()};
+  if (id && (!*sighting || (*sighting)->id != *id)) *sighting = {*id, context_.env.SteadyMs()};
 }
 
 // ---- keys ---------------------------------------------------------------------------------------
 
 KeySet KeyGossip::Keys() {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   return {ring.Keys(), ring.sealing};
 }
 
@@ -55,29 +55,28 @@ std::string KeyGossip::OfferTo(KeyId id, const KeyPeer& peer) {
   // Without its record, this node cannot tell whether the peer was evicted.
   if (context_.ledger.has_lost_record() && !context_.has_met_known_host) return {};
   if (!context_.orders.may_pass_keys()) return {};
-  if (context_.agent->policy().keks != nullptr) return context_.agent->OfferTo(id, peer);
-  // The agent keeps the secret of a destroyed key until the next step.
+  if (context_.keyring->policy().keks != nullptr) return context_.keyring->OfferTo(id, peer);
+  // The keyring keeps the secret of a destroyed key until the next step.
   KeyPeer proven = peer;
   std::erase_if(proven.known,
                 [&](KeyId known) { return context_.ledger.Verdict(known) == KeyMark::kDestroyed; });
-  return context_.agent->OfferTo(id, proven);
+  return context_.keyring->OfferTo(id, proven);
 }
 
 std::vector<KeyId> KeyGossip::KnownKeys() {
-  return context_.own_store ? context_.agent->KnownKeys() : std::vector<KeyId>();
+  return context_.own_store ? context_.keyring->KnownKeys() : std::vector<KeyId>();
 }
 
 void KeyGossip::OnLabels(std::string_view labels) {
-  if (context_.ledger.MergeLabels(labels, context_.host.UnixMs()))
-    context_.host.Wake(KeyWake::kAsked);
+  if (context_.ledger.MergeLabels(labels, context_.env.UnixMs())) context_.Wake(KeyWake::kAsked);
 }
 
 absl::Status KeyGossip::TakeLabelled(std::string_view wrapped, std::string_view labels) {
-  const absl::Status status = context_.ledger.Take(wrapped, labels, context_.host.UnixMs());
+  const absl::Status status = context_.ledger.Take(wrapped, labels, context_.env.UnixMs());
   // A rejected key can still bring an order.
-  if (ErrorCode(status) == codes::kKeyReturns) context_.host.Wake(KeyWake::kHint);
+  if (ErrorCode(status) == codes::kKeyReturns) context_.Wake(KeyWake::kHint);
   SOTTO_RETURN_IF_ERROR(status);
-  context_.host.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
+  context_.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
   const std::lock_guard lock(mutex_);
   seek_pause_ms_ = 0;
   return absl::OkStatus();
@@ -86,28 +85,28 @@ absl::Status KeyGossip::TakeLabelled(std::string_view wrapped, std::string_view 
 bool KeyGossip::UseNewer(KeyId id) {
   // A key that has leaked must not displace the key that replaced it.
   const KeyLedger& ledger = context_.ledger;
-  if (ledger.Verdict(id) > ledger.Verdict(context_.agent->ring().sealing)) return false;
-  if (context_.is_apart && !context_.store_away) {
+  if (ledger.Verdict(id) > ledger.Verdict(context_.keyring->ring().sealing)) return false;
+  if (context_.has_separate_stores && !context_.is_store_down) {
     // Members that lack the key would not understand this node. The rotation driver checks first.
-    const NodeKeys ring = context_.agent->ring();
+    const NodeKeys ring = context_.keyring->ring();
     const std::lock_guard lock(mutex_);
     // The wait does not start again if the members move on before this node has followed them.
     const NodeKey* former = reports_.in_use ? ring.Find(reports_.in_use->id) : nullptr;
     if (former != nullptr && ring.StateOf(*former) == KeyState::kPrepared) reports_.in_use->id = id;
     Sight(&reports_.in_use, id);
-    context_.host.Wake(KeyWake::kNotified);
+    context_.Wake(KeyWake::kNotified);
     return false;
   }
-  if (!context_.agent->UseNewer(id)) return false;
-  context_.host.Wake(KeyWake::kHint);
+  if (!context_.keyring->UseNewer(id)) return false;
+  context_.Wake(KeyWake::kHint);
   return true;
 }
 
 // Only a member can bring a key if the store is this host's own, or if the database is down.
 bool KeyGossip::MaySeek() {
-  const bool has_kek = context_.agent->policy().keks != nullptr;
-  if (!context_.own_store && !(context_.store_away && has_kek)) return false;
-  const int64_t now_ms = context_.host.SteadyMs();
+  const bool has_kek = context_.keyring->policy().keks != nullptr;
+  if (!context_.own_store && !(context_.is_store_down && has_kek)) return false;
+  const int64_t now_ms = context_.env.SteadyMs();
   if (now_ms < seek_after_ms_) return false;
   seek_pause_ms_ = std::clamp(seek_pause_ms_ * 2, kSeekPauseMinMs, kSeekPauseMaxMs);
   seek_after_ms_ = now_ms + seek_pause_ms_;
@@ -116,8 +115,8 @@ bool KeyGossip::MaySeek() {
 
 bool KeyGossip::OnUnknownKey(KeyId id) {
   // The sender uses an older key, and has nothing new to offer.
-  if (context_.own_store && context_.agent->NumberOf(id) != 0) return false;
-  context_.host.Wake(KeyWake::kUnknownKey);
+  if (context_.own_store && context_.keyring->NumberOf(id) != 0) return false;
+  context_.Wake(KeyWake::kUnknownKey);
   const std::lock_guard lock(mutex_);
   wanted_id_ = id;
   return MaySeek();
@@ -125,16 +124,16 @@ bool KeyGossip::OnUnknownKey(KeyId id) {
 
 bool KeyGossip::OnKeysAsked(uint64_t generation) {
   if (generation == 0) return false;
-  context_.host.Wake(KeyWake::kHint);
+  context_.Wake(KeyWake::kHint);
   // Each store numbers its generations by itself.
-  if (context_.is_apart || generation <= context_.agent->ring().newest()) return false;
+  if (context_.has_separate_stores || generation <= context_.keyring->ring().newest()) return false;
   const std::lock_guard lock(mutex_);
   wanted_generation_ = generation;
   return MaySeek();
 }
 
 bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
-  if (!context_.own_store || context_.agent->ring().Find(id) != nullptr) return false;
+  if (!context_.own_store || context_.keyring->ring().Find(id) != nullptr) return false;
   removals_.OnAnnounced(id, member);
   // In a larger cluster, AnswerHeld chooses the member to connect to.
   const bool fetches_now = context_.roster.Get().live.size() <= kAllFetchFromSenderMax;
@@ -144,7 +143,7 @@ bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
 }
 
 void KeyGossip::SeekMissing() {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   std::unique_lock lock(mutex_);
   // AnswerHeld fetches the key for a held query.
   if (!held_.empty()) return;
@@ -152,8 +151,8 @@ void KeyGossip::SeekMissing() {
   const std::optional<KeyId> id = std::exchange(wanted_id_, std::nullopt);
   lock.unlock();
   const bool is_missing = generation > ring.newest() || (id && ring.Find(*id) == nullptr);
-  const bool may_fetch = context_.own_store || context_.agent->policy().keks != nullptr;
-  if (is_missing && may_fetch) context_.host.SeekKeys({});
+  const bool may_fetch = context_.own_store || context_.keyring->policy().keks != nullptr;
+  if (is_missing && may_fetch) context_.env.SyncSoon({});
 }
 
 // ---- the record and the history -----------------------------------------------------------------
@@ -163,33 +162,33 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
   const bool is_rekey = context_.ledger.OnRecord(record);
   context_.orders.OnStart(context_.options.from_cache);
   context_.evicted_rows.OnRecord(record);
-  context_.host.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
+  context_.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return context_.ledger.Export(digest, context_.host.UnixMs()) + context_.roster.ExportLegacy();
+  return context_.ledger.Export(digest, context_.env.UnixMs()) + context_.roster.ExportLegacy();
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
   context_.roster.InheritLegacy(history);
   KeyLedger& ledger = context_.ledger;
   const uint64_t digest = ledger.Digest();
-  if (!ledger.Merge(history, context_.host.UnixMs())) return;
+  if (!ledger.Merge(history, context_.env.UnixMs())) return;
   // A new node learns the key's age when it joins. No member waits for that write, so it can wait
   // up to one second.
   const bool is_only_age = ledger.Digest() == digest && ledger.damage().ok();
-  context_.host.Wake(is_only_age ? KeyWake::kHint : KeyWake::kAsked);
+  context_.Wake(is_only_age ? KeyWake::kHint : KeyWake::kAsked);
 }
 
 // ---- questions ----------------------------------------------------------------------------------
 
 bool KeyGossip::IsDone(const KeyQuery& query) const {
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   const KeyClaim claim = OwnClaim(ring.sealing);
   // This also holds for a key that has lost against a newer one.
   const auto has_reached = [&](KeyId id, uint64_t generation) {
     const NodeKey* key = ring.Find(id);
-    return key == nullptr ? context_.agent->NumberOf(id) != 0
+    return key == nullptr ? context_.keyring->NumberOf(id) != 0
                           : key->key->generation() <= generation;
   };
   if (query.hold && !has_reached(*query.hold, claim.held)) return false;
@@ -202,7 +201,7 @@ bool KeyGossip::IsDone(const KeyQuery& query) const {
 // The key may have come through a member of an earlier release, which drops the label.
 bool KeyGossip::LacksLabel(const KeyQuery& query) const {
   const std::optional<KeyId> id = query.hold ? query.hold : query.use;
-  return query.is_fresh && id && context_.agent->ring().Find(*id) != nullptr &&
+  return query.is_fresh && id && context_.keyring->ring().Find(*id) != nullptr &&
          context_.ledger.labels().Judge(*id) != KeyMark::kNone;
 }
 
@@ -215,8 +214,8 @@ bool KeyGossip::NeedsMember(const KeyQuery& query) const {
     return true;
   }
   const std::optional<KeyId> id = query.hold ? query.hold : query.use;
-  const bool may_fetch = context_.own_store || context_.agent->policy().keks != nullptr;
-  return id && may_fetch && context_.agent->ring().Find(*id) == nullptr;
+  const bool may_fetch = context_.own_store || context_.keyring->policy().keks != nullptr;
+  return id && may_fetch && context_.keyring->ring().Find(*id) == nullptr;
 }
 
 bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
@@ -224,7 +223,7 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   const bool is_own = query.from == context_.options.node;
   const bool is_done = IsDone(asked);
   const int64_t hold_ms = is_done ? 0 : FetchTime(context_.roster.Get().live.size()).millis();
-  const int64_t now_ms = context_.host.SteadyMs();
+  const int64_t now_ms = context_.env.SteadyMs();
   const std::lock_guard lock(mutex_);
   if (!is_own) {
     Sight(&reports_.announced, asked.hold);
@@ -237,9 +236,9 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
     waits_until_ms_ = now_ms + kWaitsValidMs;
   }
   // Without the database the next step may take until its deadline.
-  if (is_done || context_.store_away || held_.size() >= kHeldMax) return false;
+  if (is_done || context_.is_store_down || held_.size() >= kHeldMax) return false;
   held_.push_back({query.id, query.from, std::move(asked), now_ms + hold_ms});
-  context_.host.Wake(KeyWake::kAsked);
+  context_.Wake(KeyWake::kAsked);
   return true;
 }
 
@@ -251,25 +250,25 @@ void KeyGossip::AnswerHeld() {
   for (Held& one : held) {
     const bool is_done = IsDone(one.query);
     if (!is_done && one.from != context_.options.node && NeedsMember(one.query)) {
-      context_.host.SeekKeys(ChooseSource(context_.roster.Get().live, one.from));
+      context_.env.SyncSoon(ChooseSource(context_.roster.Get().live, one.from));
     }
-    if (is_done || context_.host.SteadyMs() >= one.until_ms) {
-      context_.host.Answer(
-          one.id, Claim(context_.host.View()->sealing_key, context_.host.Count().key_drops));
+    if (is_done || context_.env.SteadyMs() >= one.until_ms) {
+      context_.env.Answer(
+          one.id, Claim(context_.env.View()->sealing_key, context_.env.CountFrames().key_drops));
     } else {
       open.push_back(std::move(one));
     }
   }
   if (open.empty()) return;
-  context_.host.Wake(KeyWake::kNotified);
+  context_.Wake(KeyWake::kNotified);
   lock.lock();
   held_.insert(held_.end(), open.begin(), open.end());
 }
 
 KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
-  KeyClaim claim = context_.agent->Claim();
+  KeyClaim claim = context_.keyring->Claim();
   // The reader may remove the older key, so name the key that the node really encrypts with.
-  const NodeKeys ring = context_.agent->ring();
+  const NodeKeys ring = context_.keyring->ring();
   if (const NodeKey* key = ring.Find(sealing)) {
     claim.sealing = key->key->generation();
     claim.sealing_id = sealing;

@@ -50,8 +50,8 @@ class KeyGossip final : public KeyCourier {
   KeyClaim OwnClaim(KeyId sealing) const;
 
   // ---- KeyCourier -------------------------------------------------------------------------------
-  void Begin(Node* node, const LogSink& log) override { context_.host.Begin(node, log); }
-  void Stop() override { context_.host.Stop(); }
+  void Begin(Node* node, const LogSink& log) override { context_.scheduler.Begin(node, log); }
+  void Stop() override { context_.scheduler.Stop(); }
   KeySet Keys() override;
   std::string Offer(KeyId id) override { return OfferTo(id, {}); }
   absl::Status Take(std::string_view wrapped) override { return TakeLabelled(wrapped, {}); }
@@ -61,11 +61,11 @@ class KeyGossip final : public KeyCourier {
   bool UseNewer(KeyId id) override;
   bool OnUnknownKey(KeyId id) override;
   bool OnKeysAsked(uint64_t generation) override;
-  bool MayPass(KeyId id) override { return context_.agent->MayPass(id); }
+  bool MayPass(KeyId id) override { return context_.keyring->MayPass(id); }
   std::string OfferTo(KeyId id, const KeyPeer& peer) override;
   std::vector<KeyId> KnownKeys() override;
-  uint64_t NumberOf(KeyId id) override { return context_.agent->NumberOf(id); }
-  void OnNumber(KeyId id, uint64_t number) override { context_.agent->NoteNumber(id, number); }
+  uint64_t NumberOf(KeyId id) override { return context_.keyring->NumberOf(id); }
+  void OnNumber(KeyId id, uint64_t number) override { context_.keyring->NoteNumber(id, number); }
   bool OnKeyTold(KeyId id, std::string_view member) override;
   void OnKeyRemoved(KeyId id, std::string_view member) override { removals_.OnRemoved(id, member); }
   void OnRecord(const ClusterRecord& record) override;

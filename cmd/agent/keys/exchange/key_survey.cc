@@ -7,6 +7,8 @@
 
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/events/answer_pace.h"
+#include "gossip/protocol/said.h"
 
 namespace sotto {
 namespace {
@@ -16,7 +18,14 @@ constexpr int64_t kRepeatActivationMs = 30'000;
 constexpr int64_t kRepeatRemovalMs = 15'000;
 constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
 
+int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)).millis(); }
+
 }  // namespace
+
+KeySurvey::~KeySurvey() {
+  const std::lock_guard lock(receiver_->mutex);
+  receiver_->survey = nullptr;
+}
 
 KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   KeyQuery query;
@@ -24,7 +33,7 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   if (marks.LeakDigest() != KeyMarks().LeakDigest()) query.leak_digest = marks.LeakDigest();
   const KeyLabels labels = context_.ledger.labels();
   if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
-  const int64_t now_ms = context_.host.SteadyMs();
+  const int64_t now_ms = context_.env.SteadyMs();
   const std::lock_guard lock(mutex_);
   const KeyRow* active = rows.active();
   if (const KeyRow* next = rows.next()) {
@@ -48,20 +57,20 @@ void KeySurvey::NoteActivated(KeyId id) {
   const std::lock_guard lock(mutex_);
   if (activated_ == id) return;
   activated_ = id;
-  activated_ms_ = context_.host.SteadyMs();
+  activated_ms_ = context_.env.SteadyMs();
   is_activation_sent_ = false;
 }
 
 void KeySurvey::NoteRemoved(KeyId id) {
-  if (!context_.is_apart) return;
-  const int64_t now_ms = context_.host.SteadyMs();
+  if (!context_.has_separate_stores) return;
+  const int64_t now_ms = context_.env.SteadyMs();
   const std::lock_guard lock(mutex_);
   std::erase_if(removed_until_, [now_ms](const auto& key) { return key.second <= now_ms; });
   if (removed_until_.size() < kRemovedMax) removed_until_[id] = now_ms + kRepeatRemovalMs;
 }
 
 bool KeySurvey::HasNews() const {
-  const int64_t now_ms = context_.host.SteadyMs();
+  const int64_t now_ms = context_.env.SteadyMs();
   const std::lock_guard lock(mutex_);
   return (!is_activation_sent_ && now_ms - activated_ms_ < kRepeatActivationMs) ||
          std::any_of(removed_until_.begin(), removed_until_.end(),
@@ -72,19 +81,19 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
   // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
   KeyQuery compared = query;
-  if (IsLargeCluster(*context_.host.View())) compared.waits_for.clear();
-  const Open ask{EncodeKeyQuery(compared), std::move(names), context_.host.UnixMs()};
+  if (IsLargeCluster(*context_.env.View())) compared.waits_for.clear();
+  const Open ask{EncodeKeyQuery(compared), std::move(names), context_.env.UnixMs()};
   std::unique_lock lock(mutex_);
   for (const auto& [number, open] : open_) {
     if (open.payload == ask.payload && open.names == ask.names) return number;
   }
   const uint64_t number = ++last_number_;
   open_[number] = ask;
-  asked_ms_ = context_.host.SteadyMs();
+  asked_ms_ = context_.env.SteadyMs();
   lock.unlock();
-  const absl::Status status = context_.host.Ask(number, EncodeKeyQuery(query), ask.names);
+  const absl::Status status = Send(number, query, ask.names);
   lock.lock();
-  ask_log_.Report(context_.host, "keys_not_asked", status, LogLevel::kInfo);
+  ask_log_.Report(context_.env, "keys_not_asked", status, LogLevel::kInfo);
   if (!status.ok()) {
     open_.erase(number);
     return 0;
@@ -92,6 +101,34 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   // A newer key makes the announcement pointless.
   if (ask.names.empty() && (query.use || query.hold)) is_activation_sent_ = true;
   return number;
+}
+
+absl::Status KeySurvey::Send(uint64_t number, const KeyQuery& query,
+                             const std::vector<std::string>& names) {
+  QueryParams params;
+  params.name = std::string(kKeysQueryName);
+  params.payload = EncodeKeyQuery(query);
+  params.timeout = std::chrono::milliseconds(
+      kKeyQueryTimeoutMs + (names.empty() ? ExtraAskMs(*context_.env.View()) : 0));
+  params.filter.names = names;
+  params.acks = false;
+  const auto on_reply = [to = receiver_, number](const QueryReply& reply) {
+    const std::lock_guard lock(to->mutex);
+    if (to->survey == nullptr || reply.is_ack) return;
+    to->survey->OnAnswer(number, reply.from, reply.payload);
+  };
+  const auto on_end = [to = receiver_, number](const QuerySummary& /*summary*/) {
+    const std::lock_guard lock(to->mutex);
+    if (to->survey != nullptr) to->survey->OnEnd(number);
+  };
+  return context_.env.StartQuery(params, on_reply, on_end);
+}
+
+void KeySurvey::Await(uint64_t number, Instant deadline) const {
+  const AgentEnv& env = context_.env;
+  const int64_t timeout_ms =
+      std::min(2 * kKeyQueryTimeoutMs + ExtraAskMs(*env.View()), (deadline - env.Now()).millis());
+  context_.scheduler.Await(timeout_ms, [&] { return !IsOpen(number); });
 }
 
 bool KeySurvey::IsOpen(uint64_t number) const {
@@ -106,7 +143,7 @@ uint64_t KeySurvey::AnyOpen() const {
 
 int64_t KeySurvey::SinceLastAsk() const {
   const std::lock_guard lock(mutex_);
-  return asked_ms_ ? context_.host.SteadyMs() - *asked_ms_ : std::numeric_limits<int64_t>::max();
+  return asked_ms_ ? context_.env.SteadyMs() - *asked_ms_ : std::numeric_limits<int64_t>::max();
 }
 
 void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::string& payload) {
@@ -118,7 +155,7 @@ void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::
       claim && !claim->takes_keys && claim->leak_digest == 0 && context_.sharing.IsApart(member);
   context_.roster.NoteAnswer(member, !is_cut_off);
   if (!claim) return;
-  const int64_t now_ms = context_.host.UnixMs();
+  const int64_t now_ms = context_.env.UnixMs();
   const std::lock_guard lock(mutex_);
   answers_[member] = {*claim, now_ms};
   // An answer can be as old as its query, so it must not replace a row that the member wrote since.
@@ -133,21 +170,21 @@ void KeySurvey::OnEnd(uint64_t number) {
     const std::lock_guard lock(mutex_);
     open_.erase(number);
     // This bounds both maps, because only a live member can answer, and only an open query.
-    const int64_t now_ms = context_.host.UnixMs();
+    const int64_t now_ms = context_.env.UnixMs();
     answers_ = FreshAnswers(answers_, now_ms);
     unrecorded_ = FreshAnswers(unrecorded_, now_ms);
   }
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
 }
 
 KeyAnswers KeySurvey::Answers() const {
   const std::lock_guard lock(mutex_);
-  return FreshAnswers(answers_, context_.host.UnixMs());
+  return FreshAnswers(answers_, context_.env.UnixMs());
 }
 
 std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
   std::vector<std::string> living;
-  const std::shared_ptr<const NodeView> view = context_.host.View();
+  const std::shared_ptr<const NodeView> view = context_.env.View();
   const std::set<std::string> gone = context_.roster.Gone();
   living.reserve(view->members.size());
   for (const MemberInfo& member : view->members) {
@@ -155,13 +192,13 @@ std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
     living.push_back(member.name);
   }
   return WithAnswers(living, rows, Answers(), context_.options.node,
-                     context_.agent->ring().newest());
+                     context_.keyring->ring().newest());
 }
 
 bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
   const std::lock_guard recording(record_mutex_);
   std::unique_lock lock(mutex_);
-  const KeyAnswers answers = FreshAnswers(std::exchange(unrecorded_, {}), context_.host.UnixMs());
+  const KeyAnswers answers = FreshAnswers(std::exchange(unrecorded_, {}), context_.env.UnixMs());
   lock.unlock();
   std::vector<KeyMember> records = RecordsFrom(answers, rows, context_.options.node);
   // Only a member that uses this store itself may keep its row alive.
@@ -171,7 +208,7 @@ bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
   });
   if (records.empty()) return false;
   const absl::Status status = table.Record(records);
-  record_log_.Report(context_.host, "key_answers_not_recorded", status, LogLevel::kInfo);
+  record_log_.Report(context_.env, "key_answers_not_recorded", status, LogLevel::kInfo);
   return status.ok();
 }
 

@@ -2,7 +2,7 @@
 //
 // The question also tells the members what this node wants from them (key_query.h). One node asks
 // and all answer it, so a rotation needs a number of messages that is linear in the cluster's size.
-// Threads: every method from any thread except the node's strand. Only RecordAnswers blocks.
+// Threads: every method from any thread except the node's strand. RecordAnswers and Await block.
 #ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_SURVEY_H_
 #define SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_SURVEY_H_
 
@@ -22,6 +22,7 @@ namespace sotto {
 class KeySurvey {
  public:
   explicit KeySurvey(KeyContext* context) : context_(*context) {}
+  ~KeySurvey();
 
   // The question that fits the table: it announces the next key, or an activation by this node.
   KeyQuery QueryFor(const KeyRows& rows) const;
@@ -35,12 +36,14 @@ class KeySurvey {
   // Sends the query unless the same one is under way. Returns its number; 0 if it was refused.
   uint64_t Ask(const KeyQuery& query, std::vector<std::string> names = {});
   bool IsOpen(uint64_t number) const;
+  // Waits until the query ends, or until `deadline`. An open query goes on collecting answers.
+  void Await(uint64_t number, Instant deadline) const;
   // The number of a query that is under way; 0 if there is none.
   uint64_t AnyOpen() const;
   // Milliseconds since the last query began.
   int64_t SinceLastAsk() const;
 
-  // Called by the host.
+  // The query's callbacks.
   void OnAnswer(uint64_t number, const std::string& member, const std::string& payload);
   void OnEnd(uint64_t number);
 
@@ -59,7 +62,17 @@ class KeySurvey {
     int64_t asked_unix_ms = 0;
   };
 
+  // The node can call a query's callbacks after this object is gone.
+  struct Receiver {
+    explicit Receiver(KeySurvey* owner) : survey(owner) {}
+    std::mutex mutex;  // held during a callback
+    KeySurvey* survey;
+  };
+
+  absl::Status Send(uint64_t number, const KeyQuery& query, const std::vector<std::string>& names);
+
   KeyContext& context_;
+  const std::shared_ptr<Receiver> receiver_ = std::make_shared<Receiver>(this);
   mutable std::mutex mutex_;  // guards what follows
   KeyAnswers answers_;
   KeyAnswers unrecorded_;

@@ -200,9 +200,9 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
   return claim;
 }
 
-// ---- the agent ----------------------------------------------------------------------------------
+// ---- the keyring --------------------------------------------------------------------------------
 
-KeyAgent::KeyAgent(Options options, NodeKeys ring)
+LocalKeyring::LocalKeyring(Options options, NodeKeys ring)
     : cluster_(std::move(options.cluster)),
       node_(std::move(options.node)),
       policy_(std::move(options.policy)),
@@ -215,63 +215,63 @@ KeyAgent::KeyAgent(Options options, NodeKeys ring)
   table_newest_ = ring_.newest();
 }
 
-NodeKeys KeyAgent::ring() const {
+NodeKeys LocalKeyring::ring() const {
   const std::lock_guard lock(mutex_);
   return ring_;
 }
 
-KeyPolicy KeyAgent::policy() const {
+KeyPolicy LocalKeyring::policy() const {
   const std::lock_guard lock(mutex_);
   KeyPolicy policy = policy_;
   policy.generation_seen = generation_seen_;
   return policy;
 }
 
-std::string KeyAgent::table_labels() const {
+std::string LocalKeyring::table_labels() const {
   const std::lock_guard lock(mutex_);
   return table_labels_;
 }
 
-void KeyAgent::SetKeks(KekRingRef keks, bool accept_plain) {
+void LocalKeyring::SetKeks(KekRingRef keks, bool accept_plain) {
   const std::lock_guard lock(mutex_);
   policy_.keks = std::move(keks);
   policy_.accept_plain = accept_plain;
 }
 
-uint64_t KeyAgent::generation_seen() const {
+uint64_t LocalKeyring::generation_seen() const {
   const std::lock_guard lock(mutex_);
   return generation_seen_;
 }
 
-std::map<uint64_t, KeyId> KeyAgent::removed() const {
+std::map<uint64_t, KeyId> LocalKeyring::removed() const {
   const std::lock_guard lock(mutex_);
   return removed_;
 }
 
-void KeyAgent::AcceptRollback() {
+void LocalKeyring::AcceptRollback() {
   const std::lock_guard lock(mutex_);
   generation_seen_ = 0;
   removed_.clear();
   refused_.clear();
 }
 
-void KeyAgent::NoteTrouble(const absl::Status& status) {
+void LocalKeyring::NoteTrouble(const absl::Status& status) {
   const std::lock_guard lock(mutex_);
   trouble_ = ErrorCode(status);
   table_counts_ = false;
 }
 
-KeyLook KeyAgent::Look(KeyTable& table) {
+TableRead LocalKeyring::Look(KeyTable& table) {
   absl::StatusOr<KeyRows> rows = table.Read();
   if (rows.ok()) return Judge(*std::move(rows));
   NoteTrouble(rows.status());
-  KeyLook look;
+  TableRead look;
   look.status = rows.status();
   return look;
 }
 
-KeyLook KeyAgent::Judge(KeyRows rows) {
-  KeyLook look;
+TableRead LocalKeyring::Judge(KeyRows rows) {
+  TableRead look;
   look.read = true;
   const std::lock_guard lock(mutex_);
   table_labels_ = rows.labels;
@@ -302,7 +302,7 @@ KeyLook KeyAgent::Judge(KeyRows rows) {
   return look;
 }
 
-bool KeyAgent::IsRemoved(KeyId id) const {
+bool LocalKeyring::IsRemoved(KeyId id) const {
   return std::any_of(removed_.begin(), removed_.end(),
                      [id](const auto& removed) { return removed.second == id; });
 }
@@ -310,7 +310,7 @@ bool KeyAgent::IsRemoved(KeyId id) const {
 // Remembers the REMOVED keys. Whoever writes the table can add rows, so only keys that are older
 // than the ACTIVE one or were held here count, and the id that is seen first for a generation
 // stays.
-void KeyAgent::NoteRemoved(const KeyRows& rows, uint64_t active) {
+void LocalKeyring::NoteRemoved(const KeyRows& rows, uint64_t active) {
   std::set<KeyId> in_use;
   for (const KeyRow& row : rows.keys) {
     if (IsLive(row)) in_use.insert(row.id);
@@ -325,7 +325,7 @@ void KeyAgent::NoteRemoved(const KeyRows& rows, uint64_t active) {
 }
 
 // The key of a row: as it is held, or opened and tested.
-absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
+absl::StatusOr<NodeKey> LocalKeyring::OpenRow(const KeyRow& row) const {
   if (IsRemoved(row.id)) return Returns(row.generation, row.id);
   const NodeKey* held = ring_.Find(row.id);
   if (held != nullptr && held->key->generation() == row.generation && !held->wrapped.empty() &&
@@ -353,7 +353,7 @@ absl::StatusOr<NodeKey> KeyAgent::OpenRow(const KeyRow& row) const {
 
 // The row whose key this node seals with, unless a newer one is in use already: the ACTIVE one; or
 // a PREPARED one, where the node has sealed with that before.
-absl::StatusOr<const KeyRow*> KeyAgent::BaseOf(const KeyRows& rows) const {
+absl::StatusOr<const KeyRow*> LocalKeyring::BaseOf(const KeyRows& rows) const {
   if (rows.keys.empty()) {
     return CodedError(StatusCode::kNotFound, codes::kKeyTableEmpty,
                       "the table ClusterKeys has no key for this cluster");
@@ -380,8 +380,8 @@ absl::StatusOr<const KeyRow*> KeyAgent::BaseOf(const KeyRows& rows) const {
 
 // Where the value is damaged, a node that starts takes the copy in the Systems row. One that runs
 // has its ring.
-absl::StatusOr<NodeKey> KeyAgent::OpenBase(const KeyRow& base, const KeyRows& rows,
-                                           absl::Status* damage) const {
+absl::StatusOr<NodeKey> LocalKeyring::OpenBase(const KeyRow& base, const KeyRows& rows,
+                                               absl::Status* damage) const {
   absl::StatusOr<NodeKey> key = OpenRow(base);
   if (key.ok() || !ring_.keys.empty() || !rows.row_status.ok()) return key;
   KeyRow mirror = base;
@@ -393,14 +393,14 @@ absl::StatusOr<NodeKey> KeyAgent::OpenBase(const KeyRow& base, const KeyRows& ro
   return second;
 }
 
-absl::Status KeyAgent::Returns(uint64_t generation, KeyId id) {
+absl::Status LocalKeyring::Returns(uint64_t generation, KeyId id) {
   return CodedError(StatusCode::kFailedPrecondition, codes::kKeyReturns,
                     absl::StrCat("the cluster key of generation ", generation, " (", ToString(id),
                                  ") was removed and cannot be used again"));
 }
 
 // Newest first, and no more than a ring holds: the oldest that neither seals nor waits goes.
-absl::Status KeyAgent::Fit(NodeKeys* ring) {
+absl::Status LocalKeyring::Fit(NodeKeys* ring) {
   std::sort(ring->keys.begin(), ring->keys.end(), [](const NodeKey& a, const NodeKey& b) {
     return a.key->generation() > b.key->generation();
   });
@@ -420,7 +420,7 @@ absl::Status KeyAgent::Fit(NodeKeys* ring) {
 }
 
 // What members have handed over and the table lacks stays for a few looks: a replica may be slow.
-void KeyAgent::KeepProvisional(const KeyRows& rows, NodeKeys* next) {
+void LocalKeyring::KeepProvisional(const KeyRows& rows, NodeKeys* next) {
   for (const NodeKey& key : ring_.keys) {
     if (!key.provisional || rows.Find(key.key->id()) != nullptr) continue;
     // What stands in the table comes first.
@@ -440,14 +440,14 @@ void KeyAgent::KeepProvisional(const KeyRows& rows, NodeKeys* next) {
   for (const KeyRow& row : rows.keys) refused_.erase(row.id);
 }
 
-uint64_t KeyAgent::HighestNumber() const {
+uint64_t LocalKeyring::HighestNumber() const {
   uint64_t highest = std::max(lineage_.highest(), KeyLineage::kFirstNumber);
   for (const NodeKey& key : ring_.keys) highest = std::max(highest, key.number);
   return highest;
 }
 
 // Since a member's key was taken, a newer one may have come into the table.
-void KeyAgent::OvertakeProvisional() {
+void LocalKeyring::OvertakeProvisional() {
   KeyLineage::Rank newest;
   for (const NodeKey& key : ring_.keys) {
     if (!key.provisional) newest = std::max(newest, lineage_.RankOf(key.key->id()));
@@ -459,7 +459,7 @@ void KeyAgent::OvertakeProvisional() {
   Fit(&ring_).IgnoreError();  // none was added
 }
 
-absl::Status KeyAgent::NoteMade(const ClusterKey& key) {
+absl::Status LocalKeyring::NoteMade(const ClusterKey& key) {
   const std::lock_guard lock(mutex_);
   const uint64_t number = HighestNumber() + 1;
   if (!lineage_.SetNumber(key.id(), number)) SOTTO_RETURN_IF_ERROR(lineage_.Add(key, number));
@@ -468,12 +468,12 @@ absl::Status KeyAgent::NoteMade(const ClusterKey& key) {
   return absl::OkStatus();
 }
 
-KeyAgent::Snapshot KeyAgent::snapshot() const {
+LocalKeyring::Snapshot LocalKeyring::snapshot() const {
   const std::lock_guard lock(mutex_);
   return {ring_, lineage_, drawn_};
 }
 
-absl::Status KeyAgent::NoteStored(const NodeKey& taken) {
+absl::Status LocalKeyring::NoteStored(const NodeKey& taken) {
   const std::lock_guard lock(mutex_);
   SOTTO_RETURN_IF_ERROR(lineage_.Add(*taken.key, taken.number));
   ++lineage_changes_;
@@ -482,7 +482,7 @@ absl::Status KeyAgent::NoteStored(const NodeKey& taken) {
 
 // What stands in the table has its place in the order of all: the one that it came with, or the
 // next one where it was made here.
-void KeyAgent::NoteLineage(const NodeKeys& next) {
+void LocalKeyring::NoteLineage(const NodeKeys& next) {
   for (auto key = next.keys.rbegin(); key != next.keys.rend(); ++key) {
     const KeyId id = key->key->id();
     if (drawn_ == id) drawn_.reset();
@@ -495,8 +495,8 @@ void KeyAgent::NoteLineage(const NodeKeys& next) {
   }
 }
 
-absl::Status KeyAgent::JudgeRows(const KeyRows& rows, NodeKeys* next, std::string* trouble,
-                                 absl::Status* damage) {
+absl::Status LocalKeyring::JudgeRows(const KeyRows& rows, NodeKeys* next, std::string* trouble,
+                                     absl::Status* damage) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRow* const base, BaseOf(rows));
   // First this one: where it does not open, nothing of the table is followed.
   SOTTO_ASSIGN_OR_RETURN(NodeKey base_key, OpenBase(*base, rows, damage));
@@ -527,7 +527,7 @@ absl::Status KeyAgent::JudgeRows(const KeyRows& rows, NodeKeys* next, std::strin
   return Fit(next);
 }
 
-absl::Status KeyAgent::JudgeSystemsRow(const KeyRows& rows, bool* external) const {
+absl::Status LocalKeyring::JudgeSystemsRow(const KeyRows& rows, bool* external) const {
   SOTTO_RETURN_IF_ERROR(rows.row_status);
   SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy_));
   if (found.key != nullptr && IsRemoved(found.key->id())) {
@@ -541,7 +541,7 @@ absl::Status KeyAgent::JudgeSystemsRow(const KeyRows& rows, bool* external) cons
   return absl::OkStatus();
 }
 
-KeyClaim KeyAgent::Claim() const {
+KeyClaim LocalKeyring::Claim() const {
   const std::lock_guard lock(mutex_);
   KeyClaim claim;
   for (const NodeKey& key : ring_.keys) {
@@ -562,7 +562,7 @@ KeyClaim KeyAgent::Claim() const {
   return claim;
 }
 
-bool KeyAgent::NeedsAck(const KeyRows& rows, int64_t now_ms) const {
+bool LocalKeyring::NeedsAck(const KeyRows& rows, int64_t now_ms) const {
   const KeyMember own = Ack(now_ms);
   const KeyMember* row = rows.FindMember(node_);
   return row == nullptr || row->held != own.held || row->sealing != own.sealing ||
@@ -570,7 +570,7 @@ bool KeyAgent::NeedsAck(const KeyRows& rows, int64_t now_ms) const {
          row->last_seen_ms > now_ms + kAckEveryMs;
 }
 
-KeyMember KeyAgent::Ack(int64_t now_ms) const {
+KeyMember LocalKeyring::Ack(int64_t now_ms) const {
   const KeyClaim claim = Claim();
   KeyMember member{node_, claim.held, claim.sealing, claim.trouble, now_ms};
   // A key that a member has handed over is in no row, and its generation would say nothing here.

@@ -2,7 +2,7 @@
 // that opens and seals its frames, and what it says of itself.
 //
 // Whatever the table turns into, the last good ring stays in use. The rules, each with an attack in
-// key_agent_test:
+// local_keyring_test:
 //   - the generation of the sealing key never falls: neither an old backup nor a slow replica takes
 //     a node back (KEY_ROLLBACK);
 //   - a key that this node has seen REMOVED never returns, from the table or from a member, also
@@ -88,7 +88,7 @@ std::string EncodeKeyClaim(const KeyClaim& claim);
 std::optional<KeyClaim> DecodeKeyClaim(std::string_view text);
 
 // What one look at the table gave.
-struct KeyLook {
+struct TableRead {
   absl::Status status;        // OK, or what is wrong with table or row, with its code
   bool ring_changed = false;  // give the node the new ring, then acknowledge
   bool external = false;      // the row holds a key that the table does not know: TakeExternal
@@ -96,7 +96,7 @@ struct KeyLook {
   bool read = false;
 };
 
-class KeyAgent {
+class LocalKeyring {
  public:
   // How far a key from a member may be ahead of the table as it was last read: rotations that a
   // member may sleep through without a database.
@@ -110,12 +110,12 @@ class KeyAgent {
   };
 
   // `ring`: what the node starts with; may be empty before the first Look.
-  KeyAgent(Options options, NodeKeys ring);
+  LocalKeyring(Options options, NodeKeys ring);
 
   // Reads the table and decides.
-  KeyLook Look(KeyTable& table);
+  TableRead Look(KeyTable& table);
   // The same for rows that were read already.
-  KeyLook Judge(KeyRows rows);
+  TableRead Judge(KeyRows rows);
   // Why the table could not be read; a look that failed.
   void NoteTrouble(const absl::Status& status);
 
@@ -155,7 +155,7 @@ class KeyAgent {
   std::string Offer(KeyId id) const;
   // A member's offer. KEY_AHEAD, KEY_NOT_IN_STORE, KEY_ROLLBACK, KEY_RETURNS, KEY_RING_FULL,
   // KEY_PLAIN_REFUSED, and the codes of UnwrapKey.
-  // `admit` can refuse a key that is new to the ring. It must not call this agent.
+  // `admit` can refuse a key that is new to the ring. It must not call this keyring.
   using Admit = std::function<absl::Status(const ClusterKey&)>;
   absl::Status Take(std::string_view wrapped, const Admit& admit = nullptr);
   // ---- … where hosts have a store each ----------------------------------------------------------

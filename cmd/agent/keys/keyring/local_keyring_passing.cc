@@ -1,4 +1,4 @@
-// The KeyAgent methods that transfer keys between members.
+// The LocalKeyring methods that transfer keys between members.
 #include <algorithm>
 #include <utility>
 
@@ -22,19 +22,19 @@ constexpr uint64_t kNumberAheadMax = 1'000'000;
 
 }  // namespace
 
-std::string KeyAgent::Offer(KeyId id) const {
+std::string LocalKeyring::Offer(KeyId id) const {
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   return key == nullptr || key->opens_only || !MayLeave(*key) ? std::string() : key->wrapped;
 }
 
 // A key may be sent if it is not older than the active key, or other members still encrypt with it.
-bool KeyAgent::MayLeave(const NodeKey& key) const {
+bool LocalKeyring::MayLeave(const NodeKey& key) const {
   if (key.opens_only) return true;
   return key.key->generation() >= ring_.sealing_generation() && !(key.provisional && table_counts_);
 }
 
-absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
+absl::Status LocalKeyring::CheckTaken(const ClusterKey& key, bool* held) const {
   if (IsRemoved(key.id()) || destroyed_.contains(key.id())) {
     return Returns(key.generation(), key.id());
   }
@@ -52,7 +52,7 @@ absl::Status KeyAgent::CheckTaken(const ClusterKey& key, bool* held) const {
                                  ", which is not in this node's database"));
 }
 
-absl::Status KeyAgent::Take(std::string_view wrapped, const Admit& admit) {
+absl::Status LocalKeyring::Take(std::string_view wrapped, const Admit& admit) {
   const std::lock_guard lock(mutex_);
   if (IsPassedKey(wrapped)) return TakePassed(wrapped, admit);
   if (!IsWrappedKey(wrapped)) {
@@ -88,7 +88,7 @@ absl::Status KeyAgent::Take(std::string_view wrapped, const Admit& admit) {
   return absl::OkStatus();
 }
 
-bool KeyAgent::UseNewer(KeyId id) {
+bool LocalKeyring::UseNewer(KeyId id) {
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   if (key == nullptr || key->key->generation() <= ring_.sealing_generation()) return false;
@@ -102,7 +102,7 @@ bool KeyAgent::UseNewer(KeyId id) {
 }
 
 // Keeps a key only to decrypt other members' traffic. Generation 0 ranks it below all other keys.
-void KeyAgent::OpenOnly(NodeKey* key) {
+void LocalKeyring::OpenOnly(NodeKey* key) {
   key->opens_only = true;
   key->state = KeyState::kRetired;
   const auto lowest = WithGeneration(key->key, 0);
@@ -111,28 +111,28 @@ void KeyAgent::OpenOnly(NodeKey* key) {
 
 // ---- per-node databases -------------------------------------------------------------------------
 
-KeyLineage KeyAgent::lineage() const {
+KeyLineage LocalKeyring::lineage() const {
   const std::lock_guard lock(mutex_);
   return lineage_;
 }
 
-uint64_t KeyAgent::lineage_changes() const {
+uint64_t LocalKeyring::lineage_changes() const {
   const std::lock_guard lock(mutex_);
   return lineage_changes_;
 }
 
-void KeyAgent::NoteNumber(KeyId id, uint64_t number) {
+void LocalKeyring::NoteNumber(KeyId id, uint64_t number) {
   const std::lock_guard lock(mutex_);
   if (number > lineage_.highest() + kNumberAheadMax) return;
   if (lineage_.SetNumber(id, number)) ++lineage_changes_;
 }
 
-uint64_t KeyAgent::HighestKnownNumber() const {
+uint64_t LocalKeyring::HighestKnownNumber() const {
   const std::lock_guard lock(mutex_);
   return HighestNumber();
 }
 
-void KeyAgent::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
+void LocalKeyring::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
   const std::lock_guard lock(mutex_);
   // A key that only decrypts is never stored, so this node does not derive its secret.
   if (const NodeKey* held = ring_.Find(id); held != nullptr && !held->opens_only) return;
@@ -145,7 +145,7 @@ void KeyAgent::InheritSecret(KeyId id, uint64_t number, SecretBytes secret) {
   if (kek.ok() && lineage_.AddSecret(id, number, *std::move(kek))) ++lineage_changes_;
 }
 
-bool KeyAgent::SetDestroyed(std::set<KeyId> ids) {
+bool LocalKeyring::SetDestroyed(std::set<KeyId> ids) {
   const std::lock_guard lock(mutex_);
   ids.erase(ring_.sealing);
   destroyed_ = std::move(ids);
@@ -158,21 +158,21 @@ bool KeyAgent::SetDestroyed(std::set<KeyId> ids) {
          }) > 0;
 }
 
-void KeyAgent::KeepTaken() {
+void LocalKeyring::KeepTaken() {
   const std::lock_guard lock(mutex_);
   for (NodeKey& key : ring_.keys) {
     if (key.provisional && !key.opens_only && key.wrapped.empty()) key.missed = 0;
   }
 }
 
-void KeyAgent::ForgetSecretOf(KeyId id) {
+void LocalKeyring::ForgetSecretOf(KeyId id) {
   const std::lock_guard lock(mutex_);
   if (!lineage_.Knows(id)) return;
   lineage_.Forget(id);
   ++lineage_changes_;
 }
 
-void KeyAgent::DropWaiting() {
+void LocalKeyring::DropWaiting() {
   const std::lock_guard lock(mutex_);
   std::erase_if(ring_.keys, [this](const NodeKey& key) {
     const bool is_newer = key.number > lineage_.RankOf(ring_.sealing).number;
@@ -180,7 +180,7 @@ void KeyAgent::DropWaiting() {
   });
 }
 
-bool KeyAgent::DropUnnumbered(KeyId id) {
+bool LocalKeyring::DropUnnumbered(KeyId id) {
   constexpr int kReadsMin = 5;
   const std::lock_guard lock(mutex_);
   return std::erase_if(ring_.keys, [&](const NodeKey& key) {
@@ -190,26 +190,26 @@ bool KeyAgent::DropUnnumbered(KeyId id) {
 }
 
 // Omits keys that the database has lost, so that members offer them again.
-std::vector<KeyId> KeyAgent::KnownKeys() const {
+std::vector<KeyId> LocalKeyring::KnownKeys() const {
   const std::lock_guard lock(mutex_);
   std::vector<KeyId> ids = lineage_.ids();
   std::erase_if(ids, [this](KeyId id) { return ring_.Find(id) == nullptr && !IsRemoved(id); });
   return ids;
 }
 
-uint64_t KeyAgent::NumberOf(KeyId id) const {
+uint64_t LocalKeyring::NumberOf(KeyId id) const {
   const std::lock_guard lock(mutex_);
   return lineage_.RankOf(id).number;
 }
 
-bool KeyAgent::MayPass(KeyId id) const {
+bool LocalKeyring::MayPass(KeyId id) const {
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
   return key != nullptr && MayLeave(*key);
 }
 
 // A member can lie about an inherited secret, so a secret derived from the key itself comes first.
-KekRef KeyAgent::SharedSecret(const std::vector<KeyId>& known) const {
+KekRef LocalKeyring::SharedSecret(const std::vector<KeyId>& known) const {
   std::vector<KeyId> derived, inherited;
   KekRef of_unstored;
   for (const KeyId id : known) {
@@ -226,7 +226,7 @@ KekRef KeyAgent::SharedSecret(const std::vector<KeyId>& known) const {
   return lineage_.SecretOf(inherited[RandomSeed64().value_or(0) % inherited.size()]);
 }
 
-KekRef KeyAgent::FindSecret(const KekId& id) const {
+KekRef LocalKeyring::FindSecret(const KekId& id) const {
   if (KekRef secret = lineage_.FindSecret(id)) return secret;
   // The lineage may have a false secret for a key that is not stored here.
   for (const NodeKey& key : ring_.keys) {
@@ -236,7 +236,7 @@ KekRef KeyAgent::FindSecret(const KekId& id) const {
   return nullptr;
 }
 
-std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
+std::string LocalKeyring::OfferTo(KeyId id, const KeyPeer& peer) const {
   if (peer.known.empty()) return Offer(id);
   const std::lock_guard lock(mutex_);
   const NodeKey* key = ring_.Find(id);
@@ -263,7 +263,7 @@ std::string KeyAgent::OfferTo(KeyId id, const KeyPeer& peer) const {
   return EncodePassedKey(passed);
 }
 
-absl::Status KeyAgent::TakePassed(std::string_view text, const Admit& admit) {
+absl::Status LocalKeyring::TakePassed(std::string_view text, const Admit& admit) {
   SOTTO_ASSIGN_OR_RETURN(const PassedKey passed, DecodePassedKey(text));
   SOTTO_ASSIGN_OR_RETURN(const WrappedKey wrapped, ParseWrappedKey(passed.wrapped));
   KekRingRef keks = policy_.keks;
@@ -309,7 +309,7 @@ absl::Status KeyAgent::TakePassed(std::string_view text, const Admit& admit) {
   return absl::OkStatus();
 }
 
-std::vector<NodeKey> KeyAgent::TakenKeys() const {
+std::vector<NodeKey> LocalKeyring::TakenKeys() const {
   const std::lock_guard lock(mutex_);
   std::vector<NodeKey> taken;
   for (auto key = ring_.keys.rbegin(); key != ring_.keys.rend(); ++key) {

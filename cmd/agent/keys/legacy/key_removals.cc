@@ -23,15 +23,15 @@ void KeyRemovals::OnAnnounced(KeyId id, std::string_view member) {
 
 void KeyRemovals::OnRemoved(KeyId id, std::string_view member) {
   // A shared table shows the removal by itself.
-  if (!context_.is_apart || member == context_.options.node) return;
-  if (context_.agent->ring().Find(id) == nullptr && context_.agent->NumberOf(id) == 0) return;
+  if (!context_.has_separate_stores || member == context_.options.node) return;
+  if (context_.keyring->ring().Find(id) == nullptr && context_.keyring->NumberOf(id) == 0) return;
   const std::lock_guard lock(mutex_);
   if (removals_.size() >= kRemovalsMax) return;
   const auto maker = makers_.find(id);
-  const Removal removal{context_.host.SteadyMs() + kValidMs, std::string(member),
+  const Removal removal{context_.env.SteadyMs() + kValidMs, std::string(member),
                         maker != makers_.end() && maker->second == member, maker != makers_.end()};
   const auto [held, is_new] = removals_.try_emplace(id, removal);
-  if (is_new) context_.host.Wake(KeyWake::kHint);
+  if (is_new) context_.Wake(KeyWake::kHint);
 }
 
 bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& table) {
@@ -42,7 +42,7 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
   for (auto& [id, removal] : open) {
     const auto row = std::find_if(rows->keys.begin(), rows->keys.end(),
                                   [id = id](const KeyRow& key) { return key.id == id; });
-    const bool is_over = removal.until_ms < context_.host.SteadyMs();
+    const bool is_over = removal.until_ms < context_.env.SteadyMs();
     const bool is_gone =
         !is_over && row != rows->keys.end() && ApplyTo(&*row, &removal, in_use == id, table);
     changed = changed || is_gone;
@@ -51,7 +51,7 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
       removals_.erase(id);
     } else {
       removals_[id] = removal;
-      context_.host.Wake(KeyWake::kHint);
+      context_.Wake(KeyWake::kHint);
     }
   }
   return changed;
@@ -67,32 +67,32 @@ bool KeyRemovals::ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTabl
     removal->is_abandoned = true;
     // On failure the next step tries again.
     table.Remove({row->generation, {}, kActorMember, context_.sharing.Get().apart}).IgnoreError();
-    context_.host.Wake(KeyWake::kNow);
+    context_.Wake(KeyWake::kNow);
     return false;
   }
   // The removal would lock out a host that is down. That takes an operator's command here.
   if (!removal->is_abandoned && !context_.roster.Get().dead.empty()) return false;
-  if (row->state == KeyState::kRetired && IsLargeCluster(*context_.host.View())) {
+  if (row->state == KeyState::kRetired && IsLargeCluster(*context_.env.View())) {
     // The sender has asked all members. A query from every member would overload the cluster.
     const absl::Status removed = table.Remove({row->generation,
                                                {},
                                                absl::StrCat("order (", removal->by, ")"),
                                                context_.sharing.Get().apart});
     // On failure the next step tries again.
-    if (removed.ok()) context_.host.Wake(KeyWake::kNow);
+    if (removed.ok()) context_.Wake(KeyWake::kNow);
   } else if (row->state == KeyState::kRetired) {
     row->retire_at_ms = std::min(row->retire_at_ms, table.Now());
   }
   if (row->state != KeyState::kRemoved) return false;
-  context_.agent->ForgetSecretOf(row->id);
+  context_.keyring->ForgetSecretOf(row->id);
   if (removal->is_abandoned) {
-    context_.agent->DropWaiting();
+    context_.keyring->DropWaiting();
   } else {
     context_.ledger.Destroy({row->id});
   }
-  context_.host.Log({LogLevel::kInfo,
-                     "key_removed_by_member",
-                     {{"key", ToString(row->id)}, {"member", removal->by}}});
+  context_.env.Log({LogLevel::kInfo,
+                    "key_removed_by_member",
+                    {{"key", ToString(row->id)}, {"member", removal->by}}});
   return true;
 }
 

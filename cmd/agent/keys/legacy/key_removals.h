@@ -25,7 +25,7 @@ class KeyRemovals {
   void OnAnnounced(KeyId id, std::string_view member);
   void OnRemoved(KeyId id, std::string_view member);
   // Changes `rows` to match. `in_use`: a key that members already encrypt with. Returns whether the
-  // agent's ring may have changed.
+  // keyring's ring may have changed.
   bool Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& table);
 
  private:

@@ -45,7 +45,7 @@ bool IsCurrent(const NodeKeys& ring, KeyId id) {
   return key != nullptr && key->key->generation() >= ring.sealing_generation();
 }
 
-bool IsUpcoming(const KeyAgent::Snapshot& keys, KeyId id) {
+bool IsUpcoming(const LocalKeyring::Snapshot& keys, KeyId id) {
   return keys.drawn == id || (id != keys.ring.sealing && IsCurrent(keys.ring, id));
 }
 
@@ -56,7 +56,7 @@ std::set<KeyId> KnownKeys(const NodeKeys& ring, const KeyLineage& lineage) {
   return ids;
 }
 
-LabelSecrets SecretsOf(const KeyAgent::Snapshot& keys, bool with_former) {
+LabelSecrets SecretsOf(const LocalKeyring::Snapshot& keys, bool with_former) {
   LabelSecrets secrets;
   for (const KeyId id : keys.lineage.ids()) {
     if (with_former) secrets[id] = keys.lineage.SecretOf(id);
@@ -78,8 +78,8 @@ bool ParseLabelsLine(const Words& words, std::string* bytes) {
 
 }  // namespace
 
-KeyLedger::KeyLedger(KeyAgent* agent, std::shared_ptr<NodeState> state)
-    : agent_(agent), state_(std::move(state)) {
+KeyLedger::KeyLedger(LocalKeyring* keyring, std::shared_ptr<NodeState> state)
+    : keyring_(keyring), state_(std::move(state)) {
   if (state_ == nullptr) return;
   Load();
   CheckRecordFile();
@@ -101,6 +101,7 @@ bool KeyLedger::OnRecord(const ClusterRecord& record) {
   has_record_ = has_record_ || record.Digest() != ClusterRecord().Digest();
   const bool is_new = now.digest != labels_.evictions;
   if (std::exchange(has_seen_record_, true)) {
+    has_new_evictions_ |= is_new;
     has_lost_record_ = false;
   } else {
     has_lost_evictions_ = is_new && labels_.evictions != 0;
@@ -121,7 +122,7 @@ absl::Status KeyLedger::AddLeak(std::set<std::string> lock_out, int64_t now_ms) 
   const std::lock_guard lock(mutex_);
   consent_ = {labels_.AddLeak(now_ms, random), std::move(lock_out)};
   // Version 0.2.0 understands only marks.
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   for (const KeyId id : KnownKeys(keys.ring, keys.lineage))
     Raise({id, KeyMark::kLeaked}, keys.ring);
   CloseMarks();
@@ -144,7 +145,7 @@ void KeyLedger::CloseLeaks(const std::set<LeakId>& leaks) {
 
 KeyMark KeyLedger::Verdict(KeyId id) const {
   const std::lock_guard lock(mutex_);
-  return VerdictIn(agent_->ring(), id);
+  return VerdictIn(keyring_->ring(), id);
 }
 
 KeyMark KeyLedger::VerdictIn(const NodeKeys& ring, KeyId id) const {
@@ -154,7 +155,7 @@ KeyMark KeyLedger::VerdictIn(const NodeKeys& ring, KeyId id) const {
 }
 
 // The keys of the ring and the lineage that have this verdict or a worse one.
-std::set<KeyId> KeyLedger::KeysFrom(KeyMark verdict, const KeyAgent::Snapshot& keys) const {
+std::set<KeyId> KeyLedger::KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const {
   std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
   std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) < verdict; });
   return ids;
@@ -162,7 +163,7 @@ std::set<KeyId> KeyLedger::KeysFrom(KeyMark verdict, const KeyAgent::Snapshot& k
 
 std::set<KeyId> KeyLedger::Leaked() const {
   const std::lock_guard lock(mutex_);
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   std::set<KeyId> ids = KeysFrom(KeyMark::kLeaked, keys);
   std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kLeaked; });
   // Members that have the key's label still accept it, even if this node does not.
@@ -199,38 +200,38 @@ void KeyLedger::NoteRowKey(KeyId id) {
   row_key_ = now;
   // Keys that exist now are listed, so that a restored row cannot pass for a new key.
   labels_.keys.try_emplace(id);
-  for (const KeyId known : KnownKeys(agent_->ring(), agent_->lineage()))
+  for (const KeyId known : KnownKeys(keyring_->ring(), keyring_->lineage()))
     labels_.keys.try_emplace(known);
 }
 
 void KeyLedger::MarkExposed(KeyId id) {
   const std::lock_guard lock(mutex_);
-  const NodeKeys ring = agent_->ring();
+  const NodeKeys ring = keyring_->ring();
   if (const NodeKey* key = ring.Find(id)) Raise({id, KeyMark::kExposed, key->number}, ring);
 }
 
 void KeyLedger::Destroy(const std::set<KeyId>& ids) {
   const std::lock_guard lock(mutex_);
-  const NodeKeys ring = agent_->ring();
+  const NodeKeys ring = keyring_->ring();
   for (const KeyId id : ids) Raise({id, KeyMark::kDestroyed}, ring);
   CloseMarks();
   DropDestroyed();
 }
 
 void KeyLedger::DropDestroyed() {
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   std::erase_if(unlabelled_, [&](KeyId id) { return !IsCurrent(keys.ring, id); });
   std::set<KeyId> ids = KnownKeys(keys.ring, keys.lineage);
   ids.insert(table_keys_.begin(), table_keys_.end());
   if (labels_.keys.size() > KeyLabels::kKeysMax) labels_ = labels_.For(ids);
   ids.merge(marks_.With(KeyMark::kDestroyed));
   std::erase_if(ids, [&](KeyId id) { return VerdictIn(keys.ring, id) != KeyMark::kDestroyed; });
-  if (agent_->SetDestroyed(std::move(ids))) has_ring_changed_ = true;
+  if (keyring_->SetDestroyed(std::move(ids))) has_ring_changed_ = true;
 }
 
 bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
   if (IsCurrent(ring, entry.id)) entry.mark = std::min(entry.mark, KeyMark::kLeaked);
-  entry.number = std::max(entry.number, agent_->NumberOf(entry.id));
+  entry.number = std::max(entry.number, keyring_->NumberOf(entry.id));
   return marks_.Raise(entry);
 }
 
@@ -238,7 +239,7 @@ bool KeyLedger::Raise(KeyMarks::Entry entry, const NodeKeys& ring) {
 // leaked too, including those that only this node knows.
 bool KeyLedger::CloseMarks() {
   // With a ring older than the lineage, the replacement would look like a removed key.
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   const NodeKeys& ring = keys.ring;
   const std::set<KeyId> known = KnownKeys(ring, keys.lineage);
   bool changed = false;
@@ -250,7 +251,7 @@ bool KeyLedger::CloseMarks() {
   }
   // A flood of invented marks must not displace the orders for keys that this node has used.
   std::set<KeyId> kept = known;
-  const std::map<uint64_t, KeyId> removed = agent_->removed();
+  const std::map<uint64_t, KeyId> removed = keyring_->removed();
   for (auto key = removed.rbegin(); key != removed.rend() && kept.size() < KeyMarks::kMax / 2;
        ++key) {
     kept.insert(key->second);
@@ -264,7 +265,7 @@ KeyMarks KeyLedger::marks() const {
   return marks_;
 }
 
-bool KeyLedger::ApplyToAgent() {
+bool KeyLedger::ApplyToKeyring() {
   const std::lock_guard lock(mutex_);
   DropDestroyed();
   return std::exchange(has_ring_changed_, false);
@@ -272,7 +273,7 @@ bool KeyLedger::ApplyToAgent() {
 
 void KeyLedger::Describe(KeyClaim* claim) const {
   const std::lock_guard lock(mutex_);
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   claim->is_exposed = VerdictIn(keys.ring, claim->sealing_id) != KeyMark::kNone;
   claim->leak_digest = durable_leak_digest_;
   claim->orders_digest = durable_orders_digest_;
@@ -289,7 +290,7 @@ int64_t KeyLedger::ActiveSince(const KeyRow& active, int64_t now_ms) {
     if (!active_since_.contains(active.id)) MergeAge(active.id, active.activated_ms);
   }
   MergeAge(active.id, now_ms);
-  const NodeKeys ring = agent_->ring();
+  const NodeKeys ring = keyring_->ring();
   std::erase_if(active_since_, [&](const auto& key) {
     return key.first != active.id && !IsCurrent(ring, key.first);
   });
@@ -330,10 +331,10 @@ void KeyLedger::SetEvictedRows(std::map<std::string, EvictedRow> rows) {
 std::string KeyLedger::ExportLabels() const {
   const std::lock_guard lock(mutex_);
   if (!labels_.has_orders()) return EncodeLabels({});
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   std::set<KeyId> ids = {keys.ring.sealing};
   for (const NodeKey& key : keys.ring.keys) {
-    if (ids.size() < kPreambleLabelsMax && agent_->MayPass(key.key->id()))
+    if (ids.size() < kPreambleLabelsMax && keyring_->MayPass(key.key->id()))
       ids.insert(key.key->id());
   }
   return EncodeLabels(labels_.For(ids), SecretsOf(keys, /*with_former=*/false));
@@ -343,13 +344,13 @@ bool KeyLedger::MergeLabels(std::string_view labels, int64_t now_ms) {
   const std::lock_guard lock(mutex_);
   if (!KeyLabels(labels_).Merge(DecodeLabels(labels), now_ms)) return false;  // nothing to verify
   // Without a KEK, the secret of a former key proves membership, because it obtains the newest key.
-  const LabelSecrets secrets = SecretsOf(agent_->snapshot(), agent_->policy().keks == nullptr);
+  const LabelSecrets secrets = SecretsOf(keyring_->snapshot(), keyring_->policy().keks == nullptr);
   return labels_.Merge(VerifyLabels(labels, secrets), now_ms);
 }
 
 absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, int64_t now_ms) {
   const std::lock_guard lock(mutex_);
-  const absl::Status status = agent_->Take(wrapped, [&](const ClusterKey& key) -> absl::Status {
+  const absl::Status status = keyring_->Take(wrapped, [&](const ClusterKey& key) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(const KekRef secret, HandOverSecret(key));
     // An earlier label may belong to another key with this fingerprint.
     labels_.keys.erase(key.id());
@@ -369,7 +370,7 @@ absl::Status KeyLedger::Take(std::string_view wrapped, std::string_view labels, 
 }
 
 uint64_t KeyLedger::Digest() const {
-  const KeyLineage lineage = agent_->lineage();
+  const KeyLineage lineage = keyring_->lineage();
   std::string text;
   for (const KeyId id : lineage.ids()) {
     absl::StrAppend(&text, id.value, " ", lineage.RankOf(id).number, "\n");
@@ -381,7 +382,7 @@ uint64_t KeyLedger::Digest() const {
 std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
   const bool differs = their_digest != Digest();
   const std::lock_guard lock(mutex_);
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   const NodeKeys& ring = keys.ring;
   std::string text;
   if (const auto since = active_since_.find(ring.sealing); since != active_since_.end()) {
@@ -405,8 +406,8 @@ std::string KeyLedger::Export(uint64_t their_digest, int64_t now_ms) const {
 
 bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
   const std::lock_guard lock(mutex_);
-  const NodeKeys ring = agent_->ring();
-  const uint64_t changes = agent_->lineage_changes();
+  const NodeKeys ring = keyring_->ring();
+  const uint64_t changes = keyring_->lineage_changes();
   bool changed = !std::exchange(has_merged_, true) && !damage_.empty();
   std::vector<Words> keys;
   std::vector<KeyMarks::Entry> marks;
@@ -420,28 +421,28 @@ bool KeyLedger::Merge(std::string_view history, int64_t now_ms) {
     if (words[0] == "age" && IsCurrent(ring, *id)) {
       changed = MergeAge(*id, now_ms - std::min(number, kAgeMaxMs)) || changed;
     } else if (words[0] == "key" && words.size() == 4 && keys.size() < KeyLineage::kKeysMax) {
-      agent_->NoteNumber(*id, static_cast<uint64_t>(number));
+      keyring_->NoteNumber(*id, static_cast<uint64_t>(number));
       keys.push_back(std::move(words));
     } else if (const auto mark = KeyMarks::ParseLine(line); mark && marks.size() < KeyMarks::kMax) {
       marks.push_back(*mark);
     }
   }
   // A mark with a number from the future would outlast the marks of all real keys.
-  const uint64_t highest = agent_->HighestKnownNumber();
+  const uint64_t highest = keyring_->HighestKnownNumber();
   for (KeyMarks::Entry& mark : marks) {
     mark.number = std::min(mark.number, highest);
     changed = Raise(mark, ring) || changed;
   }
   changed = MergeSecrets(keys, labels, now_ms) || changed;
   changed = CloseMarks() || changed;
-  return changed || agent_->lineage_changes() != changes;
+  return changed || keyring_->lineage_changes() != changes;
 }
 
 // `keys`: the lines "key FINGERPRINT NUMBER SECRET". A host that is down needs even a leaked
 // secret, until its order closes.
 bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view labels,
                              int64_t now_ms) {
-  const KeyAgent::Snapshot own = agent_->snapshot();
+  const LocalKeyring::Snapshot own = keyring_->snapshot();
   LabelSecrets sent;
   for (const Words& words : keys) {
     absl::StatusOr<SecretBytes> bytes = DecodeBase64(words[3]);
@@ -460,7 +461,7 @@ bool KeyLedger::MergeSecrets(const std::vector<Words>& keys, std::string_view la
     uint64_t number = 0;
     if (!sent.contains(id) || !absl::SimpleAtoi(words[2], &number)) continue;
     if (VerdictIn(own.ring, id) == KeyMark::kDestroyed) continue;
-    agent_->InheritSecret(id, number, sent[id]->secret().Clone());
+    keyring_->InheritSecret(id, number, sent[id]->secret().Clone());
   }
   return changed;
 }
@@ -485,8 +486,8 @@ void KeyLedger::Load() {
   NoteDamage(state_->recovered());
   absl::Status lineage;
   const KeyLineage stored = KeyLineage::Load(folder, &lineage);
-  if (lineage.ok() && stored == agent_->lineage()) {
-    lineage_saved_ = agent_->lineage_changes();
+  if (lineage.ok() && stored == keyring_->lineage()) {
+    lineage_saved_ = keyring_->lineage_changes();
   }
   const absl::StatusOr<std::string> body = StateDirectory(folder).Read(StateFile::kKeyHistory);
   if (body.ok()) {
@@ -577,15 +578,15 @@ absl::Status KeyLedger::Save() {
   std::unique_lock lock(mutex_);
   const std::string text = Format();
   const KeyMarks marks = marks_;
-  const uint64_t changes = agent_->lineage_changes();
-  const KeyAgent::Snapshot keys = agent_->snapshot();
+  const uint64_t changes = keyring_->lineage_changes();
+  const LocalKeyring::Snapshot keys = keyring_->snapshot();
   const size_t stale = KeysFrom(KeyMark::kLeaked, keys).size();
   const uint64_t orders_digest = labels_.LeakDigest();
   lock.unlock();
   absl::Status status;
   if (state_ != nullptr) {
-    status = state_->RaiseKeyGenerationTo(agent_->generation_seen());
-    status.Update(state_->AddRemovedKeys(agent_->removed()));
+    status = state_->RaiseKeyGenerationTo(keyring_->generation_seen());
+    status.Update(state_->AddRemovedKeys(keyring_->removed()));
   }
   if (state_ != nullptr && changes != lineage_saved_) {
     std::string secrets = keys.lineage.Format();
@@ -631,6 +632,11 @@ void KeyLedger::OnCaughtUp(bool is_alone) {
 bool KeyLedger::has_lost_evictions() const {
   const std::lock_guard lock(mutex_);
   return has_lost_evictions_;
+}
+
+bool KeyLedger::has_new_evictions() const {
+  const std::lock_guard lock(mutex_);
+  return has_new_evictions_;
 }
 
 bool KeyLedger::has_lost_record() const {

@@ -34,7 +34,7 @@ bool ReadStoredOwnRow(const std::string& state_dir);
 class KeyLedger {
  public:
   // Reads the state directory and checks its files. `state` null: nothing is stored.
-  KeyLedger(KeyAgent* agent, std::shared_ptr<NodeState> state);
+  KeyLedger(LocalKeyring* keyring, std::shared_ptr<NodeState> state);
 
   // ---- orders -----------------------------------------------------------------------------------
 
@@ -74,12 +74,12 @@ class KeyLedger {
   void NoteRowKey(KeyId id);
   // A member has just handed this key over, and says that it has a mark.
   void MarkExposed(KeyId id);
-  // The agent drops the keys at once. The mark of the key in use, or of a newer one, rises to
+  // The keyring drops the keys at once. The mark of the key in use, or of a newer one, rises to
   // kLeaked only.
   void Destroy(const std::set<KeyId>& ids);
   KeyMarks marks() const;
-  // Makes the agent drop the destroyed keys. Returns whether its ring changed since the last call.
-  bool ApplyToAgent();
+  // Makes the keyring drop the destroyed keys. Returns whether it changed since the last call.
+  bool ApplyToKeyring();
   // Adds what this node reports about its orders and marks.
   void Describe(KeyClaim* claim) const;
 
@@ -110,7 +110,7 @@ class KeyLedger {
   std::string ExportLabels() const;
   // Returns whether anything changed.
   bool MergeLabels(std::string_view labels, int64_t now_ms);
-  // As KeyAgent::Take. KEY_RETURNS also means that the key misses a closed leak order.
+  // As LocalKeyring::Take. KEY_RETURNS also means that the key misses a closed leak order.
   absl::Status Take(std::string_view wrapped, std::string_view labels, int64_t now_ms);
   uint64_t Digest() const;
   std::string Export(uint64_t their_digest, int64_t now_ms) const;
@@ -119,7 +119,7 @@ class KeyLedger {
 
   // ---- on disk ----------------------------------------------------------------------------------
 
-  // Writes whatever changed, including the agent's generation and lineage. STATE_UNWRITABLE.
+  // Writes whatever changed, including the keyring's generation and lineage. STATE_UNWRITABLE.
   absl::Status Save();
   // STATE_CORRUPT: a state file was damaged or missing. It lasts until OnCaughtUp.
   absl::Status damage() const;
@@ -133,6 +133,8 @@ class KeyLedger {
   bool has_lost_record() const;
   // Whether the record of this start differs from the one that the stored labels refer to.
   bool has_lost_evictions() const;
+  // Whether an eviction has ordered a key change since the start.
+  bool has_new_evictions() const;
 
  private:
   struct Consent {
@@ -150,7 +152,7 @@ class KeyLedger {
   std::string Format() const;
   // These need mutex_.
   KeyMark VerdictIn(const NodeKeys& ring, KeyId id) const;
-  std::set<KeyId> KeysFrom(KeyMark verdict, const KeyAgent::Snapshot& keys) const;
+  std::set<KeyId> KeysFrom(KeyMark verdict, const LocalKeyring::Snapshot& keys) const;
   void DropDestroyed();
   bool MergeSecrets(const std::vector<std::vector<std::string>>& keys, std::string_view labels,
                     int64_t now_ms);
@@ -158,11 +160,11 @@ class KeyLedger {
   bool CloseMarks();
   bool MergeAge(KeyId id, int64_t since_ms);
 
-  KeyAgent* const agent_;
+  LocalKeyring* const keyring_;
   const std::shared_ptr<NodeState> state_;
   bool had_history_ = false;  // set by the constructor
 
-  mutable std::mutex mutex_;  // guards what follows; taken before the agent's
+  mutable std::mutex mutex_;  // guards what follows; taken before the keyring's
   KeyLabels labels_;
   EvictionOrdersRef evictions_ = std::make_shared<EvictionOrders>();
   std::optional<Consent> consent_;
@@ -176,6 +178,7 @@ class KeyLedger {
   bool has_own_row_ = false;
   bool has_seen_record_ = false;
   bool has_lost_evictions_ = false;
+  bool has_new_evictions_ = false;
   bool has_record_ = false;  // the file `evicted` must exist
   std::string damage_;
   bool is_damage_stored_ = true;
@@ -188,7 +191,7 @@ class KeyLedger {
 
   std::mutex save_mutex_;  // held during Save; guards what follows
   std::string on_disk_;
-  std::optional<uint64_t> lineage_saved_;  // as KeyAgent::lineage_changes counts
+  std::optional<uint64_t> lineage_saved_;  // as LocalKeyring::lineage_changes counts
 };
 
 }  // namespace sotto

@@ -20,10 +20,10 @@ constexpr int64_t kInFlightWaitMs = 500;
 absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
   {
     const std::lock_guard lock(mutex_);
-    SOTTO_RETURN_IF_ERROR(context_.ledger.AddLeak(std::move(lock_out), context_.host.UnixMs()));
+    SOTTO_RETURN_IF_ERROR(context_.ledger.AddLeak(std::move(lock_out), context_.env.UnixMs()));
     awaited_.clear();
   }
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
   return context_.ledger.Save();
 }
 
@@ -33,7 +33,7 @@ absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
     context_.ledger.Destroy(ids);
     is_informing_ = true;
   }
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
   return context_.ledger.Save();
 }
 
@@ -47,10 +47,10 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
                                         absl::StrCat("destruction (", context_.options.node, ")"),
                                         {},
                                         /*is_forced=*/true}));
-    context_.host.Log({LogLevel::kInfo,
-                       "key_removed",
-                       {{"generation", absl::StrCat(row.generation)},
-                        {"why", "an operator ordered the key destroyed"}}});
+    context_.env.Log({LogLevel::kInfo,
+                      "key_removed",
+                      {{"generation", absl::StrCat(row.generation)},
+                       {"why", "an operator ordered the key destroyed"}}});
     removed = true;
   }
   return removed;
@@ -108,7 +108,7 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
   const uint64_t orders = context_.ledger.labels().LeakDigest();
   const KeyAnswers answers = survey_.Answers();
   const std::set<std::string> programs = context_.sharing.Get().programs;
-  const std::shared_ptr<const NodeView> view = context_.host.View();
+  const std::shared_ptr<const NodeView> view = context_.env.View();
   std::set<std::string_view> earlier;
   for (const MemberInfo& member : view->members) {
     if (!HasCapabilities(member)) earlier.insert(member.name);
@@ -146,7 +146,7 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   const KeyLabels labels = context_.ledger.labels();
   if (labels.leaks.size() == labels.OpenLeaks().size()) return names;
   std::set<std::string> all(names.begin(), names.end());
-  const std::shared_ptr<const NodeView> view = context_.host.View();
+  const std::shared_ptr<const NodeView> view = context_.env.View();
   for (const MemberInfo& member : view->members) {
     if (member.is_self || !IsLiving(member.state) || KnowsLeakOrders(member)) continue;
     if (!context_.roster.IsEvicted(member.name)) all.insert(member.name);
@@ -170,11 +170,11 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   if (context_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
       leaked.contains(active->id))
     return;
-  const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.host.SteadyMs());
+  const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.env.SteadyMs());
   if (is_closed) return Inform(rows, lasted_ms);
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
   if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
-    return context_.host.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+    return context_.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
   }
   KeyQuery query = survey_.QueryFor(rows);
   query.waits_for = Needing(rows);
@@ -221,15 +221,15 @@ void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& lea
   std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
   awaited_ = std::move(known);
   is_informing_ = true;
-  context_.host.Log({LogLevel::kWarn,
-                     "leaked_keys_destroyed",
-                     {{"keys", absl::StrCat(destroyed.size())},
-                      {"locked_out", lock_out ? absl::StrJoin(*lock_out, ",") : ""}}});
+  context_.env.Log({LogLevel::kWarn,
+                    "leaked_keys_destroyed",
+                    {{"keys", absl::StrCat(destroyed.size())},
+                     {"locked_out", lock_out ? absl::StrJoin(*lock_out, ",") : ""}}});
   lock.unlock();
   for (const KeyId id : destroyed) {
     if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
   }
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
 }
 
 }  // namespace sotto

@@ -16,8 +16,6 @@ namespace {
 constexpr size_t kDeputies = 2;
 // How long a member waits for the order to use a key, once it sees frames under it.
 constexpr int64_t kOrderWaitMs = 1'500;
-// A new host gets the label of its first key from the first member that it reaches.
-constexpr int64_t kFirstLabelWaitMs = 60'000;
 constexpr int64_t kUnnumberedWaitMs = 5'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
@@ -44,8 +42,8 @@ bool AllEncryptWith(const KeyRow& key, const std::vector<LivingMember>& living,
 
 // A key from a manual UPDATE has no number. Other stores need one to order it.
 absl::Status NumberManualKey(KeyContext& context, const KeyRow& key) {
-  if (!context.is_apart || key.actor != "external") return absl::OkStatus();
-  context.agent->NoteNumber(key.id, context.agent->HighestKnownNumber() + 1);
+  if (!context.has_separate_stores || key.actor != "external") return absl::OkStatus();
+  context.keyring->NoteNumber(key.id, context.keyring->HighestKnownNumber() + 1);
   return context.ledger.Save();
 }
 
@@ -67,7 +65,7 @@ void AskPaced(KeyContext& context, KeySurvey& survey, const KeyQuery& query, int
   if (survey.AnyOpen() != 0) return;
   const int64_t pause_ms = lasted_ms < 200 ? 0 : lasted_ms < 10'000 ? 300 : 2'000;
   if (survey.SinceLastAsk() >= pause_ms && survey.Ask(query) != 0) return;
-  context.host.Wake(pause_ms < 1'000 ? KeyWake::kNotified : KeyWake::kHint);
+  context.Wake(pause_ms < 1'000 ? KeyWake::kNotified : KeyWake::kHint);
 }
 
 std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable& table) {
@@ -78,11 +76,11 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
   if (AsksFirst(plan, rows)) return std::nullopt;
   if (plan.step != RotationStep::kNone) {
     plan.blocked = DoStep(plan, rows, living, table);
-    if (!plan.blocked.ok()) context_.host.Wake(KeyWake::kHint);
+    if (!plan.blocked.ok()) context_.Wake(KeyWake::kHint);
   } else if (!plan.waits_for.empty()) {
     KeyQuery query = survey_.QueryFor(rows);
-    const int64_t lasted_ms = prepared_.ElapsedMs(rows.next()->id, context_.host.SteadyMs());
-    if (lasted_ms > KeyHost::kAskTimeoutMs) query.waits_for = plan.waits_for;
+    const int64_t lasted_ms = prepared_.ElapsedMs(rows.next()->id, context_.env.SteadyMs());
+    if (lasted_ms > kKeyQueryTimeoutMs) query.waits_for = plan.waits_for;
     // Two manual keys would wait for each other. The step reports a failed write.
     if (lasted_ms > kUnnumberedWaitMs) NumberManualKey(context_, *rows.next()).IgnoreError();
     AskPaced(context_, survey_, query, lasted_ms);
@@ -96,9 +94,9 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
 void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>& living,
                             KeyTable& table) {
   if (rows.next() == nullptr || rows.active() == nullptr) return;
-  if (!context_.is_apart && NotSharing(rows, living).empty()) return;
+  if (!context_.has_separate_stores && NotSharing(rows, living).empty()) return;
   // A host that returns during a rotation gets two keys, and the members still use the older one.
-  const KeyId own = context_.agent->ring().sealing;
+  const KeyId own = context_.keyring->ring().sealing;
   const auto next = std::find_if(rows.keys.rbegin(), rows.keys.rend(), [&](const KeyRow& key) {
     return key.state == KeyState::kPrepared && rows.FindUpcoming(key.id) != nullptr &&
            (key.id == own || IsDueToFollow(key, rows, living));
@@ -106,13 +104,13 @@ void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>
   if (next == rows.keys.rend()) return;
   NumberManualKey(context_, *next).IgnoreError();  // the step reports a failed write
   const absl::Status status =
-      table.Activate(context_.agent->policy(),
+      table.Activate(context_.keyring->policy(),
                      {next->generation,
                       {},
                       context_.options.rotation.retire_after_ms,
                       absl::StrCat(context_.options.node, " (following the other members)")});
-  follow_log_.Report(context_.host, "key_not_followed", status, LogLevel::kWarn);
-  context_.host.Wake(status.ok() ? KeyWake::kNow : KeyWake::kHint);
+  follow_log_.Report(context_.env, "key_not_followed", status, LogLevel::kWarn);
+  context_.Wake(status.ok() ? KeyWake::kNow : KeyWake::kHint);
 }
 
 bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
@@ -123,7 +121,7 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
   if (reports.ordered && reports.ordered->id == next.id) return true;
   if (!reports.in_use || reports.in_use->id != next.id) return false;
   // Without an order, one member asks all others and then gives the order.
-  const int64_t heard_ms = context_.host.SteadyMs() - reports.in_use->since_ms;
+  const int64_t heard_ms = context_.env.SteadyMs() - reports.in_use->since_ms;
   if (sotto::IsDueToFollow(rows, living, next.id, heard_ms)) {
     survey_.NoteActivated(next.id);
     return true;
@@ -132,7 +130,7 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
   const auto rank = static_cast<int64_t>(RankAmong(living, context_.options.node));
   const int64_t delay_ms = (has_driver ? kOrderWaitMs : 0) + std::min<int64_t>(rank * 50, 1'000);
   if (heard_ms >= delay_ms) AskPaced(context_, survey_, survey_.QueryFor(rows), heard_ms);
-  context_.host.Wake(KeyWake::kNotified);
+  context_.Wake(KeyWake::kNotified);
   return false;
 }
 
@@ -143,9 +141,9 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   if (active == nullptr) return {};
   const size_t rank = RankAmong(living, context_.options.node);
   if (std::optional<RotationPlan> plan = PlanStale(rows, living, rank)) return *std::move(plan);
-  const int64_t now_ms = context_.host.UnixMs();
+  const int64_t now_ms = context_.env.UnixMs();
   const uint64_t frames_max = context_.options.frames_max;
-  const bool is_worn = frames_max != 0 && context_.host.Count().frames_sealed >= frames_max;
+  const bool is_worn = frames_max != 0 && context_.env.CountFrames().frames_sealed >= frames_max;
   if (!is_worn && IsIdle(rows, context_.options.rotation, now_ms)) return {};
   const StoreSharing sharing = context_.Sharing();
   const KeyRow* next = rows.next();
@@ -163,7 +161,7 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
   const bool leads =
       rank == 0 ||
       (rank <= kDeputies && IsLongOverdue(rows, context_.options.rotation, now_ms) &&
-       overdue_.ElapsedMs(active->id, context_.host.SteadyMs()) > TakeOverDelayMs(rank));
+       overdue_.ElapsedMs(active->id, context_.env.SteadyMs()) > TakeOverDelayMs(rank));
   const std::vector<LivingMember> settled = WithSettled(living, rows);
   const bool is_large = living.size() > kUnpacedMembersMax;
   // An outsider may have a stale key, so it is removed without a turn and without a query.
@@ -188,10 +186,10 @@ std::string RotationDriver::WhyReplace(const KeyRows& rows) const {
   const KeyMark verdict = context_.ledger.Verdict(newest);
   if (verdict == KeyMark::kExposed) return "an evicted host may have the key";
   if (verdict != KeyMark::kNone) return "the key has leaked";
-  if (!context_.is_apart) return {};
+  if (!context_.has_separate_stores) return {};
   // Nobody follows a key that an earlier one outranks. That happens after a loss of `known-keys`,
   // and when a manual key gets its number after another key was stored above it.
-  const KeyLineage lineage = context_.agent->lineage();
+  const KeyLineage lineage = context_.keyring->lineage();
   const KeyLineage::Rank rank = lineage.RankOf(newest);
   const auto outranks = [&](const KeyRow& key) {
     const bool was_abandoned = key.state == KeyState::kRemoved && key.activated_ms == 0;
@@ -211,26 +209,24 @@ std::optional<RotationPlan> RotationDriver::PlanStale(const KeyRows& rows,
     stale_.Reset();
     return std::nullopt;
   }
-  context_.host.Wake(KeyWake::kHint);
+  context_.Wake(KeyWake::kHint);
   const StoreSharing sharing = context_.Sharing();
-  const bool is_joining =
-      !context_.ledger.had_history() && sharing.has_contacts && !sharing.reached;
-  const int64_t delay_ms = is_joining ? kFirstLabelWaitMs : TakeOverDelayMs(rank);
-  if (stale_.ElapsedMs(rows.newest_usable()->id, context_.host.SteadyMs()) < delay_ms)
+  const int64_t delay_ms = context_.IsJoining() ? kFirstLabelWaitMs : TakeOverDelayMs(rank);
+  if (stale_.ElapsedMs(rows.newest_usable()->id, context_.env.SteadyMs()) < delay_ms)
     return RotationPlan();
   return PlanReplacement(rows, living, sharing, {}, std::move(why));
 }
 
 bool RotationDriver::DrivesNext(const KeyRow& next, size_t rank) {
-  const int64_t known_ms = prepared_.ElapsedMs(next.id, context_.host.SteadyMs());
+  const int64_t known_ms = prepared_.ElapsedMs(next.id, context_.env.SteadyMs());
   {
     const std::lock_guard lock(mutex_);
     if (made_ == next.id) return true;
   }
-  if (context_.is_apart && next.actor != kActorMember) return true;
+  if (context_.has_separate_stores && next.actor != kActorMember) return true;
   if (rank > kDeputies) return false;
   if (rank == 0 || known_ms >= TakeOverDelayMs(rank)) return true;
-  context_.host.Wake(KeyWake::kHint);
+  context_.Wake(KeyWake::kHint);
   return false;
 }
 
@@ -241,8 +237,8 @@ std::vector<LivingMember> RotationDriver::WithSettled(std::vector<LivingMember> 
   const std::optional<KeyGossip::Sighting> settled = gossip_.reports().settled;
   const KeyRow* key = settled ? rows.FindLive(settled->id) : nullptr;
   if (key == nullptr) return living;
-  const std::shared_ptr<const NodeView> view = context_.host.View();
-  const int64_t age_ms = context_.host.SteadyMs() - settled->since_ms;
+  const std::shared_ptr<const NodeView> view = context_.env.View();
+  const int64_t age_ms = context_.env.SteadyMs() - settled->since_ms;
   std::set<std::string_view> since_then;
   for (const MemberInfo& member : view->members) {
     if ((view->now - member.since).millis() >= age_ms) since_then.insert(member.name);
@@ -259,7 +255,7 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
   const bool needs_answers = plan.asks || IsAboutReach(plan.blocked);
   const bool may_change = needs_answers || plan.step == RotationStep::kPrepare;
   // A member without a row may take keys from members, or may be a program that manages its own.
-  const bool is_new = may_change && context_.sharing.WantsAnswers(context_.host.SteadyMs());
+  const bool is_new = may_change && context_.sharing.WantsAnswers(context_.env.SteadyMs());
   const bool is_first = !std::exchange(has_asked_first_, needs_answers) && needs_answers;
   const bool is_stale = plan.asks && survey_.SinceLastAsk() >= context_.options.poll.count() / 2;
   if (!is_new && !is_first && !is_stale) return false;
@@ -276,13 +272,13 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
 
 absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
                                                           KeyTable::PrepareParams params) {
-  params.own_store = context_.is_apart;
+  params.own_store = context_.has_separate_stores;
   std::optional<KeyId> drawn;
   params.before_row = [this, &drawn](const ClusterKey& key) {
-    if (context_.agent->NumberOf(key.id()) == 0) drawn = key.id();
+    if (context_.keyring->NumberOf(key.id()) == 0) drawn = key.id();
     return context_.NoteMade(key);
   };
-  const KeyPolicy policy = context_.agent->policy();
+  const KeyPolicy policy = context_.keyring->policy();
   absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(policy, params);
   if (ErrorCode(prepared.status()) == codes::kRowChanged) {
     // Somebody wrote a key into the Systems row. That key comes first.
@@ -299,7 +295,7 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
   if (!prepared.ok()) return prepared;
   const std::lock_guard lock(mutex_);
   made_ = prepared->id;
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
   return prepared;
 }
 
@@ -352,7 +348,7 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
       if (member.held.value_or(0) < generation) params.must_hold.push_back(member.name);
     }
     SOTTO_RETURN_IF_ERROR(NumberManualKey(context_, *rows.Find(generation)));
-    SOTTO_RETURN_IF_ERROR(table.Activate(context_.agent->policy(), params));
+    SOTTO_RETURN_IF_ERROR(table.Activate(context_.keyring->policy(), params));
     survey_.NoteActivated(rows.Find(generation)->id);
     context_.WarnIfRowShared(rows);
     event = "key_activated";
@@ -362,18 +358,19 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
                                         absl::StrCat("schedule (", node, ")"),
                                         context_.sharing.Get().apart,
                                         /*is_forced=*/true}));
-    if (!context_.is_apart) survey_.Ask({generation});  // wakes the members that share the table
+    if (!context_.has_separate_stores)
+      survey_.Ask({generation});  // wakes the members that share the table
     // If this member had to ask a large cluster, it shares the result, and the others need no turn.
     const bool has_asked = survey_.Answers().size() > living.size() / 2;
     const KeyRow& active = *rows.active();
-    if (context_.is_apart && living.size() > kUnpacedMembersMax && has_asked &&
+    if (context_.has_separate_stores && living.size() > kUnpacedMembersMax && has_asked &&
         AllEncryptWith(active, WithSettled(living, rows), context_)) {
       survey_.Ask({.generation = active.generation, .settled = active.id});
     }
   }
-  context_.host.Log(
+  context_.env.Log(
       {LogLevel::kInfo, event, {{"generation", absl::StrCat(generation)}, {"why", plan.why}}});
-  context_.host.Wake(KeyWake::kNow);
+  context_.Wake(KeyWake::kNow);
   return absl::OkStatus();
 }
 
@@ -382,17 +379,17 @@ void RotationDriver::Announce(const KeyRows& rows, const std::vector<LivingMembe
   KeyQuery query = survey_.QueryFor(rows);
   if (survey_.HasNews()) {
     const bool is_urgent = query.use && query.removed.empty();
-    if (is_urgent || survey_.SinceLastAsk() >= KeyHost::kAskTimeoutMs) survey_.Ask(query);
-    context_.host.Wake(is_urgent ? KeyWake::kNotified : KeyWake::kHint);
+    if (is_urgent || survey_.SinceLastAsk() >= kKeyQueryTimeoutMs) survey_.Ask(query);
+    context_.Wake(is_urgent ? KeyWake::kNotified : KeyWake::kHint);
     return;
   }
-  if (!query.use || settled_ == query.use || !context_.is_apart) return;
+  if (!query.use || settled_ == query.use || !context_.has_separate_stores) return;
   const bool is_settled = std::all_of(living.begin(), living.end(), [&](const LivingMember& one) {
     return one.name == context_.options.node || one.sealing == query.generation;
   });
   if (!is_settled) {
-    if (survey_.SinceLastAsk() >= KeyHost::kAskTimeoutMs) survey_.Ask(query);
-    context_.host.Wake(KeyWake::kHint);
+    if (survey_.SinceLastAsk() >= kKeyQueryTimeoutMs) survey_.Ask(query);
+    context_.Wake(KeyWake::kHint);
     return;
   }
   query.settled = query.use;

@@ -74,9 +74,15 @@ class FakeNode : public AgentEnv {
   TlsMaterial Tls() const override { std::abort(); }
   absl::Status ReloadTls(const TlsMaterial&) override { std::abort(); }
   absl::Status MergeRecord(std::string_view) override { std::abort(); }
-  void SyncSoon() override { std::abort(); }
+  void SyncSoon(std::string_view) override { std::abort(); }
   absl::Status SendEvent(std::string_view, std::string_view) override { std::abort(); }
-  absl::Status Tell(QueryParams) override { std::abort(); }
+  absl::Status RefreshKeys() override { std::abort(); }
+  FrameCounts CountFrames() const override { std::abort(); }
+  void Answer(const QueryId&, std::string_view) override { std::abort(); }
+  absl::Status StartQuery(const QueryParams&, const QueryReplyCallback&,
+                          const QueryEndCallback&) override {
+    std::abort();
+  }
   absl::StatusOr<PingResult> Ping(std::string_view, std::chrono::milliseconds) override {
     std::abort();
   }

@@ -63,8 +63,8 @@ class Host {
     ledger = nullptr;
     state_ = nullptr;
     state_ = *NodeState::Open(folder.path(), kCluster, "gw");
-    agent = std::make_unique<KeyAgent>(
-        KeyAgent::Options{kCluster, "gw", {}, {}, KeyLineage::Load(folder.path())}, NodeKeys());
+    agent = std::make_unique<LocalKeyring>(
+        LocalKeyring::Options{kCluster, "gw", {}, {}, KeyLineage::Load(folder.path())}, NodeKeys());
     Read();
     ledger = std::make_unique<KeyLedger>(agent.get(), state_);
     ledger->OnRecord(record);
@@ -87,7 +87,7 @@ class Host {
   KeyPeer Peer() const { return {agent->ring().sealing, agent->KnownKeys()}; }
 
   TempDir folder;
-  std::unique_ptr<KeyAgent> agent;
+  std::unique_ptr<LocalKeyring> agent;
   std::unique_ptr<KeyLedger> ledger;
 
  private:
@@ -320,7 +320,7 @@ TEST(KeyLedger, ReadsRecordEntriesThatAnOldReleaseStoredWhenItJoined) {
 TEST(KeyLedger, NoMemberCanDestroyTheActiveKey) {
   Host host(1, 2);
   host.ledger->Merge(absl::StrCat("mark ", ToString(Id(2)), " 2 3\n"), kNow);
-  host.ledger->ApplyToAgent();
+  host.ledger->ApplyToKeyring();
   EXPECT_EQ(host.agent->ring().keys.size(), 2U);
   EXPECT_EQ(host.Mark(2), KeyMark::kLeaked);
   EXPECT_EQ(host.Mark(1), KeyMark::kLeaked) << "older keys have leaked too";
@@ -351,7 +351,7 @@ TEST(KeyLedger, ALaterJoinerServesAnAbsentHostUntilItsKeyIsDestroyed) {
 
   member.ledger->Destroy({Id(1)});
   joiner.Hear(member);
-  joiner.ledger->ApplyToAgent();
+  joiner.ledger->ApplyToKeyring();
   joiner.Hear(restored);
   EXPECT_THAT(joiner.agent->OfferTo(Id(2), {Id(1), {Id(1)}}), IsEmpty());
   SOTTO_ASSERT_OK(joiner.ledger->Save());
@@ -394,8 +394,8 @@ TEST(KeyLedger, TheReconcilerHearsOfAKeyThatACommandDestroyed) {
   Host host(1, 2);
   host.ledger->Destroy({Id(1)});
   EXPECT_EQ(host.agent->ring().keys.size(), 1U);
-  EXPECT_TRUE(host.ledger->ApplyToAgent());
-  EXPECT_FALSE(host.ledger->ApplyToAgent());
+  EXPECT_TRUE(host.ledger->ApplyToKeyring());
+  EXPECT_FALSE(host.ledger->ApplyToKeyring());
 }
 
 TEST(KeyLedger, LosingBothKeyFilesIsReported) {

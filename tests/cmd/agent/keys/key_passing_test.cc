@@ -66,11 +66,11 @@ class Member {
     ring_ = agent_.ring();
     return ring_.Find(MakeKey(seed)->id());
   }
-  KeyAgent& agent() { return agent_; }
+  LocalKeyring& agent() { return agent_; }
 
  private:
   const KeyPolicy policy_;
-  KeyAgent agent_;
+  LocalKeyring agent_;
   NodeKeys ring_;
 };
 

@@ -13,7 +13,6 @@
 #include "absl/strings/str_format.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/keys/key_reconciler.h"
-#include "cmd/agent/keys/scheduling/key_thread.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "store/open_store.h"
@@ -33,9 +32,9 @@ constexpr size_t kLarge = 9'000;
 // The names have the maximum length, so that the state files exceed a megabyte.
 std::string NameOf(size_t rank) { return absl::StrFormat("%0128d", rank); }
 
-class LargeCluster final : public KeyHost {
+class LargeCluster final : public NodeEnv, public KeyScheduler {
  public:
-  LargeCluster(size_t members, size_t own_rank) {
+  LargeCluster(size_t members, size_t own_rank) : NodeEnv(nullptr, nullptr) {
     const auto claims =
         std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
     for (size_t rank = 0; rank < members; ++rank) {
@@ -53,12 +52,14 @@ class LargeCluster final : public KeyHost {
     table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return now_ms; });
     KeyOptions options{.cluster = kCluster, .node = NameOf(own_rank)};
     options.sharing.one_machine = true;
-    options.sharing.state_dir = options.roster.state_dir = dir.path();
+    options.sharing.state_dir = dir.path();
     const auto agent =
-        std::make_shared<KeyAgent>(KeyAgent::Options{kCluster, options.node}, NodeKeys());
+        std::make_shared<LocalKeyring>(LocalKeyring::Options{kCluster, options.node}, NodeKeys());
     SOTTO_EXPECT_OK(table_->Adopt({}, "test"));
     SOTTO_EXPECT_OK(agent->Look(*table_).status);
-    keys = std::make_unique<KeyReconciler>(options, this, agent);
+    options.database = database_;
+    options.keyring = agent;
+    keys = std::make_unique<KeyReconciler>(options, this, &roster, this);
     keys->Step();
   }
 
@@ -93,20 +94,20 @@ class LargeCluster final : public KeyHost {
   void Rejoin(size_t rank) { view_->members[rank].since = view_->now; }
 
   int64_t UnixMs() const override { return now_ms; }
-  int64_t SteadyMs() const override { return now_ms; }
+  Instant Now() const override { return Instant() + Duration::Millis(now_ms); }
+  bool Await(int64_t, const std::function<bool()>& is_done) override { return is_done(); }
   void Wake(KeyWake wake) override { last_wake = wake; }
   void Log(const LogRecord&) override {}
-  std::shared_ptr<Database> database() const override { return database_; }
-  absl::StatusOr<std::shared_ptr<KeyTable>> Table() override { return table_; }
   std::shared_ptr<const NodeView> View() const override { return view_; }
-  Counters Count() const override { return {}; }
-  int64_t AdmittedMsOf(const std::string&) const override { return 1; }
-  absl::Status MergeRecord(std::string_view) override { return absl::OkStatus(); }
+  FrameCounts CountFrames() const override { return {}; }
+  std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
+  std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
   absl::Status RefreshKeys() override { return absl::OkStatus(); }
-  void SeekKeys(std::string_view member) override { sought.emplace_back(member); }
-  absl::Status Ask(uint64_t number, std::string payload, std::vector<std::string>) override {
-    last_payload = std::move(payload);
-    last_query = number;
+  void SyncSoon(std::string_view member) override { sought.emplace_back(member); }
+  absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback&,
+                          const QueryEndCallback&) override {
+    last_payload = params.payload;
+    ++last_query;
     return absl::OkStatus();
   }
   void Answer(const QueryId&, std::string_view) override { ++answers; }
@@ -118,6 +119,7 @@ class LargeCluster final : public KeyHost {
   int answers = 0;
   std::vector<std::string> sought;
   KeyWake last_wake = KeyWake::kNow;
+  Roster roster{{.state_dir = dir.path(), .unix_ms = [this] { return now_ms; }}};
   std::unique_ptr<KeyReconciler> keys;
 
  private:

@@ -58,10 +58,10 @@ class KeyAgentTest : public testing::Test {
     return rows;
   }
 
-  KeyAgent Agent() const { return KeyAgent({kCluster, "gw-1", policy_}, NodeKeys()); }
+  LocalKeyring Agent() const { return LocalKeyring({kCluster, "gw-1", policy_}, NodeKeys()); }
 
   // "2* 1": newest first, the sealing one marked.
-  static std::string Shape(const KeyAgent& agent) {
+  static std::string Shape(const LocalKeyring& agent) {
     std::string out;
     const NodeKeys ring = agent.ring();
     for (const NodeKey& key : ring.keys) {
@@ -75,8 +75,8 @@ class KeyAgentTest : public testing::Test {
 };
 
 TEST_F(KeyAgentTest, FollowsARotation) {
-  KeyAgent agent = Agent();
-  KeyLook look = agent.Judge(Rows({{1, KeyState::kActive}}));
+  LocalKeyring agent = Agent();
+  TableRead look = agent.Judge(Rows({{1, KeyState::kActive}}));
   SOTTO_EXPECT_OK(look.status);
   EXPECT_TRUE(look.ring_changed);
   EXPECT_EQ(Shape(agent), "1*");
@@ -95,7 +95,7 @@ TEST_F(KeyAgentTest, FollowsARotation) {
 }
 
 TEST_F(KeyAgentTest, TakesKeysOfAllThreeLengths) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   KeyRows rows;
   rows.row = "ClusterEncryptionKey";
   rows.keys = {Row(MakeKey(1, 16), KeyState::kRetired), Row(MakeKey(2, 24), KeyState::kActive),
@@ -106,9 +106,9 @@ TEST_F(KeyAgentTest, TakesKeysOfAllThreeLengths) {
 }
 
 TEST_F(KeyAgentTest, AnOldBackupTakesNoNodeBack) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}}));
-  const KeyLook look = agent.Judge(Rows({{1, KeyState::kActive}}));
+  const TableRead look = agent.Judge(Rows({{1, KeyState::kActive}}));
   EXPECT_THAT(look.status, HasCode("KEY_ROLLBACK"));
   EXPECT_FALSE(look.ring_changed);
   EXPECT_EQ(Shape(agent), "2* 1");
@@ -116,7 +116,7 @@ TEST_F(KeyAgentTest, AnOldBackupTakesNoNodeBack) {
   // Nor one that was restarted, and remembers the generation alone.
   KeyPolicy remembers = policy_;
   remembers.generation_seen = 2;
-  KeyAgent restarted({kCluster, "gw-1", remembers}, NodeKeys());
+  LocalKeyring restarted({kCluster, "gw-1", remembers}, NodeKeys());
   EXPECT_THAT(restarted.Judge(Rows({{1, KeyState::kActive}})).status, HasCode("KEY_ROLLBACK"));
   EXPECT_EQ(Shape(restarted), "");
   restarted.AcceptRollback();
@@ -125,7 +125,7 @@ TEST_F(KeyAgentTest, AnOldBackupTakesNoNodeBack) {
 }
 
 TEST_F(KeyAgentTest, ARemovedKeyNeverReturns) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   // Whoever writes the database puts the old value back, from an old copy.
   EXPECT_EQ(agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}})).rows.keys.size(),
@@ -139,18 +139,18 @@ TEST_F(KeyAgentTest, ARemovedKeyNeverReturns) {
   const ClusterKeyRef again =
       *ClusterKey::Create(MakeKey(1)->secret().Clone(), kCluster, 7, /*allow_weak=*/true);
   rows.value = *WrapKey(*again, *MakeKek(3));
-  const KeyLook look = agent.Judge(std::move(rows));
+  const TableRead look = agent.Judge(std::move(rows));
   EXPECT_THAT(look.status, HasCode("KEY_RETURNS"));
   EXPECT_FALSE(look.external);
   EXPECT_EQ(Shape(agent), "2*");
 }
 
 TEST_F(KeyAgentTest, ARemovedKeyDoesNotReturnAfterARestart) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   EXPECT_EQ(agent.removed(), (std::map<uint64_t, KeyId>{{1, MakeKey(1)->id()}}));
   // The table is forged while the node is down: it would open frames under the old key again.
-  KeyAgent restarted({kCluster, "gw-1", policy_, agent.removed()}, NodeKeys());
+  LocalKeyring restarted({kCluster, "gw-1", policy_, agent.removed()}, NodeKeys());
   restarted.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}}));
   EXPECT_EQ(Shape(restarted), "2*");
   EXPECT_EQ(restarted.Ack(kNow).trouble, "KEY_RETURNS");
@@ -161,7 +161,7 @@ TEST_F(KeyAgentTest, ARemovedKeyDoesNotReturnAfterARestart) {
 
 // Whoever writes the table names the ACTIVE key in a REMOVED row of his own.
 TEST_F(KeyAgentTest, AForgedRemovalTakesNoKeyInUse) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}}));
   for (const uint64_t generation : {uint64_t{1}, uint64_t{999}}) {
     KeyRows rows = Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}});
@@ -176,7 +176,7 @@ TEST_F(KeyAgentTest, AForgedRemovalTakesNoKeyInUse) {
 
 // Junk neither fills the memory nor displaces what is in it.
 TEST_F(KeyAgentTest, JunkRemovalsAreNoMemory) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   for (int round = 0; round < 3; ++round) {
     KeyRows rows = Rows({{2, KeyState::kActive}});
@@ -194,7 +194,7 @@ TEST_F(KeyAgentTest, JunkRemovalsAreNoMemory) {
 
 // A row that nobody can open, or a key that waits, does not hide that the ACTIVE one is an old one.
 TEST_F(KeyAgentTest, NothingHidesThatTheActiveKeyIsOlder) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{4, KeyState::kRetired}, {5, KeyState::kActive}}));
   KeyPolicy remembers = policy_;
   remembers.generation_seen = 5;
@@ -209,7 +209,7 @@ TEST_F(KeyAgentTest, NothingHidesThatTheActiveKeyIsOlder) {
       };
       EXPECT_THAT(agent.Judge(forged()).status, HasCode("KEY_ROLLBACK"));
       EXPECT_EQ(Shape(agent), "5* 4");
-      KeyAgent restarted({kCluster, "gw-1", remembers, {}}, NodeKeys());
+      LocalKeyring restarted({kCluster, "gw-1", remembers, {}}, NodeKeys());
       EXPECT_THAT(restarted.Judge(forged()).status, HasCode("KEY_ROLLBACK"));
       EXPECT_EQ(Shape(restarted), "");
     }
@@ -218,14 +218,14 @@ TEST_F(KeyAgentTest, NothingHidesThatTheActiveKeyIsOlder) {
 
 // A member whose frames came first made this node seal with a PREPARED key: that is no rollback.
 TEST_F(KeyAgentTest, ATableThatIsAMomentBehindIsNoOldBackup) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}}));
   EXPECT_TRUE(agent.UseNewer(MakeKey(2)->id()));
   SOTTO_EXPECT_OK(agent.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}})).status);
   EXPECT_EQ(Shape(agent), "2* 1");
   KeyPolicy remembers = policy_;
   remembers.generation_seen = agent.generation_seen();
-  KeyAgent restarted({kCluster, "gw-1", remembers, {}}, NodeKeys());
+  LocalKeyring restarted({kCluster, "gw-1", remembers, {}}, NodeKeys());
   SOTTO_EXPECT_OK(restarted.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}})).status);
   EXPECT_EQ(Shape(restarted), "2* 1");
 }
@@ -233,9 +233,9 @@ TEST_F(KeyAgentTest, ATableThatIsAMomentBehindIsNoOldBackup) {
 // An insider wraps a key of his own and offers it: what the store does not know does not last.
 TEST_F(KeyAgentTest, AnInventedKeyDoesNotOutliveItsInventor) {
   const auto table = [this] { return Rows({{4, KeyState::kRetired}, {5, KeyState::kActive}}); };
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(table());
-  EXPECT_THAT(agent.Take(*WrapKey(*MakeKey(5 + KeyAgent::kTakenAheadMax + 1), *MakeKek(3))),
+  EXPECT_THAT(agent.Take(*WrapKey(*MakeKey(5 + LocalKeyring::kTakenAheadMax + 1), *MakeKek(3))),
               HasCode("KEY_AHEAD"));
   const std::string invented = *WrapKey(*MakeKey(9), *MakeKek(3));
   SOTTO_ASSERT_OK(agent.Take(invented));
@@ -255,7 +255,7 @@ TEST_F(KeyAgentTest, AnInventedKeyDoesNotOutliveItsInventor) {
 
 // With the database away, members' keys are all there is; back again, it has the last word.
 TEST_F(KeyAgentTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{5, KeyState::kActive}}));
   agent.NoteTrouble(CodedError(absl::StatusCode::kUnavailable, "DB_REFUSED", "away"));
   SOTTO_ASSERT_OK(agent.Take(*WrapKey(*MakeKey(6), *MakeKek(3))));
@@ -264,7 +264,7 @@ TEST_F(KeyAgentTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
   EXPECT_EQ(agent.Claim().held, 6u);
   EXPECT_NE(agent.Offer(MakeKey(6)->id()), "");
   EXPECT_EQ(agent.generation_seen(), 5u);
-  KeyAgent follows = Agent();
+  LocalKeyring follows = Agent();
   follows.Judge(Rows({{5, KeyState::kActive}}));
   agent.Judge(Rows({{5, KeyState::kRetired}, {6, KeyState::kActive}}));
   EXPECT_EQ(Shape(agent), "6* 5");
@@ -279,7 +279,7 @@ TEST_F(KeyAgentTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
 
 // A store that has moved knows less than the members do.
 TEST_F(KeyAgentTest, AStoreThatHasMovedIsToldAndMembersAreFollowed) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   const auto moved = [this] {
     KeyRows rows = Rows({{5, KeyState::kActive}});
     rows.moved_to = "postgres://db";
@@ -294,22 +294,22 @@ TEST_F(KeyAgentTest, AStoreThatHasMovedIsToldAndMembersAreFollowed) {
 
 // The first key of a cluster is wrapped as generation 1; leaked, it is put back into Systems.
 TEST_F(KeyAgentTest, ARemovedKeyInSystemsIsNotTakenForNewWithoutItsRow) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   KeyRows rows = Rows({{2, KeyState::kActive}});
   rows.value = *WrapKey(*MakeKey(1), *MakeKek(3));
-  const KeyLook look = agent.Judge(std::move(rows));
+  const TableRead look = agent.Judge(std::move(rows));
   EXPECT_THAT(look.status, HasCode("KEY_RETURNS"));
   EXPECT_FALSE(look.external);
 }
 
 // A ring that is too full is not pretended.
 TEST_F(KeyAgentTest, WhatDoesNotFitChangesNothing) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   std::vector<std::pair<uint64_t, KeyState>> keys = {{1, KeyState::kActive}};
   while (keys.size() <= Keyring::kKeysMax) keys.emplace_back(keys.size() + 1, KeyState::kPrepared);
-  const KeyLook look = agent.Judge(Rows(keys));
+  const TableRead look = agent.Judge(Rows(keys));
   EXPECT_THAT(look.status, HasCode("KEY_RING_FULL"));
   EXPECT_FALSE(look.ring_changed);
   EXPECT_EQ(Shape(agent), "1*");
@@ -320,18 +320,18 @@ TEST_F(KeyAgentTest, WhatDoesNotFitChangesNothing) {
 TEST_F(KeyAgentTest, TheMirrorServesWhereTheTablesValueIsDamaged) {
   KeyRows rows = Rows({{1, KeyState::kActive}});
   rows.keys[0].value = "zzz";
-  KeyAgent agent = Agent();
-  const KeyLook look = agent.Judge(std::move(rows));
+  LocalKeyring agent = Agent();
+  const TableRead look = agent.Judge(std::move(rows));
   EXPECT_FALSE(look.status.ok());
   EXPECT_THAT(std::string(look.status.message()), HasSubstr("ClusterKeys, generation 1"));
   EXPECT_EQ(Shape(agent), "1*");
 }
 
 TEST_F(KeyAgentTest, WhatIsWrongWithTheTableLeavesTheRing) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   const auto expect = [&](KeyRows rows, const char* code) {
-    const KeyLook look = agent.Judge(std::move(rows));
+    const TableRead look = agent.Judge(std::move(rows));
     EXPECT_THAT(look.status, HasCode(code));
     EXPECT_EQ(Shape(agent), "1*") << code;
     EXPECT_EQ(agent.Ack(kNow).trouble, code);
@@ -359,7 +359,7 @@ TEST_F(KeyAgentTest, WhatIsWrongWithTheTableLeavesTheRing) {
 }
 
 TEST_F(KeyAgentTest, OneRowThatDoesNotOpenKeepsNoOtherAway) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}, {3, KeyState::kPrepared}});
   rows.keys[2].value = *WrapKey(*MakeKey(3), *MakeKek(9));
   SOTTO_EXPECT_OK(agent.Judge(std::move(rows)).status);
@@ -369,7 +369,7 @@ TEST_F(KeyAgentTest, OneRowThatDoesNotOpenKeepsNoOtherAway) {
 }
 
 TEST_F(KeyAgentTest, TwoKeysOfOneIdAreRefused) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   KeyRows rows = Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}});
   rows.keys[1].id = rows.keys[0].id;
@@ -378,10 +378,10 @@ TEST_F(KeyAgentTest, TwoKeysOfOneIdAreRefused) {
 }
 
 TEST_F(KeyAgentTest, SeesARawUpdate) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kActive}});
   rows.value = *KeyRowText(*MakeKey(2), policy_);
-  KeyLook look = agent.Judge(std::move(rows));
+  TableRead look = agent.Judge(std::move(rows));
   SOTTO_EXPECT_OK(look.status);
   EXPECT_TRUE(look.external);
   EXPECT_EQ(Shape(agent), "1*") << "it seals nothing before all hold it";
@@ -396,21 +396,21 @@ TEST_F(KeyAgentTest, SeesARawUpdate) {
 }
 
 TEST_F(KeyAgentTest, HandsOverOnlyWhatIsWrappedAndNotOlder) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}, {3, KeyState::kPrepared}}));
   EXPECT_THAT(agent.Offer(MakeKey(1)->id()), IsEmpty());
   EXPECT_TRUE(IsWrappedKey(agent.Offer(MakeKey(2)->id())));
   EXPECT_TRUE(IsWrappedKey(agent.Offer(MakeKey(3)->id())));
   EXPECT_THAT(agent.Offer(MakeKey(4)->id()), IsEmpty());
   policy_.keks = nullptr;
-  KeyAgent plain = Agent();
+  LocalKeyring plain = Agent();
   plain.Judge(Rows({{1, KeyState::kActive}}));
   EXPECT_EQ(Shape(plain), "1*");
   EXPECT_THAT(plain.Offer(MakeKey(1)->id()), IsEmpty()) << "a plain key never passes";
 }
 
 TEST_F(KeyAgentTest, TakesFromAMemberWhatIsNewer) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{2, KeyState::kActive}}));
   EXPECT_THAT(agent.Take(*KeyRowText(*MakeKey(3), KeyPolicy())), HasCode("KEY_PLAIN_REFUSED"));
   EXPECT_THAT(agent.Take(*WrapKey(*MakeKey(3), *MakeKek(9))), HasCode("KEK_MISSING"));
@@ -425,7 +425,7 @@ TEST_F(KeyAgentTest, TakesFromAMemberWhatIsNewer) {
 }
 
 TEST_F(KeyAgentTest, ARingThatIsFullLosesTheOldestRetiredOne) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kRetired}, {3, KeyState::kActive}}));
   uint64_t generation = 3;
   const auto take = [&] { return agent.Take(*WrapKey(*MakeKey(++generation), *MakeKek(3))); };
@@ -439,7 +439,7 @@ TEST_F(KeyAgentTest, ARingThatIsFullLosesTheOldestRetiredOne) {
 }
 
 TEST_F(KeyAgentTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}}));
   EXPECT_FALSE(agent.UseNewer(MakeKey(9)->id()));
   EXPECT_TRUE(agent.UseNewer(MakeKey(2)->id()));
@@ -452,7 +452,7 @@ TEST_F(KeyAgentTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
 }
 
 TEST_F(KeyAgentTest, WritesItsRowWhenItSaysSomethingElse) {
-  KeyAgent agent = Agent();
+  LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kActive}});
   agent.Judge(Rows({{1, KeyState::kActive}}));
   EXPECT_TRUE(agent.NeedsAck(rows, kNow));
