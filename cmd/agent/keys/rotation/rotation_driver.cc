@@ -16,7 +16,6 @@ namespace {
 constexpr size_t kDeputies = 2;
 // How long a member waits for the order to use a key, once it sees frames under it.
 constexpr int64_t kOrderWaitMs = 1'500;
-constexpr int64_t kUnnumberedWaitMs = 5'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
@@ -81,8 +80,9 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
     KeyQuery query = survey_.QueryFor(rows);
     const int64_t lasted_ms = prepared_.ElapsedMs(rows.next()->id, context_.env.SteadyMs());
     if (lasted_ms > kKeyQueryTimeoutMs) query.waits_for = plan.waits_for;
-    // Two manual keys would wait for each other. The step reports a failed write.
-    if (lasted_ms > kUnnumberedWaitMs) NumberManualKey(context_, *rows.next()).IgnoreError();
+    // A member would give an unnumbered key a number that this node does not know. Two manual keys
+    // could then wait for each other. The step reports a failed write.
+    NumberManualKey(context_, *rows.next()).IgnoreError();
     AskPaced(context_, survey_, query, lasted_ms);
   }
   return plan;
