@@ -108,6 +108,7 @@ check_simulation() {
   SIM_SEEDS=50 tests "simulation, from seed $seed" 3600 "${flags[@]}" //tests/sim/...
   step "member state, 2,000 seeds" 1800 bash -o pipefail -c \
     "tools/sim --scenario=state_chaos --seed=$seed --seeds=2000 | sed '/^ok /d'"
+  SIM_SEEDS=2000 tests "the agent, 2,000 seeds" 1800 "${flags[@]}" //tests/sim/agent:seeds_test
   SIM_SEEDS=5000 tests "the bus, 5,000 seeds" 1800 "${flags[@]}" //tests/sim:bus_sim_test
 }
 

@@ -1,0 +1,29 @@
+// When a host is exempt from an invariant. Each invariant names the exemptions that apply to it.
+//
+//   disturbed   The host has a fault, or the cluster has a network fault or an accepted liar.
+//               It expires kGraceMs after the fault.
+//   lost state  The host's files were restored or damaged, or it joined through such a host.
+//   lock-out    The operator agreed to lock the host out. Or keys were destroyed while the host was
+//               ephemeral, or unknown to the destroying node and to all members that it saw.
+//
+// The last two expire once all hosts have agreed for kExpireAfterMs. Threads: none.
+#ifndef SOTTO_TESTS_SIM_AGENT_EXEMPTIONS_H_
+#define SOTTO_TESTS_SIM_AGENT_EXEMPTIONS_H_
+
+#include "tests/sim/agent/node.h"
+
+namespace sotto::agent_sim {
+
+inline constexpr int64_t kGraceMs = kPollMs + 15'000;
+inline constexpr int64_t kExpireAfterMs = 8'000;
+
+// Call it once a second. It also notes which members each host has had time to store.
+void UpdateExemptions(World& world);
+// Whether an honest host is exempt for lost state or a lock-out.
+bool HasExemptHost(const World& world);
+// The node destroys leaked keys.
+void ExcuseUnknownHosts(SimNode& node);
+
+}  // namespace sotto::agent_sim
+
+#endif  // SOTTO_TESTS_SIM_AGENT_EXEMPTIONS_H_

@@ -1,0 +1,312 @@
+#include "tests/sim/agent/network.h"
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "tests/sim/agent/key_checks.h"
+#include "tests/sim/agent/liar.h"
+
+namespace sotto::agent_sim {
+namespace {
+
+constexpr int64_t kDeathAfterMs = 5'000;
+constexpr int64_t kRoutineSyncMs = 60'000;
+
+bool IsBroken(const World& world, const Host& a, const Host& b) {
+  const std::set<size_t>& ends = world.broken_link;
+  return !ends.empty() && &a != &b && ends.contains(a.index) && ends.contains(b.index);
+}
+
+// Whether `to` accepts a frame from `from`, if it has the key.
+bool Accepts(const Host& to, const Host& from) {
+  if (!to.node || !from.node || !to.node->Accepts(*from.node)) return false;
+  const auto member = to.node->members().find(from.index);
+  return member != to.node->members().end() && member->second.boot == from.boots;
+}
+
+// Returns whether `to` can decrypt the frame.
+bool Receive(const Host& to, const Host& from) {
+  if (!AreLinked(to, from) || !Accepts(to, from)) return false;
+  if (!Hears(to, from)) {
+    to.node->NoteUnknownKey(from.node->sealing());
+    return false;
+  }
+  to.node->ConsiderSealing(from.node->sealing());
+  return true;
+}
+
+void Send(SimNode& from, Host& to, bool is_relayed, Delivery deliver) {
+  World& world = from.world();
+  if (&to == &from.host()) return from.After(1, std::move(deliver));
+  world.Count("message");
+  if (world.is_lossy && world.rng.Chance(1, is_relayed ? 30 : 10)) return world.Count("lost");
+  if (world.rng.Chance(world.loss_percent, 100)) return world.Count("lost");
+  from.After(world.Between(1, world.delay_max_ms),
+             [&to, is_relayed, deliver = std::move(deliver)](SimNode& self) {
+               bool arrives = Receive(to, self.host());
+               for (const Host& relay : self.world().hosts) {
+                 if (arrives || !is_relayed || !Accepts(to, self.host())) break;
+                 arrives = Hears(relay, self.host()) && Hears(to, relay);
+               }
+               if (arrives) deliver(*to.node);
+             });
+}
+
+// ---- streams ------------------------------------------------------------------------------------
+
+struct Greeting {
+  std::vector<KeyId> keys, can_offer, known;
+  KeyId sealing;
+  uint64_t sealing_number = 0, history_digest = 0;
+  std::string labels;
+
+  bool Lists(KeyId id) const { return std::find(keys.begin(), keys.end(), id) != keys.end(); }
+};
+
+KeyId StreamKey(const SimNode& node, const Greeting* theirs) {
+  if (theirs == nullptr || theirs->Lists(node.sealing())) return node.sealing();
+  const ClusterKeyRef named = node.ring().Find(theirs->sealing);
+  const bool is_newer = named && named->generation() > node.ring().sealing()->generation();
+  return is_newer ? named->id() : node.sealing();
+}
+
+Greeting Greet(SimNode& from, SimNode& to, const Greeting* theirs) {
+  Greeting greeting;
+  KeyCourier* const courier = from.courier();
+  for (const ClusterKeyRef& key : from.ring().keys()) {
+    greeting.keys.push_back(key->id());
+    if (courier != nullptr && courier->MayPass(key->id())) greeting.can_offer.push_back(key->id());
+  }
+  greeting.sealing = StreamKey(from, theirs);
+  if (courier == nullptr) return greeting;
+  greeting.known = courier->KnownKeys();
+  if (from.knows_labels() && to.knows_labels()) {
+    greeting.labels = courier->Labels();
+    to.courier()->OnLabels(greeting.labels);
+  }
+  greeting.history_digest = courier->HistoryDigest();
+  greeting.sealing_number = courier->NumberOf(greeting.sealing);
+  if (to.courier() != nullptr && greeting.sealing_number != 0) {
+    to.courier()->OnNumber(greeting.sealing, greeting.sealing_number);
+  }
+  return greeting;
+}
+
+std::string Offer(SimNode& from, KeyId id, const Greeting& theirs) {
+  return from.courier() ? from.courier()->OfferTo(id, {theirs.sealing, theirs.known}) : "";
+}
+
+void PassKeys(SimNode& from, SimNode& to, const Greeting& own, const Greeting& theirs) {
+  for (const ClusterKeyRef& key : from.ring().keys()) {
+    const std::string wrapped = theirs.Lists(key->id()) ? "" : Offer(from, key->id(), theirs);
+    if (!wrapped.empty()) to.TakeKey(wrapped, own.labels);
+  }
+}
+
+bool LacksKeyOf(const SimNode& node, const Greeting& theirs) {
+  const auto lacks = [&](KeyId id) { return node.ring().Find(id) == nullptr; };
+  return lacks(theirs.sealing) ||
+         std::any_of(theirs.can_offer.begin(), theirs.can_offer.end(), lacks);
+}
+
+// One end of a stream after the greetings.
+struct StreamEnd {
+  StreamEnd(SimNode* own, const Greeting& theirs) : node(*own), key(StreamKey(*own, &theirs)) {
+    const ClusterKeyRef named = node.ring().Find(theirs.sealing);
+    if (!named) node.NoteUnknownKey(theirs.sealing);
+    is_open = theirs.Lists(key) ? named != nullptr : !Offer(node, key, theirs).empty();
+    if (named && named->generation() > node.ring().sealing()->generation()) newer = named->id();
+    if (!is_open || node.courier() == nullptr || theirs.history_digest == 0) return;
+    history = node.courier()->HistoryFor(theirs.history_digest);
+    if (node.host().role == Role::kLiar) history += FalseHistory(node);
+  }
+
+  bool Read(const StreamEnd& other) const {
+    if (newer ? *newer != other.key : node.ring().Find(other.key) == nullptr) return false;
+    if (newer) node.ConsiderSealing(*newer);
+    if (other.history.empty()) return true;
+    node.courier()->MergeHistory(node.knows_labels()
+                                     ? other.history
+                                     : absl::StrReplaceAll(other.history, {{"labels ", "? "}}));
+    return true;
+  }
+
+  SimNode& node;
+  KeyId key;
+  bool is_open = false;
+  std::optional<KeyId> newer;  // then it accepts only this key
+  std::string history;
+};
+
+void ExchangeRecords(SimNode& client, SimNode& server) {
+  if (client.record().Digest() == server.record().Digest()) return;
+  server.LearnRecord(client.record().Text());
+  client.LearnRecord(server.record().Text());
+}
+
+// ---- the member table ---------------------------------------------------------------------------
+
+// `talks[i]`: whether `peer` exchanges frames with host i.
+void LearnMembers(SimNode& node, const SimNode& peer, const std::vector<char>& talks) {
+  for (const auto& [index, member] : peer.members()) {
+    const Host& host = node.world().hosts[index];
+    if (host.name == node.host().name || node.Refuses(host)) continue;
+    // As in the real protocol. KnownHosts must keep the other rows by itself.
+    if (member.state != MemberState::kAlive) continue;
+    if (talks[index] != 0) {
+      node.SeeAlive(host);
+    } else if (!node.members().contains(index)) {
+      node.SetMember(index, member);
+    }
+  }
+}
+
+std::vector<char> TalksOf(const World& world, const Host& host) {
+  std::vector<char> talks(world.hosts.size());
+  if (!host.node) return talks;
+  for (const auto& [index, member] : host.node->members()) {
+    const Host& other = world.hosts[index];
+    talks[index] = member.state == MemberState::kAlive && Hears(host, other) && Hears(other, host);
+  }
+  return talks;
+}
+
+void Probe(SimNode& from) {
+  World& world = from.world();
+  const Host* to = world.Pick([&](const Host& one) { return from.SeesAlive(one); });
+  if (to == nullptr || !AreLinked(*to, from.host()) || !Accepts(*to, from.host())) return;
+  const Instant now = Instant::FromNanos((world.now_ms - kStartMs) * 1'000'000);
+  std::array<uint8_t, 8> plain{};
+  std::array<uint8_t, 8 + kFrameOverheadBytes> frame{}, out{};
+  if (!world.Require(from.codec().Seal(now, to->node->peer(), plain, frame).status(), "a frame")) {
+    return;
+  }
+  CheckFrame(from, *to->node, frame, to->node->codec().Open(now, frame, out).drop);
+  Receive(*to, from.host());
+}
+
+void Retry(SimNode& node, int64_t pause_ms) {
+  World& world = node.world();
+  Host* other = world.Pick([&](const Host& one) {
+    if (node.SeesAlive(one) || !node.Dials(one)) return false;
+    return &one != &node.host() && !one.is_gone && !node.Refuses(one);
+  });
+  if (other != nullptr) Dial(node, *other);
+  node.After(world.Between(pause_ms / 2, pause_ms),
+             [pause_ms](SimNode& self) { Retry(self, std::min<int64_t>(pause_ms * 2, 4'000)); });
+}
+
+void SyncLater(SimNode& node) {
+  node.After(node.world().Between(kRoutineSyncMs / 2, kRoutineSyncMs), [](SimNode& self) {
+    Host* other = self.world().Pick([&](const Host& one) { return self.SeesAlive(one); });
+    if (other != nullptr) Dial(self, *other);
+    SyncLater(self);
+  });
+}
+
+}  // namespace
+
+bool AreLinked(const Host& a, const Host& b) {
+  return a.node && b.node && a.side == b.side && !IsBroken(a.node->world(), a, b);
+}
+
+bool Hears(const Host& to, const Host& from) {
+  return AreLinked(to, from) && Accepts(to, from) &&
+         to.node->ring().Find(from.node->sealing()) != nullptr;
+}
+
+void Gossip(SimNode& from, Host& to, Delivery deliver) { Send(from, to, true, std::move(deliver)); }
+
+void SendQuery(SimNode& from, Host& to, Delivery deliver) {
+  World& world = from.world();
+  if (!IsBroken(world, from.host(), to)) return Gossip(from, to, std::move(deliver));
+  from.After(world.Between(1, 300), [&to, query = std::move(deliver)](SimNode& self) {
+    const Host* relay =
+        self.world().Pick([&](const Host& one) { return &one != &to && self.SeesAlive(one); });
+    if (relay == nullptr || !AreLinked(self.host(), *relay) || !AreLinked(*relay, to)) return;
+    if (!RunStream(self, *relay->node, false) || !RunStream(*relay->node, *to.node, false)) return;
+    self.world().Count("query_relayed");
+    Gossip(self, to, query);
+  });
+}
+
+void SendAnswer(SimNode& from, Host& to, Delivery deliver) {
+  Send(from, to, IsBroken(from.world(), from.host(), to), std::move(deliver));
+}
+
+bool RunStream(SimNode& client, SimNode& server, bool may_break) {
+  World& world = client.world();
+  if (!client.Accepts(server)) return false;
+  if (server.Refuses(client.host())) client.NoteRejection(server.host());
+  if (!server.Accepts(client)) return false;
+  world.Count("message");
+  world.Note("stream", absl::StrCat(client.host().name, " ", server.host().name));
+  ExchangeRecords(client, server);
+  Greeting of_server = Greet(server, client, nullptr);
+  const Greeting of_client = Greet(client, server, &of_server);
+  const bool wants_keys = LacksKeyOf(client, of_server);
+  PassKeys(client, server, of_client, of_server);
+  if (wants_keys) {
+    of_server = Greet(server, client, &of_client);
+    PassKeys(server, client, of_server, of_client);
+  }
+  if (may_break && world.rng.Chance(1, 10)) {
+    world.Note("stream_broken", client.host().name);
+    return false;
+  }
+  const StreamEnd near(&client, of_server), far(&server, of_client);
+  if (!near.is_open || !far.is_open) return false;
+  const bool is_read_far = far.Read(near), is_read_near = near.Read(far);
+  if (!is_read_far || !is_read_near) return false;
+  client.SeeAlive(server.host());
+  server.SeeAlive(client.host());
+  LearnMembers(client, server, TalksOf(world, server.host()));
+  LearnMembers(server, client, TalksOf(world, client.host()));
+  return true;
+}
+
+void Dial(SimNode& client, Host& server) {
+  client.After(client.world().Between(5, 40), [&server](SimNode& self) {
+    if (AreLinked(self.host(), server)) RunStream(self, *server.node, self.world().is_lossy);
+  });
+}
+
+void StartDialing(SimNode& node) {
+  node.After(1, [](SimNode& self) { Retry(self, 500); });
+  SyncLater(node);
+}
+
+void RunGossipRound(World& world) {
+  std::vector<std::vector<char>> talks;
+  talks.reserve(world.hosts.size());
+  for (const Host& host : world.hosts) talks.push_back(TalksOf(world, host));
+  for (const Host& host : world.hosts) {
+    if (!host.node) continue;
+    SimNode& node = *host.node;
+    for (const Host& peer : world.hosts) {
+      if (talks[host.index][peer.index] == 0) continue;
+      node.SeeAlive(peer);
+      LearnMembers(node, *peer.node, talks[peer.index]);
+    }
+    for (const auto& [index, member] : node.members()) {
+      if (member.state == MemberState::kAlive && world.now_ms - member.heard_ms > kDeathAfterMs) {
+        node.SetState(world.hosts[index], MemberState::kDead);
+      }
+    }
+    Probe(node);
+  }
+}
+
+void SayGoodbye(SimNode& node) {
+  const Host& host = node.host();
+  for (const Host& other : node.world().hosts) {
+    if (Hears(other, host)) other.node->SetState(host, MemberState::kLeft);
+  }
+}
+
+}  // namespace sotto::agent_sim

@@ -1,0 +1,237 @@
+// Scripted admissions and evictions, and their effect on keys and health.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <iostream>
+
+#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/enroll/invite.pb.h"
+#include "gossip/base/coded_error.h"
+#include "tests/sim/agent/actions.h"
+#include "tests/sim/agent/ca_cluster.h"
+#include "tests/sim/agent/host_checks.h"
+#include "tests/sim/agent/key_checks.h"
+#include "tests/sim/agent/network.h"
+#include "tests/sim/agent/node.h"
+#include "tests/sim/agent/token_commands.h"
+
+namespace sotto::agent_sim {
+namespace {
+
+using ::testing::HasSubstr;
+
+class AgentScenario : public ::testing::Test {
+ protected:
+  void TearDown() override {
+    EXPECT_EQ(world_.result.violation, "");
+    if (HasFailure()) std::cout << world_.result.history;
+  }
+  void KillAndStart(Host& host) {
+    host.node = nullptr;
+    StartHost(world_, host);
+  }
+
+  CaCluster world_{1, TokenLayout(4)};
+  Host &first_ = world_.hosts[0], &second_ = world_.hosts[1];
+  Host &db_ = world_.hosts[2], &web_ = world_.hosts[3];
+};
+
+TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
+  world_.Wait(600);
+  first_.node = nullptr;
+  EvictThrough(world_, second_, first_);
+  StartHost(world_, first_);
+  world_.Wait(100);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+  first_.side = 1;
+  KillAndStart(first_);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+}
+
+TEST_F(AgentScenario, ANodeWhosePeersAllLeftLearnsOfItsEviction) {
+  world_.Wait(5'000);
+  for (Host* host : {&second_, &db_, &web_}) {
+    SayGoodbye(*host->node);
+    host->node = nullptr;
+  }
+  world_.Wait(5'000);
+  first_.side = 1;
+  StartHost(world_, second_);
+  EvictThrough(world_, second_, first_);
+  world_.Wait(5'000);
+  ASSERT_EQ(HealthOf(first_), "");
+  first_.side = 0;
+  world_.Wait(35'000);
+  EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+}
+
+TEST_F(AgentScenario, ANodeThatMissedAnEvictionStopsDialingThatHost) {
+  world_.Wait(5'000);
+  web_.node = nullptr;
+  EvictThrough(world_, first_, db_);
+  StartHost(world_, web_);
+  world_.Wait(kSettleMs);
+  KillAndStart(web_);
+  EXPECT_THAT(web_.node->contacts(), ::testing::ElementsAre(first_.address(), second_.address()));
+}
+
+TEST_F(AgentScenario, AHostThatRejoinsAfterItsEvictionStaysHealthy) {
+  world_.Wait(5'000);
+  EvictThrough(world_, first_, db_);
+  Remove(world_, db_);
+  Token& token = *Invite(world_, first_, {.name = db_.name});
+  const Host& rejoined = *JoinAs(world_, first_, token, db_.name);
+  world_.Wait(5'000);
+  RotateOn(world_, first_);  // makes each node write its row
+  world_.Wait(kSettleMs);
+  EXPECT_EQ(HealthOf(rejoined), "");
+}
+
+TEST_F(AgentScenario, AHostThatJoinsAfterAnEvictionDoesNotWarnAboutTheNewKey) {
+  world_.Wait(5'000);
+  EvictThrough(world_, first_, db_);
+  world_.Wait(kSettleMs);
+  const Host& late = *JoinAs(world_, first_, *Invite(world_, first_, {}), "late");
+  EXPECT_FALSE(world_.Wait(70'000, [&] { return Reports(*late.node, "KEY_EXPOSED"); }));
+}
+
+TEST_F(AgentScenario, AHostThatJoinsWithAnExposedKeyWarns) {
+  world_.Wait(5'000);
+  web_.storage.writes_left = 0;  // delays the replacement
+  EvictThrough(world_, first_, db_);
+  Token& token = *Invite(world_, first_, {.uses = 2});
+  const Host& late = *JoinAs(world_, first_, token, "late");
+  EXPECT_TRUE(world_.Wait(2'000, [&] { return Reports(*late.node, "KEY_EXPOSED"); }));
+  Host& alone = *JoinAs(world_, first_, token, "alone");
+  alone.side = 1;
+  EXPECT_TRUE(world_.Wait(62'000, [&] { return Reports(*alone.node, "KEY_EXPOSED"); }));
+}
+
+TEST_F(AgentScenario, ALateJoinerDoesNotLockOutAStoppedHostWithANamedToken) {
+  Host& named = *JoinAs(world_, first_, *Invite(world_, first_, {.name = "named"}), "named");
+  world_.Wait(5'000);
+  SayGoodbye(*named.node);
+  named.node = nullptr;
+  Host& late = *JoinAs(world_, first_, *Invite(world_, first_, {}), "late");
+  world_.Wait(5'000);
+  RotateNowOn(world_, late, {});
+  world_.Wait(40'000);
+  EXPECT_EQ(world_.result.counts["leaked_keys_destroyed"], 0u);
+  StartHost(world_, named);
+  world_.Wait(kSettleMs);
+  EXPECT_EQ(FindUnhealed(world_), "");
+}
+
+TEST_F(AgentScenario, AnEvictionALeakAndACaReplacementFinishAcrossABrokenLink) {
+  world_.Wait(5'000);
+  world_.broken_link = {first_.index, web_.index};
+  world_.RotateCa(first_);
+  EvictThrough(world_, first_, db_);
+  RotateNowOn(world_, first_, {});
+  world_.Wait(90'000);
+  EXPECT_EQ(world_.result.counts["rotate_now_done"], 1u);
+  EXPECT_EQ(world_.result.counts["ca_rotate"], 1u);
+  EXPECT_EQ(FindUnhealed(world_) + world_.FindUnfinished(), "");
+}
+
+TEST_F(AgentScenario, ARestartDoesNotEndAMinority) {
+  Host& fifth = *JoinAs(world_, first_, *Invite(world_, first_, {}), "fifth");
+  world_.Wait(5'000);
+  db_.node = web_.node = fifth.node = nullptr;
+  world_.Wait(kSettleMs);
+  KillAndStart(first_);
+  world_.Wait(kSettleMs);
+  EXPECT_EQ(HealthOf(first_), "MINORITY");
+  ForgetThrough(world_, second_, fifth);
+  EXPECT_EQ(HealthOf(first_), "");
+}
+
+TEST_F(AgentScenario, ANewHostListsADeadHostThatHadJoinedWithAToken) {
+  Host& lost = *JoinAs(world_, first_, *Invite(world_, first_, {.name = "lost"}), "lost");
+  world_.Wait(5'000);
+  lost.node = nullptr;
+  world_.Wait(kSettleMs);
+  for (Host* host : {&first_, &second_, &db_, &web_}) {
+    KillAndStart(*host);
+    world_.Wait(5'000);
+  }
+  const Host& late = *JoinAs(world_, first_, *Invite(world_, first_, {}), "late");
+  world_.Wait(kSettleMs);
+  EXPECT_THAT(AgentOf(late).hosts->Dead(),
+              ::testing::ElementsAre(::testing::Field(&MemberInfo::name, "lost")));
+  EvictThrough(world_, first_, lost);
+  world_.Wait(kSettleMs);
+  EXPECT_TRUE(AgentOf(late).hosts->Dead().empty());
+}
+
+TEST_F(AgentScenario, ARevocationNamesAnUnreachedHostThatMayHaveTheCaKey) {
+  world_.Wait(5'000);
+  const Token& token = *Invite(world_, first_, {.group = "web"});
+  AgentParts& agent = AgentOf(first_);
+  const ClusterRecord& record = first_.node->record();
+  const IssuerEntry sent{db_.name, db_.admitted_ms, Issuers(record).at(0).ca, IssuerState::kSent};
+  first_.node->LearnRecord(
+      Issuer::Open(first_.directory)->SignEntry(kCluster, EntryFor(sent, record)).value());
+  db_.side = web_.side = 1;
+  UnconfirmedIssuers unconfirmed;
+  first_.node->Run([&] { unconfirmed = agent.tokens->Revoke(TokenIdOf(token.value)).value(); });
+  EXPECT_THAT(unconfirmed, ::testing::ElementsAre(db_.name));
+}
+
+TEST_F(AgentScenario, AnEvictionStopsAnAdmissionThatIsInProgress) {
+  world_.Wait(5'000);
+  const Token& token = *Invite(world_, first_, {.name = db_.name});
+  db_.node = nullptr;
+  world_.Wait(kSettleMs);
+  world_.After(1, [this] { EvictThrough(world_, second_, db_); });
+  EXPECT_EQ(TryToken(world_, first_, token, db_.name, 1), "TOKEN_ENDED");
+}
+
+TEST_F(AgentScenario, AnEvictionCoversAHostThatJustJoinedAcrossAPartition) {
+  world_.Wait(5'000);
+  first_.side = 1;
+  Host& host = *JoinAs(world_, first_, *Invite(world_, first_, {.name = "web2"}), "web2");
+  ASSERT_GT(host.admitted_ms, world_.now_ms);
+  EvictThrough(world_, second_, host);
+  EXPECT_TRUE(second_.node->Refuses(host));
+}
+
+TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
+  world_.Wait(5'000);
+  Token& token = *Invite(world_, first_, {.group = "web"});
+  first_.side = 1;
+  Host& host = *JoinAs(world_, first_, token, "web2");
+  EvictThrough(world_, second_, host);
+  EXPECT_EQ(TryToken(world_, second_, token, "web2", 2), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(world_, second_, *Invite(world_, second_, {.group = "web"}), "web2", 2),
+            "admitted");
+}
+
+TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
+  world_.Wait(5'000);
+  Token& token = *Invite(world_, first_, {.group = "web"});
+  first_.side = 1;
+  JoinAs(world_, first_, token, "web2")->is_evicted = true;
+  AgentParts& agent = AgentOf(second_);
+  ASSERT_TRUE(agent.admissions->HostKey(TokenIdOf(token.value)).ok());
+  // The issuer reads the cluster key after it has checked the request, and before it signs.
+  const auto evict = [&]() -> absl::StatusOr<ClusterGift> {
+    EXPECT_TRUE(agent.evictor->Evict({.name = "web2", .rekey = true}).ok());
+    return ClusterGift();
+  };
+  Admissions admissions(agent.env, agent.tokens.get(), {kCluster, second_.directory, evict});
+  invite::JoinRequest request;
+  request.set_version(kEnrollVersion);
+  request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
+  request.set_name("web2");
+  request.set_certificate_request(CertificateRequest(2));
+  absl::Status status;
+  second_.node->Run([&] { status = admissions.Answer(request, kSession).status(); });
+  EXPECT_EQ(ErrorCode(status), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(world_, second_, token, "web2", 2), "NAME_TAKEN");
+}
+
+}  // namespace
+}  // namespace sotto::agent_sim
