@@ -15,7 +15,7 @@
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
-#include "cmd/agent/keys/key_agent.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"
@@ -318,7 +318,7 @@ class Checker {
     absl::Status status = EnsureSchema(*database, deadline);
     KeyPolicy policy = KeyPolicyOf(config_, keks_);
     policy.generation_seen = memory_.key_generation;
-    KeyAgent agent({config_.node.cluster, config_.node.name, policy, memory_.removed_keys}, {});
+    LocalKeyring agent({config_.node.cluster, config_.node.name, policy, memory_.removed_keys}, {});
     if (status.ok()) {
       KeyTable table(database, config_.node.cluster);
       status = agent.Look(table).status;

@@ -4,10 +4,10 @@
 #include <optional>
 #include <string_view>
 
-#include "cmd/agent/keys/key_answers.h"
-#include "cmd/agent/keys/key_ledger.h"
-#include "cmd/agent/keys/key_query.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/key_answers.h"
+#include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/check.h"
 
 namespace sotto {
@@ -22,12 +22,12 @@ void CheckLedger(std::string_view bytes) {
   NodeKeys ring;
   ring.keys.push_back({key, KeyState::kActive});
   ring.sealing = key->id();
-  KeyAgent agent({"edge", "n1"}, ring);
+  LocalKeyring agent({"edge", "n1"}, ring);
   KeyLedger ledger(&agent, nullptr);
   SOTTO_CHECK(!ledger.MergeLabels(bytes, kNowMs));
   ledger.Merge(bytes, kNowMs);
   ledger.Merge(ledger.Export(0, kNowMs), kNowMs);
-  ledger.ApplyToAgent();
+  ledger.ApplyToKeyring();
   SOTTO_CHECK(agent.ring().Find(key->id()) != nullptr);
 }
 

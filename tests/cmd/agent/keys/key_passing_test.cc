@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/keys/key_agent.h"
-#include "cmd/agent/keys/key_lineage.h"
-#include "cmd/agent/keys/passed_key.h"
+#include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/keyring/key_lineage.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/status_matchers.h"
@@ -66,11 +66,11 @@ class Member {
     ring_ = agent_.ring();
     return ring_.Find(MakeKey(seed)->id());
   }
-  KeyAgent& agent() { return agent_; }
+  LocalKeyring& agent() { return agent_; }
 
  private:
   const KeyPolicy policy_;
-  KeyAgent agent_;
+  LocalKeyring agent_;
   NodeKeys ring_;
 };
 

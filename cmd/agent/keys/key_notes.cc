@@ -1,0 +1,47 @@
+#include "cmd/agent/keys/key_notes.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+
+std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
+                                 const NodeView& view, std::vector<Unmet>* unmet) {
+  std::vector<HealthNote> notes;
+  if (report.from_cache) {
+    notes.push_back({codes::kKeyFromCache, NoteLevel::kYellow,
+                     "this node started with its cached keys and has not been able to "
+                     "read the database since"});
+  } else if (report.kek.empty() && context.keyring->policy().keks != nullptr) {
+    notes.push_back({codes::kKeyPlain, NoteLevel::kYellow,
+                     "the cluster key is stored unencrypted in the database, although "
+                     "this node has a key-encryption key"});
+  }
+  *unmet = report.unmet;
+  const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
+    return one.code == codes::kStateUnwritable;
+  });
+  if (!view.record_status.ok() && !has_said) {
+    unmet->push_back(StateNotWritten(context.options.node, view.record_status));
+  }
+  for (const Unmet& one : *unmet) {
+    notes.push_back({one.code, NoteLevel::kYellow, one.message});
+  }
+  if (!report.blocked.ok()) {
+    notes.push_back({ErrorCode(report.blocked),
+                     report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
+                     std::string(report.blocked.message())});
+  }
+  if (!report.remark.ok()) {
+    notes.push_back(
+        {ErrorCode(report.remark), NoteLevel::kYellow, std::string(report.remark.message())});
+  }
+  return notes;
+}
+
+}  // namespace sotto

@@ -1,0 +1,20 @@
+// Turns the result of the last key step into health findings. Threads: any.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
+
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/health_note.h"
+#include "cmd/agent/keys/key_reconciler.h"
+
+namespace sotto {
+
+// What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
+std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
+                                 const NodeView& view, std::vector<Unmet>* unmet);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_

@@ -1,0 +1,68 @@
+#include "cmd/agent/keys/scheduling/key_thread.h"
+
+#include <chrono>
+#include <variant>
+
+#include "cmd/agent/keys/key_reconciler.h"
+#include "gossip/base/thread_name.h"
+
+namespace sotto {
+
+void KeyThread::Begin(Node* node, const LogSink& log) {
+  env_.SetNode(node, log);
+  waker_.Resume();
+  // A host that this node meets must be on disk before it can be gone again. On a database server
+  // its row does that.
+  const bool must_store = keys_->context().sharing.is_kept();
+  subscription_ = node->Watch([this, must_store](const WatchItem& item) {
+    const Event* event = std::get_if<Event>(&item.body);
+    if (event != nullptr && event->kind == EventKind::kJoined && must_store) Wake(KeyWake::kHint);
+  });
+  thread_ = std::thread([this] { Run(); });
+}
+
+void KeyThread::Stop() {
+  subscription_ = nullptr;
+  waker_.Stop();
+  if (thread_.joinable()) thread_.join();
+  NoteProgress();
+}
+
+void KeyThread::Run() {
+  NameThread("sotto-keys");
+  const KeyOptions& options = keys_->context().options;
+  auto last = KeyWaker::Clock::now() - options.poll;  // the first step comes at once
+  while (true) {
+    waker_.Wait(last, options.poll, keys_->context().database.get(), options.cluster);
+    if (waker_.stopped()) return;
+    last = KeyWaker::Clock::now();
+    keys_->Step();
+    NoteProgress();
+  }
+}
+
+void KeyThread::NoteProgress() {
+  const std::lock_guard lock(mutex_);
+  ++progress_;
+  progressed_.notify_all();
+}
+
+bool KeyThread::Await(int64_t timeout_ms, const std::function<bool()>& is_done) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
+  while (true) {
+    std::unique_lock lock(mutex_);
+    const uint64_t seen = progress_;
+    lock.unlock();
+    if (is_done()) return true;
+    lock.lock();
+    if (waker_.stopped()) return false;
+    if (!progressed_.wait_until(lock, deadline, [&] { return progress_ != seen; })) return false;
+  }
+}
+
+void KeyThread::Wake(KeyWake wake) {
+  waker_.Ring(wake);
+  NoteProgress();
+}
+
+}  // namespace sotto
