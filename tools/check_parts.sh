@@ -1,7 +1,7 @@
 # The parts of tools/check, which sources this file and defines run, step, build, tests and suite.
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
-all_parts+=(autoscaling leases portable kubernetes embedding toolchains debian13 consul)
+all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -101,8 +101,10 @@ check_tsan() {
 }
 
 # The commit hash selects the seeds, so each commit tries new ones.
+first_seed() { echo "${SIM_SEED:-$((16#$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)))}"; }
+
 check_simulation() {
-  local seed=${SIM_SEED:-$((16#$(git rev-parse --short=7 HEAD 2>/dev/null || echo 1)))}
+  local seed=$(first_seed)
   local flags=(--config=opt --force_pic --build_tests_only --test_timeout=1800)
   local -x SIM_SEED=$seed
   SIM_SEEDS=50 tests "simulation, from seed $seed" 3600 "${flags[@]}" //tests/sim/...
@@ -124,6 +126,22 @@ check_fuzz() {
       -rss_limit_mb=2048 -print_final_stats=1 -verbosity=0 -artifact_prefix="${TMPDIR:-/tmp}/" \
       "$work/corpus/$name" "tests/fuzz/corpus/$name"
   done
+}
+
+# robustness_seeds NAME FIRST COUNT JOBS BUILD_FLAGS...
+robustness_seeds() {
+  build "build the programs, $1" "${@:5}" //cmd/sotto //cmd/sottod &&
+    SIM_SEED=$2 SIM_SEEDS=$3 step "robustness, $1, $3 seeds from $2" $((3600 + 300 * $3)) \
+      tests/robustness/run.py --jobs "$4"
+}
+
+# Each sanitizer gets another tenth of the seeds.
+check_robustness() {
+  local seed=$(first_seed) count=${SIM_SEEDS:-50} cores=$(nproc)
+  local tenth=$(((count + 9) / 10))
+  robustness_seeds "no sanitizer" "$seed" "$count" $((2 * cores))
+  robustness_seeds asan $((seed + count)) $tenth "$cores" --config=asan
+  robustness_seeds tsan $((seed + count + tenth)) $tenth "$cores" --config=tsan "$(clang_flag)"
 }
 
 check_autoscaling() {

@@ -80,12 +80,20 @@ class HostNetwork:
         """argv, to be run at `host`."""
         return ["nsenter", f"--net=/proc/{self._holders[host].pid}/ns/net", *argv]
 
+    def enter(self, host: int) -> None:
+        """Moves this thread, and all that it starts later, to the host."""
+        with open(f"/proc/{self._holders[host].pid}/ns/net", "rb") as namespace:
+            if _LIBC.setns(namespace.fileno(), _CLONE_NEWNET):
+                raise OSError(ctypes.get_errno(), "setns")
+
+    def has_address(self, host: int, address: str) -> bool:
+        with open(f"/proc/{self._holders[host].pid}/net/fib_trie", encoding="ascii") as routes:
+            return f" {address}\n" in routes.read()
+
     def connect(self, host, port):
         """A TCP connection to the host, made inside its namespace."""
         def work():
-            with open(f"/proc/{self._holders[host].pid}/ns/net", "rb") as namespace:
-                if _LIBC.setns(namespace.fileno(), _CLONE_NEWNET):
-                    raise OSError(ctypes.get_errno(), "setns")
+            self.enter(host)
             return socket.create_connection((self.ip(host), port), timeout=5)
 
         with concurrent.futures.ThreadPoolExecutor(1) as thread:  # setns changes only this thread
@@ -147,6 +155,11 @@ class HostNetwork:
         """Silently: what is sent does not arrive."""
         self._cuts.append(f'"port{sender}" . "port{receiver}"')
 
+    def block_protocol(self, sender: int, receiver: int, protocol: str) -> None:
+        """Like cut_one_way(), but only for "udp" or "tcp"."""
+        self._losses.append(
+            f'iifname "port{sender}" oifname "port{receiver}" ip protocol {protocol}')
+
     def partition(self, *groups):
         """Silently, both ways, between hosts of different groups."""
         for receiver in range(self.count):
@@ -192,13 +205,17 @@ class HostNetwork:
         self._run(self._holders[self.count].pid, ["ip", "link", "set", "dev", f"port{host}", state])
 
     def heal(self):
+        self.clear()
+        self.apply()
+
+    def clear(self) -> None:
+        """Removes all faults at the next apply()."""
         self._resets.clear()
         self._cuts.clear()
         self._losses.clear()
         for host in range(self.count):
             self._arriving[host].clear()
             self._leaving[host].clear()
-        self.apply()
 
     def taken(self):
         """Packets that the faults have taken since the last heal, at all hosts together."""

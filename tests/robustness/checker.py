@@ -1,0 +1,331 @@
+"""The invariants. They read only the history, so a test can plant a fault for each.
+
+An invariant lists its exemptions as a state and a number of seconds. A violation is excused if one
+of its machines was in that state. The exemption expires that many seconds after the state ends.
+"""
+
+import collections
+import itertools
+import os
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from history import (EVERY_MACHINE, AddressProbe, Claim, Command, EvictionConfirmed, Exit, Frame,
+                     History, Lease, Lookup, ManualStep, Period, Published, Record, SanitizerReport,
+                     Snapshot, State, StateRead, Usage, VoterChange)
+from schedule import HOSTS
+
+Exemptions = Mapping[State, float]
+
+
+class Violation(NamedTuple):
+    machines: Sequence[str]
+    at: float
+    until: float
+    text: str
+
+    def __str__(self) -> str:
+        return f"{self.machines[0]} {self.text}"
+
+    @classmethod
+    def of(cls, record: Record, text: str) -> "Violation":
+        return cls([record.machine], record.at, record.at, text)
+
+
+Invariant = Callable[[History], Iterator[Violation]]
+INVARIANTS: dict[Invariant, Exemptions] = {}
+
+
+def invariant(exemptions: Exemptions) -> Callable[[Invariant], Invariant]:
+    def register(function: Invariant) -> Invariant:
+        INVARIANTS[function] = exemptions
+        return function
+
+    return register
+
+
+class _Exempt:
+    """The times in which each machine is exempt."""
+
+    def __init__(self, history: History, exemptions: Exemptions) -> None:
+        self._times = [
+            (period.machine, period.at, period.until + exemptions[period.state] * history.patience)
+            for period in history.all(Period) if period.state in exemptions]
+
+    def covers(self, machine: str, at: float, until: float) -> bool:
+        return any(name in (machine, EVERY_MACHINE) and start <= until and at <= end
+                   for name, start, end in self._times)
+
+
+def check(history: History) -> dict[str, list[Violation]]:
+    """The violations that have no exemption, by invariant."""
+    found = collections.defaultdict(list)
+    for function, exemptions in INVARIANTS.items():
+        exempt = _Exempt(history, exemptions)
+        for violation in function(history):
+            if not any(exempt.covers(machine, violation.at, violation.until)
+                       for machine in violation.machines):
+                found[function.__name__].append(violation)
+    return dict(found)
+
+
+# Processes
+
+@invariant({})
+def nothing_crashes_or_hangs(history: History) -> Iterator[Violation]:
+    for end in history.all(Exit):
+        # A daemon exits 1 if no member confirms that it leaves.
+        expected = () if end.signal is None else (0, 1, -end.signal)
+        if end.code not in (os.EX_TEMPFAIL, os.EX_CONFIG, *expected):
+            yield Violation.of(end, f"sottod ended with {end.code}; signal sent: {end.signal}")
+    for command in history.all(Command):
+        if command.exit_code < 0 or command.exit_code == 2:  # 2 is a usage error of this test
+            yield Violation.of(command, f"`{command.words}` ended with {command.exit_code}")
+
+
+@invariant({State.DISK_FULL: 5, State.NO_DATABASE: 30, State.CLOCK_BEHIND: 5, State.EVICTED: 0})
+def daemons_start(history: History) -> Iterator[Violation]:
+    for end in history.all(Exit):
+        if end.code == os.EX_TEMPFAIL:
+            yield Violation.of(end, "sottod exited with a temporary error")
+
+
+@invariant({State.EVICTED: 0, State.OLD_RELEASE: 0})  # 0.3.0 gives up on a full disk
+def daemons_never_give_up(history: History) -> Iterator[Violation]:
+    for end in history.all(Exit):
+        if end.code == os.EX_CONFIG:
+            yield Violation.of(end, "sottod exited 78, so systemd would not restart it")
+
+
+@invariant({})
+def sanitizers_report_nothing(history: History) -> Iterator[Violation]:
+    for report in history.all(SanitizerReport):
+        yield Violation.of(report, report.line)
+
+
+@invariant({})
+def nothing_leaks(history: History) -> Iterator[Violation]:
+    growth = {"descriptors": 16, "threads": 6, "memory_mb": 12}
+    for usage in history.all(Usage):
+        if usage.amount > usage.baseline + growth[usage.resource]:
+            yield Violation.of(usage, f"{usage.resource}: {usage.baseline}, then {usage.amount}")
+
+
+# Safety
+
+@invariant({State.WIPED: 0})
+def exit_0_is_true(history: History) -> Iterator[Violation]:
+    """Of two concurrent voter changes, either can win. `keys rotate` of 0.3.0 can do nothing."""
+    old = _Exempt(history, {State.OLD_RELEASE: 0})
+    for claim in history.all(Claim):
+        if claim.required <= claim.found and not claim.forbidden & claim.found:
+            continue
+        changes = sum(change.at <= claim.until and claim.at <= change.until
+                      for change in history.all(VoterChange))
+        if claim.words.startswith("lock voters") and changes > 1:
+            continue
+        if claim.words == "keys rotate" and old.covers(claim.ran_on, claim.at, claim.at):
+            continue
+        yield Violation([claim.machine], claim.at, claim.until,
+                        f"has {sorted(claim.found)} after `{claim.words}` on {claim.ran_on}")
+
+
+@invariant({State.NO_DATABASE: 30, State.CLOCK_BEHIND: 2})
+def backups_restore(history: History) -> Iterator[Violation]:
+    for command in history.all(Command):
+        if command.words.startswith("restore") and command.exit_code != 0:
+            yield Violation.of(command, f"`{command.words}` exited {command.exit_code}")
+
+
+def _handovers(history: History) -> Iterator[tuple[Lease, Lease]]:
+    leases = sorted(history.all(Lease), key=lambda lease: (lease.lock, lease.at))
+    return (pair for pair in itertools.pairwise(leases) if pair[0].lock == pair[1].lock)
+
+
+@invariant({})
+def a_lock_has_one_holder(history: History) -> Iterator[Violation]:
+    for earlier, later in _handovers(history):
+        if later.at < earlier.until:
+            yield Violation.of(later, f"got the lock {later.lock} while {earlier.machine} held it")
+
+
+@invariant({})
+def fencing_tokens_rise(history: History) -> Iterator[Violation]:
+    for earlier, later in _handovers(history):
+        if later.token <= earlier.token:
+            yield Violation.of(later, f"got token {later.token} after {earlier.token}")
+
+
+@invariant({})
+def an_address_has_one_holder(history: History) -> Iterator[Violation]:
+    for probe in history.all(AddressProbe):
+        if len(probe.holders) > 1:
+            yield Violation.of(probe, f"{sorted(probe.holders)} have the virtual address")
+
+
+@invariant({State.WIPED: 0})
+def state_writes_last(history: History) -> Iterator[Violation]:
+    for read in history.all(StateRead):
+        if read.value < read.written:
+            yield Violation([read.machine], read.written_at, read.at,
+                            f"read {read.value} after it had written {read.written}")
+
+
+@invariant({})
+def messages_arrive_in_order_or_after_a_gap(history: History) -> Iterator[Violation]:
+    subscriptions = collections.defaultdict(list)
+    senders: dict[str, dict[int, Published]] = collections.defaultdict(dict)
+    for frame in history.all(Frame):
+        subscriptions[frame.subscription].append(frame)
+    for message in history.all(Published):
+        senders[message.machine][message.number] = message
+    for frames, sent in itertools.product(subscriptions.values(), senders.values()):
+        yield from _check_stream(frames, sent)
+
+
+def _check_stream(frames: Sequence[Frame], sent: Mapping[int, Published]) -> Iterator[Violation]:
+    """Compares one subscription with the messages of one sender."""
+    name = next(iter(sent.values())).name
+    last, ready_at, has_gap = 0, float("inf"), False
+    for frame in frames:
+        if frame.kind == "ready":
+            ready_at = frame.at
+        elif frame.kind == "gap":
+            has_gap |= frame.sender in ("*", name)
+        elif frame.number in sent:
+            missed = [number for number in sent
+                      if last < number < frame.number and (last or sent[number].at > ready_at)]
+            if frame.number <= last:
+                yield Violation.of(frame, f"got message {frame.number} of {name} after {last}")
+            if missed and not has_gap:
+                yield Violation.of(frame, f"missed the messages {missed} of {name} without a gap")
+            last, has_gap = frame.number, False
+
+
+@invariant({State.RETURNING: 5})  # a backup can be older than the eviction
+def evicted_hosts_stay_out(history: History) -> Iterator[Violation]:
+    for eviction in history.all(EvictionConfirmed):
+        later = {message.number for message in history.all(Published, eviction.at)
+                 if message.machine == eviction.evicted}
+        for lookup in history.all(Lookup, eviction.at):
+            seen = lookup.alive | lookup.served
+            if lookup.machine == eviction.machine and eviction.evicted in seen:
+                yield Violation.of(lookup, f"lists or serves the evicted {eviction.evicted}")
+        for frame in history.all(Frame, eviction.at):
+            if frame.machine == eviction.machine and frame.number in later:
+                yield Violation.of(frame, f"got a message from the evicted {eviction.evicted}")
+
+
+# Availability. A database outage, a busy application or a clock that is ahead excuses nothing.
+
+_SERVICE_EXEMPTIONS = {State.DOWN: 15, State.CUT_OFF: 15, State.CLOCK_BEHIND: 15,
+                       State.RETURNING: 15, State.EVICTED: 0}
+_LOCK_EXEMPTIONS = {State.DOWN: 5, State.CUT_OFF: 5, State.CLOCK_BEHIND: 5, State.RETURNING: 5,
+                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60}
+_LONGEST_OUTAGE_S = 10
+
+
+def _majorities(history: History, exemptions: Exemptions) -> Callable[[float, float], set[str]]:
+    """The function returns the machines without an exemption, if they are a majority."""
+    exempt = _Exempt(history, exemptions)
+    machines = {lookup.machine for lookup in history.all(Lookup)}
+
+    def between(at: float, until: float) -> set[str]:
+        connected = {machine for machine in machines if not exempt.covers(machine, at, until)}
+        return connected if len(connected) > HOSTS / 2 else set()
+
+    return between
+
+
+@invariant(_SERVICE_EXEMPTIONS)
+def healthy_backends_are_served(history: History) -> Iterator[Violation]:
+    majority = _majorities(history, _SERVICE_EXEMPTIONS)
+    for lookup in history.all(Lookup):
+        for backend in majority(lookup.at, lookup.until) - set(lookup.served):
+            yield Violation([lookup.machine], lookup.at, lookup.until, f"does not serve {backend}")
+
+
+def quorum_windows(history: History) -> Iterator[tuple[float, float, set[str]]]:
+    """Yields the times in which most voters were connected, with all connected machines.
+
+    After a failed voter change, this must hold for both lists. A wiped voter counts again after
+    the next change.
+    """
+    majority, wiped = _majorities(history, _LOCK_EXEMPTIONS), _Exempt(history, {State.WIPED: 0})
+    changes, length = history.all(VoterChange), _LONGEST_OUTAGE_S * history.patience
+    end = max((lookup.at for lookup in history.all(Lookup)), default=0)
+    for at in range(int(end - length)):
+        until, connected = at + length, majority(at, at + length)
+        settled = [change.at for change in changes if change.succeeded and change.until < at]
+        if settled and all(
+            sum(not wiped.covers(voter, change.at, until) for voter in change.voters & connected)
+            > len(change.voters) / 2
+            for change in changes if change.until >= max(settled) and change.at < until
+        ):
+            yield at, until, connected
+
+
+@invariant(_LOCK_EXEMPTIONS)
+def locks_are_granted(history: History) -> Iterator[Violation]:
+    leases = history.all(Lease)
+    for at, until, connected in quorum_windows(history):
+        granted = {lease.lock for lease in leases if at <= lease.at <= until}
+        for lock in (connected | {"job"}) - granted:
+            yield Violation([EVERY_MACHINE], at, until,
+                            f"the lock {lock} was not granted for {until - at:g} s")
+
+
+@invariant(_LOCK_EXEMPTIONS)
+def the_address_answers(history: History) -> Iterator[Violation]:
+    probes = history.all(AddressProbe)
+    for at, until, _ in quorum_windows(history):
+        if {probe.answered for probe in probes if at <= probe.at <= until} == {False}:
+            yield Violation([EVERY_MACHINE], at, until, f"no answer for {until - at:g} s")
+
+
+# After the faults have healed
+
+def divergences(views: Sequence[Snapshot]) -> Iterator[Violation]:
+    names = {view.name for view in views}
+    first = next((view for view in views if view.answers), None)
+    for view in views:
+        if not first or not view.answers:
+            yield Violation.of(view, "does not answer")
+            continue
+        expected = {
+            "findings": set(), "alive": names, "failed": set(), "served": names,
+            "fresh_messages": names, "fresh_state": names, "key": first.key, "has_next_key": False,
+            "evicted_with_key": set(), "cas": {min(first.cas, default="one CA")}, "got_lock": True,
+            "address_answers": True}
+        if wrong := [f"{field}={getattr(view, field)}" for field, value in expected.items()
+                     if getattr(view, field) != value]:
+            yield Violation.of(view, f"has {', '.join(wrong)}")
+
+
+@invariant({})
+def the_cluster_converges(history: History) -> Iterator[Violation]:
+    return divergences(history.all(Snapshot))
+
+
+# Each manual step, with the earlier commands that can make it necessary.
+_CAUSES = {
+    "repeat the join": ("evict",),
+    "remove database access": ("evict",),
+    "update the seed nodes": ("evict", "restore", "leave", "forget"),
+    "contact a member": ("leave", "restore", "forget"),
+    "rejoin": ("keys rotate --now", "ca rotate"),
+    "add the issuer": ("ca rotate",),
+    "replace the CA": ("evict", "join TOKEN"),
+    "set the voters": ("evict", "join TOKEN", "restore"),
+    "reset the voters": ("evict", "join TOKEN", "restore"),
+    "forget": ("evict",),  # 0.3.0 can list an evicted host as dead
+}
+
+
+@invariant({})
+def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
+    set_up_at = min((change.until for change in history.all(VoterChange)), default=0)
+    for step in history.all(ManualStep):
+        if not any(command.at < step.at and command.words.startswith(_CAUSES[step.kind])
+                   for command in history.all(Command, set_up_at)):
+            yield Violation.of(step, f'needed the step "{step.kind}", which no command explains')

@@ -1,0 +1,146 @@
+"""The applications on each machine. They record what they see, and judge nothing."""
+
+import contextlib
+import http.client
+import itertools
+import re
+import socket
+import subprocess
+import time
+
+from deployment import Deployment
+from history import (EVERY_MACHINE, AddressProbe, Command, Frame, Lease, Lookup, Published, State,
+                     StateRead)
+from machine import DNS_PORT, NO_ANSWER, Machine
+
+_VIRTUAL_ADDRESS = "10.77.0.100"
+_TTL_S = 3
+_JOB = 'for _ in {1..6}; do echo "$SOTTO_LOCK_TOKEN $EPOCHREALTIME"; sleep 0.4; done'
+_DNS_QUERY = b"\0\1\0\0\0\1\0\0\0\0\0\0\3web\5sotto\10internal\0\0\1\0\1"
+_A_RECORD = re.compile(b"\0\1\0\1....\0\4(....)", re.DOTALL)
+
+numbers = itertools.count(1)  # for messages, state values and subscriptions
+
+
+def resolve(deployment: Deployment, machine: Machine) -> list[Machine]:
+    """The backends that the machine's DNS server returns."""
+    with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.settimeout(3 * deployment.history.patience)
+        client.connect((machine.host.address, DNS_PORT))
+        client.send(_DNS_QUERY)
+        answers = client.recv(512)[len(_DNS_QUERY):]
+        return deployment.machines_at(map(socket.inet_ntoa, _A_RECORD.findall(answers)))
+    return []
+
+
+def probe_address(deployment: Deployment) -> None:
+    def holders() -> set[str]:
+        return {machine.id for machine in deployment.machines
+                if deployment.network.has_address(machine.number, _VIRTUAL_ADDRESS)}
+
+    if len(found := holders()) > 1:
+        found &= holders()  # the address may have moved during the first pass
+    answered = False
+    with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as client:
+        client.settimeout(0.2)
+        client.connect((_VIRTUAL_ADDRESS, 9))
+        client.send(b"?")
+        try:
+            client.recv(1)
+        except ConnectionRefusedError:  # the holder's kernel has answered
+            answered = True
+    deployment.history.add(AddressProbe(EVERY_MACHINE, deployment.history.now(), found, answered))
+
+
+class Clients:
+    def __init__(self, deployment: Deployment, machine: Machine) -> None:
+        self._deployment, self._history, self._machine = deployment, deployment.history, machine
+        self._written, self._written_at = 0, 0.0
+
+    def start(self) -> None:
+        """The clients run until the machine is retired."""
+        compete = self._run_job if self._machine.number % 2 else lambda: self._hold("job", 3)
+        pauses_s = {compete: 2, self._take_own_lock: 2, self._subscribe: 0.5, self._publish: 0.7,
+                    self._use_state: 1.5, self._look_up: 1}
+        if "vip" in self._deployment.features:
+            pauses_s[self._hold_address] = 2
+        for work, pause_s in pauses_s.items():
+            self._deployment.repeat(work, pause_s, lambda: self._machine.is_retired)
+
+    def _take_own_lock(self) -> None:
+        """Nobody else wants this lock, so a refusal means that locks are unavailable."""
+        self._hold(self._machine.id, 0)
+
+    def _hold(self, lock: str, renewals: int) -> None:
+        machine, now = self._machine, self._history.now
+        asked_at = now()
+        grant = machine.api("leases/acquire", {"name": lock, "ttl_s": _TTL_S, "wait_s": 1})
+        if not grant or (start := now()) >= (deadline := asked_at + grant["valid_s"]):
+            return
+        lease = self._history.add(Lease(machine.id, start, deadline, lock, int(grant["token"])))
+        for _ in range(renewals):
+            time.sleep(_TTL_S / 5)
+            asked_at = now()
+            if not (grant := machine.api("leases/renew", {"handle": grant["handle"]})):
+                time.sleep(_TTL_S)  # the client uses the lease until it expires
+                return
+            lease.until = asked_at + grant["valid_s"]
+        lease.until = min(lease.until, now())
+        machine.api("leases/release", {"handle": grant["handle"]})
+
+    def _run_job(self) -> None:
+        machine, lease = self._machine, None
+        argv = [*machine.command_line(f"lock job --ttl {_TTL_S}s --wait 20s -- bash -c"), _JOB]
+        with self._deployment.cluster.spawn(f"{machine.id}-lock", argv, {"LC_ALL": "C"},
+                                            stdout=subprocess.PIPE) as process:
+            for token, written_at in map(bytes.split, process.stdout or ()):
+                at = self._history.from_unix_time(float(written_at))
+                lease = lease or self._history.add(Lease(machine.id, at, at, "job", int(token)))
+                lease.until = at
+        self._record_exit("lock job", process)
+
+    def _hold_address(self) -> None:
+        words = f"vip vip-web {_VIRTUAL_ADDRESS}/24@eth0 --while-service web"
+        self._record_exit(words, self._deployment.cluster.spawn(
+            f"{self._machine.id}-vip", self._machine.command_line(words)))
+
+    def _record_exit(self, words: str, process: subprocess.Popen[bytes]) -> None:
+        code, now = process.wait(), self._history.now()
+        self._history.add(Command(self._machine.id, now, now, words, code))
+
+    def _publish(self) -> None:
+        machine, start, number = self._machine, self._history.now(), next(numbers)
+        if machine.api("topics/count", number):
+            self._history.add(Published(machine.id, start, machine.name, number))
+
+    def _subscribe(self) -> None:
+        subscription, connection = next(numbers), http.client.HTTPConnection("localhost")
+        with contextlib.suppress(*NO_ANSWER), socket.socket(socket.AF_UNIX) as connection.sock:
+            connection.sock.connect(self._deployment.cluster.socket_path(self._machine.id))
+            connection.request("GET", "/v1/topics/count")
+            with connection.getresponse() as stream:
+                for line in stream:
+                    kind, sender, *_ = *line.decode().split(), "", ""
+                    number = int(stream.readline()) if kind == "message" else 0
+                    self._history.add(Frame(self._machine.id, self._history.now(), subscription,
+                                            kind, sender, number))
+
+    def _use_state(self) -> None:
+        machine = self._machine
+        for document in machine.api(f"state?prefix=n&member={machine.name}"):
+            # 0.3.0 returns an empty document with version 0 while it stops.
+            if document["self"] and (document["version"] or not machine.is_in(State.OLD_RELEASE)):
+                self._history.add(StateRead(
+                    machine.id, self._history.now(), int(document["values"].get("n", 0)),
+                    self._written, self._written_at))
+        start, number = self._history.now(), next(numbers)
+        if machine.api("state", {"set": {"n": str(number)}}):
+            self._written, self._written_at = number, start
+
+    def _look_up(self) -> None:
+        deployment, machine, start = self._deployment, self._machine, self._history.now()
+        alive, served = deployment.machines_at(machine.alive()), resolve(deployment, machine)
+        self._history.add(Lookup(machine.id, start, self._history.now(),
+                                 {peer.id for peer in alive}, {peer.id for peer in served}))
+        if set(alive) >= set(deployment.members):
+            machine.leave(State.RETURNING, if_entered_before=start)

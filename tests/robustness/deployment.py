@@ -1,0 +1,86 @@
+"""The machines, the network and the database of one run. It needs a private mount namespace."""
+
+# mypy: allow-untyped-calls
+
+import pathlib
+import subprocess
+import threading
+import time
+import traceback
+from collections.abc import Callable, Iterable, Set
+
+from history import History, State
+from host_network import HostNetwork
+from local_cluster import GOSSIP_PORT, Cluster, Host, Programs
+from machine import Machine
+from postgres import Postgres
+from schedule import HOSTS
+
+MAX_MACHINES = HOSTS + 5
+OUTSIDE = MAX_MACHINES  # the host of the database and of this process
+ROOT = pathlib.Path("/run/robustness")
+
+
+class Deployment:
+    def __init__(self, cluster: Cluster, history: History, features: Set[str],
+                 old_release: Programs | None) -> None:
+        self.cluster, self.history = cluster, history
+        self.features, self.old_release = features, old_release
+        self.errors: list[str] = []  # exceptions in the test's own threads
+        self.is_over = False
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", ROOT.parent], check=True)
+        ROOT.mkdir()
+        self.network = HostNetwork(MAX_MACHINES + 1)
+        self.network.enter(OUTSIDE)
+        self.database = (Postgres(cluster, ROOT / "postgres", self.network.ip(OUTSIDE))
+                         if "postgres" in features else None)
+        self.machines: list[Machine] = []
+        self.members = [self.add_machine() for _ in range(HOSTS)]  # by position in the schedule
+        if "old_release" in features:
+            self.members[-1].install(old_release)
+
+    def add_machine(self, name: str = "") -> Machine:
+        number = len(self.machines)
+        self.cluster.place(f"h{number}", Host(
+            self.network.ip(number), GOSSIP_PORT, self.network.command(number, []),
+            directory=f"{ROOT}/h{number}/node"))
+        machine = Machine(self.cluster, self.history, number, name or f"h{number}")
+        if self.database:
+            machine.password.write_text(self.database.password)
+        if "faketime" in self.features:
+            library, *_ = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
+            machine.host.environment.update(
+                LD_PRELOAD=str(library), FAKETIME_TIMESTAMP_FILE=str(machine.clock),
+                FAKETIME_CACHE_DURATION="1", FAKETIME_DONT_FAKE_MONOTONIC="1",
+                FAKETIME_FORCE_MONOTONIC_FIX="0", NO_FAKE_STAT="1")
+        self.machines.append(machine)
+        self.repeat(machine.supervise, 1.5, lambda: machine.is_retired)
+        return machine
+
+    def evicted(self) -> list[Machine]:
+        return [machine for machine in self.machines if machine.is_in(State.EVICTED)]
+
+    def machines_at(self, addresses: Iterable[str]) -> list[Machine]:
+        """An address may have a port."""
+        wanted = {address.partition(":")[0] for address in addresses}
+        return [machine for machine in self.machines if machine.host.address in wanted]
+
+    def in_background(self, work: Callable[[], object]) -> threading.Thread:
+        def guarded() -> None:
+            try:
+                work()
+            except Exception:
+                self.errors.append(traceback.format_exc())
+
+        thread = threading.Thread(target=guarded, daemon=True)
+        thread.start()
+        return thread
+
+    def repeat(self, work: Callable[[], object], pause_s: float,
+               is_done: Callable[[], bool] = bool) -> None:
+        def loop() -> None:
+            while not self.is_over and not is_done():
+                work()
+                time.sleep(pause_s)
+
+        self.in_background(loop)

@@ -1,0 +1,206 @@
+"""What happened in a run. The other parts add records from any thread, and the checker reads them.
+
+Records name a machine by its id, such as h5, because two machines can use the same node name.
+Times are seconds since the start of the run.
+"""
+
+import dataclasses
+import enum
+import math
+import time
+from collections.abc import Set
+from dataclasses import dataclass
+from typing import TextIO, TypeVar
+
+EVERY_MACHINE = "*"
+
+
+class State(enum.Enum):
+    DOWN = "the daemon is stopped or frozen"
+    CUT_OFF = "a network fault affects the machine"
+    DISK_FULL = "the disk is full"
+    CLOCK_BEHIND = "the clock is behind, so certificates are not valid yet"
+    NO_DATABASE = "the database is unreachable, or is being restored"
+    WIPED = "the operator replaces the state directory"
+    RETURNING = "the machine was wiped or removed, and has not seen all members since"
+    EVICTED = "the machine is evicted"
+    OLD_RELEASE = "the machine runs 0.3.0"
+    VOTER_RESET = "the operator resets the voters"
+
+
+@dataclass
+class Record:
+    machine: str
+    at: float
+
+
+@dataclass
+class Period(Record):
+    """A state that the test itself has caused."""
+
+    state: State
+    until: float = math.inf
+
+
+@dataclass
+class Command(Record):
+    until: float
+    words: str
+    exit_code: int
+
+
+@dataclass
+class Claim(Record):
+    """What the machine reported after a command had exited 0."""
+
+    until: float
+    ran_on: str
+    words: str
+    found: Set[str]
+    required: Set[str] = frozenset()
+    forbidden: Set[str] = frozenset()
+
+
+@dataclass
+class Exit(Record):
+    """The end of a daemon."""
+
+    code: int
+    signal: int | None = None  # None if nobody stopped it, and 0 after `sotto leave`
+
+
+@dataclass
+class SanitizerReport(Record):
+    line: str
+
+
+@dataclass
+class VoterChange(Record):
+    until: float
+    voters: Set[str]
+    succeeded: bool
+
+
+@dataclass
+class Lease(Record):
+    """A time in which a client was entitled to act as the holder."""
+
+    until: float
+    lock: str
+    token: int
+
+
+@dataclass
+class AddressProbe(Record):
+    holders: Set[str]
+    answered: bool
+
+
+@dataclass
+class Published(Record):
+    """An acknowledged message. `at` is the start of the call."""
+
+    name: str
+    number: int
+
+
+@dataclass
+class Frame(Record):
+    subscription: int
+    kind: str
+    sender: str = ""
+    number: int = 0
+
+
+@dataclass
+class StateRead(Record):
+    """The machine's own value, and its last acknowledged write."""
+
+    value: int
+    written: int
+    written_at: float
+
+
+@dataclass
+class Lookup(Record):
+    """The machines that this one lists as alive, and those that its DNS server returns."""
+
+    until: float
+    alive: Set[str]
+    served: Set[str]
+
+
+@dataclass
+class EvictionConfirmed(Record):
+    evicted: str
+
+
+@dataclass
+class ManualStep(Record):
+    kind: str
+
+
+@dataclass
+class Usage(Record):
+    resource: str
+    baseline: int
+    amount: int
+
+
+@dataclass
+class Snapshot(Record):
+    """A member's view after the faults have healed. The sets of members contain node names."""
+
+    name: str
+    answers: bool = False
+    findings: Set[str] = frozenset()  # health codes, without mere notes
+    alive: Set[str] = frozenset()
+    failed: Set[str] = frozenset()  # suspect or dead
+    served: Set[str] = frozenset()
+    fresh_messages: Set[str] = frozenset()
+    fresh_state: Set[str] = frozenset()
+    key: str = ""
+    has_next_key: bool = False
+    evicted_with_key: Set[str] = frozenset()
+    cas: Set[str] = frozenset()
+    got_lock: bool = False
+    address_answers: bool = True
+
+
+Kind = TypeVar("Kind", bound=Record)
+
+
+@dataclass
+class History:
+    patience: float = 1  # multiplies the time limits, for slow machines and builds
+    log_file: TextIO | None = None
+    records: list[Record] = dataclasses.field(default_factory=list)
+    _start: float = dataclasses.field(default_factory=time.monotonic)
+    _unix_start: float = dataclasses.field(default_factory=time.time)
+
+    def now(self) -> float:
+        return time.monotonic() - self._start
+
+    def from_unix_time(self, seconds: float) -> float:
+        return seconds - self._unix_start
+
+    def log(self, text: object) -> None:
+        if self.log_file:
+            self.log_file.write(f"{time.strftime('%T', time.gmtime())} {self.now():6.2f} {text}\n")
+
+    def add(self, record: Kind) -> Kind:
+        self.records.append(record)
+        if isinstance(record, (Exit, ManualStep)):
+            self.log(record)
+        return record
+
+    def begin(self, machine: str, state: State) -> Period:
+        return self.add(Period(machine, self.now(), state))
+
+    def end(self, *periods: Period) -> None:
+        for period in periods:
+            period.until = min(period.until, self.now())
+
+    def all(self, kind: type[Kind], since: float = 0) -> list[Kind]:
+        return [record for record in self.records
+                if isinstance(record, kind) and record.at >= since]

@@ -1,0 +1,207 @@
+"""One host: a network namespace, a small disk, a clock, and a daemon under a supervisor."""
+
+import contextlib
+import http.client
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import threading
+from typing import Any
+
+from history import Command, Exit, History, Period, State
+from local_cluster import GOSSIP_PORT, Cluster, Programs, call_api
+from waiting import Failure, holds_within
+
+DNS_PORT = 7953
+NO_ANSWER = (OSError, ValueError, http.client.HTTPException, Failure)
+
+
+class Machine:
+    """Any thread may call any method."""
+
+    def __init__(self, cluster: Cluster, history: History, number: int, name: str) -> None:
+        self.number, self.id, self.name = number, f"h{number}", name
+        self._cluster, self._history = cluster, history
+        self.host, self.home = cluster.host(self.id), cluster.home(self.id)
+        self.endpoint = f"{self.host.address}:{GOSSIP_PORT}"
+        disk = self.home.parent
+        self.filler = disk / "filler"
+        # These files are outside the disk, so they can be written while it is full.
+        self.backup, self.clock, self.password = (
+            disk.with_suffix(suffix) for suffix in (".backup", ".clock", ".password"))
+        self.set_up_command = ""  # empty until the machine has joined
+        self.is_frozen = self.is_retired = False
+        self.evicted_by: Machine | None = None
+        self.daemon: subprocess.Popen[bytes] | None = None
+        self._periods: dict[State, Period] = {}
+        self._mutex = threading.RLock()
+        self.enter(State.DOWN).at = 0
+        self.password.touch(0o600)
+        self.set_clock(0)
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m,mode=700", "none", disk],
+                       check=True)
+
+    def enter(self, state: State) -> Period:
+        with self._mutex:
+            self.leave(state)
+            self._periods[state] = self._history.begin(self.id, state)
+            return self._periods[state]
+
+    def leave(self, state: State, if_entered_before: float = float("inf")) -> None:
+        with self._mutex:
+            if self.is_in(state) and self._periods[state].at < if_entered_before:
+                self._history.end(self._periods.pop(state))
+
+    def is_in(self, state: State) -> bool:
+        return state in self._periods
+
+    # Commands and the API
+
+    def command_line(self, words: str) -> list[str]:
+        program = (self.host.programs or self._cluster.programs).sotto
+        config = [] if "--dir" in words else ["--config", self._cluster.config(self.id)]
+        return [*self.host.prefix, program, *config, "--yes", *words.split()]
+
+    def attempt(self, words: str, interrupt_s: float = 0) -> subprocess.CompletedProcess[str]:
+        """Runs a sotto command with JSON output. It is killed if it hangs."""
+        argv, start = self.command_line(f"-o json {words}"), self._history.now()
+        if interrupt_s:
+            argv = ["timeout", str(interrupt_s * self._history.patience), *argv]
+        try:
+            done = self._cluster.execute(argv, self.host.environment)
+        except subprocess.TimeoutExpired:
+            done = subprocess.CompletedProcess(argv, -signal.SIGKILL, "", "")
+        words = re.sub(r"sotto1-\w+", "TOKEN", words)
+        self._history.add(Command(self.id, start, self._history.now(), words, done.returncode))
+        self._history.log("\n\t".join([f"{self.id}$ {words}: exit {done.returncode}",
+                                       *done.stderr.splitlines()]))
+        return done
+
+    def run(self, words: str) -> None:
+        if (done := self.attempt(words)).returncode != 0:
+            raise Failure(f"{self.id}: sotto {words}: exit {done.returncode}\n{done.stderr}")
+
+    def api(self, route: str, body: object = None) -> Any:
+        """Returns {} if the call failed, or if its outcome is unknown."""
+        if not self.is_frozen:
+            with contextlib.suppress(*NO_ANSWER):
+                return call_api(self._cluster.socket_path(self.id), route, body,
+                                4 * self._history.patience)
+        return {}
+
+    def alive(self) -> dict[str, str]:
+        """The incarnation of each alive member, by endpoint."""
+        return {endpoint: str(row["incarnation"]) for row in self.api("members")
+                if row["state"] == "alive" for endpoint in row["addresses"]}
+
+    def held_keys(self) -> set[str]:
+        return {key["id"] for key in self.api("keys") if key["held_here"]}
+
+    def active_key(self) -> set[str]:
+        """The set is empty if the daemon does not answer."""
+        key = self.api("status").get("key")
+        return {key["id"]} if key else set()
+
+    def cas(self) -> set[str]:
+        return {ca["fingerprint"] for ca in self.api("ca").get("cas", [])}
+
+    def usage(self) -> dict[str, int]:
+        process = pathlib.Path(f"/proc/{self._cluster.pid(self.id)}")
+        pages = int((process / "statm").read_text().split()[1])
+        return {"descriptors": len(os.listdir(process / "fd")),
+                "threads": len(os.listdir(process / "task")),
+                "memory_mb": pages * os.sysconf("SC_PAGESIZE") >> 20}
+
+    # Files
+
+    def append_config(self, text: str) -> None:
+        with open(self._cluster.config(self.id), "a", encoding="utf-8") as config:
+            config.write(text)
+
+    def edit_config(self, key: str, value: object) -> bool:
+        """Fails without a change if the disk is full."""
+        script = f"s/^{key} *=.*/{key} = {value}/"
+        with self._mutex:
+            done = self._cluster.execute(["sed", "-i", script, self._cluster.config(self.id)])
+        return done.returncode == 0
+
+    def set_clock(self, offset_s: int) -> None:
+        draft = self.clock.with_suffix(".draft")
+        draft.write_text(f"{offset_s:+}\n")
+        draft.replace(self.clock)
+
+    def install(self, old_release: Programs | None) -> None:
+        self.host.programs = old_release
+        if old_release:
+            self.enter(State.OLD_RELEASE)
+        else:
+            self.leave(State.OLD_RELEASE)
+
+    # The daemon
+
+    def start(self) -> None:
+        with self._mutex:
+            if self.set_up_command and not self.is_retired and not self.daemon:
+                self._cluster.launch(self.id)
+                daemon = self.daemon = self._cluster.processes[self.id]
+                holds_within(lambda: daemon.poll() is not None or self.api("version"),
+                             8 * self._history.patience, 0.1)
+                if daemon.poll() is None:
+                    self.leave(State.DOWN)
+
+    def freeze(self, is_frozen: bool) -> None:
+        with self._mutex:
+            if self.daemon and is_frozen != self.is_frozen:
+                if is_frozen:
+                    self.enter(State.DOWN)
+                else:
+                    self.leave(State.DOWN)
+                self.is_frozen = is_frozen
+                self.daemon.send_signal(signal.SIGSTOP if is_frozen else signal.SIGCONT)
+
+    def stop(self, how: int) -> None:
+        """The daemon is killed if it hangs. Signal 0 only waits for its exit."""
+        with self._mutex:
+            if daemon := self.daemon:
+                self.enter(State.DOWN)
+                has_failed = daemon.poll() not in (None, 0)
+                daemon.send_signal(how)
+                if self.is_frozen:
+                    daemon.send_signal(signal.SIGCONT)
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    daemon.wait(20 * self._history.patience)
+                daemon.kill()
+                self._record_exit(daemon.wait(), None if has_failed else how)
+
+    def restart(self) -> None:
+        self.stop(signal.SIGUSR1)
+        self.start()
+
+    def leave_cluster(self) -> None:
+        with self._mutex:  # the supervisor must not restart the daemon
+            self.enter(State.DOWN)
+            if self.attempt("leave --timeout 10s").returncode in (0, 3):
+                self.stop(0)
+            else:
+                self.stop(signal.SIGTERM)
+            self.enter(State.RETURNING)
+
+    def retire(self) -> None:
+        self.is_retired = True
+        self.stop(signal.SIGTERM)
+
+    def supervise(self) -> None:
+        """Restarts a daemon that has exited by itself."""
+        with self._mutex:
+            if self.daemon and (code := self.daemon.poll()) is not None:
+                self.enter(State.DOWN)
+                self._record_exit(code, None)
+                if not self.is_in(State.EVICTED):
+                    self.start()
+
+    def _record_exit(self, code: int, how: int | None) -> None:
+        self._history.add(Exit(self.id, self._history.now(), code, how))
+        self.daemon, self.is_frozen = None, False

@@ -1,0 +1,302 @@
+"""The operators' commands. Each action takes the two machines of a schedule's step.
+
+Any command may fail, but exit code 0 is a claim that the checker verifies. The operators are
+careless with voters. They never destroy the last CA key or the only copy of an eviction.
+"""
+
+import json
+import shutil
+import signal
+import threading
+from collections.abc import Callable, Sequence, Set
+
+from clients import Clients, numbers
+from deployment import MAX_MACHINES, ROOT, Deployment
+from faults import Faults
+from history import EVERY_MACHINE, Claim, EvictionConfirmed, State, VoterChange
+from machine import DNS_PORT, Machine
+from schedule import BACKGROUND_COMMANDS, HOSTS
+from waiting import wait_for
+
+
+class Operators:
+    def __init__(self, deployment: Deployment, faults: Faults) -> None:
+        self._deployment, self._history, self._faults = deployment, deployment.history, faults
+        self._members = deployment.members
+        self._idle = threading.Semaphore(2 if "two_operators" in deployment.features else 1)
+        self._threads: list[threading.Thread] = []
+        self._editor = threading.Lock()
+        self._timeout = f"--timeout {5 * self._history.patience:.0f}s"
+
+    def perform(self, action: str, machine: Machine, other: Machine) -> None:
+        """Waits until an operator is idle."""
+        def work() -> None:
+            try:
+                getattr(self, action)(machine, other)
+            finally:
+                self._idle.release()
+
+        self._idle.acquire()
+        if action in BACKGROUND_COMMANDS:
+            self._threads.append(self._deployment.in_background(work))
+        else:
+            work()
+
+    def finish(self) -> None:
+        for thread in self._threads:
+            thread.join()
+
+    def issuer(self, preferred: Machine, besides: Machine | None = None) -> Machine | None:
+        """An issuer that answers, and that is not known to be locked out."""
+        return next((machine for machine in dict.fromkeys([preferred, *self._members])
+                     if machine is not besides and machine.api("ca").get("has_key")
+                     and (len(machine.alive()) > 1 or not machine.is_in(State.RETURNING))), None)
+
+    def _run(self, machine: Machine, words: str) -> list[Machine]:
+        """After exit code 0, returns the members that were alive for `machine` throughout."""
+        before = machine.alive()
+        if machine.attempt(f"{words} {self._timeout}").returncode != 0:
+            return []
+        steady = dict(before.items() & machine.alive().items())
+        return [member for member in self._members if member.endpoint in steady]
+
+    def _claim(self, machine: Machine, words: str, read: Callable[[Machine], Set[str]], *,
+               required: Set[str] = frozenset(), forbidden: Set[str] = frozenset(),
+               only_on: Machine | None = None) -> list[Machine]:
+        """Runs a command, and records what `read` then finds on each member that answers."""
+        start, witnesses = self._history.now(), self._run(machine, words)
+        for witness in witnesses:
+            if only_on in (None, witness) and (found := read(witness)):
+                self._history.add(Claim(witness.id, start, self._history.now(), machine.id, words,
+                                        found, required, forbidden))
+        return witnesses
+
+    # Setup
+
+    def create_cluster(self) -> None:
+        """h0 and h1 are issuers. h0, h2 and h4 are voters."""
+        first, database = self._members[0], self._deployment.database
+        store = f"--store {database.url}" if database else ""
+        first.set_up_command = f"init robustness {store} {self._set_up_flags(first)}"
+        first.run(first.set_up_command)
+        self._deploy(first)
+        if "kek" in self._deployment.features:
+            self._enable_kek(first)
+        wait_for("all hosts join", lambda: self.join(first), interval_s=1)
+        first.run(f"wait --members {HOSTS} --views-agree --timeout 60s")
+        first.run("issuer add h1 --timeout 60s")
+        wait_for("the voters are set", lambda: self.set_voters(first, self._members[::2]),
+                 interval_s=1)
+        for machine in self._members:
+            self.backup(machine)
+        self.db_backup()
+
+    def _set_up_flags(self, machine: Machine) -> str:
+        flags = f"--dir {machine.home} --no-start --name {machine.name} --bind {machine.endpoint}"
+        return flags + (f" --password-file {machine.password}" if self._deployment.database else "")
+
+    def _deploy(self, machine: Machine) -> None:
+        """The DNS listener is also the backend of the service."""
+        machine.append_config(
+            f'[dns]\nbind = "{machine.host.address}:{DNS_PORT}"\n'
+            f'[[service]]\nname = "web"\nport = {DNS_PORT}\nweight = 1\ncheck = {{ tcp = true }}\n')
+        machine.start()
+        Clients(self._deployment, machine).start()
+
+    def _enable_kek(self, machine: Machine) -> None:
+        machine.run(f"kek generate --to {machine.home}/kek")
+        machine.append_config(
+            f'[encryption]\nkek = "file:{machine.home}/kek"\naccept_plain_update = true\n')
+        machine.run("reload")
+        machine.run("kek rekey --accept-plain")
+        machine.edit_config("accept_plain_update", "false")
+        machine.run("reload")
+
+    def _admit(self, machine: Machine, preferred: Machine) -> bool:
+        issuer = self.issuer(preferred, besides=machine)
+        if not issuer or (invitation := issuer.attempt(f"invite {machine.name}")).returncode != 0:
+            return False
+        token = json.loads(invitation.stdout)["data"]["token"]
+        words = f"join {token} {self._set_up_flags(machine)} {self._timeout}"
+        # The command retries for 20 s. The operator interrupts it on a new machine.
+        done = machine.attempt(words, interrupt_s=0 if machine.set_up_command else 4)
+        if has_joined := done.returncode == 0:
+            machine.set_up_command = words
+        return has_joined
+
+    def join(self, preferred: Machine, *_: Machine) -> bool:
+        """Sets up the machines that have not joined yet."""
+        for machine in self._members:
+            if not machine.set_up_command and self._admit(machine, preferred):
+                self._deploy(machine)
+        return all(machine.set_up_command for machine in self._members)
+
+    def set_up_again(self, machine: Machine, _: Machine) -> None:
+        """Repeats `init` or `join`. The checker grants no exemption for this."""
+        if machine.api("version"):
+            machine.attempt(machine.set_up_command)
+
+    # Keys, certificates, voters and settings
+
+    def rotate(self, machine: Machine, _: Machine) -> None:
+        keys = set().union(*(member.active_key() for member in self._members))
+        # If the members use different keys, the command may finish the rotation in progress.
+        self._claim(machine, "keys rotate", Machine.active_key,
+                    forbidden=keys if len(keys) == 1 else set())
+
+    def rotate_now(self, machine: Machine, _: Machine) -> None:
+        self._claim(machine, "keys rotate --now", Machine.held_keys, forbidden=machine.held_keys())
+
+    def issuer_add(self, machine: Machine, preferred: Machine) -> None:
+        def role(member: Machine) -> set[str]:
+            ca = member.api("ca")
+            return {"issuer" if ca["has_key"] else "member"} if ca else set()
+
+        if issuer := self.issuer(preferred, besides=machine):
+            self._claim(issuer, f"issuer add {machine.name}", role, required={"issuer"},
+                        only_on=machine)
+
+    def ca_rotate(self, preferred: Machine, *_: Machine) -> None:
+        if (issuer := self.issuer(preferred)) and (status := issuer.api("ca")):
+            old = status["cas"] if status["phase"] == "stable" else status["cas"][1:]
+            self._claim(issuer, f"ca rotate --recovery {ROOT}/{next(numbers)}.recovery",
+                        Machine.cas, forbidden={ca["fingerprint"] for ca in old})
+
+    def voters(self, machine: Machine, last: Machine) -> None:
+        position = self._members.index(last) if last in self._members else 0
+        self.set_voters(machine, [self._members[position - offset] for offset in range(3)])
+
+    def set_voters(self, machine: Machine, voters: Sequence[Machine], verb: str = "set") -> bool:
+        start, names = self._history.now(), {voter.name for voter in voters}
+        succeeded = bool(self._claim(
+            machine, f"lock voters {verb} {' '.join(sorted(names))}",
+            lambda member: {voter["name"] for voter in member.api("leases").get("voters", [])},
+            required=names, only_on=machine))
+        self._history.add(VoterChange(machine.id, start, self._history.now(),
+                                      {voter.id for voter in voters}, succeeded))
+        return succeeded
+
+    def reload(self, machine: Machine, _: Machine) -> None:
+        with self._editor:
+            if machine.edit_config("weight", weight := next(numbers) % 256 + 1):
+                self._claim(machine, "reload", lambda member: {
+                    str(service["weight"]) for service in member.api("services/local")
+                }, required={str(weight)}, only_on=machine)
+
+    def switch_release(self, *_: Machine) -> None:
+        """Upgrades the machine at the last position, or rolls it back."""
+        machine = self._members[-1]
+        machine.stop(signal.SIGUSR1)
+        machine.install(None if machine.host.programs else self._deployment.old_release)
+        machine.start()
+
+    # Removal
+
+    def forget(self, machine: Machine, _: Machine) -> None:
+        """Forgets the first member that is stopped."""
+        def listed(member: Machine) -> set[str]:
+            rows = member.api("members")
+            is_still_stopped = self._deployment.cluster.pid(stopped.id) == pid
+            return {row["name"] for row in rows if is_still_stopped and row["state"] != "forgotten"}
+
+        for stopped in self._members:
+            if stopped.set_up_command and not stopped.daemon:
+                pid = self._deployment.cluster.pid(stopped.id)
+                stopped.enter(State.RETURNING)
+                self._claim(machine, f"forget {stopped.name}", listed, forbidden={stopped.name},
+                            only_on=machine)
+                return
+
+    def leave(self, machine: Machine, _: Machine) -> None:
+        if machine.api("version"):
+            machine.leave_cluster()
+            self._faults.on_heal(machine.start)
+
+    def evict(self, machine: Machine, preferred: Machine) -> None:
+        """Evicts and replaces a host. The evicted daemon keeps running until the next eviction.
+
+        The replacement takes the same name if `preferred` has an odd position.
+        """
+        deployment = self._deployment
+        if not (self.join(preferred) and len(deployment.machines) < MAX_MACHINES
+                and (issuer := self._successor(machine, preferred))):
+            return
+        earlier, keys = deployment.evicted(), machine.held_keys()
+        machine.enter(State.EVICTED)
+        witnesses = self._claim(issuer, f"evict {machine.name}", Machine.active_key, forbidden=keys)
+        if not witnesses and machine.name not in issuer.api("evictions").get("members", []):
+            machine.leave(State.EVICTED)
+            return
+        for witness in witnesses:
+            self._history.add(EvictionConfirmed(witness.id, self._history.now(), machine.id))
+        for evicted in earlier:
+            evicted.retire()
+        machine.evicted_by = issuer
+        name = machine.name if self._members.index(preferred) % 2 else ""
+        self._members[self._members.index(machine)] = deployment.add_machine(name)
+        self.join(issuer)
+
+    def evict_again(self, preferred: Machine, _: Machine) -> None:
+        for machine in self._deployment.evicted()[-1:]:
+            is_replaced = any(member.name == machine.name for member in self._members)
+            if not is_replaced and (issuer := self.issuer(preferred)):
+                self._run(issuer, f"evict {machine.name}")
+
+    def _successor(self, machine: Machine, preferred: Machine) -> Machine | None:
+        """Another issuer, if the cluster can do without this machine's disk."""
+        confirmed = {(record.machine, record.evicted)
+                     for record in self._history.all(EvictionConfirmed)}
+        issuer = self.issuer(preferred, besides=machine)
+        if issuer and all(evicted.evicted_by is not machine or (issuer.id, evicted.id) in confirmed
+                          for evicted in self._deployment.evicted()):
+            return issuer
+        return None
+
+    # Backups and lost disks
+
+    def backup(self, machine: Machine, *_: Machine) -> None:
+        with self._editor:
+            machine.attempt(f"backup {machine.backup} --dir {machine.home}")
+
+    def _can_wipe(self, machine: Machine) -> bool:
+        return bool(machine.set_up_command and not machine.filler.exists()
+                    and self._successor(machine, machine))
+
+    def restore(self, machine: Machine, _: Machine) -> None:
+        if not (machine.backup.exists() and self._can_wipe(machine)):
+            return
+        with self._editor:
+            machine.stop(signal.SIGKILL)
+            machine.enter(State.RETURNING)
+            machine.enter(State.WIPED)
+            for path in machine.home.iterdir():
+                if path.is_dir():
+                    shutil.rmtree(path)
+                elif path.name != "kek":  # a backup omits the KEK
+                    path.unlink()
+            machine.attempt(f"restore {machine.backup} --dir {machine.home} --no-start")
+            machine.leave(State.WIPED)
+            machine.start()
+
+    def rejoin(self, machine: Machine, preferred: Machine) -> None:
+        if self._can_wipe(machine):
+            self.rejoin_with_token(machine, preferred)
+
+    def rejoin_with_token(self, machine: Machine, preferred: Machine) -> None:
+        with self._editor:
+            machine.stop(signal.SIGTERM)
+            machine.enter(State.RETURNING)
+            if self._admit(machine, preferred):
+                self._history.end(self._history.begin(machine.id, State.WIPED))
+                machine.backup.unlink(missing_ok=True)  # its certificate is now revoked
+            machine.start()
+
+    def db_backup(self, *_: Machine) -> None:
+        if (database := self._deployment.database) and database.is_running:
+            database.back_up()
+
+    def db_restore(self, *_: Machine) -> None:
+        if (database := self._deployment.database) and database.is_running:
+            outage = self._history.begin(EVERY_MACHINE, State.NO_DATABASE)
+            database.restore()
+            self._history.end(outage)

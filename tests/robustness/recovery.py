@@ -1,0 +1,138 @@
+"""Waits for the cluster to converge, and takes the steps that the manual gives to a person."""
+
+import collections
+import json
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from checker import divergences
+from clients import numbers, resolve
+from deployment import Deployment
+from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Snapshot, State
+from machine import Machine
+from operators import Operators
+
+_SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
+_BETWEEN_STEPS_S = 6
+_LIMIT_S = 80  # after the last step; a voter reset and KEY_TROUBLE each last 60 s
+
+Remedy = tuple[str, Machine | None, Callable[[], object]]
+
+
+class Recovery:
+    def __init__(self, deployment: Deployment, operators: Operators) -> None:
+        self._deployment, self._history, self._operators = deployment, deployment.history, operators
+        self._members = deployment.members
+        self._start, self._first_number = self._history.now(), next(numbers)
+        self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
+
+    def converge(self, with_person: bool = True) -> list[Snapshot]:
+        """Returns the last snapshots. Each remedy is tried once."""
+        history, last_step = self._history, self._start
+        taken: set[tuple[str, Machine | None]] = set()
+        while True:
+            for machine in self._deployment.evicted():
+                self._evicted_keys[machine.id] |= machine.held_keys()
+            views = {member: self._snapshot(member) for member in self._members}
+            problems = [str(problem) for problem in divergences(list(views.values()))]
+            quiet_s = (history.now() - last_step) / history.patience
+            if not problems or quiet_s > _LIMIT_S:
+                return list(views.values())
+            history.log(f"waiting: {'; '.join(problems)}")
+            is_due = with_person and history.now() - last_step > _BETWEEN_STEPS_S
+            for kind, target, remedy in self._remedies(views) if is_due else ():
+                if (kind, target) not in taken:
+                    taken.add((kind, target))
+                    history.add(ManualStep(target.id if target else EVERY_MACHINE, history.now(),
+                                           kind))
+                    remedy()
+                    last_step = history.now()
+                    break
+            time.sleep(1.5 if quiet_s < 10 else 3)
+
+    def _snapshot(self, machine: Machine) -> Snapshot:
+        history = self._history
+        if not (status := machine.api("status")):
+            return Snapshot(machine.id, history.now(), machine.name)
+        rows, key = machine.api("members"), (status["key"] or {}).get("id", "")
+        recently = max(self._start, history.now() - 5 * history.patience)
+        return Snapshot(
+            machine.id, history.now(), machine.name, answers=True,
+            findings={note["code"] for note in status["notes"] if note["level"] != "note"},
+            alive={row["name"] for row in rows if row["state"] == "alive"},
+            failed={row["name"] for row in rows if row["state"] in ("suspect", "dead")},
+            served={backend.name if backend in self._members else f"evicted {backend.id}"
+                    for backend in resolve(self._deployment, machine)},
+            fresh_messages={frame.sender for frame in history.all(Frame, recently)
+                            if frame.machine == machine.id and frame.number > self._first_number},
+            fresh_state={document["member"] for document in machine.api("state?prefix=n")
+                         if int(document["values"].get("n", 0)) > self._first_number},
+            key=key, has_next_key=machine.api("keys/status").get("next", True) is not None,
+            evicted_with_key={name for name, keys in self._evicted_keys.items() if key in keys},
+            cas=machine.cas(),
+            got_lock=any(lease.lock == machine.id for lease in history.all(Lease, recently)),
+            address_answers="vip" not in self._deployment.features or any(
+                probe.answered for probe in history.all(AddressProbe, recently)))
+
+    def _remedies(self, views: dict[Machine, Snapshot]) -> Iterator[Remedy]:
+        """The most basic remedy comes first."""
+        operators, names = self._operators, {member.name for member in self._members}
+        best = max(views, key=lambda machine: len(views[machine].alive))
+        findings = {code for view in views.values() for code in view.findings}
+        has_waited = self._history.now() - self._start > _SELF_REPAIR_S * self._history.patience
+        if has_waited:
+            for machine, view in views.items():
+                yield from self._host_remedies(machine, view, best)
+        if not all(member.set_up_command for member in self._members):
+            if has_waited or len(views[best].alive) == len(names) - 1:
+                yield "repeat the join", None, partial(operators.join, best)
+        if any(view.alive != names for view in views.values()):
+            return
+        if "STORE_EXPOSED" in findings:
+            yield "remove database access", None, partial(self._remove_access, best)
+        if "EVICTED_ISSUER" in findings:
+            yield "replace the CA", None, partial(operators.ca_rotate, best)
+        if has_waited and "LOCK_VOTER_DOWN" in findings:
+            yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
+        if has_waited and findings & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
+            yield "reset the voters", None, partial(self._reset_voters, best)
+
+    def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
+        is_apart = best.name not in view.alive and machine.is_in(State.RETURNING)
+        if "CONTACTS_UNREACHED" in view.findings:
+            yield "update the seed nodes", machine, partial(self._update_seeds, machine)
+        if is_apart and view.answers and not view.findings:
+            yield "contact a member", machine, partial(machine.attempt, f"join {best.endpoint}")
+        if is_apart:
+            yield "rejoin", machine, partial(self._operators.rejoin_with_token, machine, best)
+        if "ISSUER_UNUSABLE" in view.findings:
+            yield "add the issuer", machine, partial(self._operators.issuer_add, machine, best)
+        if machine.is_in(State.OLD_RELEASE):
+            if evicted := view.failed - {member.name for member in self._members}:
+                yield "forget", machine, partial(machine.attempt, f"forget {' '.join(evicted)}")
+
+    def _update_seeds(self, machine: Machine) -> None:
+        machine.edit_config("join", json.dumps(
+            [member.endpoint for member in self._members if member is not machine]))
+        machine.restart()
+
+    def _remove_access(self, preferred: Machine) -> None:
+        database, issuer = self._deployment.database, self._operators.issuer(preferred)
+        if database and issuer:
+            database.change_password()
+            for member in self._members:
+                member.password.write_text(database.password)
+            for name in sorted({machine.name for machine in self._deployment.evicted()}):
+                issuer.attempt(f"evict {name} --access-removed --timeout 30s")
+
+    def _reset_voters(self, machine: Machine) -> None:
+        evicted = self._deployment.evicted()
+        for former in evicted:
+            former.retire()
+        gone = {former.name for former in evicted} - {member.name for member in self._members}
+        floor = max(lease.token for lease in self._history.all(Lease)) + 100_000
+        flags = "".join(f" --gone={name}" for name in gone) + f" --token-floor={floor}"
+        reset = self._history.begin(EVERY_MACHINE, State.VOTER_RESET)
+        self._operators.set_voters(machine, self._members[:3], f"reset{flags}")
+        self._history.end(reset)

@@ -1,0 +1,65 @@
+"""Replays short schedules on real daemons, with time limits that suit a saturated machine."""
+
+import pathlib
+import unittest
+
+from local_cluster import BUILT, Programs, skip_without_root, temporary_directory
+from schedule import Schedule
+from side_by_side import load_tests  # noqa: F401
+from trial import Trial
+
+PATIENCE = 4
+
+# Commands exit 0 without an effect, and the job runs without the lock.
+FAULTY_SOTTO = f"""#!/bin/bash
+case "$*" in
+  *"keys rotate"* | *"ca rotate"* | *reload* | *"issuer add h3"* | *"set h1 h2 h3"*) exit 0 ;;
+  *"lock job"*) SOTTO_LOCK_TOKEN=1 exec "${{@: -3}}" ;;
+esac
+exec {BUILT.sotto} "$@"
+"""
+# The second start crashes. The third leaks descriptors and loses the member state.
+FAULTY_SOTTOD = f"""#!/bin/bash
+echo >>"$2.starts"
+case $(wc -l <"$2.starts") in
+  2) echo "==1==ERROR: AddressSanitizer: planted" >&2; ulimit -c 0; kill -SEGV $$ ;;
+  3) for _ in {{1..50}}; do exec {{leaked}}</dev/null; done
+     rm "${{2%/*}}"/state/{{inventory,document}} ;;
+esac
+exec {BUILT.sottod} "$@"
+"""
+
+
+class ReplayTest(unittest.TestCase):
+    def setUp(self):
+        skip_without_root()
+        self.directory = pathlib.Path(self.enterContext(temporary_directory()))
+
+    def replay(self, text, programs=BUILT, failures=frozenset()):
+        logs = self.directory / "logs"
+        verdict = Trial(Schedule.parse(text), programs, logs, PATIENCE).run()
+        self.assertEqual(set(verdict.failures), failures,
+                         f"{verdict.failures}\n{(logs / 'steps.log').read_text()}")
+        return verdict
+
+    def test_two_operators_under_faults_need_no_manual_step(self):
+        verdict = self.replay(
+            "two_operators vip busy:0:1:0 cut_one_way:0:2:1 rotate:0:1:0 rotate:1:0:0.1 kill:4:0:1 "
+            "clock_ahead:2:1:1 set_up_again:3:0:0 fill_disk:3:0:0 restart:3:0:1")
+        self.assertEqual(verdict.manual_steps, {})
+
+    def test_an_eviction_after_a_database_restore(self):
+        verdict = self.replay("postgres kek rotate:1:0:0 db_restore:0:1:1 evict:3:0:0")
+        self.assertEqual(verdict.manual_steps["remove database access"], 1)
+
+    def test_faulty_programs_are_reported(self):
+        for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):
+            (self.directory / name).write_text(script)
+            (self.directory / name).chmod(0o700)
+        verdict = self.replay(
+            "rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
+            "voters:0:3:0 join:0:1:0 restart:3:0:0", Programs.at(self.directory),
+            {"exit_0_is_true", "a_lock_has_one_holder", "fencing_tokens_rise", "nothing_leaks",
+             "nothing_crashes_or_hangs", "sanitizers_report_nothing", "state_writes_last"})
+        for words in "keys rotate`", "--now", "ca rotate", "reload", "issuer add", "lock voters":
+            self.assertIn(words, str(verdict.failures["exit_0_is_true"]))

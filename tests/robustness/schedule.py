@@ -1,0 +1,94 @@
+"""What a run does. A seed selects a schedule, and the text of a schedule replays it.
+
+    postgres kek no_udp:1:0:2 rotate:0:3:0.5 heal:0:1:9
+
+The text lists features and steps. A step is ACTION:HOST:OTHER:PAUSE. The hosts are positions from
+0 to 4, and a replacement takes the position of the evicted host. The pause is in seconds.
+"""
+
+import random
+from collections.abc import Collection
+from typing import NamedTuple
+
+HOSTS = 5
+
+# Each feature, with the actions that need it.
+FEATURES = {
+    "postgres": ("db_stop", "db_cut", "db_backup", "db_restore"),
+    "kek": (),
+    "old_release": ("switch_release",),
+    "faketime": ("clock_ahead", "clock_behind"),
+    "two_operators": (),
+    "vip": (),
+}
+# The methods of Faults. "heal" ends the oldest fault.
+FAULTS = ("kill", "terminate", "restart", "freeze", "fill_disk", "isolate", "partition", "no_udp",
+          "no_tcp", "drop_incoming", "drop_outgoing", "cut_one_way", "busy", "clock_ahead",
+          "clock_behind", "db_stop", "db_cut", "heal")
+# The methods of Operators. The next steps run during a background command.
+BACKGROUND_COMMANDS = ("rotate", "rotate_now", "issuer_add", "ca_rotate", "voters", "forget",
+                       "reload", "backup")
+FOREGROUND_COMMANDS = ("evict", "evict_again", "join", "set_up_again", "rejoin", "leave", "restore",
+                       "switch_release", "db_backup", "db_restore")
+COMMANDS = BACKGROUND_COMMANDS + FOREGROUND_COMMANDS
+
+_STEPS = 24
+_PAUSES_S = (0, 0.05, 0.1, 0.2, 0.5, 0.5, 1, 1, 2, 4)
+_LONG_PAUSE_S = 20  # members are declared dead, and the exemptions of earlier faults expire
+_NEEDS = {action: feature for feature, actions in FEATURES.items() for action in actions}
+
+
+class Step(NamedTuple):
+    action: str
+    host: int
+    other: int
+    pause_s: float
+
+    def __str__(self) -> str:
+        return f"{self.action}:{self.host}:{self.other}:{self.pause_s:g}"
+
+    @classmethod
+    def parse(cls, text: str) -> "Step":
+        action, *numbers = text.split(":")
+        if action in FAULTS + COMMANDS and len(numbers) == 3:
+            step = cls(action, int(numbers[0]), int(numbers[1]), float(numbers[2]))
+            if {step.host, step.other} <= set(range(HOSTS)) and step.pause_s >= 0:
+                return step
+        raise ValueError(f"{text} is neither a feature nor a valid ACTION:HOST:OTHER:PAUSE")
+
+
+class Schedule(NamedTuple):
+    features: frozenset[str]
+    steps: tuple[Step, ...]
+
+    def __str__(self) -> str:
+        return " ".join([*sorted(self.features), *map(str, self.steps)])
+
+    @classmethod
+    def parse(cls, text: str) -> "Schedule":
+        """A step implies the feature that it needs."""
+        steps = tuple(Step.parse(word) for word in text.split() if word not in FEATURES)
+        implied = {_NEEDS[step.action] for step in steps if step.action in _NEEDS}
+        return cls(frozenset(FEATURES.keys() & text.split() | implied), steps)
+
+    @classmethod
+    def from_seed(cls, seed: int, without: Collection[str] = ()) -> "Schedule":
+        """A seed uses only some of the actions, so that rare combinations recur within a run."""
+        rng = random.Random(seed)
+        features = [name for name in FEATURES if rng.random() < 0.4 and name not in without]
+        actions = ["heal", "heal", "voters", "evict"]
+        actions += rng.sample([name for name in FAULTS if name not in _NEEDS], 6)
+        actions += rng.sample([name for name in COMMANDS if name not in _NEEDS], 7)
+        actions += [name for feature in features for name in FEATURES[feature]]
+        steps: list[Step] = []
+        while len(steps) < _STEPS:
+            host, other = rng.sample(range(HOSTS), 2)
+            step = Step(rng.choice(actions), host, other, rng.choice(_PAUSES_S))
+            if step.action in BACKGROUND_COMMANDS and rng.random() < 0.3:
+                # The command runs twice, on the same host or on two hosts.
+                steps.append(Step(step.action, *rng.choice([(host, other), (other, host)]), 0))
+            steps.append(step)
+        lasting = set(FAULTS) - {"heal", "restart"}
+        held = rng.choice([i for i, step in enumerate(steps) if step.action in lasting] or [0])
+        steps[held] = steps[held]._replace(pause_s=_LONG_PAUSE_S)
+        return cls(frozenset(features), tuple(steps))

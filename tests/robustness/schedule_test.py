@@ -1,0 +1,31 @@
+"""A seed's schedule can be printed and replayed."""
+
+import unittest
+
+from faults import Faults
+from operators import Operators
+from schedule import COMMANDS, FAULTS, Schedule
+
+SCHEDULES = [Schedule.from_seed(seed) for seed in range(60)]
+
+
+class ScheduleTest(unittest.TestCase):
+    def test_the_printed_text_gives_the_same_schedule(self):
+        for seed, schedule in enumerate(SCHEDULES):
+            self.assertEqual(Schedule.parse(str(schedule)), Schedule.from_seed(seed))
+
+    def test_the_seeds_use_every_action(self):
+        used = {step.action for schedule in SCHEDULES for step in schedule.steps}
+        self.assertEqual(used, {*FAULTS, *COMMANDS})
+
+    def test_every_action_has_a_method(self):
+        self.assertLessEqual(set(FAULTS), set(dir(Faults)))
+        self.assertLessEqual(set(COMMANDS), set(dir(Operators)))
+
+    def test_a_step_implies_its_feature(self):
+        self.assertEqual(Schedule.parse("kek db_stop:0:1:2").features, {"kek", "postgres"})
+
+    def test_invalid_text_is_rejected(self):
+        for text in "mysql", "kill", "kil:0:1:0", "kill:5:1:0", "kill:0:1:-1", "kill:a:1:0":
+            with self.subTest(text), self.assertRaises(ValueError):
+                Schedule.parse(text)
