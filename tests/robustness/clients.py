@@ -127,15 +127,17 @@ class Clients:
 
     def _use_state(self) -> None:
         machine = self._machine
-        for document in machine.api(f"state?prefix=n&member={machine.name}"):
-            # 0.3.0 returns an empty document with version 0 while it stops.
-            if document["self"] and (document["version"] or not machine.is_in(State.OLD_RELEASE)):
-                self._history.add(StateRead(
-                    machine.id, self._history.now(), int(document["values"].get("n", 0)),
-                    self._written, self._written_at))
-        start, number = self._history.now(), next(numbers)
-        if machine.api("state", {"set": {"n": str(number)}}):
-            self._written, self._written_at = number, start
+        documents = machine.api(f"state?prefix=n&member={machine.name}")
+        if not (own := next((document for document in documents if document["self"]), None)):
+            return
+        now, number = self._history.now(), next(numbers)
+        # 0.3.0 returns an empty document with version 0 while it stops.
+        if own["version"] or not machine.is_in(State.OLD_RELEASE):
+            self._history.add(StateRead(machine.id, now, int(own["values"].get("n", 0)),
+                                        self._written, self._written_at))
+        # An unconditional write could hide the loss of the previous one.
+        if machine.api("state", {"set": {"n": str(number)}, "if_version": own["version"]}):
+            self._written, self._written_at = number, now
 
     def _look_up(self) -> None:
         deployment, machine, start = self._deployment, self._machine, self._history.now()

@@ -19,6 +19,7 @@ from schedule import HOSTS
 MAX_MACHINES = HOSTS + 5
 OUTSIDE = MAX_MACHINES  # the host of the database and of this process
 ROOT = pathlib.Path("/run/robustness")
+_CLOCK_LIBRARY = ROOT / "clock_offset.so"
 
 
 class Deployment:
@@ -30,6 +31,8 @@ class Deployment:
         self.is_over = False
         subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", ROOT.parent], check=True)
         ROOT.mkdir()
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", _CLOCK_LIBRARY,
+                        pathlib.Path(__file__).with_name("clock_offset.c")], check=True)
         self.network = HostNetwork(MAX_MACHINES + 1)
         self.network.enter(OUTSIDE)
         self.database = (Postgres(cluster, ROOT / "postgres", self.network.ip(OUTSIDE))
@@ -47,12 +50,9 @@ class Deployment:
         machine = Machine(self.cluster, self.history, number, name or f"h{number}")
         if self.database:
             machine.password.write_text(self.database.password)
-        if "faketime" in self.features:
-            library, *_ = pathlib.Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1")
-            machine.host.environment.update(
-                LD_PRELOAD=str(library), FAKETIME_TIMESTAMP_FILE=str(machine.clock),
-                FAKETIME_CACHE_DURATION="1", FAKETIME_DONT_FAKE_MONOTONIC="1",
-                FAKETIME_FORCE_MONOTONIC_FIX="0", NO_FAKE_STAT="1")
+        if "clock_jumps" in self.features:
+            machine.host.environment.update(LD_PRELOAD=str(_CLOCK_LIBRARY),
+                                            CLOCK_OFFSET_FILE=str(machine.clock))
         self.machines.append(machine)
         self.repeat(machine.supervise, 1.5, lambda: machine.is_retired)
         return machine

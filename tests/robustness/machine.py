@@ -6,8 +6,10 @@ import os
 import pathlib
 import re
 import signal
+import struct
 import subprocess
 import threading
+import tomllib
 from typing import Any
 
 from history import Command, Exit, History, Period, State
@@ -39,7 +41,7 @@ class Machine:
         self._mutex = threading.RLock()
         self.enter(State.DOWN).at = 0
         self.password.touch(0o600)
-        self.set_clock(0)
+        self.clock.write_bytes(bytes(8))
         disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=16m,mode=700", "none", disk],
                        check=True)
@@ -117,6 +119,10 @@ class Machine:
 
     # Files
 
+    def seed_nodes(self) -> set[str]:
+        with open(self._cluster.config(self.id), "rb") as config:
+            return set(tomllib.load(config)["gossip"].get("join", []))
+
     def append_config(self, text: str) -> None:
         with open(self._cluster.config(self.id), "a", encoding="utf-8") as config:
             config.write(text)
@@ -129,9 +135,8 @@ class Machine:
         return done.returncode == 0
 
     def set_clock(self, offset_s: int) -> None:
-        draft = self.clock.with_suffix(".draft")
-        draft.write_text(f"{offset_s:+}\n")
-        draft.replace(self.clock)
+        with open(self.clock, "r+b") as mapped:
+            mapped.write(struct.pack("q", offset_s))
 
     def install(self, old_release: Programs | None) -> None:
         self.host.programs = old_release

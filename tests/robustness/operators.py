@@ -18,6 +18,9 @@ from machine import DNS_PORT, Machine
 from schedule import BACKGROUND_COMMANDS, HOSTS
 from waiting import wait_for
 
+_TIMEOUT_S = 30
+_TIMEOUT_UNDER_FAULTS_S = 5
+
 
 class Operators:
     def __init__(self, deployment: Deployment, faults: Faults) -> None:
@@ -26,7 +29,11 @@ class Operators:
         self._idle = threading.Semaphore(2 if "two_operators" in deployment.features else 1)
         self._threads: list[threading.Thread] = []
         self._editor = threading.Lock()
-        self._timeout = f"--timeout {5 * self._history.patience:.0f}s"
+        self._timeout_s = _TIMEOUT_S
+
+    @property
+    def _timeout(self) -> str:
+        return f"--timeout {self._timeout_s * self._history.patience:.0f}s"
 
     def perform(self, action: str, machine: Machine, other: Machine) -> None:
         """Waits until an operator is idle."""
@@ -37,6 +44,7 @@ class Operators:
                 self._idle.release()
 
         self._idle.acquire()
+        self._timeout_s = _TIMEOUT_UNDER_FAULTS_S
         if action in BACKGROUND_COMMANDS:
             self._threads.append(self._deployment.in_background(work))
         else:
@@ -45,6 +53,7 @@ class Operators:
     def finish(self) -> None:
         for thread in self._threads:
             thread.join()
+        self._timeout_s = _TIMEOUT_S
 
     def issuer(self, preferred: Machine, besides: Machine | None = None) -> Machine | None:
         """An issuer that answers, and that is not known to be locked out."""

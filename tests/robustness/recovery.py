@@ -100,12 +100,13 @@ class Recovery:
 
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
         is_apart = best.name not in view.alive and machine.is_in(State.RETURNING)
-        if "CONTACTS_UNREACHED" in view.findings:
-            yield "update the seed nodes", machine, partial(self._update_seeds, machine)
-        if is_apart and view.answers and not view.findings:
-            yield "contact a member", machine, partial(machine.attempt, f"join {best.endpoint}")
-        if is_apart:
+        if is_apart and (view.cas != best.cas() or not machine.held_keys() & best.held_keys()):
             yield "rejoin", machine, partial(self._operators.rejoin_with_token, machine, best)
+        if view.answers and not machine.seed_nodes() & best.alive().keys() - {machine.endpoint}:
+            if "CONTACTS_UNREACHED" in view.findings:
+                yield "update the seed nodes", machine, partial(self._update_seeds, machine)
+            elif is_apart:
+                yield "contact a member", machine, partial(machine.attempt, f"join {best.endpoint}")
         if "ISSUER_UNUSABLE" in view.findings:
             yield "add the issuer", machine, partial(self._operators.issuer_add, machine, best)
         if machine.is_in(State.OLD_RELEASE):

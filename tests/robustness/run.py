@@ -48,18 +48,13 @@ def seeds() -> range:
 
 def plan(options: argparse.Namespace) -> list[Trial]:
     programs = find_programs(options.programs)
-    is_sanitized = has_sanitizer(programs)
-    # A sanitizer's runtime and libfaketime both need to be loaded first.
-    without = {"faketime"} if is_sanitized else set()
     schedules = ({f"schedule-{number}": Schedule.parse(text)
                   for number, text in enumerate(options.schedules, 1)}
-                 or {f"seed-{seed}": Schedule.from_seed(seed, without) for seed in seeds()})
+                 or {f"seed-{seed}": Schedule.from_seed(seed) for seed in seeds()})
     features = {feature for schedule in schedules.values() for feature in schedule.features}
-    if features & without:
-        raise ValueError("a sanitizer build cannot run with faketime")
     old_release = find_old_release() if "old_release" in features else None
     logs = pathlib.Path(tempfile.mkdtemp(prefix="sotto-robustness-"))
-    patience = options.patience or (2 if is_sanitized else 1)
+    patience = options.patience or (2 if has_sanitizer(programs) else 1)
     return [Trial(schedule, programs, logs / name, patience, old_release)
             for name, schedule in schedules.items()]
 

@@ -7,7 +7,6 @@ The text lists features and steps. A step is ACTION:HOST:OTHER:PAUSE. The hosts 
 """
 
 import random
-from collections.abc import Collection
 from typing import NamedTuple
 
 HOSTS = 5
@@ -17,7 +16,7 @@ FEATURES = {
     "postgres": ("db_stop", "db_cut", "db_backup", "db_restore"),
     "kek": (),
     "old_release": ("switch_release",),
-    "faketime": ("clock_ahead", "clock_behind"),
+    "clock_jumps": ("clock_ahead", "clock_behind"),
     "two_operators": (),
     "vip": (),
 }
@@ -32,7 +31,7 @@ FOREGROUND_COMMANDS = ("evict", "evict_again", "join", "set_up_again", "rejoin",
                        "switch_release", "db_backup", "db_restore")
 COMMANDS = BACKGROUND_COMMANDS + FOREGROUND_COMMANDS
 
-_STEPS = 24
+_STEPS = 22
 _PAUSES_S = (0, 0.05, 0.1, 0.2, 0.5, 0.5, 1, 1, 2, 4)
 _LONG_PAUSE_S = 20  # members are declared dead, and the exemptions of earlier faults expire
 _NEEDS = {action: feature for feature, actions in FEATURES.items() for action in actions}
@@ -72,10 +71,10 @@ class Schedule(NamedTuple):
         return cls(frozenset(FEATURES.keys() & text.split() | implied), steps)
 
     @classmethod
-    def from_seed(cls, seed: int, without: Collection[str] = ()) -> "Schedule":
+    def from_seed(cls, seed: int) -> "Schedule":
         """A seed uses only some of the actions, so that rare combinations recur within a run."""
         rng = random.Random(seed)
-        features = [name for name in FEATURES if rng.random() < 0.4 and name not in without]
+        features = [name for name in FEATURES if rng.random() < 0.4]
         actions = ["heal", "heal", "voters", "evict"]
         actions += rng.sample([name for name in FAULTS if name not in _NEEDS], 6)
         actions += rng.sample([name for name in COMMANDS if name not in _NEEDS], 7)
@@ -88,7 +87,9 @@ class Schedule(NamedTuple):
                 # The command runs twice, on the same host or on two hosts.
                 steps.append(Step(step.action, *rng.choice([(host, other), (other, host)]), 0))
             steps.append(step)
-        lasting = set(FAULTS) - {"heal", "restart"}
-        held = rng.choice([i for i, step in enumerate(steps) if step.action in lasting] or [0])
-        steps[held] = steps[held]._replace(pause_s=_LONG_PAUSE_S)
+        # One fault lasts long. Earlier ones heal first, so that a majority usually remains.
+        lasting = [name for name in actions if name in FAULTS and name not in ("heal", "restart")]
+        place, (host, other) = rng.randrange(_STEPS * 2 // 3), rng.sample(range(HOSTS), 2)
+        steps[place:place] = [*[Step("heal", 0, 1, 0)] * rng.randint(1, 3),
+                              Step(rng.choice(lasting), host, other, _LONG_PAUSE_S)]
         return cls(frozenset(features), tuple(steps))

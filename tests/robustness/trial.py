@@ -130,6 +130,7 @@ def _main(trial: Trial) -> None:
     cluster = Cluster(str(trial.logs), trial.programs, limit_s=100 * trial.patience)
     for sanitizer in ("ASAN", "UBSAN", "TSAN"):
         cluster.environment[f"{sanitizer}_OPTIONS"] = "log_path=stderr"
+    cluster.environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"  # for clock_offset.c
     deployment = Deployment(cluster, history, trial.schedule.features, trial.old_release)
     try:
         _play(trial, deployment)
