@@ -144,5 +144,5 @@ class Clients:
         alive, served = deployment.machines_at(machine.alive()), resolve(deployment, machine)
         self._history.add(Lookup(machine.id, start, self._history.now(),
                                  {peer.id for peer in alive}, {peer.id for peer in served}))
-        if set(alive) >= set(deployment.members):
+        if set(alive) >= {member for member in deployment.members if member.set_up_command}:
             machine.leave(State.RETURNING, if_entered_before=start)

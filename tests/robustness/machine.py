@@ -68,7 +68,7 @@ class Machine:
         return [*self.host.prefix, program, *config, "--yes", *words.split()]
 
     def attempt(self, words: str, interrupt_s: float = 0) -> subprocess.CompletedProcess[str]:
-        """Runs a sotto command with JSON output. It is killed if it hangs."""
+        """Runs a sotto command with JSON output. Only `interrupt_s` excuses one that hangs."""
         argv, start = self.command_line(f"-o json {words}"), self._history.now()
         if interrupt_s:
             argv = ["timeout", str(interrupt_s * self._history.patience), *argv]
@@ -190,9 +190,9 @@ class Machine:
             self.enter(State.DOWN)
             if self.attempt("leave --timeout 10s").returncode in (0, 3):
                 self.stop(0)
+                self.enter(State.RETURNING)
             else:
-                self.stop(signal.SIGTERM)
-            self.enter(State.RETURNING)
+                self.leave(State.DOWN)
 
     def retire(self) -> None:
         self.is_retired = True
