@@ -219,6 +219,7 @@ struct Refusal {
   std::string code;
   std::string peer;  // address, or name where it is known
   std::string message;
+  std::optional<KeyId> peer_key = std::nullopt;  // for KEY_MISMATCH: the key that the peer uses
 };
 
 // First of all, and after a slow consumer lost `missed` items: everything as it is.

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node.h"
 #include "gossip/node/contacts.h"
@@ -70,7 +71,9 @@ absl::Status ValidateSecrets(const NodeOptions& options) {
       {"tls.key_pem", &options.tls.key_pem},
   };
   for (const auto& [field, text] : texts) {
-    if (text->empty()) return Invalid(codes::kOptionsInvalid, field, "must not be empty");
+    if (!text->empty()) continue;
+    return WithDetail(Invalid(codes::kOptionsInvalid, field, "must not be empty"),
+                      ErrorDetail::kTlsSetting, field);
   }
   if (options.keys.empty()) {
     return Invalid(codes::kKeyMissing, "keys", "a node cannot start without a key");

@@ -7,6 +7,7 @@
 #include "cmd/agent/agent_parts.h"
 #include "cmd/agent/awaited_commands.h"
 #include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/enroll/enrollment.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

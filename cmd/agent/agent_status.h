@@ -1,4 +1,4 @@
-// An agent's state at one moment, and the health findings that follow from it.
+// An agent's state at one moment. diagnostics/member_health.h derives its health.
 //
 // Threads: plain data and pure functions. They cannot fail.
 #ifndef SOTTO_CMD_AGENT_AGENT_STATUS_H_
@@ -56,10 +56,6 @@ struct AgentStatus {
   std::vector<std::string> flapping;  // members that repeatedly die and return
   bool is_first_node = false;         // it has the CA key and knew no peer when it started
 };
-
-// All findings, together with the caller's own. Sorted: the worst first, then by code.
-std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status,
-                                      std::vector<HealthNote> notes = {});
 
 // LOCKED_OUT. Only `former_keys` tells the two sides of a key mismatch apart.
 std::optional<HealthNote> FindLockout(const AgentStatus& status,

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace sotto {
 
@@ -13,7 +14,8 @@ enum class NoteLevel : uint8_t { kNote, kYellow, kRed };
 struct HealthNote {
   std::string code;
   NoteLevel level = NoteLevel::kNote;
-  std::string text;
+  std::string text;                       // for people; the wording can change
+  std::vector<std::string> members = {};  // the members that it is about, if they are known
 };
 
 }  // namespace sotto

@@ -23,7 +23,8 @@ SOTTO_MESSAGE(Envelope, "", SOTTO_FIELD(schema), SOTTO_FIELD(observer),
               SOTTO_FIELD(as_of, 0, kTime), SOTTO_FIELD(complete), SOTTO_FIELD(next, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Problem, "problem", SOTTO_FIELD(status, 0, {.minimum = 400}), SOTTO_FIELD(code),
-              SOTTO_FIELD(title), SOTTO_FIELD(detail), SOTTO_FIELD(fix, kNullIfEmpty));
+              SOTTO_FIELD(title), SOTTO_FIELD(detail), SOTTO_FIELD(fix, kNullIfEmpty),
+              SOTTO_FIELD(detail_has_fix, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Version, "", SOTTO_FIELD(version), SOTTO_FIELD(api), SOTTO_FIELD(frame_version),
               SOTTO_FIELD(commit, kNullIfEmpty | kOptional));
@@ -52,7 +53,7 @@ SOTTO_MESSAGE(Member, "member", SOTTO_FIELD(name), SOTTO_FIELD(self),
               SOTTO_FIELD(version, kNullIfEmpty | kOptional), SOTTO_FIELD(cases, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Note, "note", SOTTO_FIELD(code), SOTTO_FIELD(level, 0, {.values = "note yellow red"}),
-              SOTTO_FIELD(text));
+              SOTTO_FIELD(text), SOTTO_FIELD(members, kOmitIfEmpty));
 
 SOTTO_MESSAGE(MemberCounts, "", SOTTO_FIELD(alive), SOTTO_FIELD(suspect), SOTTO_FIELD(dead),
               SOTTO_FIELD(left), SOTTO_FIELD(forgotten));
@@ -98,7 +99,8 @@ SOTTO_MESSAGE(Status, "", SOTTO_FIELD(cluster), SOTTO_FIELD(node), SOTTO_FIELD(v
               SOTTO_FIELD(incarnation), SOTTO_FIELD(boot_id), SOTTO_FIELD(bound),
               SOTTO_FIELD(advertised), SOTTO_FIELD(key), SOTTO_FIELD(frames), SOTTO_FIELD(sync),
               SOTTO_FIELD(store), SOTTO_FIELD(certificate), SOTTO_FIELD(refusals),
-              SOTTO_FIELD(handlers));
+              SOTTO_FIELD(handlers), SOTTO_FIELD(ready, kOmitIfEmpty),
+              SOTTO_FIELD(not_ready_reason, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Payload, "", SOTTO_FIELD(payload), SOTTO_FIELD(payload_base64));
 
@@ -212,7 +214,8 @@ SOTTO_MESSAGE(KeyCheck, "", SOTTO_FIELD(name), SOTTO_FIELD(ok), SOTTO_FIELD(code
 SOTTO_MESSAGE(Certificate, "certificate", SOTTO_FIELD(use, 0, {.values = "node ca crl"}),
               SOTTO_FIELD(subject), SOTTO_FIELD(issuer), SOTTO_FIELD(serial), SOTTO_FIELD(key),
               SOTTO_FIELD(not_before, 0, kTime), SOTTO_FIELD(not_after, 0, kTime),
-              SOTTO_FIELD(valid_s), SOTTO_FIELD(sha256));
+              SOTTO_FIELD(valid_s), SOTTO_FIELD(sha256),
+              SOTTO_FIELD(expiry, kOmitIfEmpty, {.values = "ok soon expired"}));
 
 SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
               SOTTO_FIELD(use, 0, {.values = "node"}), SOTTO_FIELD(member), SOTTO_FIELD(self),

@@ -33,6 +33,7 @@ struct Problem {
   std::string title;
   std::string detail;
   std::string fix;
+  bool detail_has_fix = false;
   static const Type& Describe();
 };
 
@@ -103,6 +104,7 @@ struct Note {
   std::string code;
   std::string level;
   std::string text;
+  Strings members;
   static const Type& Describe();
 };
 
@@ -230,6 +232,8 @@ struct Status {
   std::optional<NodeCertificate> certificate;
   std::vector<Refusal> refusals;
   std::vector<Handler> handlers;
+  std::optional<bool> ready;  // clients call IsReady, because older daemons omit it
+  std::string not_ready_reason;
   static const Type& Describe();
 };
 
@@ -517,6 +521,7 @@ struct Certificate {
   std::string not_after;
   int64_t valid_s = 0;
   std::string sha256;
+  std::string expiry;  // clients call ExpiryOf, because older daemons omit it
   static const Type& Describe();
 };
 

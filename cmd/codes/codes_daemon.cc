@@ -52,7 +52,7 @@ constexpr CodeInfo kDaemonPages[] = {
     {"API_BUSY",
      "The admin API has reached its limit of connections, event streams or running commands.",
      "Clients are keeping connections open, or many commands are waiting for their timeout.",
-     "List the clients with `ss -xp | grep admin.sock`, then retry."},
+     "Retry in a moment. If it lasts, list the clients of sottod's sockets with `ss -xp`."},
     {"API_METHOD", "The API endpoint does not support this HTTP method.",
      "The client sent GET to an endpoint that needs POST, or the reverse.",
      "Look up the endpoint's method in docs/reference/api.md."},

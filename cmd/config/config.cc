@@ -188,8 +188,7 @@ class Loader {
 
   void Error(std::string_view key, std::string_view code, const std::string& message,
              std::string fix = "") {
-    result_.findings.push_back({FindingLevel::kError, std::string(code), Where(key),
-                                absl::StrCat(std::string(key), ": ", message), std::move(fix)});
+    result_.findings.push_back(SettingError(key, code, Where(key), message, std::move(fix)));
   }
 
   void Set(const KeySpec& spec) {
@@ -260,11 +259,10 @@ class Loader {
     const Config::Encryption& encryption = config().encryption;
     const absl::StatusOr<KekSource> source = ParseKekSource(encryption.kek);
     if (!encryption.kek.empty() && !source.ok()) {
-      const std::string_view prefix = "encryption.kek ";
-      std::string_view message(source.status().message().data(), source.status().message().size());
-      if (message.starts_with(prefix)) message.remove_prefix(prefix.size());
-      Error("encryption.kek", ErrorCode(source.status()), std::string(message),
-            "kek = \"file:/etc/sotto/kek\"");
+      // The message already names the setting.
+      result_.findings.push_back({FindingLevel::kError, ErrorCode(source.status()),
+                                  Where("encryption.kek"), std::string(source.status().message()),
+                                  "kek = \"file:/etc/sotto/kek\""});
     }
     const bool is_folder = source.ok() && source->kind == KekSource::Kind::kFolder;
     if (!encryption.kek_active.empty() && !is_folder) {
@@ -354,12 +352,7 @@ class Loader {
       const auto* list = std::get_if<std::vector<std::string>>(&value);
       if ((text != nullptr && !text->empty()) || (list != nullptr && !list->empty())) continue;
       // A value that was refused has its own finding already.
-      const bool is_told =
-          std::any_of(result_.findings.begin(), result_.findings.end(), [key](const auto& f) {
-            return f.message.starts_with(absl::StrCat(std::string(key), ":")) ||
-                   f.message.starts_with(absl::StrCat(std::string(key), " "));
-          });
-      if (is_told) continue;
+      if (std::ranges::count(result_.findings, key, &ConfigFinding::setting) > 0) continue;
       result_.findings.push_back(
           {FindingLevel::kError, codes::kConfigMissing, IsSet(key) ? Where(key) : file,
            absl::StrCat(std::string(key),
@@ -576,6 +569,15 @@ std::string_view ToString(FindingLevel level) {
       return "error";
   }
   return "error";
+}
+
+ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
+                           const std::string& problem, std::string fix) {
+  return {.code = std::string(code),
+          .where = std::move(where),
+          .message = absl::StrCat(std::string(setting), ": ", problem),
+          .fix = std::move(fix),
+          .setting = std::string(setting)};
 }
 
 std::string ToString(const ConfigFinding& finding) {

@@ -96,7 +96,12 @@ struct ConfigFinding {
   std::string message;  // lower case, without `where`
   std::string fix;      // a line to paste, or empty
   size_t count = 1;     // how many it stands for: the last one of many tells the rest
+  std::string setting;  // the setting whose value was refused, if `where` does not name it
 };
+
+// An error in the value of `setting`. Its message is "SETTING: PROBLEM".
+ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
+                           const std::string& problem, std::string fix = "");
 
 // Of a file that is wrong from end to end, the first ones will do.
 inline constexpr size_t kFindingsMax = 20;

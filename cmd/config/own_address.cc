@@ -222,9 +222,9 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     const std::string& name = own->address.host;
     const Candidates found = chooser.Find(*own);
     if (found.ips.empty()) {
-      loaded->findings.push_back({FindingLevel::kError, codes::kAddressNotLocal, where,
-                                  absl::StrCat(std::string(key), ": ", name, ": ", found.why_none),
-                                  "ip -brief address"});
+      loaded->findings.push_back(SettingError(key, codes::kAddressNotLocal, where,
+                                              absl::StrCat(name, ": ", found.why_none),
+                                              "ip -brief address"));
       continue;
     }
     std::vector<std::string> others;
@@ -244,10 +244,9 @@ void ChooseIn(std::string_view key, bool must_be_local, const HostView& host,
     if (value.key == key) value.chosen = ToToml(Value(*texts));
   }
   if (std::set<std::string>(texts->begin(), texts->end()).size() == texts->size()) return;
-  loaded->findings.push_back(
-      {FindingLevel::kError, codes::kConfigContradiction, where,
-       absl::StrCat(std::string(key), ": two entries resolve to the same address"),
-       "sotto config show gossip"});
+  loaded->findings.push_back(SettingError(key, codes::kConfigContradiction, where,
+                                          "two entries resolve to the same address",
+                                          "sotto config show gossip"));
 }
 
 }  // namespace

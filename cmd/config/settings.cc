@@ -42,8 +42,7 @@ ConfigFinding UnknownKey(const std::string& key, const std::string& where, size_
 }
 
 ConfigFinding BadValue(const KeySpec& spec, const absl::Status& status, const std::string& where) {
-  return {FindingLevel::kError, ErrorCode(status), where,
-          absl::StrCat(std::string(spec.key), ": ", std::string(status.message())), ""};
+  return SettingError(spec.key, ErrorCode(status), where, std::string(status.message()));
 }
 
 std::string_view Wanted(ValueType type) {
@@ -146,10 +145,11 @@ class TomlWalk {
     const toml::source_position at = node.source().begin;
     const std::optional<absl::StatusOr<Value>> converted = Convert(spec, node);
     if (!converted.has_value()) {
-      Report(at, {FindingLevel::kError, codes::kConfigWrongType, Where(at),
-                  absl::StrCat(std::string(spec.key), " is ", std::string(Got(node)), "; expected ",
-                               std::string(Wanted(spec.type))),
-                  ""});
+      Report(at, {.code = codes::kConfigWrongType,
+                  .where = Where(at),
+                  .message = absl::StrCat(std::string(spec.key), " is ", std::string(Got(node)),
+                                          "; expected ", std::string(Wanted(spec.type))),
+                  .setting = std::string(spec.key)});
       return;
     }
     const absl::Status status =
@@ -418,9 +418,9 @@ Settings ReadEnvironment(const Environment& env) {
     if (const KeySpec* spec = FindKey(key)) {
       if (HasJoinToken(text)) {
         result.findings.push_back(
-            {FindingLevel::kError, codes::kConfigInvalid, name,
-             key + ": the value contains a join token, which is not a setting",
-             "Unset the variable, and pass the token to `sotto join`."});
+            SettingError(key, codes::kConfigInvalid, name,
+                         "the value contains a join token, which is not a setting",
+                         "Unset the variable, and pass the token to `sotto join`."));
       } else {
         AddText(*spec, text, name, &result);
       }

@@ -5,6 +5,7 @@
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/context.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 
 namespace sotto::cli {
@@ -85,7 +86,7 @@ Complaint ComplaintOf(const absl::Status& status) {
   if (!coded) complaint.code = codes::kInternal;  // every error that is meant has a code
   for (auto& [label, text] : LinesOf(status)) complaint.Add(label, std::move(text));
   const CodeInfo* page = coded ? FindCode(complaint.code) : nullptr;
-  if (page != nullptr) {
+  if (page != nullptr && !HasOwnAdvice(status)) {
     if (!HasLine(complaint, "why") && !page->why.empty()) {
       complaint.Add("why", std::string(page->why));
     }

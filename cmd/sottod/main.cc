@@ -26,6 +26,7 @@
 #include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -42,10 +43,10 @@ void Say(std::string text, LogLevel level = LogLevel::kError,
 }
 
 // The form of every error that a person reads first: what, why, what to do.
-std::string ErrorText(std::string_view code, std::string_view message,
-                      const RealValues& values = {}) {
-  std::string text = absl::StrCat("error ", std::string(code), ": ", std::string(message));
-  if (const CodeInfo* info = FindCode(code); info != nullptr) {
+std::string ErrorText(const absl::Status& error, const RealValues& values = {}) {
+  const std::string code = ErrorCode(error);
+  std::string text = absl::StrCat("error ", code, ": ", error.message());
+  if (const CodeInfo* info = FindCode(code); info != nullptr && !HasOwnAdvice(error)) {
     absl::StrAppend(&text, "\n  why     ", std::string(info->why), "\n  do      ",
                     Advise(info->fix, values));
   }
@@ -107,8 +108,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   const absl::Status prepared =
       loaded.ok() && !flags.check ? PrepareIdentity(loaded.config) : absl::OkStatus();
   if (!prepared.ok()) {
-    Say(ErrorText(ErrorCode(prepared), std::string(prepared.message()),
-                  RealValuesOf(loaded.config)));
+    Say(ErrorText(prepared, RealValuesOf(loaded.config)));
     return ExitCodeOf(prepared);
   }
   const std::vector<ConfigFinding> findings = Check(loaded, flags.check);
@@ -129,8 +129,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   options.shape = ChooseShape(loaded.config.log.format, !options.file.empty());
   absl::StatusOr<std::unique_ptr<DaemonLog>> log = DaemonLog::Open(std::move(options));
   if (!log.ok()) {
-    Say(ErrorText(ErrorCode(log.status()), std::string(log.status().message()),
-                  RealValuesOf(loaded.config)));
+    Say(ErrorText(log.status(), RealValuesOf(loaded.config)));
     return ExitCodeOf(log.status());
   }
   for (const ConfigFinding& finding : findings) {
@@ -160,7 +159,7 @@ int Main(int argc, char** argv) {
   sources.env = SottoEnvironment();
   for (const std::string& text : flags.set) {
     if (const absl::Status status = ParseOverride(text, &sources); !status.ok()) {
-      Say(ErrorText(ErrorCode(status), absl::StrCat("--set ", text, ": ", status.message())));
+      Say(ErrorText(WithContext(status, absl::StrCat("--set ", text))));
       return kExitUsage;
     }
   }
@@ -170,8 +169,8 @@ int Main(int argc, char** argv) {
   if (exit != kExitTryAgain || !(restart.is_prepared() || restart.was_restarted())) return exit;
   if (!restart.is_prepared()) std::this_thread::sleep_for(kRetryPause);
   restart.Exec();
-  Say(ErrorText(codes::kStartFailed,
-                "sottod cannot execute its own program to use the new address"));
+  Say(ErrorText(CodedError(absl::StatusCode::kInternal, codes::kStartFailed,
+                           "sottod cannot execute its own program to use the new address")));
   return exit;
 }
 

@@ -14,6 +14,7 @@
 #include "crypto/pki/certificate_request_internal.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -85,9 +86,9 @@ bool IsLockedOut(const TrustStore& trust, std::string_view member) {
 absl::StatusOr<PemPair> CreateSuccessor(const TrustStore& trust, int64_t now_unix_s) {
   if (trust.record().Entries(kRetired).size() + trust.authorities().size() >=
       ClusterRecord::kEntriesPerKindMax) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
-                      "the cluster's list of current and former CAs is full. Use sotto ca rotate "
-                      "--compromised, which starts a new list");
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
+                        "the cluster's list of current and former CAs is full. Use sotto ca rotate "
+                        "--compromised, which starts a new list");
   }
   const CertificateRef newest = NewestCa(trust);
   const int64_t created = newest->not_before_unix_s() + 1 + kBackdateS;

@@ -9,7 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/civil_time.h"
+#include "crypto/pki/authority.h"
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/eviction.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -31,6 +33,24 @@ std::string Day(int64_t unix_s) {
 std::string Left(int64_t seconds) {
   return seconds < 2 * kDayS ? absl::StrCat(seconds / 3'600, " hours")
                              : absl::StrCat(seconds / kDayS, " days");
+}
+
+int64_t LifetimeOf(const ValidityItem& item) {
+  return item.not_after_unix_s - std::max(item.not_before_unix_s, item.issued_unix_s);
+}
+
+// CreateAuthority makes a root that is restricted to the URIs of one cluster.
+bool IsSottoAuthority(const Certificate& certificate) {
+  if (!certificate.IsAuthority() || certificate.SubjectText() != certificate.IssuerText()) {
+    return false;
+  }
+  const internal::X509Ptr x509 = internal::X509Of(certificate);
+  return X509_get_pathlen(x509.get()) == 0 &&
+         X509_get_ext_by_NID(x509.get(), NID_name_constraints, -1) >= 0;
+}
+
+int64_t WithoutBackdating(int64_t start_unix_s, int64_t end_unix_s) {
+  return start_unix_s + kBackdateS < end_unix_s ? start_unix_s + kBackdateS : start_unix_s;
 }
 
 class ValidityChecker {
@@ -101,6 +121,7 @@ class ValidityChecker {
                                std::string(node_), "` there and `sotto join TOKEN` here")
                 : "";
     const int64_t left = item.not_after_unix_s - now_;
+    const Expiry expiry = JudgeExpiry(item, now_);
     if (item.not_before_unix_s > now_) {
       Add(item, is_needed ? ValidityLevel::kWarning : ValidityLevel::kNote, codes::kCertNotYetValid,
           absl::StrCat(who, " is not valid before ", Day(item.not_before_unix_s),
@@ -108,19 +129,19 @@ class ValidityChecker {
                        ". If that date is correct, the certificate must be replaced. Otherwise set "
                        "the clock"),
           "timedatectl");
-    } else if (left <= 0) {
+    } else if (expiry == Expiry::kExpired) {
       Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, codes::kCertExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        is_needed ? ", so the other members reject this node"
                                  : ", but this node does not depend on it",
                        rejoin, is_needed ? then : ""),
           is_needed ? renew : "remove it from sync.tls.ca");
-    } else if (is_needed && EndsSoon(item.not_before_unix_s, item.not_after_unix_s, now_)) {
+    } else if (is_needed && expiry == Expiry::kSoon) {
       Add(item, ValidityLevel::kWarning, codes::kCertExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
     } else if (is_needed && !is_node && is_root &&
-               left < std::min(kRootAlarmS, (item.not_after_unix_s - item.not_before_unix_s) / 5)) {
+               left < std::min(kRootAlarmS, LifetimeOf(item) / 5)) {
       Add(item, ValidityLevel::kWarning, codes::kCaExpiresSoon,
           absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
                        Day(item.not_after_unix_s), ". Replace it on a host that has the CA key"),
@@ -140,15 +161,14 @@ class ValidityChecker {
           "remove it from sync.tls.crl, or add its CA to sync.tls.ca");
       return;
     }
-    if (item.not_after_unix_s == 0) return;
     const int64_t left = item.not_after_unix_s - now_;
-    const int64_t life = item.not_after_unix_s - item.not_before_unix_s;
-    if (left <= 0) {
+    const Expiry expiry = JudgeExpiry(item, now_);
+    if (expiry == Expiry::kExpired) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        ". It still revokes the certificates on it. Renew it"),
           "sotto certs revoke --dir DIR");
-    } else if (left < std::min(kListAlarmS, life / 2)) {
+    } else if (expiry == Expiry::kSoon) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s)),
           "sotto certs revoke --dir DIR");
@@ -168,14 +188,41 @@ ValidityItem ItemOf(ValidityKind kind, const Certificate& certificate) {
           certificate.IssuerText(),
           certificate.not_before_unix_s(),
           certificate.not_after_unix_s(),
-          true};
+          true,
+          IssuedAt(certificate)};
 }
 
 }  // namespace
 
-bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_unix_s) {
-  const int64_t life = not_after_unix_s - not_before_unix_s;
-  return not_after_unix_s - now_unix_s < std::min(kCertificateAlarmS, life / 3);
+Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s) {
+  const bool is_list = item.kind == ValidityKind::kList;
+  if (is_list && item.not_after_unix_s == 0) return Expiry::kOk;
+  const int64_t left = item.not_after_unix_s - now_unix_s;
+  if (left <= 0) return Expiry::kExpired;
+  const int64_t warning_s = is_list ? std::min(kListAlarmS, LifetimeOf(item) / 2)
+                                    : std::min(kCertificateAlarmS, LifetimeOf(item) / 3);
+  return left < warning_s ? Expiry::kSoon : Expiry::kOk;
+}
+
+std::string_view ToString(Expiry expiry) {
+  if (expiry == Expiry::kOk) return "ok";
+  return expiry == Expiry::kSoon ? "soon" : "expired";
+}
+
+int64_t IssuedAt(const Certificate& certificate) {
+  const int64_t start = certificate.not_before_unix_s();
+  const int64_t end = certificate.not_after_unix_s();
+  if (IsSottoAuthority(certificate)) return WithoutBackdating(start, end);
+  const int64_t admitted = AdmittedMs(certificate) / 1'000;
+  return start < admitted && admitted < end ? admitted : start;
+}
+
+int64_t IssuedAt(const RevocationListInfo& list, const TrustStore& trust) {
+  const bool is_backdated = std::ranges::any_of(trust.authorities(), [&](const CertificateRef& ca) {
+    return ca->SubjectText() == list.issuer && IsSottoAuthority(*ca);
+  });
+  return is_backdated ? WithoutBackdating(list.this_update_unix_s, list.next_update_unix_s)
+                      : list.this_update_unix_s;
 }
 
 bool IsValidAt(const Certificate& certificate, int64_t now_unix_s) {
@@ -215,7 +262,7 @@ std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const 
   }
   for (const RevocationListInfo& list : trust.RevocationLists()) {
     items.push_back({ValidityKind::kList, list.issuer, list.issuer, list.this_update_unix_s,
-                     list.next_update_unix_s, list.counts});
+                     list.next_update_unix_s, list.counts, IssuedAt(list, trust)});
   }
   return items;
 }

@@ -23,6 +23,7 @@ struct ValidityItem {
   int64_t not_before_unix_s = 0;
   int64_t not_after_unix_s = 0;  // 0: it names no end
   bool counts = true;            // RevocationListInfo
+  int64_t issued_unix_s = 0;     // see IssuedAt; 0: the start date
 };
 
 enum class ValidityLevel : uint8_t {
@@ -39,8 +40,18 @@ struct ValidityFinding {
   std::string fix;  // a line to paste
 };
 
-// 60 days ahead, or in the last third of a shorter life.
-bool EndsSoon(int64_t not_before_unix_s, int64_t not_after_unix_s, int64_t now_unix_s);
+enum class Expiry : uint8_t { kOk, kSoon, kExpired };
+
+// The one expiry rule. A certificate expires soon in the last third of its lifetime, but at most 60
+// days ahead. For a revocation list, it is the last half and 14 days. The lifetime starts at issue.
+Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s);
+// "ok", "soon" or "expired".
+std::string_view ToString(Expiry expiry);
+
+// The start date without sotto's backdating. The start date from any other tool is taken as it is.
+// For an automatically renewed certificate, the result can be as early as the host's admission.
+int64_t IssuedAt(const Certificate& certificate);
+int64_t IssuedAt(const RevocationListInfo& list, const TrustStore& trust);
 
 // The time from the issue of a node's certificate to its expiry.
 inline constexpr int64_t kMemberValidS = 800 * 86'400LL;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/node.h"
@@ -19,7 +20,7 @@ namespace {
 constexpr size_t kQueuedDatagramsMax = 4'096;
 
 absl::Status InvalidLock(std::string_view message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kLockInvalid, message);
+  return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kLockInvalid, message);
 }
 
 absl::Status CheckLeaseRequest(std::string_view name, Duration ttl) {
@@ -90,7 +91,8 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
     const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
     if (member == view.members.end()) return MemberUnknownError(name);
     if (!MaySupportLeases(*member)) {
-      return InvalidLock(name + " cannot vote, because its version of sotto has no locks");
+      return InvalidLock(name +
+                         " cannot vote, because its version of sotto has no locks. Upgrade it");
     }
   }
   return CheckGoneVoters(change, view);

@@ -4,6 +4,7 @@
 
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 
@@ -21,6 +22,7 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer) {
   refusal.code = code;
   refusal.peer = std::move(peer);
   refusal.message = std::string(status.message());
+  refusal.peer_key = ParseKeyId(DetailOf(status, ErrorDetail::kPeerKey));
   refusals_.push_back(std::move(refusal));
   if (refusals_.size() <= kRefusalsMax) return;
   // The latest refusal of each code stays, so a stranger's flood cannot hide a key mismatch.

@@ -7,6 +7,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/node.h"
 
 namespace sotto {
@@ -25,7 +26,8 @@ inline absl::Status InTlsMaterial(const absl::Status& status, const TlsMaterial&
   } else if (!code.starts_with("CERT_")) {
     return status;
   }
-  return WithContext(status, file->empty() ? field : absl::StrCat(field, ": ", *file));
+  return WithContext(WithDetail(status, ErrorDetail::kTlsSetting, field),
+                     file->empty() ? field : absl::StrCat(field, ": ", *file));
 }
 
 }  // namespace sotto

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/placement.h"
 
@@ -80,9 +81,9 @@ std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
 
 absl::Status ClusterState::CheckReady() const {
   if (ready_) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kUnavailable, codes::kStateNotReady,
-                    "this node has not yet received the other members' state and services; retry "
-                    "in a few seconds");
+  return AdvisedError(absl::StatusCode::kUnavailable, codes::kStateNotReady,
+                      "this node has not yet received the other members' state and services; retry "
+                      "in a few seconds");
 }
 
 const StateDocument* ClusterState::StateOf(std::string_view member) const {

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/error_text_internal.h"
 
@@ -19,9 +20,9 @@ absl::Status CheckWritableKey(std::string_view key) {
                                    kStateKeyBytesMax, " characters from [A-Za-z0-9._:/-]"));
   }
   if (!key.starts_with(kReservedStatePrefix)) return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStateKeyReserved,
-                    absl::StrCat("the key ", internal::QuotedExcerpt(key),
-                                 " starts with _sotto/, which is reserved; choose another key"));
+  return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kStateKeyReserved,
+                      absl::StrCat("the key ", internal::QuotedExcerpt(key),
+                                   " starts with _sotto/, which is reserved; choose another key"));
 }
 
 absl::Status CheckStateLimit(const std::string& subject, size_t count, const char* unit,
@@ -66,8 +67,8 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
     SOTTO_RETURN_IF_ERROR(ValidateService(service));
     const std::string& id = service.id.empty() ? service.name : service.id;
     if (!offered.insert(id).second) {
-      return CodedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid,
-                        absl::StrCat("two instances have the id ", id, "; give each its own id"));
+      return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kServiceInvalid,
+                          absl::StrCat("two instances have the id ", id, "; give each its own id"));
     }
     result[ServiceKey(id)] = EncodeServiceRecord(service);
   }

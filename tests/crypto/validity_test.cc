@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "crypto/pki/authority.h"
+
 namespace sotto {
 namespace {
 
@@ -77,6 +79,43 @@ TEST(Validity, Lists) {
   EXPECT_THAT(Judged({foreign}), ElementsAre("1 CRL_WITHOUT_CA"));
   EXPECT_THAT(Judged({foreign, Item(ValidityKind::kList, 365, 300)}),
               ElementsAre("0 CRL_WITHOUT_CA"));
+}
+
+// A CA, a node certificate and a revocation list that sotto made `age_s` ago, each for `life_s`.
+std::vector<ValidityItem> IssuedBySotto(int64_t life_s, int64_t age_s) {
+  const int64_t issued = kNow - age_s;
+  const PemPair ca = CreateAuthority("edge", SigningKeyKind::kEd25519, issued, life_s).value();
+  IssueRequest request;
+  request.identity = {"edge", CertificateRole::kNode, "gw-1"};
+  request.not_before_unix_s = issued - kBackdateS;
+  request.not_after_unix_s = issued + life_s;
+  request.admitted_unix_ms = issued * 1'000;
+  const PemPair node = IssueCertificate(ca, request).value();
+  const std::string list = CreateRevocationList(ca, {}, issued, life_s, "").value();
+  return ValidityItemsOf(*Credentials::FromPem(node.certificate_pem, node.key_pem).value(),
+                         *TrustStore::Create(ca.certificate_pem, list, "edge", 1).value());
+}
+
+TEST(Validity, BackdatingIsNotPartOfTheLifetime) {
+  for (const int64_t days : {1, 7, 14, 28}) {
+    SCOPED_TRACE(days);
+    const int64_t life = days * kDayS;
+    EXPECT_THAT(Judged(IssuedBySotto(life, 0)), IsEmpty());
+    EXPECT_THAT(Judged(IssuedBySotto(life, life / 2)), IsEmpty());
+    EXPECT_THAT(Judged(IssuedBySotto(life, life * 2 / 3)), ElementsAre("1 CRL_EXPIRES_SOON"));
+    EXPECT_THAT(Judged(IssuedBySotto(life, life * 2 / 3 + 1)),
+                ElementsAre("1 CERT_EXPIRES_SOON", "1 CERT_EXPIRES_SOON", "1 CRL_EXPIRES_SOON"));
+  }
+}
+
+TEST(Validity, ACertificateWithoutAnAdmissionTimeKeepsItsStartDate) {
+  const PemPair ca = CreateAuthority("edge", SigningKeyKind::kEd25519, kNow).value();
+  IssueRequest request;
+  request.identity = {"edge", CertificateRole::kNode, "gw-1"};
+  request.not_before_unix_s = kNow - 60;
+  request.not_after_unix_s = kNow + 30 * kDayS;
+  const std::string pem = IssueCertificate(ca, request).value().certificate_pem;
+  EXPECT_EQ(IssuedAt(*Certificate::AllFromPem(pem).value().front()), kNow - 60);
 }
 
 }  // namespace

@@ -141,20 +141,20 @@ bool SimAgent::Run(const std::function<void()>& command) {
 
 std::vector<HealthNote> SimAgent::Problems() const {
   const KeyReport report = node_.reconciler()->Report();
-  HealthFacts facts;
+  AgentStatus facts;
   facts.node = node_.host().name;
   facts.up_s = static_cast<double>((env.Now() - started_).millis()) / 1e3;
   facts.unix_ms = env.UnixMs();
   facts.view = env.View();
   facts.refusals = env.Refusals();
-  facts.is_store_ok = report.status.ok();
-  facts.store_code = ErrorCode(report.status);
+  facts.store.ok = report.status.ok();
+  facts.store.code = ErrorCode(report.status);
   std::vector<Unmet> unmet;
   std::vector<HealthNote> notes =
       KeyNotes(node_.reconciler()->context(), report, *facts.view, &unmet);
   for (HealthNote& note : guard.Notes()) notes.push_back(std::move(note));
   hosts.AddNotes(ProtocolOptions().show_dead, &notes);
-  return DiagnoseMember(facts, std::move(notes));
+  return DiagnoseAgent(facts, std::move(notes));
 }
 
 }  // namespace sotto::rotation_sim

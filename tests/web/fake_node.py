@@ -63,7 +63,7 @@ def healthy_cluster(names: list[str]) -> Json:
         "/v1/keys/history": [{"at": utc(-12 * DAY_S), "actor": names[0], "action": action,
                               "generation": 4, "id": KEY} for action in ("activate", "prepare")],
         "/v1/certs/members": [
-            {"member": one["name"], "state": "alive", "issuer": "CN=edge CA",
+            {"member": one["name"], "state": "alive", "issuer": "CN=edge CA", "expiry": "ok",
              "not_after": one["certificate_not_after"], "renewal": utc(200 * DAY_S),
              "ca_key": "yes" if one["self"] else "no"} for one in members],
         "/v1/reach": {"members": tested, "silent": [], "differs": [], "findings": [],

@@ -52,7 +52,10 @@ def troubled(node):
     data["/v1/services"][4].update(status="failing", reason="refused", served=False)
     data["/v1/state"] = [{"member": "web-1", "values": {"deploy/version": "v7"},
                           "values_base64": {"blob": "/w=="}}]
-    data["/v1/members"][1]["certificate_not_after"] = utc(10.5 * DAY_S)
+    # The fresh short-lived certificate expires first, but it is no problem.
+    for number, days, expiry in ((0, 5, "ok"), (1, 10.5, "soon")):
+        end = data["/v1/members"][number]["certificate_not_after"] = utc(days * DAY_S)
+        data["/v1/certs/members"][number].update(not_after=end, expiry=expiry)
     data["/v1/reach"]["rows"]["gw-2"]["web-1"] = "tcp"
     data["/v1/reach"]["findings"] = [{"from": "gw-2", "to": "web-1", "what": "tcp_only",
                                       "text": "UDP gets no reply", "fix": "allow UDP port 7950"}]

@@ -12,6 +12,7 @@
 #include "crypto/pki/removal.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
@@ -305,9 +306,10 @@ absl::Status CaKeeper::Commit(const std::string& fingerprint, const CaHosts& hos
       prepared_ && prepared_->fingerprint == fingerprint &&
       (prepared_->is_compromised || prepared_->after == CaFingerprint(*NewestCa(*env_.Trust())));
   if (!is_current) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
-                      "the CA rotation was interrupted: sottod has restarted, or another rotation "
-                      "has started. Run the command again");
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
+        "the CA rotation was interrupted: sottod has restarted, or another rotation "
+        "has started. Run the command again");
   }
   if (prepared_->is_compromised) {
     std::set<std::string> others = to_rejoin_.names();

@@ -34,7 +34,21 @@ CertificateSummary Summarize(std::string_view use, const Certificate& certificat
   out.not_before_unix_s = certificate.not_before_unix_s();
   out.not_after_unix_s = certificate.not_after_unix_s();
   out.sha256 = certificate.sha256();
+  out.issued_unix_s = IssuedAt(certificate);
   return out;
+}
+
+ValidityItem ToValidityItem(const CertificateSummary& summary) {
+  const ValidityKind kind = summary.use == "node" ? ValidityKind::kNode
+                            : summary.use == "ca" ? ValidityKind::kAuthority
+                                                  : ValidityKind::kList;
+  return {kind,
+          summary.subject,
+          summary.issuer,
+          summary.not_before_unix_s,
+          summary.not_after_unix_s,
+          summary.counts,
+          summary.issued_unix_s};
 }
 
 absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsFiles& files,
@@ -54,7 +68,7 @@ absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsF
   }
   for (const RevocationListInfo& list : trust->RevocationLists()) {
     out.push_back({"crl", list.issuer, list.issuer, list.number, "", list.this_update_unix_s,
-                   list.next_update_unix_s, list.sha256, list.counts});
+                   list.next_update_unix_s, list.sha256, list.counts, IssuedAt(list, *trust)});
   }
   return out;
 }

@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/validity.h"
 
 namespace sotto {
 
@@ -23,9 +24,11 @@ struct CertificateSummary {
   int64_t not_after_unix_s = 0;
   Hash256 sha256;
   bool counts = true;  // false for a list of an authority that is not known here
+  int64_t issued_unix_s = 0;
 };
 
 CertificateSummary Summarize(std::string_view use, const Certificate& certificate);
+ValidityItem ToValidityItem(const CertificateSummary& summary);
 
 // The node's own, then the authorities and their lists.
 absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsFiles& files,

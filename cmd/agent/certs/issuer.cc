@@ -17,6 +17,7 @@
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -127,8 +128,8 @@ absl::Status SetFormerAside(const std::string& folder, const std::string& name) 
 
 absl::Status CheckIssuedName(std::string_view name) {
   if (name != "ca") return absl::OkStatus();
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
-                    "the name \"ca\" is reserved for the CA; choose another node name");
+  return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
+                      "the name \"ca\" is reserved for the CA; choose another node name");
 }
 
 absl::Status CheckTrustedAuthority(std::string_view authority_pem, std::string_view ca_pem) {

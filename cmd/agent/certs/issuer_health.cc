@@ -104,7 +104,7 @@ void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthN
     absl::StrAppend(&text, "Check the clock and `sotto status` there and on an issuer",
                     has_earlier_release ? ". Upgrade members that run an earlier release" : "");
   }
-  out->push_back({codes::kRenewalOverdue, NoteLevel::kYellow, text});
+  out->push_back({codes::kRenewalOverdue, NoteLevel::kYellow, text, names});
 }
 
 }  // namespace
@@ -161,23 +161,25 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   const ClusterRecord& record = facts.trust->record();
   std::vector<HealthNote> out;
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
-    out.push_back(
-        {codes::kEvictedIssuer, NoteLevel::kYellow,
-         absl::StrCat("an evicted host still has the CA key (", ListOf(names),
-                      "). Its copy can still sign certificates that this "
-                      "cluster accepts. Replace the CA: `sotto ca rotate --compromised`")});
+    out.push_back({codes::kEvictedIssuer, NoteLevel::kYellow,
+                   absl::StrCat("an evicted host still has the CA key (", ListOf(names),
+                                "). Its copy can still sign certificates that this "
+                                "cluster accepts. Replace the CA: `sotto ca rotate --compromised`"),
+                   names});
   }
   const Presence presence = PresenceOf(facts);
   AddAbsence(facts, presence, &out);
   AddOverdue(facts, presence, &out);
   for (const IssuerEntry& issuer : PendingIssuers(record)) {
     if (FindMember(facts, issuer) == nullptr) continue;
-    out.push_back({codes::kIssuerPending, NoteLevel::kYellow,
+    out.push_back({codes::kIssuerPending,
+                   NoteLevel::kYellow,
                    absl::StrCat(issuer.name,
                                 issuer.state == IssuerState::kSent
                                     ? " has not confirmed that it has the CA key. "
                                     : " has not received the CA key yet. ",
-                                ExplainPending(facts, issuer))});
+                                ExplainPending(facts, issuer)),
+                   {issuer.name}});
   }
   return out;
 }

@@ -10,6 +10,7 @@
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
 
@@ -233,9 +234,9 @@ absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
   CertificateRef certificate = env_.MemberCertificates()[name];
   if (certificate == nullptr && IsValidMemberName(name)) certificate = issuer.LastIssued(name);
   if (certificate == nullptr) {
-    return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
-                      absl::StrCat("this node knows no certificate of a member named \"", name,
-                                   "\". Check the name, or start that member first"));
+    return AdvisedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
+                        absl::StrCat("this node knows no certificate of a member named \"", name,
+                                     "\". Check the name, or start that member first"));
   }
   const TrustStoreRef trust = env_.Trust();
   const absl::Status verdict =

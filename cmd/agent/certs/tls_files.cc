@@ -14,6 +14,7 @@
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
@@ -71,6 +72,9 @@ absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config, std::optional<u
 
 absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
                                                 std::optional<uid_t> also_owner) {
+  const auto in_setting = [](const absl::Status& error, std::string_view setting) {
+    return WithContext(WithDetail(error, ErrorDetail::kTlsSetting, setting), setting);
+  };
   TlsFiles files;
   struct Source {
     std::string_view key;
@@ -82,13 +86,13 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
                                Source{"sync.tls.crl", config.tls.crl, &files.crl_pem}}) {
     if (source.path.empty()) continue;
     absl::StatusOr<std::string> text = ReadPublicFile(source.key, source.path);
-    if (!text.ok()) return WithContext(text.status(), source.key);
+    if (!text.ok()) return in_setting(text.status(), source.key);
     *source.text = *std::move(text);
   }
   if (!config.tls.crl.empty()) files.crl_pem = RevocationText(std::move(files.crl_pem));
   const absl::StatusOr<SecretBytes> key =
       ReadSecretText(config.tls.key, SecretForm::kPem, {.also_owner = also_owner});
-  if (!key.ok()) return WithContext(key.status(), "sync.tls.key");
+  if (!key.ok()) return in_setting(key.status(), "sync.tls.key");
   files.key_pem.assign(key->view().begin(), key->view().end());
   return files;
 }

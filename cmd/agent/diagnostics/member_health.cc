@@ -12,6 +12,7 @@
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -30,11 +31,21 @@ constexpr int kHealthScoreNote = 4;
 
 using Notes = std::vector<HealthNote>;
 
-void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text) {
-  notes.push_back({std::string(code), level, std::move(text)});
+void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text,
+         std::vector<std::string> members = {}) {
+  notes.push_back({std::string(code), level, std::move(text), std::move(members)});
 }
 
-void AddStanding(const HealthFacts& s, Notes& notes) {
+bool HasNote(const Notes& notes, std::string_view code) {
+  return std::ranges::count(notes, code, &HealthNote::code) > 0;
+}
+
+std::string RejoinAdvice(const std::string& node) {
+  return absl::StrCat(". If this host is locked out, run `sotto invite ", node,
+                      "` on an issuer and `sotto join TOKEN` here");
+}
+
+void AddStanding(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.left) {
     Add(notes, NoteLevel::kYellow, codes::kLeft,
@@ -95,14 +106,11 @@ bool IsAlone(const NodeView& view) {
 }
 
 // From the others to this node. While it is isolated nobody is there who could try.
-void AddInbound(const HealthFacts& s, Notes& notes) {
+void AddInbound(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.isolated || standing.left || standing.name_conflict) return;
   // Why they don't reach it is known already.
-  if (std::any_of(notes.begin(), notes.end(),
-                  [](const HealthNote& note) { return note.code == codes::kAdvertiseUnreached; })) {
-    return;
-  }
+  if (HasNote(notes, codes::kAdvertiseUnreached)) return;
   const std::string address = AdvertisedOf(*s.view);
   if (standing.inbound == Inbound::kNothing) {
     Add(notes, NoteLevel::kRed, codes::kAdvertiseUnreached,
@@ -123,25 +131,22 @@ void AddInbound(const HealthFacts& s, Notes& notes) {
   }
 }
 
-void AddBrokenLinks(const HealthFacts& s, Notes& notes) {
+void AddBrokenLinks(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.relayed.empty() || standing.isolated || standing.left) return;
   Add(notes, NoteLevel::kYellow, codes::kMemberUnreachable,
       absl::StrCat("this node cannot reach ", absl::StrJoin(standing.relayed, ", "),
                    " over UDP or TCP, although other members can. Services there stay listed, but "
-                   "may be unreachable from this host. Check the routes and firewalls in between"));
+                   "may be unreachable from this host. Check the routes and firewalls in between"),
+      standing.relayed);
 }
 
 std::string WhyOf(const ContactInfo& contact) {
   const std::string code = ErrorCode(contact.failure);
   if (contact.failure.ok() || code == codes::kDialTimeout) return "no answer";
   if (code == codes::kContactNotResolved) return "name not found";
-  const std::string message(contact.failure.message());
-  if (code != codes::kDialFailed && code != codes::kDialUnsent)
-    return absl::StrCat(code, ": ", message);
-  // "cannot connect to 10.0.0.2:7950: Connection refused"
-  const size_t colon = message.rfind(": ");
-  return absl::AsciiStrToLower(colon == std::string::npos ? message : message.substr(colon + 2));
+  const std::string cause = DetailOf(contact.failure, ErrorDetail::kSystemError);
+  return cause.empty() ? Describe(contact.failure) : absl::AsciiStrToLower(cause);
 }
 
 // Who has joined through this node may be a contact that it has not dialled again yet.
@@ -155,7 +160,7 @@ bool IsAlive(const NodeView& view, const std::string& address) {
 }
 
 // From this node to the others: none of those that it was told to join by has ever answered.
-void AddContacts(const HealthFacts& s, Notes& notes) {
+void AddContacts(const AgentStatus& s, Notes& notes) {
   const NodeView& view = *s.view;
   if (view.standing.left || view.standing.name_conflict) return;
   const bool is_alone = IsAlone(view);
@@ -180,11 +185,9 @@ void AddContacts(const HealthFacts& s, Notes& notes) {
 }
 
 // As long as that is no fault yet. `sotto wait --healthy` goes by it.
-void AddAwaited(const HealthFacts& s, Notes& notes) {
+void AddAwaited(const AgentStatus& s, Notes& notes) {
   const NodeView& view = *s.view;
-  const bool is_told = std::any_of(notes.begin(), notes.end(), [](const HealthNote& note) {
-    return note.code == codes::kContactsUnreached;
-  });
+  const bool is_told = HasNote(notes, codes::kContactsUnreached);
   if (is_told || view.standing.left || view.standing.name_conflict) return;
   if (HasMetOthers(view) || !HasContacts(view)) return;
   Add(notes, NoteLevel::kNote, codes::kContactsUnreached,
@@ -192,7 +195,7 @@ void AddAwaited(const HealthFacts& s, Notes& notes) {
       "addresses");
 }
 
-void AddFlapping(const HealthFacts& s, Notes& notes) {
+void AddFlapping(const AgentStatus& s, Notes& notes) {
   for (const std::string& name : s.flapping) {
     std::string address = "an unknown address";
     for (const MemberInfo& member : s.view->members) {
@@ -202,7 +205,8 @@ void AddFlapping(const HealthFacts& s, Notes& notes) {
     Add(notes, NoteLevel::kNote, codes::kMemberFlaps,
         absl::StrCat(name, " is flapping between dead and alive. It advertises ", address,
                      ". Run `sotto status` on ", name,
-                     " to see whether other members can reach that address"));
+                     " to see whether other members can reach that address"),
+        {name});
   }
 }
 
@@ -220,20 +224,21 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
       absl::StrCat("this node gets no answer over TCP from ", absl::StrJoin(names, ", "),
                    ", so topic messages are delayed or dropped. Allow TCP on the gossip port, and "
                    "test it with `sotto ping ",
-                   names.front(), "`"));
+                   names.front(), "`"),
+      names);
 }
 
-void AddStore(const HealthFacts& s, Notes& notes) {
-  if (s.is_store_ok) return;
-  if (s.store_code == codes::kEvicted) {
-    const bool is_reported = std::ranges::count(notes, s.store_code, &HealthNote::code) > 0;
-    if (!is_reported) Add(notes, NoteLevel::kRed, s.store_code, std::string(s.store_message));
+void AddStore(const AgentStatus& s, Notes& notes) {
+  if (s.store.ok) return;
+  if (s.store.code == codes::kEvicted) {
+    if (HasNote(notes, codes::kEvicted)) return;
+    Add(notes, NoteLevel::kRed, s.store.code, s.store.message + RejoinAdvice(s.node));
     return;
   }
   // A key row that cannot be used needs a person; a database that is away only keeps rotation off.
-  const bool about_key = s.store_code.starts_with("KEY") || s.store_code.starts_with("KEK");
-  Add(notes, about_key ? NoteLevel::kRed : NoteLevel::kYellow, s.store_code,
-      absl::StrCat(s.store_message, "; this node keeps using the keys that it loaded earlier"));
+  const bool about_key = s.store.code.starts_with("KEY") || s.store.code.starts_with("KEK");
+  Add(notes, about_key ? NoteLevel::kRed : NoteLevel::kYellow, s.store.code,
+      absl::StrCat(s.store.message, "; this node keeps using the keys that it loaded earlier"));
 }
 
 NoteLevel LevelOf(ValidityLevel level) {
@@ -248,17 +253,17 @@ NoteLevel LevelOf(ValidityLevel level) {
   return NoteLevel::kRed;
 }
 
-void AddCertificates(const HealthFacts& s, Notes& notes) {
+void AddCertificates(const AgentStatus& s, Notes& notes) {
   std::vector<ValidityItem> items;
-  for (const CertificateSummary& one : s.certificates) {
-    const ValidityKind kind = one.use == "node" ? ValidityKind::kNode
-                              : one.use == "ca" ? ValidityKind::kAuthority
-                                                : ValidityKind::kList;
-    items.push_back(
-        {kind, one.subject, one.issuer, one.not_before_unix_s, one.not_after_unix_s, one.counts});
-  }
+  for (const CertificateSummary& one : s.certificates) items.push_back(ToValidityItem(one));
   for (const ValidityFinding& found : JudgeValidity(items, s.node, s.unix_ms / 1000)) {
-    Add(notes, LevelOf(found.level), found.code, absl::StrCat(found.text, ": ", found.fix));
+    HealthNote note{found.code, LevelOf(found.level), absl::StrCat(found.text, ": ", found.fix)};
+    if (found.kind == ValidityKind::kNode) {
+      note.members = {s.node};
+    } else if (found.level == ValidityLevel::kBroken) {
+      note.text += RejoinAdvice(s.node);
+    }
+    notes.push_back(std::move(note));
   }
 }
 
@@ -269,7 +274,17 @@ bool IsRefusalOfPeer(const std::string& code) {
   return code != codes::kTlsPeerClosed && !code.starts_with("STREAM_");
 }
 
-void AddRefusals(const HealthFacts& s, Notes& notes) {
+bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
+  // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
+  if (HasNote(notes, codes::kCaRejoinPending)) return false;
+  if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
+  return std::ranges::any_of(s.refusals, [](const Refusal& refusal) {
+    return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||
+           refusal.code == codes::kTlsRefusedUnknownCa || refusal.code == codes::kTlsRefusedExpired;
+  });
+}
+
+void AddRefusals(const AgentStatus& s, Notes& notes) {
   std::map<std::string, size_t> by_code;
   const Refusal* last = nullptr;
   const Refusal* revoked = nullptr;  // the last that calls our own certificate so
@@ -290,48 +305,19 @@ void AddRefusals(const HealthFacts& s, Notes& notes) {
   const bool is_rejected =
       by_code.contains(codes::kKeyMismatch) || by_code.contains(codes::kTlsRefusedUnknownCa);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
-  if (is_cut_off && revoked != nullptr) {
+  if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
     Add(notes, NoteLevel::kRed, codes::kEvicted,
         absl::StrCat(
             "this node was evicted from the cluster: its certificate is revoked, according to ",
-            revoked->peer));
+            revoked->peer, RejoinAdvice(s.node)));
   }
   Add(notes, is_alone && is_rejected ? NoteLevel::kYellow : NoteLevel::kNote, codes::kPeersRefused,
       absl::StrCat("peer connections rejected in the last 10 minutes: ", counts,
-                   "; most recent peer: ", last->peer));
+                   "; most recent peer: ", last->peer,
+                   MayNeedRejoin(s, notes) ? RejoinAdvice(s.node) : ""));
 }
 
-// Names the way back in the notes of a node that the cluster may have locked out.
-void AddRejoinAdvice(const HealthFacts& s, Notes& notes) {
-  const auto is_evicted = [](const HealthNote& note) { return note.code == codes::kEvicted; };
-  // The eviction guard's note comes first and says more than the one from the refusals.
-  const auto first = std::find_if(notes.begin(), notes.end(), is_evicted);
-  if (first != notes.end()) {
-    notes.erase(std::remove_if(first + 1, notes.end(), is_evicted), notes.end());
-  }
-  // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
-  const bool awaits_others = std::any_of(notes.begin(), notes.end(), [](const HealthNote& note) {
-    return note.code == codes::kCaRejoinPending;
-  });
-  const bool is_locked_out =
-      !awaits_others && (IsAlone(*s.view) || s.view->standing.isolated) &&
-      std::any_of(s.refusals.begin(), s.refusals.end(), [](const Refusal& refusal) {
-        return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||
-               refusal.code == codes::kTlsRefusedUnknownCa ||
-               refusal.code == codes::kTlsRefusedExpired;
-      });
-  for (HealthNote& note : notes) {
-    const bool helps = note.code == codes::kEvicted ||
-                       (note.code == codes::kPeersRefused && is_locked_out) ||
-                       (note.code == codes::kCertExpired && note.level == NoteLevel::kRed);
-    if (!helps || note.text.find("sotto join") != std::string::npos) continue;
-    absl::StrAppend(&note.text, note.text.ends_with('.') ? "" : ".",
-                    " If this host is locked out, run `sotto invite ", s.node,
-                    "` on an issuer and `sotto join TOKEN` here");
-  }
-}
-
-void AddViews(const HealthFacts& s, Notes& notes) {
+void AddViews(const AgentStatus& s, Notes& notes) {
   const NodeView& view = *s.view;
   if (view.views_agree < view.views_known) {
     Add(notes, NoteLevel::kNote, codes::kViewsDiffer,
@@ -356,19 +342,19 @@ bool HasContacts(const NodeView& view) {
                      [](const ContactInfo& contact) { return !contact.is_self; });
 }
 
-std::vector<HealthNote> DiagnoseMember(const HealthFacts& facts, std::vector<HealthNote> notes) {
-  AddStanding(facts, notes);
-  AddInbound(facts, notes);
-  AddBrokenLinks(facts, notes);
-  AddContacts(facts, notes);
-  AddAwaited(facts, notes);
-  AddFlapping(facts, notes);
-  AddTopicDelivery(*facts.view, notes);
-  AddStore(facts, notes);
-  AddCertificates(facts, notes);
-  AddRefusals(facts, notes);
-  AddRejoinAdvice(facts, notes);
-  AddViews(facts, notes);
+std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<HealthNote> notes) {
+  notes.insert(notes.begin(), status.lasting_notes.begin(), status.lasting_notes.end());
+  AddStanding(status, notes);
+  AddInbound(status, notes);
+  AddBrokenLinks(status, notes);
+  AddContacts(status, notes);
+  AddAwaited(status, notes);
+  AddFlapping(status, notes);
+  AddTopicDelivery(*status.view, notes);
+  AddStore(status, notes);
+  AddCertificates(status, notes);
+  AddRefusals(status, notes);
+  AddViews(status, notes);
   std::stable_sort(notes.begin(), notes.end(), [](const HealthNote& a, const HealthNote& b) {
     return a.level != b.level ? a.level > b.level : a.code < b.code;
   });

@@ -18,6 +18,7 @@
 #include "cmd/agent/enroll/token_search.h"
 #include "cmd/agent/settings.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -91,7 +92,7 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
   node.protocol = options.gossip.protocol;
   const absl::Status status = node.Validate();
   // Validate checks the certificates last, and there are none yet.
-  return absl::StartsWith(status.message(), "tls.") ? absl::OkStatus() : status;
+  return DetailOf(status, ErrorDetail::kTlsSetting).empty() ? status : absl::OkStatus();
 }
 
 std::string OwnStoreUrl(const AgentConfig& config) {
@@ -322,9 +323,8 @@ absl::Status CompleteOptions(AgentOptions* options) {
 absl::Status WithRepairAdvice(const AgentConfig& config, const absl::Status& error) {
   const std::string code = ErrorCode(error);
   // An enrollment replaces the files in pki/, but deletes only the default database.
-  const bool is_certificate = absl::StartsWith(code, "CERT_") ||
-                              absl::StartsWith(error.message(), "sync.tls.") ||
-                              absl::StartsWith(error.message(), "tls.");
+  const bool is_certificate =
+      absl::StartsWith(code, "CERT_") || !DetailOf(error, ErrorDetail::kTlsSetting).empty();
   const bool is_database = (code == codes::kDbCorrupt || code == codes::kDbNotADatabase ||
                             code == codes::kDbMissing || code == codes::kDbTableMissing) &&
                            config.store.url == OwnStoreUrl(config);

@@ -11,6 +11,7 @@
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
@@ -46,10 +47,10 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
   const std::string_view bytes = file.substr(0, file.size() - std::min(file.size(), kHashBytes));
   if (file.substr(bytes.size()) != HashOf(bytes) ||
       !book.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kInvitationsCorrupt,
-                      path +
-                          " is corrupt, so this node accepts no join token. Delete the file "
-                          "and create new tokens with `sotto invite`");
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kInvitationsCorrupt,
+                        path +
+                            " is corrupt, so this node accepts no join token. Delete the file "
+                            "and create new tokens with `sotto invite`");
   }
   return book;
 }

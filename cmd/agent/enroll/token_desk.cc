@@ -17,6 +17,7 @@
 #include "cmd/agent/enroll/replacement.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
 #include "store/files/file_info.h"
@@ -150,8 +151,9 @@ absl::StatusOr<UnconfirmedIssuers> TokenDesk::Revoke(const std::string& id) {
   SOTTO_RETURN_IF_ERROR(Reconcile());
   SOTTO_ASSIGN_OR_RETURN(const bool is_known, invitations_.End(id, env_.UnixS()));
   if (!is_known) {
-    return CodedError(absl::StatusCode::kNotFound, codes::kTokenUnknown,
-                      "this issuer has no token with that id; `sotto invite --list` shows the ids");
+    return AdvisedError(
+        absl::StatusCode::kNotFound, codes::kTokenUnknown,
+        "this issuer has no token with that id; `sotto invite --list` shows the ids");
   }
   SOTTO_RETURN_IF_ERROR(Reconcile());
   const std::string line = env_.Trust()->record().LineOf(kGroupTokenKind, id);

@@ -14,6 +14,7 @@
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/send_budget.h"
@@ -114,8 +115,8 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std:
   if (order.check)
     return eviction + trust->record().LineOf(ClusterRecord::kRemovalKind, order.name);
   if (is_new && order.name == keys.options.node) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kMemberIsSelf,
-                      "a node cannot evict itself. Run the command on another member");
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kMemberIsSelf,
+                        "a node cannot evict itself. Run the command on another member");
   }
   SOTTO_RETURN_IF_ERROR(CheckClock(env));
   std::string lines = order.line;

@@ -74,7 +74,7 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
     unmet->push_back(StateNotWritten(context.options.node, view.record_status));
   }
   for (const Unmet& one : *unmet) {
-    notes.push_back({one.code, NoteLevel::kYellow, one.message});
+    notes.push_back({one.code, NoteLevel::kYellow, one.message, one.members});
   }
   if (!report.blocked.ok()) {
     notes.push_back({ErrorCode(report.blocked),

@@ -29,6 +29,7 @@
 #include "cmd/api/json_text.h"
 #include "cmd/config/config.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
 
@@ -273,6 +274,9 @@ absl::Status ProblemOf(unsigned http_status, const std::string& body) {
     return CodedError(
         KindOf(http_status), codes::kApiBadAnswer,
         "sottod returned HTTP status " + std::to_string(http_status) + " without an error code");
+  }
+  if (problem.detail_has_fix) {
+    return AdvisedError(KindOf(http_status), problem.code, problem.detail);
   }
   const absl::Status status = CodedError(KindOf(http_status), problem.code,
                                          problem.detail.empty() ? problem.title : problem.detail);

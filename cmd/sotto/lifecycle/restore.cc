@@ -208,9 +208,11 @@ int RunRestore(Context& context, const RestoreFlags& flags) {
   if (!started.ok()) {
     Complaint complaint = ComplaintOf(started);
     complaint.exit = kExitPartial;
-    std::erase_if(complaint.lines, [](const auto& line) {
-      return line.second.find("same command") != std::string::npos;
-    });
+    if (complaint.code == codes::kStartFailed) {
+      // StartHost advises repeating the command, but a second restore would be refused.
+      std::erase_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
+      complaint.Add("do", ToolFor(*place) + " config check");
+    }
     return context.Fail(complaint.Add("state", "The files are restored, but sottod is not running.")
                             .Add("do", "After fixing the cause, run: " + StartCommand(*place)));
   }

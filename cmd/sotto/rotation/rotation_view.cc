@@ -63,10 +63,13 @@ class TerminalView final : public RotationView {
     Erase();
     std::vector<std::string> lines = {BarLine(record)};
     AppendOk(record, &lines);
+    // AppendOthers lists the waiting members first.
+    const size_t waiting_begin = lines.size();
+    const size_t waiting_end = waiting_begin + record.progress.Of(Kind::kWaiting).size();
     AppendOthers(record, &lines);
-    for (std::string& line : lines) {
-      const bool waits = line.find("  waiting ") != std::string::npos;
-      line = CutToWidth(Escape(line), Columns());
+    for (size_t i = 0; i < lines.size(); ++i) {
+      const bool waits = i >= waiting_begin && i < waiting_end;
+      std::string line = CutToWidth(Escape(lines[i]), Columns());
       if (waits && context_.color_err()) line = "\x1b[33m" + line + "\x1b[0m";
       context_.err() << line << '\n';
     }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/handlers.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -14,6 +15,10 @@ namespace {
 
 absl::Status AccessDenied(const std::string& message) {
   return CodedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted, message);
+}
+
+absl::Status TriggerDenied(const std::string& message) {
+  return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted, message);
 }
 
 const char* GroupSettingOf(api::Permission level) {
@@ -29,12 +34,12 @@ absl::Status CheckAppTrigger(const SocketPolicy& policy, const ApiRequest& reque
   // The route's handler parses the same bytes, and reports the error.
   if (!api::ParseRequest(request.target, request.body, &message).ok()) return absl::OkStatus();
   if (kind == "query" && IsShellQuery(message.name)) {
-    return AccessDenied("this query name is reserved for sottod. Use a name without _sotto/");
+    return TriggerDenied("this query name is reserved for sottod. Use a name without _sotto/");
   }
   const std::string trigger = absl::StrCat(kind, ":", message.name);
   const auto allows = [&](const std::string& allowed) { return TriggerMatches(allowed, trigger); };
   if (std::ranges::any_of(policy.app_triggers, allows)) return absl::OkStatus();
-  return AccessDenied(absl::StrCat(
+  return TriggerDenied(absl::StrCat(
       "an application may not send this ", kind == "query" ? "query" : "user event",
       ", because it can start handlers. To allow it, add ", kind, ":NAME to admin.app_triggers"));
 }

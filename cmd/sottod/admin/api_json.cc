@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -14,6 +15,7 @@
 #include "cmd/version.h"
 #include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -66,7 +68,8 @@ api::Certificate ToApi(const CertificateSummary& c, int64_t now_unix_ms) {
           .not_before = UtcSeconds(c.not_before_unix_s),
           .not_after = UtcSeconds(c.not_after_unix_s),
           .valid_s = c.not_after_unix_s - now_unix_ms / 1000,
-          .sha256 = Hex(c.sha256.bytes)};
+          .sha256 = Hex(c.sha256.bytes),
+          .expiry = std::string(ToString(JudgeExpiry(ToValidityItem(c), now_unix_ms / 1000)))};
 }
 
 api::MemberCounts CountMembers(const DaemonSnapshot& s) {
@@ -235,8 +238,14 @@ std::string StatusJson(const DaemonSnapshot& s) {
                   .store = ToApi(s.store),
                   .certificate = NodeCertificateOf(s)};
   for (const HealthNote& note : notes) {
-    out.notes.push_back({note.code, std::string(ToString(note.level)), Shorten(note.text)});
+    out.notes.push_back(
+        {note.code, std::string(ToString(note.level)), Shorten(note.text), note.members});
   }
+  std::vector<HealthCheck> checks = CheckLiveness(s);
+  for (HealthCheck& check : CheckIssuerReadiness(s, notes)) checks.push_back(std::move(check));
+  const auto failed = std::ranges::find(checks, false, &HealthCheck::ok);
+  out.ready = failed == checks.end();
+  if (failed != checks.end()) out.not_ready_reason = failed->reason;
   for (const Refusal& refusal : s.refusals) {
     out.refusals.push_back(
         {UtcMillis(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
@@ -321,10 +330,11 @@ std::string ProblemJson(int http_status, const absl::Status& status, const RealV
   api::Problem out{.status = http_status,
                    .code = code,
                    .title = code,
-                   .detail = Shorten(std::string(status.message()))};
+                   .detail = Shorten(std::string(status.message())),
+                   .detail_has_fix = HasOwnAdvice(status)};
   if (const CodeInfo* info = FindCode(code)) {
     out.title = info->what;
-    out.fix = Advise(info->fix, values);
+    if (!out.detail_has_fix) out.fix = Advise(info->fix, values);
   }
   return api::JsonLine(api::ToJson(out));
 }

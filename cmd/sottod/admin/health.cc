@@ -59,16 +59,18 @@ void AddDuplicateAddresses(const DaemonSnapshot& s, Notes& notes) {
   std::ranges::stable_sort(used, {}, address);
   const auto first = std::ranges::adjacent_find(used, {}, address);
   if (first == used.end()) return;
-  notes.push_back({codes::kAddressDuplicate, NoteLevel::kYellow,
+  notes.push_back({codes::kAddressDuplicate,
+                   NoteLevel::kYellow,
                    absl::StrCat(*first->second, " and ", *std::next(first)->second,
                                 " both advertise ", ToString(first->first),
                                 ". Give each node its own reachable address in gossip.advertise "
-                                "(SOTTO_ADVERTISE in a container)")});
+                                "(SOTTO_ADVERTISE in a container)"),
+                   {*first->second, *std::next(first)->second}});
 }
 
 // A node that has met another member stays ready, even if all others are gone. Otherwise one crash
 // would take the remaining nodes out of service.
-HealthCheck CheckJoined(const DaemonSnapshot& snapshot) {
+HealthCheck CheckJoined(const DaemonSnapshot& snapshot, const Notes& notes) {
   const NodeView& view = *snapshot.view;
   const Standing& standing = view.standing;
   const auto answer = [](bool ok, std::string_view reason) {
@@ -78,7 +80,7 @@ HealthCheck CheckJoined(const DaemonSnapshot& snapshot) {
     return answer(false, "the node is leaving or has left the cluster");
   }
   if (standing.name_conflict) return answer(false, "another process is using this node's name");
-  for (const HealthNote& note : FindHealthNotes(snapshot)) {
+  for (const HealthNote& note : notes) {
     if (note.code == codes::kEvicted) return answer(false, "the node was evicted from the cluster");
     if (note.code == codes::kLockedOut)
       return answer(false, "the node lacks the cluster's current key");
@@ -164,14 +166,27 @@ std::vector<HealthCheck> CheckLiveness(const DaemonSnapshot& s) {
            hangs ? "the protocol loop is not responding" : "the protocol loop is running"}};
 }
 
-std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& s) {
+std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& s, const Notes& notes) {
   const NodeView& view = *s.view;
   const bool has_key = !view.keys.empty();
   const bool is_bound = !view.bound.empty();
   return {{"key", has_key, has_key ? "the cluster key is loaded" : "no cluster key is loaded"},
           {"bound", is_bound,
            is_bound ? "the gossip addresses are bound" : "no gossip address is bound"},
-          CheckJoined(s)};
+          CheckJoined(s, notes)};
+}
+
+std::vector<HealthCheck> CheckIssuerReadiness(const DaemonSnapshot& s, const Notes& notes) {
+  // An unresponsive node cannot report ISSUER_PENDING.
+  const bool may_wait = std::ranges::any_of(notes, [&](const HealthNote& note) {
+    return note.code == codes::kNodeUnresponsive ||
+           (note.code == codes::kIssuerPending && std::ranges::count(note.members, s.node) > 0);
+  });
+  std::vector<HealthCheck> checks = CheckReadiness(s, notes);
+  checks.push_back({"ca_key", !may_wait,
+                    may_wait ? "the node has not confirmed that it has the CA key"
+                             : "the node is not waiting for the CA key"});
+  return checks;
 }
 
 std::string_view OverallHealth(const std::vector<HealthNote>& notes) {

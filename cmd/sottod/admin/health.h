@@ -32,8 +32,13 @@ struct HealthCheck {
 // Whether the process does its work; if not, a restart may help.
 std::vector<HealthCheck> CheckLiveness(const DaemonSnapshot& snapshot);
 // Whether the node has a key, is bound, and has joined or is alone by choice. A database that is
-// away changes nothing.
-std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& snapshot);
+// away changes nothing. `notes` is the result of FindHealthNotes.
+std::vector<HealthCheck> CheckReadiness(const DaemonSnapshot& snapshot,
+                                        const std::vector<HealthNote>& notes);
+// Also checks that the node is not waiting for the CA key. /readyz omits this check, so that
+// `sotto issuer add` does not take a member out of service.
+std::vector<HealthCheck> CheckIssuerReadiness(const DaemonSnapshot& snapshot,
+                                              const std::vector<HealthNote>& notes);
 
 // Whether a member is listed: the dead and the left are for a while.
 bool IsShown(const DaemonSnapshot& snapshot, const MemberInfo& member);

@@ -36,27 +36,17 @@ HttpResponse AnswerChecks(const DaemonSnapshot& snapshot, const std::vector<Heal
   return {ok ? 200 : 503, "application/json", json::serialize(body) + "\n", ""};
 }
 
-// Separate from /readyz, so that `sotto issuer add` does not take a member out of service.
-std::vector<HealthCheck> CheckIssuerReadiness(const DaemonSnapshot& snapshot) {
-  // ISSUER_PENDING starts with the issuer's name. An unresponsive node cannot report it.
-  const bool may_wait = std::ranges::any_of(snapshot.lasting_notes, [&](const HealthNote& note) {
-    return note.code == codes::kNodeUnresponsive ||
-           (note.code == codes::kIssuerPending && note.text.starts_with(snapshot.node + " "));
-  });
-  std::vector<HealthCheck> checks = CheckReadiness(snapshot);
-  checks.push_back({"ca_key", !may_wait,
-                    may_wait ? "the node has not confirmed that it has the CA key"
-                             : "the node is not waiting for the CA key"});
-  return checks;
-}
-
 }  // namespace
 
 HttpResponse AnswerMonitor(std::string_view path, const DaemonSnapshot& snapshot,
                            size_t watch_clients) {
   if (path == kLive) return AnswerChecks(snapshot, CheckLiveness(snapshot));
-  if (path == kReady) return AnswerChecks(snapshot, CheckReadiness(snapshot));
-  if (path == kIssuerReady) return AnswerChecks(snapshot, CheckIssuerReadiness(snapshot));
+  if (path == kReady) {
+    return AnswerChecks(snapshot, CheckReadiness(snapshot, FindHealthNotes(snapshot)));
+  }
+  if (path == kIssuerReady) {
+    return AnswerChecks(snapshot, CheckIssuerReadiness(snapshot, FindHealthNotes(snapshot)));
+  }
   return {200, kMetricsContentType, MetricsText(snapshot, watch_clients), ""};
 }
 

@@ -5,6 +5,7 @@
 #include "cmd/sottod/renders.pb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
@@ -65,7 +66,7 @@ absl::Status RenderReports::CheckRoom(AppUser user) const {
     if (key.second.has_value() == user.has_value()) ++of_level;
   }
   if (of_level < kFilesMax && (!user || of_user < kFilesPerUserMax)) return absl::OkStatus();
-  return CodedError(
+  return AdvisedError(
       absl::StatusCode::kResourceExhausted, codes::kApiTooLarge,
       absl::StrCat("sottod monitors at most ", kFilesMax, " rendered files per socket and ",
                    kFilesPerUserMax, " per application user; stop another `sotto render`"));

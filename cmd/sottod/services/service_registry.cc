@@ -9,6 +9,7 @@
 #include "cmd/config/services/service_findings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 
@@ -37,13 +38,12 @@ absl::Status CheckNotConfigured(const LocalService& service) {
 
 absl::Status CheckInstanceOwner(const LocalService& service, AppUser user) {
   if (service.Admits(user)) return absl::OkStatus();
-  return CodedError(
+  return AdvisedError(
       absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
       absl::StrCat("the instance ", service.config.id, " belongs to ",
                    service.owner ? absl::StrCat("user ", *service.owner) : "the operator",
-                   ". An application can change only the instances that its user has added. An "
-                   "operator can free the id with `sotto services rm ",
-                   service.config.id, "`"));
+                   ". An application can change only the instances that its user has added. Choose "
+                   "another id"));
 }
 
 absl::Status ExplainUnsavedDrain(const std::string& subject, const absl::Status& saved) {
@@ -244,8 +244,9 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(service, user));
   if (draining) return Drain(id, user);
   if (const std::lock_guard lock(mutex_); user && is_host_drained_) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
-                      "this host is drained until an operator runs `sotto services undrain --all`");
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
+        "this host is drained until an operator runs `sotto services undrain --all`");
   }
   return Undrain(service);
 }

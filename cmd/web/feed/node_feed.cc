@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/api/client/told_events.h"
 #include "cmd/web/feed/reach_summary.h"
 #include "gossip/base/clock.h"
@@ -35,6 +36,17 @@ json::value ErrorJson(const absl::Status& status) {
 // A daemon's read-only socket refuses a route that it does not know as not permitted.
 bool IsUnknownRoute(const absl::Status& status) {
   return ErrorCode(status) == codes::kApiUnknownCall || ErrorCode(status) == codes::kNotPermitted;
+}
+
+// The page has no expiry rule, so it needs the field `expiry` even from an older daemon.
+void CompleteCertificates(json::value& response) {
+  json::array* const rows = response.as_object()["data"].if_array();
+  if (rows == nullptr) return;
+  for (json::value& row : *rows) {
+    if (!row.is_object()) continue;
+    const std::string expiry = api::ExpiryOf(api::FromJson<api::Certificate>(row));
+    row.get_object()["expiry"] = expiry;
+  }
 }
 
 }  // namespace
@@ -146,8 +158,9 @@ void NodeFeed::Fetch(Node* node, const Source& source) {
                        CodedError(absl::StatusCode::kUnimplemented, codes::kApiUnknownCall,
                                   "version 0.1 of sottod does not have this route"));
   }
-  const auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
+  auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
   if (answer.ok()) {
+    if (source.part == "certificates") CompleteCertificates(*answer);
     const json::value& data = api::DataOf(*answer);
     if (source.part == "status") StoreStatus(node, api::FromJson<api::Status>(data));
     StorePart(node, source.part, json::serialize(*answer));

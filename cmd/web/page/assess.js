@@ -15,6 +15,7 @@ const VERDICT_PARTS = {
   services: ["the services", "services", "sotto services"],
   leases: ["the locks", "locks", "sotto lock ls"],
   keys: ["the key status", "keys", "sotto keys status"],
+  certificates: ["the certificates", "keys", "sotto certs"],
   reach: ["the reachability test", "network", "sotto reach"],
 };
 const LOCK_FAILURES = {
@@ -23,7 +24,7 @@ const LOCK_FAILURES = {
 };
 const VOTER_LEVELS = {voting: "ok", waiting: "info", changing: "info", resetting: "warning"};
 const TOGETHER_MS = 30000;
-const CERTIFICATE_WARNING_S = 60 * 86400;
+const EXPIRY_LEVELS = {ok: "ok", soon: "warning", expired: "critical"};
 
 export const byLevel = (a, b) => RANKS[a.level] - RANKS[b.level];
 export const namesOf = (list) => list.map((one) => one.name);
@@ -74,20 +75,27 @@ export function services() {
   });
 }
 
-// The live member whose certificate expires first, with the seconds that remain.
-export function nextExpiry() {
-  let first = null;
-  for (const member of members().filter(isLiving)) {
-    const end = member.certificate_not_after;
-    if (end && (!first || end < first.end)) first = {name: member.name, end};
-  }
-  return first && {...first, ...expiry(first.end)};
+// Each certificate list by member name, because every member is looked up in it.
+const indexes = new WeakMap();
+
+// The level of a member's certificate that expires at `end`. The daemon decides it.
+export function expiryLevel(name, end) {
+  const rows = part("certificates");
+  if (!rows) return "ok";
+  if (!indexes.has(rows)) indexes.set(rows, new Map(rows.map((one) => [one.member, one])));
+  const certificate = indexes.get(rows).get(name);
+  // After a renewal, the certificate list can be older than the member list.
+  return (certificate?.not_after === end && EXPIRY_LEVELS[certificate.expiry]) || "ok";
 }
 
-export function expiry(end) {
-  const seconds = (Date.parse(end) - now()) / 1000;
-  if (seconds <= 0) return {level: "critical", text: "expired"};
-  return {level: seconds < CERTIFICATE_WARNING_S ? "warning" : "ok", text: duration(seconds)};
+// The most urgent certificate of a live member: the worst level, then the earliest expiry.
+export function nextExpiry() {
+  const [first] = members().filter((member) => isLiving(member) && member.certificate_not_after)
+    .map(({name, certificate_not_after: end}) => ({name, end, level: expiryLevel(name, end)}))
+    .sort((a, b) => byLevel(a, b) || Date.parse(a.end) - Date.parse(b.end));
+  if (!first) return null;
+  const seconds = Math.max(0, (Date.parse(first.end) - now()) / 1000);
+  return {...first, text: first.level === "critical" ? "expired" : duration(seconds)};
 }
 
 function failureHint(dead) {

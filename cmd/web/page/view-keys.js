@@ -121,7 +121,7 @@ function certificatesCard() {
       {title: "Renews from", class: "wide", sort: (row) => row.renewal,
         cell: (row) => date(row.renewal)},
       {title: "Expires", sort: (row) => row.not_after,
-        cell: (row) => expiryDate(row.not_after)}]}));
+        cell: (row) => expiryDate(row.member, row.not_after)}]}));
 }
 
 function historyCard() {

@@ -33,7 +33,7 @@ function securityCard(member) {
   const certificate = part("certificates")?.find((one) => one.member === member.name);
   const holder = part("keys")?.members.find((one) => one.name === member.name);
   return card({id: "certificate", title: "Certificate and key"}, facts([
-    ["Expires", expiryDate(member.certificate_not_after)],
+    ["Expires", expiryDate(member.name, member.certificate_not_after)],
     certificate && ["Issued by", certificate.issuer],
     certificate?.ca_key && ["Has the CA key", certificate.ca_key],
     ["SHA-256", mono(member.certificate_sha256)],

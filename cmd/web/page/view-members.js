@@ -1,6 +1,6 @@
 // The member list.
 
-import {expiry, inState} from "./assess.js";
+import {expiryLevel, inState} from "./assess.js";
 import {h} from "./dom.js";
 import {NONE, capitalize, date, duration, roundTrip} from "./format.js";
 import {hrefWith} from "./router.js";
@@ -13,9 +13,9 @@ const STATES = ["dead", "suspect", "alive", "left", "forgotten"];
 const tagTexts = (member) => Object.entries(member.tags).map((pair) => pair.join("="));
 export const liveRoundTrip = (member) => (isLiving(member) ? member.rtt_s : null);
 
-export function expiryDate(end) {
+export function expiryDate(name, end) {
   if (!end) return NONE;
-  const {level} = expiry(end);
+  const level = expiryLevel(name, end);
   return level === "ok" ? date(end) : badge(level, date(end));
 }
 
@@ -52,7 +52,7 @@ const COLUMNS = [
   {title: "Version", class: "wider", sort: (member) => member.version,
     cell: (member) => member.version ?? NONE},
   {title: "Certificate", class: "wider", sort: (member) => member.certificate_not_after,
-    cell: (member) => expiryDate(member.certificate_not_after)},
+    cell: (member) => expiryDate(member.name, member.certificate_not_after)},
 ];
 
 export function membersView({parameters: {q, state, tag}}) {

@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
@@ -83,6 +84,7 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
         unsent ? codes::kDialUnsent
                : (ec == asio::error::timed_out ? codes::kDialTimeout : codes::kDialFailed),
         absl::StrCat("cannot connect to ", AddressText(route.to), ": ", ec.message()));
+    last = WithDetail(last, ErrorDetail::kSystemError, ec.message());
   }
   if (refused && target.on_host) target.on_host(false);
   co_return last;
@@ -171,12 +173,14 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   // Who was offered our key seals with it by now, if it could take it; else the first frame tells.
   const bool offered = key && !they_hold && !parts_->keys.OfferKey(key->id(), preamble).empty();
   if (!offered && (!we_hold || !they_hold)) {
-    return CodedError(absl::StatusCode::kUnauthenticated, codes::kKeyMismatch,
-                      absl::StrCat(peer_.name, " encrypts with cluster key ",
-                                   preamble.sealing_key ? ToString(*preamble.sealing_key) : "none",
-                                   " and this node with ", key ? ToString(key->id()) : "none", "; ",
-                                   we_hold ? "the peer does not have this node's key"
-                                           : "this node does not have the peer's key"));
+    const std::string peer_key = preamble.sealing_key ? ToString(*preamble.sealing_key) : "none";
+    const absl::Status mismatch =
+        CodedError(absl::StatusCode::kUnauthenticated, codes::kKeyMismatch,
+                   absl::StrCat(peer_.name, " encrypts with cluster key ", peer_key,
+                                " and this node with ", key ? ToString(key->id()) : "none", "; ",
+                                we_hold ? "the peer does not have this node's key"
+                                        : "this node does not have the peer's key"));
+    return WithDetail(mismatch, ErrorDetail::kPeerKey, peer_key);
   }
   absl::StatusOr<std::unique_ptr<StreamSealer>> sealer = StreamSealer::Create(
       key, identity_->boot_id(), peer_.boot_id, parts_->cipher.NextStreamSequence());

@@ -161,5 +161,17 @@ TEST_F(Check, JsonOutputReportsTheSameState) {
   EXPECT_EQ(json::parse(wrong.out).at("data").at("state"), "UNKNOWN");
 }
 
+TEST_F(Check, ACertificateLimitReplacesOnlyTheFindingAboutThisNode) {
+  for (const bool is_own : {true, false}) {
+    Serve([is_own](json::object& data) {
+      json::object note = Note("yellow", "CERT_EXPIRES_SOON", "any wording");
+      if (is_own) note["members"].emplace_array().push_back(data["node"]);
+      data["notes"].emplace_array().push_back(note);
+      data["ready"] = true;
+    });
+    EXPECT_EQ(Ask({"check", "--cert-within", "1d"}).exit, is_own ? 0 : 1);
+  }
+}
+
 }  // namespace
 }  // namespace sotto::testing

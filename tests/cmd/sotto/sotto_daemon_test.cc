@@ -623,5 +623,16 @@ TEST(Output, AnAnswerThatCannotBeWrittenIsAnError) {
   EXPECT_TRUE(Has(err.str(), "error OUTPUT_FAILED")) << err.str();
 }
 
+TEST(Advice, TheGeneralTextIsOmittedIfTheMessageHasItsOwn) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/status",
+                R"({"code":"NOT_PERMITTED","detail":"choose another id","detail_has_fix":true})",
+                403);
+  const RunResult result = RunSotto({"--target", dir.File("s"), "status"});
+  EXPECT_TRUE(Has(result.err, "NOT_PERMITTED: choose another id")) << result.err;
+  EXPECT_FALSE(Has(result.err, "root")) << result.err;
+}
+
 }  // namespace
 }  // namespace sotto::testing

@@ -381,5 +381,18 @@ TEST_F(DoctorTest, ADashboardNeedsANode) {
   EXPECT_EQ(result.out, "");
 }
 
+TEST(Doctor, ShowsTheCertificateThatTheDaemonWarnsAbout) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/certs/members",
+                R"({"schema":"sotto.member_certs/1","data":[)"
+                R"({"member":"fresh","valid_s":86400,"expiry":"ok"},)"
+                R"({"member":"overdue","valid_s":4000000,"expiry":"soon"}]})");
+  const RunResult result = RunSotto({"--target", dir.File("s"), "--config", dir.File("none.toml"),
+                                     "doctor", "--only", "certificates"});
+  EXPECT_TRUE(Has(result.out, "the certificate of overdue expires in")) << result.out;
+  EXPECT_TRUE(Has(result.out, "1 warning")) << result.out;
+}
+
 }  // namespace
 }  // namespace sotto::testing

@@ -13,6 +13,7 @@
 #include "cmd/sottod/admin/api_keys_json.h"
 #include "cmd/sottod/admin/health.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "tests/cmd/api/api_schema.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/support/status_matchers.h"
@@ -362,8 +363,8 @@ DaemonSnapshot WithSilentContacts(bool is_alone) {
         {.address = "gw-1:7950", .configured = true, .is_self = true},
         {.address = "10.9.0.2:7950",
          .configured = true,
-         .failure =
-             DialFailure("DIAL_FAILED", "cannot connect to 10.9.0.2:7950: Connection refused")},
+         .failure = WithDetail(DialFailure("DIAL_FAILED", "any wording"), ErrorDetail::kSystemError,
+                               "Connection refused")},
         {.address = "gw-9:7950",
          .configured = true,
          .failure = DialFailure("CONTACT_NOT_RESOLVED", "cannot resolve contact gw-9:7950: no")},
@@ -391,7 +392,7 @@ TEST(HealthContacts, AreNoFaultOnceOneAnsweredNorAtTheStartNorWithoutAny) {
   const auto is_awaited = [](const DaemonSnapshot& s) {
     const std::vector<HealthNote> notes = FindHealthNotes(s);
     return notes.size() == 1 && notes[0].code == "CONTACTS_UNREACHED" &&
-           notes[0].level == NoteLevel::kNote && !CheckReadiness(s).back().ok;
+           notes[0].level == NoteLevel::kNote && !CheckReadiness(s, notes).back().ok;
   };
   DaemonSnapshot young = WithSilentContacts(true);
   young.up_s = 5;
@@ -530,6 +531,31 @@ TEST(ReachFindings, AnEarlierSuccessDoesNotProveAOneWayBlock) {
       findings[0].text.ends_with("b -> a worked in a recent probe, but may have failed since"))
       << findings[0].text;
   EXPECT_TRUE(findings[0].fix.starts_with("on b: sotto ping a.")) << findings[0].fix;
+}
+
+TEST(Readiness, OnlyTheNodesOwnMissingCaKeyCounts) {
+  DaemonSnapshot s = MakeSnapshot();
+  s.lasting_notes = {{"ISSUER_PENDING", NoteLevel::kYellow, s.node + " sends it", {"other"}}};
+  EXPECT_THAT(StatusJson(s), HasSubstr(R"("ready":true)"));
+  s.lasting_notes = {{"ISSUER_PENDING", NoteLevel::kYellow, "any wording", {s.node}}};
+  EXPECT_THAT(StatusJson(s), HasSubstr(R"("ready":false,"not_ready_reason":"the node has not)"));
+}
+
+TEST(Expiry, TheFindingAndTheCertificateListAgree) {
+  DaemonSnapshot s = MakeSnapshot();
+  CertificateEndsIn(s, 7 * 86'400);
+  EXPECT_THAT(FindHealthNotes(s).at(0).members, ElementsAre(s.node));
+  EXPECT_THAT(CertsJson(s), HasSubstr(R"("expiry":"soon")"));
+  s.certificates[0].issued_unix_s = s.unix_ms / 1000;
+  EXPECT_THAT(FindHealthNotes(s), testing::IsEmpty());
+  EXPECT_THAT(CertsJson(s), testing::Not(HasSubstr(R"("expiry":"soon")")));
+}
+
+TEST(Advice, AMessageWithItsOwnAdviceGetsNoGeneralFix) {
+  const absl::Status error =
+      AdvisedError(absl::StatusCode::kPermissionDenied, "NOT_PERMITTED", "choose another id");
+  EXPECT_THAT(ProblemJson(403, WithContext(error, "web")),
+              HasSubstr(R"("fix":null,"detail_has_fix":true)"));
 }
 
 }  // namespace

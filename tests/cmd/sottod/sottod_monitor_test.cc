@@ -251,8 +251,7 @@ TEST_F(MonitorTest, ALockedOutNodeIsNotReady) {
 TEST(Health, AMinorityIsLockedOutUnlessThePeerUsesAFormerKey) {
   const KeyId peers_key = ParseKeyId("1234-5678").value();
   DaemonSnapshot snapshot = MakeSnapshot();
-  snapshot.refusals = {{snapshot.unix_ms, "KEY_MISMATCH", "gw-2",
-                        "gw-2 encrypts with cluster key " + ToString(peers_key)}};
+  snapshot.refusals = {{snapshot.unix_ms, "KEY_MISMATCH", "gw-2", "any wording", peers_key}};
   const auto view = std::make_shared<NodeView>(*snapshot.view);
   view->standing.minority = true;
   snapshot.view = view;

@@ -141,7 +141,9 @@ TEST_F(NodeTest, ACertificateWithoutTheKeyIsRefusedByName) {
   auto b = Start(std::move(options));
   EXPECT_TRUE(Eventually([&] {
     for (const Refusal& refusal : a->Refusals()) {
-      if (refusal.code == "KEY_MISMATCH" && refusal.peer == "b") return true;
+      if (refusal.code == "KEY_MISMATCH" && refusal.peer == "b") {
+        return refusal.peer_key == b->View()->sealing_key;
+      }
     }
     return false;
   }));

@@ -52,12 +52,14 @@ json::object CertificateJson(const Found& found) {
   const bool is_node = identity.ok() && identity->role == CertificateRole::kNode;
   const int64_t now = NowUnixMs() / 1000;
   const int64_t valid_s = certificate.not_after_unix_s() - now;
-  const char* state =
-      found.revoked_unix_s                    ? "revoked"
-      : valid_s <= 0                          ? "expired"
-      : certificate.not_before_unix_s() > now ? "not yet valid"
-      : EndsSoon(certificate.not_before_unix_s(), certificate.not_after_unix_s(), now) ? "ends soon"
-                                                                                       : "valid";
+  const Expiry expiry = JudgeExpiry(
+      {.not_after_unix_s = certificate.not_after_unix_s(), .issued_unix_s = IssuedAt(certificate)},
+      now);
+  const char* state = found.revoked_unix_s                    ? "revoked"
+                      : expiry == Expiry::kExpired            ? "expired"
+                      : certificate.not_before_unix_s() > now ? "not yet valid"
+                      : expiry == Expiry::kSoon               ? "ends soon"
+                                                              : "valid";
   const bool is_ca = !identity.ok() && certificate.IsAuthority();
   const json::value revoked_at =
       found.revoked_unix_s ? json::value(FormatUtc(*found.revoked_unix_s * 1000)) : nullptr;
@@ -75,7 +77,8 @@ json::object CertificateJson(const Found& found) {
           {"not_after", FormatUtc(certificate.not_after_unix_s() * 1000)},
           {"valid_s", valid_s},
           {"revoked_at", revoked_at},
-          {"sha256", HexOf(certificate.sha256())}};
+          {"sha256", HexOf(certificate.sha256())},
+          {"expiry", ToString(expiry)}};
 }
 
 // Every certificate of a file, the first that of the node.

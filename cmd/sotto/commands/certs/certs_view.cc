@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string>
 
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/output/text.h"
-#include "crypto/pki/validity.h"
 
 namespace sotto::cli {
 namespace {
@@ -31,10 +31,9 @@ std::string ValidRaw(const api::Certificate& row, std::optional<int64_t> revoked
 }
 
 std::string ValidColor(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
-  if (row.valid_s <= 0 || revoked_unix_s) return "red";
-  const int64_t begin = ParseUtc(row.not_before).value_or(0) / 1000;
-  const int64_t end = ParseUtc(row.not_after).value_or(0) / 1000;
-  return EndsSoon(begin, end, end - row.valid_s) ? "yellow" : "";
+  const std::string expiry = api::ExpiryOf(row);
+  if (expiry == "expired" || revoked_unix_s) return "red";
+  return expiry == "soon" ? "yellow" : "";
 }
 
 template <typename Row>

@@ -17,6 +17,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
@@ -206,8 +207,7 @@ void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* r
     const std::string& code = note.code;
     const std::string& text = note.text;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
-                            code == codes::kCertExpiresSoon &&
-                            text.starts_with("the node's certificate ");
+                            code == codes::kCertExpiresSoon && api::IsAboutSelf(status, note);
     if (is_decided) continue;
     const State state = level == "red" ? kCritical : level == "yellow" ? kWarning : kOk;
     report->Add(state, absl::StrCat(code, ": ", text));

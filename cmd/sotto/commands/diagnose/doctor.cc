@@ -18,10 +18,12 @@
 #include <random>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/segment_probe.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -42,7 +44,6 @@ namespace json = boost::json;
 constexpr int kWholeFrameBytes = 1'232 + 8 + 40;
 constexpr std::string_view kNames =
     "config, sottod, ports, mtu, key, certificates, database, clock";
-constexpr double kCertificateSoonS = 14 * 86'400.0;
 // How many members the ports check pings, and how many it may ask to ping this node.
 constexpr size_t kTcpPingsMax = 16;
 constexpr size_t kReversePingsMax = 3;
@@ -58,6 +59,7 @@ enum class Level { kOk, kWarning, kFailure, kSkipped };
 struct Finding {
   Level level = Level::kOk;
   std::string text, fix;
+  std::string error_code;  // set if the check's request failed
 };
 
 struct TcpPath {
@@ -86,7 +88,7 @@ const char* WordOf(Level level) {
 
 Finding FailureOf(const absl::Status& status) {
   const Complaint complaint = ComplaintOf(status);
-  Finding finding{Level::kFailure, complaint.code + ": " + complaint.message, {}};
+  Finding finding{Level::kFailure, complaint.code + ": " + complaint.message, {}, complaint.code};
   for (const auto& [label, text] : complaint.lines) {
     if (label == "do") finding.fix = text;
   }
@@ -149,8 +151,10 @@ class Doctor {
     for (const api::Note& note : data.notes) {
       const std::string& level = note.level;
       if (level == "note") continue;
-      return {level == "red" ? Level::kFailure : Level::kWarning, note.code + ": " + note.text,
-              "sotto explain " + note.code};
+      return {
+          level == "red" ? Level::kFailure : Level::kWarning,
+          note.code + ": " + note.text + (dead.empty() ? "" : " (dead: " + JoinWords(dead) + ")"),
+          "sotto explain " + note.code};
     }
     return finding;
   }
@@ -360,20 +364,25 @@ class Doctor {
   Finding LookAtCertificates() {
     const auto certificates = client_.Call(api::kGetMemberCerts);
     if (!certificates.ok()) return FailureOf(certificates.status());
-    double least = 1e18;
-    std::string whose;
-    for (const api::MemberCertificate& one : certificates->data) {
-      const auto left = static_cast<double>(one.valid_s);
-      if (left >= least) continue;
-      least = left;
-      whose = one.member;
+    const auto level_of = [](const api::Certificate& one) {
+      const std::string expiry = api::ExpiryOf(one);
+      return expiry == "ok" ? Level::kOk : expiry == "soon" ? Level::kWarning : Level::kFailure;
+    };
+    // A fresh short-lived certificate must not hide one that is overdue but expires later.
+    const auto worst = std::ranges::max_element(certificates->data, {}, [&](const auto& one) {
+      return std::tuple(level_of(one), -one.valid_s);
+    });
+    if (worst == certificates->data.end()) {
+      return {Level::kSkipped, "no member certificate is known", {}};
     }
-    if (whose.empty()) return {Level::kSkipped, "no member certificate is known", {}};
-    const std::string text = least > 0 ? "the next certificate to expire is that of " + whose +
-                                             ", in " + HumanDuration(least)
-                                       : "the certificate of " + whose + " has expired";
-    if (least > kCertificateSoonS) return {Level::kOk, text, {}};
-    return {least > 0 ? Level::kWarning : Level::kFailure, text, "sotto certs"};
+    const Level level = level_of(*worst);
+    const std::string left = HumanDuration(static_cast<double>(worst->valid_s));
+    if (level == Level::kOk) {
+      return {
+          level, "the next certificate to expire is that of " + worst->member + ", in " + left, {}};
+    }
+    const std::string state = level == Level::kWarning ? " expires in " + left : " has expired";
+    return {level, "the certificate of " + worst->member + state, "sotto certs"};
   }
 
   Finding LookAtDatabase() {
@@ -410,15 +419,15 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   const bool needs_daemon = check.name != std::string_view("clock");
   if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
   Finding finding = check.look();
-  if (finding.text.starts_with("NOT_PERMITTED:")) {
+  const std::string& code = finding.error_code;
+  if (code == codes::kNotPermitted) {
     return {Level::kSkipped, "needs access to the admin socket", "Run the command with sudo."};
   }
-  for (const char* code : {"DAEMON_FORBIDDEN:", "DAEMON_UNREACHABLE:"}) {
-    *is_daemon_lost = *is_daemon_lost || finding.text.starts_with(code);
-  }
   // The status needs no other member and no database, so its timeout means that sottod hangs.
-  *is_daemon_lost = *is_daemon_lost || (check.name == std::string_view("sottod") &&
-                                        finding.text.starts_with("DAEMON_TIMEOUT:"));
+  const bool hangs = check.name == std::string_view("sottod") && code == codes::kDaemonTimeout;
+  if (hangs || code == codes::kDaemonForbidden || code == codes::kDaemonUnreachable) {
+    *is_daemon_lost = true;
+  }
   return finding;
 }
 

@@ -10,6 +10,7 @@
 
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
@@ -103,27 +104,10 @@ std::vector<std::string> FaultsOf(const api::Status& data) {
   return faults;
 }
 
-// As /readyz says under "joined": a node that has just started has no fault, and is not there yet.
-bool HasJoined(const api::Status& data) {
-  const api::Standing& standing = data.standing;
-  if (!standing.announced) return false;
-  if (standing.leaving || standing.left || standing.name_conflict) return false;
-  const auto& notes = data.notes;
-  return std::none_of(notes.begin(), notes.end(),
-                      [](const api::Note& note) { return note.code == codes::kContactsUnreached; });
-}
-
-// As /readyz/issuer: trouble with other members does not count.
-bool IsReadyToServe(const api::Status& data) {
-  const bool is_blocked = std::ranges::any_of(data.notes, [&](const api::Note& note) {
-    return note.code == codes::kLockedOut || note.code == codes::kEvicted ||
-           note.code == codes::kNodeUnresponsive ||
-           (note.code == codes::kIssuerPending && note.text.starts_with(data.node + " "));
-  });
-  const api::Standing& standing = data.standing;
-  const bool is_among_others = standing.announced && !standing.leaving && !standing.left &&
-                               !standing.name_conflict && data.members.alive > 1;
-  return !is_blocked && (is_among_others || HasJoined(data));
+// CONTACTS_UNREACHED is only a note in a node's first seconds, so HEALTHY proves nothing yet.
+bool IsSeekingContacts(const api::Status& data) {
+  return std::ranges::any_of(
+      data.notes, [](const api::Note& note) { return note.code == codes::kContactsUnreached; });
 }
 
 // `keys`: the daemon's word on the keys, where it was asked.
@@ -147,8 +131,9 @@ Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFl
   if (flags.key_agreed && !KeyAgreed(data, keys)) {
     standing.missing.push_back("every live member to use the active key");
   }
-  if (flags.ready && !IsReadyToServe(data)) {
+  if (flags.ready && !api::IsReady(data)) {
     standing.missing.push_back("this node to be ready");
+    if (!data.not_ready_reason.empty()) standing.text += ", " + data.not_ready_reason;
     standing.faults = FaultsOf(data);
   }
   if (flags.healthy) {
@@ -157,7 +142,7 @@ Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFl
     standing.faults = FaultsOf(data);
     if (health != "healthy") {
       standing.missing.push_back("this node to be HEALTHY");
-    } else if (!HasJoined(data)) {
+    } else if (!api::IsReady(data) || IsSeekingContacts(data)) {
       standing.missing.push_back("this node to join another member");
     }
   }

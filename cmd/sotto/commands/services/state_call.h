@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/context.h"
 #include "gossip/base/coded_error.h"
 
@@ -16,10 +17,8 @@ namespace sotto::cli {
 
 // Turns the refusal of an unknown route or option into DAEMON_TOO_OLD. Other errors stay unchanged.
 inline absl::Status ExplainOldDaemon(const absl::Status& status) {
-  const std::string message(status.message());
-  if (ErrorCode(status) == codes::kApiBadRequest &&
-      (message.starts_with("unknown JSON field") ||
-       message.starts_with("unknown query parameter"))) {
+  if (api::IsUnknownOption(status)) {
+    const std::string message(status.message());
     return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                       "the running sottod is an older release without this option: " + message);
   }

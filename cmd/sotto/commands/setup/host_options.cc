@@ -147,7 +147,7 @@ absl::Status CheckBind(const FirstConfig& first, bool no_start) {
   for (const ConfigFinding& finding : loaded.findings) {
     if (finding.level != FindingLevel::kError) continue;
     const bool is_advertise =
-        finding.where == "gossip.advertise" || finding.message.starts_with("gossip.advertise");
+        finding.where == "gossip.advertise" || finding.setting == "gossip.advertise";
     const std::string flag = is_advertise ? "--advertise" : "--bind";
     return WithLine(
         CodedError(absl::StatusCode::kUnavailable, finding.code, flag + ": " + finding.message),

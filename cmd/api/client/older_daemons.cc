@@ -1,0 +1,57 @@
+#include "cmd/api/client/older_daemons.h"
+
+#include <algorithm>
+
+#include "absl/strings/match.h"
+#include "absl/time/time.h"
+#include "crypto/pki/validity.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::api {
+namespace {
+
+// 0 if the text is not a time.
+int64_t UnixSecondsOf(const std::string& utc) {
+  absl::Time time;
+  return absl::ParseTime(absl::RFC3339_full, utc, &time, nullptr) ? absl::ToUnixSeconds(time) : 0;
+}
+
+}  // namespace
+
+bool IsReady(const Status& status) {
+  if (status.ready.has_value()) return *status.ready;
+  const Standing& standing = status.standing;
+  if (!standing.announced || standing.leaving || standing.left || standing.name_conflict) {
+    return false;
+  }
+  return std::ranges::none_of(status.notes, [&](const Note& note) {
+    return note.code == codes::kLockedOut || note.code == codes::kEvicted ||
+           note.code == codes::kNodeUnresponsive ||
+           (note.code == codes::kIssuerPending && IsAboutSelf(status, note)) ||
+           (note.code == codes::kContactsUnreached && status.members.alive <= 1);
+  });
+}
+
+bool IsAboutSelf(const Status& status, const Note& note) {
+  // `ready` and `members` were added in the same release.
+  if (status.ready.has_value()) return std::ranges::count(note.members, status.node) > 0;
+  return note.text.starts_with(note.code == codes::kCertExpiresSoon ? "the node's certificate "
+                                                                    : status.node + " ");
+}
+
+std::string ExpiryOf(const Certificate& certificate) {
+  if (!certificate.expiry.empty()) return certificate.expiry;
+  const ValidityItem item{
+      .kind = certificate.use == "crl" ? ValidityKind::kList : ValidityKind::kNode,
+      .not_before_unix_s = UnixSecondsOf(certificate.not_before),
+      .not_after_unix_s = UnixSecondsOf(certificate.not_after)};
+  return std::string(ToString(JudgeExpiry(item, item.not_after_unix_s - certificate.valid_s)));
+}
+
+bool IsUnknownOption(const absl::Status& error) {
+  return ErrorCode(error) == codes::kApiBadRequest &&
+         (absl::StartsWith(error.message(), "unknown JSON field") ||
+          absl::StartsWith(error.message(), "unknown query parameter"));
+}
+
+}  // namespace sotto::api

@@ -1,0 +1,28 @@
+// Reads what sottod has decided, with fallbacks for releases up to 0.3.0, which send less. Only
+// these fallbacks may decide by the words of a message: a released daemon's wording cannot change.
+//
+// Threads: pure functions. They cannot fail.
+#ifndef SOTTO_CMD_API_CLIENT_OLDER_DAEMONS_H_
+#define SOTTO_CMD_API_CLIENT_OLDER_DAEMONS_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/api/responses.h"
+
+namespace sotto::api {
+
+bool IsReady(const Status& status);
+
+// Whether `note`, which is one of `status.notes`, names the node that sent the status.
+bool IsAboutSelf(const Status& status, const Note& note);
+
+// "ok", "soon" or "expired".
+std::string ExpiryOf(const Certificate& certificate);
+
+// Whether the daemon refused a request because it does not know a field or a query parameter.
+bool IsUnknownOption(const absl::Status& error);
+
+}  // namespace sotto::api
+
+#endif  // SOTTO_CMD_API_CLIENT_OLDER_DAEMONS_H_
