@@ -93,15 +93,20 @@ groups:
           summary: "Nodes in cluster {{ or $labels.exported_cluster $labels.cluster }} encrypt with {{ $value }} different keys"
           description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
 
+      # These two escalate the node's own warning. A healthy node with short lifetimes stays silent.
       - alert: SottoCertificateEnds
-        expr: sotto_cert_expiry_timestamp_seconds{cert!="crl"} - time() < 5 * 86400
+        expr: >-
+          sotto_cert_expiry_timestamp_seconds{cert!="crl"} - time() < 5 * 86400
+          unless on (job, instance) sum by (job, instance) (sotto_health_findings{level=~"yellow|red"}) == 0
         labels: {severity: critical}
         annotations:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Run `sotto certs ls` on that host to find the certificate. docs/certificates.md explains how to renew it without a restart."
 
       - alert: SottoRevocationListEnds
-        expr: sotto_cert_expiry_timestamp_seconds{cert="crl"} - time() < 86400
+        expr: >-
+          sotto_cert_expiry_timestamp_seconds{cert="crl"} - time() < 86400
+          unless on (job, instance) sum by (job, instance) (sotto_health_findings{level=~"yellow|red"}) == 0
         labels: {severity: warning}
         annotations:
           summary: "A certificate revocation list on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

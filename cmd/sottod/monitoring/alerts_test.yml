@@ -264,3 +264,13 @@ tests:
               summary: "a knows no instance of web any more"
               description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."
       - {eval_time: 125m, alertname: SottoServiceGone, exp_alerts: []}
+
+  - name: a fresh short-lived certificate or revocation list is silent
+    interval: 1m
+    input_series:
+      - {series: 'sotto_health_findings{job="sotto", instance="a", level="yellow"}', values: "0x10"}
+      - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="node"}', values: "86400x10"}
+      - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="crl"}', values: "86400x10"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
+      - {eval_time: 5m, alertname: SottoRevocationListEnds, exp_alerts: []}
