@@ -40,6 +40,22 @@ class Lines(unittest.TestCase):
         self.assertEqual(len(messages("gossip/a.cc", "// TO" + "DO: later\n")), 1)
 
 
+class MessageSearches(unittest.TestCase):
+    def test_only_the_fallbacks_and_tests_may_search_a_message(self):
+        for suffix, code in [("cc", 'note.text.starts_with(node + " ");'),
+                             ("cc", 'absl::StrContains(\n    read.status().message(), id);'),
+                             ("cc", 'if (error.message() == "busy") return;'),
+                             ("js", 'error.message.includes("busy");'),
+                             ("py", 'retry = "busy" in error.detail')]:
+            self.assertIn("searches a message", messages(f"cmd/a.{suffix}", code + "\n")[0])
+            self.assertEqual(messages(f"tests/a.{suffix}", code + "\n"), [])
+            self.assertEqual(messages("cmd/api/client/older_daemons.cc", code + "\n"), [])
+
+    def test_codes_and_line_breaks_may_be_searched(self):
+        for code in ['note.code.starts_with("KEY_");', "error.message.find('\\n');"]:
+            self.assertEqual(messages("cmd/a.cc", code + "\n"), [])
+
+
 class Functions(unittest.TestCase):
     def spans(self, code):
         return list(tidy_rules.functions_of(tidy_rules.strip_code(code)))

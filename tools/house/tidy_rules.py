@@ -5,7 +5,7 @@
 import os
 import re
 
-from house import doc_links
+from house import doc_links, message_searches
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -261,6 +261,7 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
         findings += _header(path, text)
     if path.endswith((".h", ".cc")):
         findings += _sources(path, text)
+    findings += message_searches.check(path, text)
     if path in core:
         findings += check_core(path, text)
     if not path.endswith("_test.py"):  # these name made-up pages
