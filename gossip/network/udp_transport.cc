@@ -213,6 +213,8 @@ UdpTransport::Socket* UdpTransport::SocketFor(const Endpoint& to) const {
   return fallback;
 }
 
+udp::socket& UdpTransport::udp_socket(size_t index) { return sockets_[index]->socket; }
+
 bool UdpTransport::CanReach(const Endpoint& to) const { return SocketFor(to) != nullptr; }
 
 bool UdpTransport::Send(const Endpoint& to, std::span<const uint8_t> datagram) {

@@ -58,6 +58,8 @@ class UdpTransport {
   bool CanReach(const Endpoint& to) const;
 
   const std::vector<Endpoint>& bound() const { return bound_; }
+  // The socket of bound()[index], for an owner that reads it instead of calling Start.
+  boost::asio::ip::udp::socket& udp_socket(size_t index);
   std::vector<boost::asio::ip::tcp::acceptor>& acceptors() { return acceptors_; }
   // The local address that streams to `to` leave from: the bound one, so that a firewall's and an
   // operator's view agree with the members table; any, where none is bound that could reach it.

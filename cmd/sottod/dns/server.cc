@@ -9,11 +9,12 @@
 #include <boost/asio/write.hpp>
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "cmd/sottod/dns/udp_queries.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/udp_transport.h"
@@ -93,15 +94,13 @@ class AsioServer final : public Server {
 
   absl::Status Bind(const Endpoint& endpoint) {
     SOTTO_ASSIGN_OR_RETURN(sockets_, UdpTransport::Open(io_.get_executor(), {endpoint}));
+    ReportDestinations(sockets_->udp_socket(0).native_handle(), IsV4(endpoint));
     return absl::OkStatus();
   }
 
   void Start(Responder responder) override {
     responder_.emplace(std::move(responder));
-    sockets_->Start([this](const Endpoint& from, std::span<const uint8_t> query) {
-      const std::vector<uint8_t> reply = responder_->Answer(query, Transport::kUdp);
-      if (!reply.empty()) sockets_->Send(from, reply);
-    });
+    AwaitDatagrams();
     AwaitClient();
     thread_ = std::thread([this] {
       NameThread("sotto-dns");
@@ -112,6 +111,14 @@ class AsioServer final : public Server {
   Endpoint bound() const override { return sockets_->bound().front(); }
 
  private:
+  void AwaitDatagrams() {
+    sockets_->udp_socket(0).async_wait(asio::socket_base::wait_read, [this](error_code error) {
+      if (error == asio::error::operation_aborted) return;
+      AnswerUdpQueries(sockets_->udp_socket(0).native_handle(), *responder_);
+      AwaitDatagrams();
+    });
+  }
+
   void AwaitClient() {
     sockets_->acceptors().front().async_wait(tcp::acceptor::wait_read, [this](error_code error) {
       if (error != asio::error::operation_aborted) Accept();
