@@ -204,6 +204,10 @@ std::unique_ptr<Node::Subscription> Node::WatchState(StateWatcher watcher) {
   return subscription;
 }
 
+void Node::SetStale(StaleSet stale) {
+  impl_->Run([&](NodeParts& parts) { parts.state.SetStale(std::move(stale)); });
+}
+
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
   return impl_->state_writer().Update(update);
 }

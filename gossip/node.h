@@ -153,6 +153,9 @@ struct NodeOptions {
   // For Agent: whether `on_agent_query` must answer this query as disk work. It is called under the
   // node's lock, so it must neither block nor call the node. Null: never.
   std::function<bool(const ReceivedQuery&)> agent_query_uses_disk;
+  // The node knew no other member when it stopped. As on a first boot, State() then does not wait
+  // for members to reconnect.
+  bool was_only_member = false;
 };
 
 // What the node has counted since it started.
@@ -301,6 +304,8 @@ class Node {
   // Runs `watcher` as a callback until the handle is destroyed; see Watch for the handle.
   // WatchPrefix and WatchService (state_watch.h) make watchers.
   std::unique_ptr<Subscription> WatchState(StateWatcher watcher);
+  // For Agent, which probes the instances of lost members. It affects only this node's State().
+  void SetStale(StaleSet stale);
   // Changes this member's document atomically, and returns its version. The other members get
   // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.

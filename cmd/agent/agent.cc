@@ -47,6 +47,7 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options, const 
   if (options.on_query) consumers.on_query = std::bind_front(options.on_query, self);
   AgentParts& parts = *agent->parts_;
   parts.config = static_cast<const AgentConfig&>(options);
+  parts.never_stale = std::move(options.never_stale);
   parts.log = SerializedLog(std::move(options.log));
   SOTTO_RETURN_IF_ERROR(parts.Start(host, options.configure_node, std::move(consumers)));
   return agent;

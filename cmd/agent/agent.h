@@ -68,6 +68,10 @@ struct AgentOptions : AgentConfig {
   // boot number, `on_guest`, `on_agent_query` and
   // `on_lease_datagram`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node;
+
+  // If gossip loses much of a service, its instances stay served while their ports accept
+  // connections (ServiceInstance::stale). This turns that off for the named services, or "*".
+  std::vector<std::string> never_stale;
 };
 
 class Agent {

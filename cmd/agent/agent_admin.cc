@@ -263,16 +263,6 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
 
 std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }
 
-bool AgentAdmin::HasUnheardHosts() const {
-  return !parts_.roster().Awaited().empty() || !parts_.roster().DeadBeforeStart().empty();
-}
-
-bool AgentAdmin::IsRemoved(const std::string& name) const {
-  const auto verdict = parts_.roster().VerdictOn(name);
-  return IsRevoked(parts_.roster().FateOf(name)) ||
-         (verdict && verdict->kind >= Roster::Verdict::kLeft);
-}
-
 std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Revoked(); }
 
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {

@@ -55,10 +55,6 @@ class AgentAdmin final : public ClusterAdmin {
   void AddNodeFindings(AgentStatus* status) const;
   // Do not call this from an event callback.
   std::vector<std::string> Flapping() const;
-  // Whether a known host has not been heard since this node started.
-  bool HasUnheardHosts() const;
-  // Whether the host is evicted or forgotten, or has left.
-  bool IsRemoved(const std::string& name) const;
   // Sorted. A name that a later host has taken is left out.
   std::vector<std::string> EvictedHosts() const;
 

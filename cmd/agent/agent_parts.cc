@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
@@ -107,6 +108,12 @@ void MakeJoinServer(AgentParts& parts) {
   parts.join_server = std::make_shared<JoinServer>(parts.admissions.get(), parts.log);
 }
 
+bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
+  const Roster& roster = parts.roster();
+  return contacts.join == parts.config.gossip.join && contacts.hints.empty() &&
+         roster.damage().ok() && roster.Down().empty() && roster.Gone().empty();
+}
+
 // The node binds its sockets, but does nothing until its loop is released.
 absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
                         AgentParts& parts) {
@@ -114,6 +121,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   NodeOptions options;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
+  options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
   options.expected_members = parts.roster().Awaited();
@@ -220,6 +228,12 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   parts.runner.Add(parts.hosts.get(), KnownHosts::kPause);
   parts.runner.Add(&parts.hosts->first_peer_writer());
   parts.runner.Add(parts.reaper.get());
+  parts.stale = std::make_unique<StaleProber>(
+      node, &parts.roster(),
+      StaleProber::Options{config.node.state_dir, parts.never_stale,
+                           config.gossip.protocol.show_dead,
+                           [&parts] { return parts.eviction_guard->is_evicted(); }});
+  parts.runner.Add(parts.stale.get(), StaleProber::kPause);
   parts.runner.Add(&parts.document->loss_check());
   for (RecoverableFile& file : parts.checked_files) parts.runner.Add(&file);
 }
@@ -261,6 +275,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
     if (hosts->NoteFirstPeer(*view)) runner.Wake(&hosts->first_peer_writer());
     eviction_guard->OnView(*view);
+    runner.Wake(stale.get());
     runner.Wake(hosts.get());
   };
   consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
@@ -282,6 +297,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
     return answer;
   });
   protocol_loop->Release();
+  runner.Wake(stale.get());
   leases->Begin();
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
@@ -310,6 +326,7 @@ AgentParts::~AgentParts() {
   env->Stop();
   queries->Clear();
   runner.Stop();
+  stale->Stop();
   disk_queue.Step();
   hosts->Store();
   eviction_guard->Update();

@@ -11,6 +11,7 @@
 #include <list>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -43,6 +44,7 @@
 namespace sotto {
 
 class PausedLoop;
+class StaleProber;
 class Ticker;
 
 struct AgentParts {
@@ -60,6 +62,7 @@ struct AgentParts {
   AgentAdmin admin{this};
   AgentConfig config;  // as started
   LogSink log;         // never null
+  std::vector<std::string> never_stale;
   uint32_t boot_number = 0;
   int64_t started_ns = 0;      // when the node began to run, by SteadyNanos()
   bool is_first_node = false;  // it has the CA key and knew no peer when it started
@@ -101,6 +104,7 @@ struct AgentParts {
   std::unique_ptr<CaKeeper> ca;
   std::unique_ptr<IssuerService> issuers;
   std::unique_ptr<EphemeralReaper> reaper;
+  std::unique_ptr<StaleProber> stale;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;
 };

@@ -63,7 +63,8 @@ SOTTO_MESSAGE(NameRequest, "", SOTTO_FIELD(name, 0, kName));
 
 SOTTO_MESSAGE(TagsRequest, "", SOTTO_FIELD(set, kOmitIfEmpty, {.bytes_max = kTagsBytesMax}),
               SOTTO_FIELD(unset, kOmitIfEmpty,
-                          {.bytes_max = kTagsBytesMax, .items_max = kTagsBytesMax}));
+                          {.bytes_max = kTagsBytesMax, .items_max = kTagsBytesMax}),
+              SOTTO_FIELD(persist, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RequestPayload, "",
               SOTTO_FIELD(payload, kOmitIfEmpty, {.bytes_max = kPayloadBytesMax}),

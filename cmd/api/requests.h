@@ -76,6 +76,7 @@ struct NameRequest {
 struct TagsRequest {
   Map<std::string> set;
   Strings unset;
+  bool persist = false;  // the change survives a restart
   static const Type& Describe();
 };
 

@@ -149,7 +149,9 @@ constexpr CodeInfo kDaemonPages[] = {
      "Report the bug and include the surrounding log lines."},
     {"ISOLATED", "This node receives no traffic from other members, or no replies to its probes.",
      "The network is down in one or both directions, a firewall blocks the gossip port, or all "
-     "other members are down. While it receives nothing, the node does not declare members dead.",
+     "other members are down. While it receives nothing, the node does not declare members dead. "
+     "The Consul API also uses this code for an empty service whose lost instances it cannot "
+     "probe.",
      "Check that the gossip port is open between the nodes for UDP and TCP, for example with `nc "
      "-vz HOST 7950`."},
     {"JOIN_FAILED", "This node has not joined through any seed node yet and keeps retrying.",

@@ -415,7 +415,7 @@ constexpr KeySpec kSchema[] = {
 
     Key<&Config::catalog, &Config::Catalog::never_stale>(
         "catalog.never_stale", kTextList, "",
-        "services whose last known instances this node drops while it is cut off; * means all"),
+        "services whose instances this node drops as soon as their member is dead; * means all"),
     Key<&Config::catalog, &Config::Catalog::check_networks>(
         "catalog.check_networks", kTextList, "",
         "networks, such as 172.17.0.0/16, that checks from the API may connect to besides this "

@@ -341,9 +341,15 @@ class Client:
         return cast(dict[str, str], self.call("GET", "/v1/tags")["data"])
 
     def set_tags(self, tags: Mapping[str, str],
-                 unset: str | Iterable[str] = ()) -> dict[str, str]:
-        """Sets `tags` and removes the keys in `unset`. Returns all of this node's tags."""
-        answer = self.call("POST", "/v1/tags", {"set": dict(tags), "unset": _names(unset)})
+                 unset: str | Iterable[str] = (), persist: bool = False) -> dict[str, str]:
+        """Sets `tags` and removes the keys in `unset`. Returns all of this node's tags.
+
+        Without `persist`, the change ends when sottod restarts.
+        """
+        body: dict[str, object] = {"set": dict(tags), "unset": _names(unset)}
+        if persist:  # releases before 0.4.0 do not know the field
+            body["persist"] = True
+        answer = self.call("POST", "/v1/tags", body)
         return cast(dict[str, str], answer["data"])
 
     def state(self, prefix: str = "", member: str = "") -> dict[str, dict[str, bytes]]:

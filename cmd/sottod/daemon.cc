@@ -42,7 +42,6 @@
 #include "cmd/sottod/services/check_address.h"
 #include "cmd/sottod/services/service_events.h"
 #include "cmd/sottod/services/service_registry.h"
-#include "cmd/sottod/services/stale_prober.h"
 #include "cmd/sottod/services/state_access.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/start_guard.h"
@@ -123,14 +122,26 @@ absl::StatusOr<int> OpenConsul(const Config::Consul& config) {
   return listener;
 }
 
+ClusterStateRef StateForDiscovery(const Node& node) {
+  const ClusterStateRef state = node.State();
+  return !state->ready() && state->stale()->is_served_early ? state->With({}, true) : state;
+}
+
 class Daemon {
  public:
-  Daemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log, EndGuard* guard)
-      : sources_(sources), loaded_(loaded), log_(log), guard_(guard), signals_(io_), tick_(io_) {}
+  Daemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log, EndGuard* guard,
+         SelfRestart* restart)
+      : sources_(sources),
+        loaded_(loaded),
+        log_(log),
+        guard_(guard),
+        restart_(restart),
+        signals_(io_),
+        tick_(io_) {}
 
   // The signals are taken first: one that comes during the start is not lost.
   absl::Status Start(bool secrets_locked, bool accept_rollback);
-  DaemonExit Run(SelfRestart* restart);
+  DaemonExit Run();
 
  private:
   void WaitForSignal();
@@ -163,7 +174,7 @@ class Daemon {
   const ConfigResult loaded_;
   DaemonLog* const log_;
   EndGuard* const guard_;
-  SelfRestart* restart_ = nullptr;
+  SelfRestart* const restart_;
   asio::io_context io_{1};
   asio::signal_set signals_;
   asio::steady_timer tick_;
@@ -184,8 +195,8 @@ class Daemon {
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<Node::Subscription> service_events_;
-  bool was_alone_ = false;  // no other member was alive at the last stop
-  std::unique_ptr<StaleProber> stale_;
+  std::unique_ptr<StoredTags> stored_tags_;
+  std::vector<Tag> first_tags_;
   std::unique_ptr<dns::Server> dns_;        // null if dns.bind is not set, or not bound yet
   std::unique_ptr<consul::Server> consul_;  // likewise for consul.bind
   std::unique_ptr<Node::Subscription> consul_watch_;
@@ -226,7 +237,6 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   StartDns();
   if (consul_listener >= 0) StartConsul(consul_listener);
   NodeBackend::Hooks hooks;
-  hooks.stale = [this] { return stale_->Current(); };
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
@@ -236,9 +246,10 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
     }
   };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
-  backend_ = std::make_unique<NodeBackend>(
-      agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, sources_, loaded_,
-      StartNotes((*socket)->group_note(), secrets_locked), std::move(hooks));
+  backend_ = std::make_unique<NodeBackend>(agent_.get(), &output_.handlers(), services_.get(),
+                                           &state_syncs_, log_, sources_, loaded_,
+                                           StartNotes((*socket)->group_note(), secrets_locked),
+                                           std::move(hooks), stored_tags_.get(), first_tags_);
   server_ = std::make_unique<AdminServer>(std::move(serving), *std::move(socket), backend_.get(),
                                           &output_.history());
   LogReady();
@@ -299,6 +310,7 @@ void Daemon::RestoreSocketGroups() const {
 AgentOptions Daemon::OptionsOfAgent() {
   AgentOptions options;
   static_cast<AgentConfig&>(options) = loaded_.config;
+  options.never_stale = loaded_.config.catalog.never_stale;
   options.log = [this](const LogRecord& record) {
     output_.OnRecord(record);
     state_syncs_.OnRecord(record, StateSyncWatch::Clock::now());
@@ -310,7 +322,11 @@ AgentOptions Daemon::OptionsOfAgent() {
     services_ = std::make_unique<ServiceRegistry>(loaded_.config.node.state_dir,
                                                   loaded_.config.services, log);
     node.services = services_->FirstOffers(node.state);
-    was_alone_ = node.expected_members.empty();
+    stored_tags_ = std::make_unique<StoredTags>(loaded_.config.node.state_dir,
+                                                restart_->configured_tags(), log);
+    if (!restart_->has_inherited_tags()) node.tags = stored_tags_->TagsAtStart();
+    first_tags_ = node.tags;
+    output_.handlers().SetTags(node.tags);
   };
   options.on_event = [this](Agent& agent, const Event& event, const NodeView& view) {
     output_.OnEvent(agent, event, view);
@@ -319,7 +335,6 @@ AgentOptions Daemon::OptionsOfAgent() {
     if (is_update_queued_.exchange(true)) return;
     asio::post(io_, [this] {
       is_update_queued_ = false;
-      if (stale_ != nullptr) stale_->Update();
       if (consul_ != nullptr) consul_->Wake();
       if (has_urgent_event_.exchange(false)) Tick();
     });
@@ -336,13 +351,6 @@ void Daemon::BeginServices() {
                    DefaultCheckAddress(view->advertised, view->bound),
                    loaded_.config.catalog.check_networks);
   service_events_ = node->WatchState(RecordServiceEvents(output_.history()));
-  stale_ = std::make_unique<StaleProber>(*agent_, loaded_.config.catalog.never_stale, was_alone_,
-                                         [this] {
-                                           asio::post(io_, [this] {
-                                             if (server_ != nullptr) server_->WakeStreams();
-                                             if (consul_ != nullptr) consul_->Wake();
-                                           });
-                                         });
 }
 
 void Daemon::StartDns() {
@@ -350,12 +358,11 @@ void Daemon::StartDns() {
   const Config& config = loaded_.config;
   // A state that is not ready makes DNS answer SERVFAIL.
   const auto state = [this, access = StateAccessOf(*agent_)] {
-    return access().ok() ? stale_->State() : std::make_shared<const ClusterState>();
+    return access().ok() ? StateForDiscovery(agent_->node())
+                         : std::make_shared<const ClusterState>();
   };
-  const auto stale = [this] { return stale_->Current(); };
   const auto view = [node = &agent_->node()] { return node->View(); };
-  dns_->Start(dns::Responder(config.dns.domain,
-                             dns::FollowState(state, config.node.name, stale, view),
+  dns_->Start(dns::Responder(config.dns.domain, dns::FollowState(state, config.node.name, view),
                              {.ttl_s = static_cast<uint32_t>(config.dns.ttl.millis() / 1000),
                               .addresses_max = static_cast<size_t>(config.dns.addresses_max),
                               .datacenter = absl::AsciiStrToLower(config.consul.datacenter)}));
@@ -383,8 +390,8 @@ void Daemon::StartConsul(int listener) {
       consul::ServerOptions{.identity = {config.node.name, config.consul.datacenter},
                             .hosts = AcceptedHostNames(config),
                             .first_index = static_cast<uint64_t>(UnixMillis()) * 1000},
-      [this, node, access = StateAccessOf(*agent_)] {
-        return consul::Snapshot{access(), stale_->State(), node->View(), stale_->Current()};
+      [node, access = StateAccessOf(*agent_)] {
+        return consul::Snapshot{access(), StateForDiscovery(*node), node->View()};
       });
   consul_watch_ = node->WatchState([this](const ClusterStateRef&) { consul_->Wake(); });
 }
@@ -448,8 +455,7 @@ void Daemon::LogReady() {
   NotifyReady();
 }
 
-DaemonExit Daemon::Run(SelfRestart* restart) {
-  restart_ = restart;
+DaemonExit Daemon::Run() {
   WaitForSignal();
   if (const auto timeout = WatchdogTimeout()) FeedWatchdog(*timeout / 6);
   // After the agent's first tick, which is already waiting on this loop.
@@ -459,8 +465,8 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   });
   io_.run();
 
-  const DaemonExit exit = restart->is_prepared() ? kExitTryAgain : kExitOk;
-  if (!restart->is_prepared()) NotifyStopping();
+  const DaemonExit exit = restart_->is_prepared() ? kExitTryAgain : kExitOk;
+  if (!restart_->is_prepared()) NotifyStopping();
   guard_->Arm(kEndLimit, exit);
   // From here on a second SIGTERM ends the process by itself, and the others mean nothing.
   error_code ignored;
@@ -480,7 +486,7 @@ DaemonExit Daemon::Run(SelfRestart* restart) {
   log_->Finish();
   // A command that still waits for its timeout holds a pool thread; the process does not wait for
   // it.
-  if (!all_done && restart->is_prepared()) restart->Exec();
+  if (!all_done && restart_->is_prepared()) restart_->Exec();
   if (!all_done) std::_Exit(exit);
   return exit;
 }
@@ -600,7 +606,6 @@ void Daemon::Tick() {
   RestoreSocketGroups();
   output_.Flush();
   services_->Tick();
-  stale_->Update();
   RetryDns();
   RetryConsul();
   const DaemonSnapshot snapshot = backend_->Snapshot();
@@ -637,7 +642,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
     log->Flush();
     if (restart->is_prepared()) restart->Exec();
   });
-  Daemon daemon(sources, loaded, log, &guard);
+  Daemon daemon(sources, loaded, log, &guard, restart);
   if (const absl::Status status = daemon.Start(secrets_locked, accept_rollback); !status.ok()) {
     LogRecord record = FailureRecord("start_failed", status);
     const DaemonExit code = ExitCodeOf(status);
@@ -646,7 +651,7 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
     log->Finish();
     return code;
   }
-  return daemon.Run(restart);
+  return daemon.Run();
 }
 
 }  // namespace sotto

@@ -17,6 +17,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/events/send_budget.h"
+#include "gossip/wire/statement_codec.h"
 
 namespace sotto {
 namespace {
@@ -29,7 +30,6 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
   state.renders->AddNotes(RenderReports::Clock::now(), &out->lasting_notes);
-  out->stale = state.stale();
   out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
   out->lasting_notes.push_back({codes::kStateNotReady, NoteLevel::kYellow,
@@ -41,7 +41,8 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 
 NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
                          const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
-                         ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks)
+                         ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
+                         StoredTags* stored_tags, std::vector<Tag> tags)
     : admin_(agent->admin()),
       node_(agent->node()),
       handlers_(handlers),
@@ -49,7 +50,6 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              services,
              admin_.config().node.name,
              StateAccessOf(*agent),
-             hooks.stale,
              [agent] { return agent->admin().EvictedHosts(); },
              std::make_shared<RenderReports>(admin_.config().node.state_dir,
                                              RenderReports::Clock::now())},
@@ -59,7 +59,8 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
       hooks_(std::move(hooks)),
       // Each reload takes the certificates in use from the agent.
       reloader_(std::move(sources), std::move(started), TlsFiles(), admin_.keks(), this),
-      tags_(admin_.config().node.tags) {}
+      stored_tags_(*stored_tags),
+      tags_(std::move(tags)) {}
 
 NodeBackend::~NodeBackend() = default;
 
@@ -83,6 +84,7 @@ DaemonSnapshot NodeBackend::Look() const {
   }
   if (hooks_.add_notes) hooks_.add_notes(&out.lasting_notes);
   AddServiceFacts(state_, &out);
+  stored_tags_.AddNotes(&out.lasting_notes);
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
   out.flapping = admin_.Flapping();
   out.handlers = handlers_->Stats();
@@ -143,18 +145,12 @@ absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
 }
 
 absl::StatusOr<std::vector<Tag>> NodeBackend::ChangeTags(const std::vector<Tag>& set,
-                                                         const std::vector<std::string>& unset) {
+                                                         const std::vector<std::string>& unset,
+                                                         bool persist) {
   std::lock_guard change(change_mutex_);
-  std::vector<Tag> tags = Tags();
-  const auto drop = [&](const std::string& key) {
-    std::erase_if(tags, [&](const Tag& tag) { return tag.key == key; });
-  };
-  for (const std::string& key : unset) drop(key);
-  for (const Tag& tag : set) {
-    drop(tag.key);
-    tags.push_back(tag);
-  }
-  std::sort(tags.begin(), tags.end());
+  std::vector<Tag> tags = WithTagChanges(Tags(), set, unset);
+  // ApplyTags reports invalid tags.
+  if (persist && AreValidTags(tags)) SOTTO_RETURN_IF_ERROR(stored_tags_.Change(set, unset));
   SOTTO_RETURN_IF_ERROR(ApplyTags(tags));
   return tags;
 }
@@ -169,6 +165,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
     result = reloader_.Run();
     return reloader_.config().tls;
   });
+  if (result.ok()) stored_tags_.Configure(reloader_.config().node.tags);
   NotifyReady();
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
@@ -244,6 +241,10 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
 }
 
 absl::Status NodeBackend::ApplyTls(const TlsFiles& files) { return admin_.ApplyTls(files); }
+
+std::vector<Tag> NodeBackend::WithStoredTags(const std::vector<Tag>& tags) const {
+  return stored_tags_.AppliedTo(tags);
+}
 
 absl::Status NodeBackend::ApplyTags(const std::vector<Tag>& tags) {
   SOTTO_RETURN_IF_ERROR(node_.SetTags(tags));

@@ -1,7 +1,7 @@
 // The admin API's backend over the agent: views, commands, and what a reload changes.
 //
 // Threads: every method from any thread; reloads and changes of tags run one at a time.
-// Ownership: the agent, handlers, services, sync watch and log are borrowed and outlive it.
+// Ownership: everything that the constructor gets by pointer is borrowed and outlives it.
 #ifndef SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 #define SOTTO_CMD_SOTTOD_NODE_BACKEND_H_
 
@@ -20,6 +20,7 @@
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/services/state_sync_watch.h"
+#include "cmd/sottod/stored_tags.h"
 
 namespace sotto {
 
@@ -29,13 +30,13 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     std::function<void()> on_left;  // after `sotto leave`; must not block
     std::function<void()> before_reload;
     std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
-    StaleSource stale;
   };
 
   // `start_notes` are the problems that were found at the start.
   NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
               const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
-              ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks);
+              ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
+              StoredTags* stored_tags, std::vector<Tag> tags);
   ~NodeBackend() override;
 
   // AdminBackend
@@ -46,7 +47,8 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
                            std::chrono::milliseconds timeout) override;
   absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) override;
   absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                              const std::vector<std::string>& unset) override;
+                                              const std::vector<std::string>& unset,
+                                              bool persist) override;
   absl::StatusOr<ReloadSummary> Reload() override;
   absl::Status SendEvent(const EventParams& params) override;
   absl::Status Query(const QueryParams& params, QueryReplyCallback on_reply,
@@ -61,6 +63,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
 
  private:
   absl::Status ApplyTls(const TlsFiles& files) override;
+  std::vector<Tag> WithStoredTags(const std::vector<Tag>& tags) const override;
   absl::Status ApplyTags(const std::vector<Tag>& tags) override;
   void ApplyLogLevel(LogLevel level) override;
   void ApplyHandlers(const std::vector<HandlerConfig>& handlers) override;
@@ -81,6 +84,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
 
   std::mutex change_mutex_;  // one change at a time; guards the reloader
   Reloader reloader_;
+  StoredTags& stored_tags_;
 
   mutable std::mutex mutex_;  // guards what follows, never held while something blocks
   std::vector<Tag> tags_;

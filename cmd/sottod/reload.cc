@@ -95,7 +95,8 @@ absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files
                                    const Config& next) {
   if (changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
   const std::vector<Tag> old_tags = target_->Tags();
-  absl::Status status = changes.tags ? target_->ApplyTags(next.node.tags) : absl::OkStatus();
+  absl::Status status =
+      changes.tags ? target_->ApplyTags(target_->WithStoredTags(next.node.tags)) : absl::OkStatus();
   // Services come last, because removing one also deletes its health and its drain flag.
   if (status.ok() && changes.services) {
     status = target_->ApplyServices(next.services);

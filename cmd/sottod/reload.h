@@ -23,6 +23,8 @@ class ReloadTarget {
   virtual ~ReloadTarget() = default;
   virtual absl::Status ApplyTls(const TlsFiles& files) = 0;
   virtual std::vector<Tag> Tags() const = 0;
+  // Applies the changes that were made with `--persist`.
+  virtual std::vector<Tag> WithStoredTags(const std::vector<Tag>& tags) const { return tags; }
   virtual absl::Status ApplyTags(const std::vector<Tag>& tags) = 0;
   virtual void ApplyLogLevel(LogLevel level) = 0;
   virtual void ApplyHandlers(const std::vector<HandlerConfig>& handlers) = 0;

@@ -32,6 +32,9 @@ class SelfRestart {
   bool is_prepared() const { return is_prepared_; }
   // Whether this program was started by Exec.
   bool was_restarted() const { return was_restarted_; }
+  // Whether Load has replaced node.tags with the tags of the previous program.
+  bool has_inherited_tags() const { return !handover_.empty(); }
+  const std::vector<Tag>& configured_tags() const { return configured_tags_; }
 
   // Returns only if the program cannot be executed.
   void Exec() const;

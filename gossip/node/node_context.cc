@@ -35,7 +35,7 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
   protocol_.EnableState(Sha256,
                         ApplyStateUpdate({}, {.set = options.state, .offer = options.services})
                             .value_or(StateEntries()),
-                        options.expected_members);
+                        options.expected_members, options.was_only_member);
 }
 
 NodeContext::~NodeContext() = default;

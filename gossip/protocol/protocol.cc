@@ -200,9 +200,10 @@ void Protocol::HandleStreamAnswer(Instant now, const Source& from, const Stateme
 // ---- member state -------------------------------------------------------------------------------
 
 void Protocol::EnableState(StateHasher hasher, StateEntries initial,
-                           std::vector<std::string> expected) {
+                           std::vector<std::string> expected, bool was_only_member) {
   router_->local.AddCapability(kCapabilityState);
-  router_->state.Enable(std::move(hasher), std::move(initial), std::move(expected));
+  router_->state.Enable(std::move(hasher), std::move(initial), std::move(expected),
+                        was_only_member);
 }
 
 void Protocol::SetState(Instant now, StateEntriesRef entries) {

@@ -149,9 +149,9 @@ class Protocol {
 
   // ---- member state -----------------------------------------------------------------------------
   // Call it before Start. Without it, the node behaves like a release that has no member state.
-  // `expected` is NodeOptions::expected_members.
-  void EnableState(StateHasher hasher, StateEntries initial,
-                   std::vector<std::string> expected = {});
+  // The last two arguments are NodeOptions::expected_members and NodeOptions::was_only_member.
+  void EnableState(StateHasher hasher, StateEntries initial, std::vector<std::string> expected = {},
+                   bool was_only_member = false);
   // Replaces this member's document. The driver has checked the keys and the limits.
   void SetState(Instant now, StateEntriesRef entries);
   // Its entries are null until the first write.

@@ -76,6 +76,12 @@ std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
   return instances;
 }
 
+bool IsServedStale(const ServiceInstance& instance, const StaleSet& stale) {
+  return !instance.served && instance.member_state <= MemberState::kDead &&
+         instance.service.status == ServiceStatus::kPassing &&
+         stale.accepting.contains({instance.member, instance.service.name, instance.endpoint});
+}
+
 }  // namespace
 
 absl::Status ClusterState::CheckReady() const {
@@ -85,12 +91,17 @@ absl::Status ClusterState::CheckReady() const {
                     "in a few seconds");
 }
 
-const StateDocument* ClusterState::StateOf(std::string_view member) const {
+const StateDocument* ClusterState::FindDocument(std::string_view member) const {
   const auto found = std::ranges::partition_point(
       members_, [member](const auto& held) { return held->document.member < member; });
   if (found == members_.end()) return nullptr;
   const StateDocument& document = (*found)->document;
-  return document.member == member && document.visible ? &document : nullptr;
+  return document.member == member ? &document : nullptr;
+}
+
+const StateDocument* ClusterState::StateOf(std::string_view member) const {
+  const StateDocument* document = FindDocument(member);
+  return document != nullptr && document->visible ? document : nullptr;
 }
 
 std::vector<const StateDocument*> ClusterState::Documents() const {
@@ -116,13 +127,25 @@ std::vector<const ServiceInstance*> ClusterState::Select(std::string_view servic
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,
                                                                      InstanceFilter filter) const {
   SOTTO_RETURN_IF_ERROR(CheckReady());
-  std::vector<const ServiceInstance*> selected = Select(service, filter);
-  std::ranges::stable_sort(selected, [](const ServiceInstance* a, const ServiceInstance* b) {
-    return a->service.name < b->service.name;
+  std::vector<const ServiceInstance*> selected = Select(service, InstanceFilter::kAll);
+  for (const ServiceInstance& instance : stale_->restored) {
+    if (!service.empty() && instance.service.name != service) continue;
+    if (FindDocument(instance.member) == nullptr) selected.push_back(&instance);
+  }
+  std::ranges::sort(selected, {}, [](const ServiceInstance* instance) {
+    return std::tie(instance->service.name, instance->member, instance->service.id);
   });
   std::vector<ServiceInstance> instances;
   instances.reserve(selected.size());
-  for (const ServiceInstance* instance : selected) instances.push_back(*instance);
+  for (const ServiceInstance* instance : selected) {
+    if (IsServedStale(*instance, *stale_)) {
+      instances.push_back(*instance);
+      instances.back().served = instances.back().stale = true;
+    } else if (instance->served || filter == InstanceFilter::kAll ||
+               (filter == InstanceFilter::kLiving && StateOf(instance->member) != nullptr)) {
+      instances.push_back(*instance);
+    }
+  }
   return instances;
 }
 
@@ -165,12 +188,23 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     }
     services_changed |= after.instances != before.instances ||
                         (!after.instances.empty() && document.visible != before.document.visible);
+    // A document replaces the restored instances of its member, even if it has none itself.
+    services_changed |= !stale_->restored.empty() && existed != (document.entries != nullptr);
     if (document.entries) next->members_.push_back(std::make_shared<Member>(std::move(after)));
   }
   next->members_.insert(next->members_.end(), held, members_.end());
+  next->stale_ = stale_;
   next->ready_ = ready;
   next->revision_ = revision_ + 1;
   next->services_revision_ = services_revision_ + (services_changed ? 1 : 0);
+  return next;
+}
+
+ClusterStateRef ClusterState::WithStale(StaleSet stale) const {
+  auto next = std::make_shared<ClusterState>(*this);
+  next->stale_ = std::make_shared<const StaleSet>(std::move(stale));
+  ++next->revision_;
+  ++next->services_revision_;
   return next;
 }
 

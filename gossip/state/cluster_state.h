@@ -11,8 +11,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -28,7 +30,8 @@ struct ServiceInstance {
   std::string member;
   MemberState member_state = MemberState::kAlive;
   Endpoint endpoint;    // the address and port of `service`
-  bool served = false;  // it is passing, and its member is alive or suspect
+  bool served = false;  // it is passing, and its member is alive or suspect; or it is stale
+  bool stale = false;   // gossip has lost its member, but its port accepts connections
 
   friend bool operator==(const ServiceInstance&, const ServiceInstance&) = default;
 };
@@ -44,6 +47,23 @@ struct Placement {
   size_t candidates = 0;                // the served instances
   uint64_t candidates_hash = 0;         // equal on nodes that see the same candidates
 };
+
+// What an Agent adds to gossip about the instances of lost members. Not a stable interface.
+struct StaleSet {
+  // The instances that stay served. Each entry has a member, a service and an endpoint.
+  std::set<std::tuple<std::string, std::string, Endpoint>> accepting{};
+  // The instances that the node knows only from before its start.
+  std::vector<ServiceInstance> restored{};
+  // The services, in lower case, with a lost instance that may work but has not been probed.
+  std::set<std::string> unverified{};
+  // The node reaches no member, so any service may have instances that it does not know.
+  bool is_cut_off = false;
+  // DNS and the Consul API answer from this set, although the node's state is not ready yet.
+  bool is_served_early = false;
+
+  friend bool operator==(const StaleSet&, const StaleSet&) = default;
+};
+using StaleSetRef = std::shared_ptr<const StaleSet>;
 
 class ClusterState;
 using ClusterStateRef = std::shared_ptr<const ClusterState>;
@@ -69,6 +89,7 @@ class ClusterState {
       std::string_view service, InstanceFilter filter = InstanceFilter::kServed) const;
   // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is
   // not exclusive: each side of a partition has its own owner. A `tag` limits the candidates.
+  // A stale instance owns no key.
   // UNAVAILABLE TOO_FEW_INSTANCES: none, or fewer than `min_instances`, are served.
   // INVALID_ARGUMENT SERVICE_INVALID.
   absl::StatusOr<Placement> Owners(std::string_view service, std::string_view key, size_t count = 1,
@@ -77,6 +98,9 @@ class ClusterState {
   // Returns the next snapshot. A document with null entries removes that member's document.
   using Changes = std::map<std::string, StateDocument, std::less<>>;
   ClusterStateRef With(const Changes& changes, bool ready) const;
+  ClusterStateRef WithStale(StaleSet stale) const;
+  // Never null. Only WithStale changes the pointer.
+  const StaleSetRef& stale() const { return stale_; }
 
  private:
   struct Member {
@@ -84,10 +108,12 @@ class ClusterState {
     std::vector<ServiceInstance> instances;
   };
 
-  // Sorted by member and id.
+  const StateDocument* FindDocument(std::string_view member) const;
+  // Sorted by member and id. It ignores the stale set.
   std::vector<const ServiceInstance*> Select(std::string_view service, InstanceFilter filter) const;
 
   std::vector<std::shared_ptr<const Member>> members_;  // sorted by name
+  StaleSetRef stale_ = std::make_shared<const StaleSet>();
   bool ready_ = false;
   uint64_t revision_ = 0;
   uint64_t services_revision_ = 0;

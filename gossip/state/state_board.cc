@@ -1,6 +1,7 @@
 #include "gossip/state/state_board.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 namespace sotto {
@@ -24,18 +25,26 @@ void StateBoard::SetReady(bool is_ready) {
   is_ready_ = is_ready;
 }
 
+void StateBoard::SetStale(StaleSet stale) {
+  const std::lock_guard lock(changes_mutex_);
+  stale_ = std::move(stale);
+}
+
 ClusterStateRef StateBoard::Snapshot() {
   const std::lock_guard lock(snapshot_mutex_);
   ClusterState::Changes changes;
+  std::optional<StaleSet> stale;
   bool is_ready = false;
   {
     const std::lock_guard changes_lock(changes_mutex_);
     changes.swap(changes_);
+    stale.swap(stale_);
     is_ready = is_ready_;
   }
   if (!changes.empty() || is_ready != snapshot_->ready()) {
     snapshot_ = snapshot_->With(changes, is_ready);
   }
+  if (stale) snapshot_ = snapshot_->WithStale(*std::move(stale));
   return snapshot_;
 }
 

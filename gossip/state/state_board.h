@@ -8,6 +8,7 @@
 
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "gossip/protocol/state/document.h"
 #include "gossip/state/cluster_state.h"
@@ -18,6 +19,7 @@ class StateBoard {
  public:
   void Put(const StateDocument& document);
   void SetReady(bool is_ready);
+  void SetStale(StaleSet stale);
   // It parses service records and can wait for another reader. Never call it with the node's lock.
   ClusterStateRef Snapshot();
 
@@ -26,6 +28,7 @@ class StateBoard {
   ClusterStateRef snapshot_ = std::make_shared<const ClusterState>();
   std::mutex changes_mutex_;  // guards the rest
   ClusterState::Changes changes_;
+  std::optional<StaleSet> stale_;
   bool is_ready_ = false;
 };
 

@@ -36,6 +36,7 @@ enum class StateFile : uint8_t {
   kRevoked,
   kDocument,
   kServices,
+  kTags,
   kLastServed,
   kRenders,
   kHandledEvents,

@@ -171,6 +171,39 @@ class ThreeHosts(DiscoveryCase):
         wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
         self.assertEqual(stale(), [])
 
+    def test_two_connected_nodes_keep_the_lost_backend_of_a_service(self):
+        cluster = self.cluster
+        cluster.run(2, "services", "add", "api", str(self.webs[2].port))
+        cluster.run(2, "services", "add", "other", "80", "--address", cluster.addresses[1])
+        cluster.wait_for_addresses("other", [1])
+        cluster.kill(2)
+        for _ in ("before a restart", "after it"):
+            cluster.wait_for_addresses("web", [0, 1], [0, 1])
+            cluster.wait_for_addresses("api", [2], [0, 1])
+            self.assertEqual(cluster.data(0, "services", "api")[0]["reason"], "stale")
+            wait_for("not cut off", lambda: "NXDOMAIN" in self.dig("nope.sotto.internal"))
+            self.assertIn("SERVFAIL", self.dig("other.sotto.internal"))
+            cluster.stop_for_restart(0)
+            cluster.launch(0)
+        cluster.run(1, "services", "add", "api", "80")
+        self.assertIn("only stale", cluster.attempt(1, "services", "drain", "api").stderr)
+        self.webs[2].close()
+        cluster.wait_for_addresses("api", [], [0, 1])
+
+    def test_a_dead_member_keeps_its_targets_until_it_is_forgotten(self):
+        cluster = self.cluster
+        cluster.run(2, "services", "drain", "web")
+        cluster.wait_for_addresses("web", [0, 1])
+        cluster.kill(2)
+        wait_for("n3 is dead", lambda: '"dead"' in self.targets()[1])
+        before = self.targets()
+        for _ in range(2):
+            cluster.stop_for_restart(0)
+            cluster.launch(0)
+            wait_for("the same targets", lambda: self.targets() == before)
+        cluster.run(1, "forget", "n3", "--yes")
+        wait_for("the target is gone", lambda: len(json.loads(self.targets()[1])) == 2)
+
     def test_a_node_that_was_alone_answers_dns_before_its_state_is_ready(self):
         cluster = self.cluster
         cluster.kill(1)
@@ -207,7 +240,9 @@ class ThreeHosts(DiscoveryCase):
             cluster.attempt(0, "-o", "json", "status").stdout)["data"]["members"]["dead"] == 2)
         self.assertIn("SERVFAIL", self.dig("db.sotto.internal"))
         cluster.launch(2)
-        wait_for("gossip decides again", lambda: "NXDOMAIN" in self.dig("db.sotto.internal"))
+        wait_for("gossip decides again", lambda: "NOERROR" in self.dig("db.sotto.internal"))
+        cluster.run(0, "forget", "n2", "--yes")
+        wait_for("the service is gone", lambda: "NXDOMAIN" in self.dig("db.sotto.internal"))
         wait_for("the file drops db", lambda: read(output) == "web ")
 
     def test_a_new_instance_does_not_wait_for_a_long_interval(self):
@@ -444,6 +479,66 @@ class ThreeHosts(DiscoveryCase):
         wait_for("the file follows again", lambda: read(output) == "z0 z2 ")
         process.terminate()
         self.assertEqual(process.wait(30), 0)
+
+
+class OneHost(DiscoveryCase):
+    def setUp(self):
+        super().setUp()
+        self.cluster = ServiceCluster(self.folder, 1)
+        self.addCleanup(self.cluster.close)
+        self.cluster.form()
+        self.cluster.run(0, "services", "add", "web", "80")
+
+    def restart(self):
+        self.cluster.kill(0)
+        self.cluster.launch(0)
+        wait_for("the API answers", lambda: self.cluster.attempt(0, "status").returncode == 0)
+
+    def configure_tags(self, tags):
+        folder = pathlib.Path(self.folder, "n1", "conf.d")
+        folder.mkdir(exist_ok=True)
+        (folder / "tags.toml").write_text(f"[node]\ntags = {{ {tags} }}\n")
+
+    def test_it_waits_for_no_peer(self):
+        self.restart()
+        self.assertEqual(self.cluster.resolve(0, "web"), set(self.cluster.addresses))
+
+    def test_dns_replies_from_the_address_that_was_asked(self):
+        port = free_port("0.0.0.0")
+        self.cluster.host(0).settings["dns.bind"] = f"0.0.0.0:{port}"
+        self.restart()
+        address = self.cluster.addresses[0]
+        dig = ["dig", "-r", "-b", "127.0.0.1", f"@{address}", "-p", str(port), "+short", "+tries=1",
+               "web.sotto.internal"]
+        wait_for("dig accepts the reply", lambda: address == subprocess.run(
+            dig, capture_output=True, text=True).stdout.strip())
+
+    def test_persistent_tags_last_until_the_configuration_changes_their_key(self):
+        cluster = self.cluster
+        self.configure_tags('role = "db", zone = "a"')
+        cluster.run(0, "reload")
+        self.assertIn("temporary", cluster.attempt(0, "tags", "set", "load=high").stderr)
+        self.assertEqual(cluster.attempt(0, "tags", "set", "--persist", "role=web").stderr, "")
+        cluster.run(0, "tags", "unset", "--persist", "zone")
+        self.assertIn("TAGS_INVALID", cluster.attempt(0, "tags", "set", "--persist", "?=1").stderr)
+        self.restart()
+        self.assertEqual(cluster.data(0, "members")[0]["tags"], {"role": "web"})
+        for zone, apply in (("b", lambda: cluster.run(0, "reload")), ("a", self.restart)):
+            self.configure_tags(f'role = "db", zone = "{zone}"')
+            apply()
+            self.assertEqual(cluster.data(0, "tags"), {"role": "web", "zone": zone})
+
+    def test_stored_tags_that_no_longer_fit_do_not_prevent_a_start(self):
+        cluster, value = self.cluster, "x" * 200
+        cluster.run(0, "tags", "set", "--persist", f"a={value}")
+        self.configure_tags(f'b = "{value}", c = "{value}"')
+        self.assertIn("TAGS_INVALID", cluster.attempt(0, "reload").stderr)
+        cluster.kill(0)
+        cluster.launch(0)
+        wait_for("a warning", lambda: "TAGS_INVALID" in cluster.attempt(0, "status").stdout)
+        self.configure_tags("")
+        cluster.run(0, "reload")
+        self.assertEqual(cluster.data(0, "tags"), {"a": value})
 
 
 class Guide(DiscoveryCase):

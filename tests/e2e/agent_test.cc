@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <boost/asio/io_context.hpp>
 #include <boost/json/object.hpp>
 #include <chrono>
 #include <filesystem>
@@ -22,6 +23,7 @@
 #include "cmd/agent/hosts/known_hosts.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/network/udp_transport.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/read_file.h"
@@ -129,6 +131,33 @@ class EmbeddedAgent : public DaemonTest {
   std::atomic<int> joins_{0}, deploys_{0};
   std::unique_ptr<Agent> agent_;
 };
+
+TEST_F(EmbeddedAgent, KeepsTheLastBackendOfAServiceWhileItsPortAccepts) {
+  AgentOptions options = Options(Invite());
+  options.never_stale = {"db"};
+  auto agent = Agent::Start(std::move(options));
+  ASSERT_THAT(agent, IsOk());
+  Node& node = (*agent)->node();
+  boost::asio::io_context io;
+  boost::asio::ip::tcp::acceptor backend(io);
+  ASSERT_THAT(BindTcp(backend, *ParseIp(lab_->IpOf(1))), IsOk());
+  for (const char* name : {"db", "web"}) {
+    const boost::json::object service{{"name", name}, {"port", backend.local_endpoint().port()}};
+    ASSERT_THAT(lab_->Post(1, "/v1/services", service), IsOk());
+  }
+  const auto served = [&node] {
+    std::string names;
+    for (const auto& one : node.State()->Instances("").value_or(std::vector<ServiceInstance>())) {
+      names += one.service.name + (one.stale ? " (stale);" : ";");
+    }
+    return names;
+  };
+  ASSERT_TRUE(Eventually([&] { return served() == "db;web;"; }, Seconds(60))) << served();
+  lab_->Kill(1);
+  ASSERT_TRUE(Eventually([&] { return served() == "web (stale);"; }, Seconds(60))) << served();
+  backend.close();
+  EXPECT_TRUE(Eventually([&] { return served().empty(); }, Seconds(60))) << served();
+}
 
 TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   const std::string token = Invite();

@@ -79,6 +79,7 @@ class StateFiles(unittest.TestCase):
             self.start(node)
         cluster.run(0, "wait", "--members", "2", "--key-agreed")
         cluster.run(0, "state", "set", "a", "b")
+        cluster.run(0, "tags", "set", "--persist", "a=b")
         for node in (0, 1):
             cluster.run(node, "services", "add", "web", "8080")
         cluster.run(0, "lock", "voters", "set", "n1", "--yes")

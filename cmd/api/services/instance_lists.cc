@@ -2,13 +2,12 @@
 
 #include <cstdint>
 
-#include "cmd/api/instance_lists.pb.h"
+#include "cmd/agent/catalog/instance_lists.pb.h"
+#include "cmd/agent/catalog/last_served_file.h"
 #include "store/files/checked_file.h"
 
 namespace sotto::api {
 namespace {
-
-constexpr std::string_view kListsHeader = "sotto-instances 1";
 
 void EncodeInstance(const Instance& instance, lists::Instance* out) {
   out->set_service(instance.service);
@@ -50,12 +49,12 @@ std::string EncodeInstanceLists(const InstanceLists& served) {
     list->set_name(name);
     for (const Instance& instance : instances) EncodeInstance(instance, list->add_instances());
   }
-  return WithChecksum(kListsHeader, message.SerializeAsString());
+  return WithChecksum(kInstanceListsHeader, message.SerializeAsString());
 }
 
 InstanceLists DecodeInstanceLists(std::string_view bytes) {
   lists::Lists message;
-  if (!message.ParseFromString(CheckedBody(kListsHeader, bytes).value_or(""))) return {};
+  if (!message.ParseFromString(CheckedBody(kInstanceListsHeader, bytes).value_or(""))) return {};
   InstanceLists served;
   for (const lists::List& list : message.lists()) {
     std::vector<Instance>& instances = served[list.name()];

@@ -23,7 +23,6 @@
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/services/render_reports.h"
 #include "cmd/sottod/services/service_summary.h"
-#include "cmd/sottod/services/stale_set.h"
 #include "cmd/sottod/services/state_access.h"
 #include "crypto/keyring.h"
 #include "gossip/base/time.h"
@@ -39,7 +38,6 @@ struct DaemonSnapshot : AgentStatus {
   std::string version;
   int pid = 0;
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
-  StaleSetRef stale;
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   TopicStats topics;
@@ -72,7 +70,6 @@ struct StateAdmin {
   ServiceRegistry* services = nullptr;
   std::string self;  // this node's name
   StateAccess access;
-  StaleSource stale = NoStaleSet;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
   std::shared_ptr<RenderReports> renders;
 };
@@ -93,7 +90,8 @@ class AdminBackend {
   virtual absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) = 0;
   // The tags as they now are; keys of `unset` go first.
   virtual absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                                      const std::vector<std::string>& unset) = 0;
+                                                      const std::vector<std::string>& unset,
+                                                      bool persist) = 0;
   virtual absl::StatusOr<ReloadSummary> Reload() = 0;
 
   // Says something to every member. The codes of Node::SendEvent.

@@ -104,8 +104,9 @@ Answer GetTags(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer PostTags(const Call& call, const api::TagsRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<Tag> tags,
-                         call.backend.ChangeTags(TagsFrom(request.set), request.unset));
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::vector<Tag> tags,
+      call.backend.ChangeTags(TagsFrom(request.set), request.unset, request.persist));
   return TagsJson(CurrentObserver(call.backend), tags);
 }
 
@@ -330,8 +331,7 @@ Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request
 }
 
 Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const auto instances,
-                         ListInstances(*state.node->State(), request, state.stale()));
+  SOTTO_ASSIGN_OR_RETURN(const auto instances, ListInstances(*state.node->State(), request));
   return Respond(api::kGetServices, StateObserver(state), ToApi(instances));
 }
 

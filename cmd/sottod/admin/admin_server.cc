@@ -183,8 +183,6 @@ class AdminServer::Impl final {
     for (WorkerPool* pool : {&app_pool_, &state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
-  void WakeStreams() { http_.WakeStreams(); }
-
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
@@ -338,7 +336,7 @@ void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& 
   }
   ++running_;
   const bool is_taken = state_reads_.Post([this, &state, target, call]() mutable {
-    auto stream = OpenStateStream(target, *state.node, state.self, state.access, state.stale);
+    auto stream = OpenStateStream(target, *state.node, state.self, state.access);
     --running_;
     http_.loop()->Post([call = std::move(call), stream = std::move(stream)] {
       if (stream.ok()) return call->Stream(*stream);
@@ -472,8 +470,6 @@ AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
     : impl_(std::make_unique<Impl>(std::move(options), backend, events, std::move(socket))) {}
 
 AdminServer::~AdminServer() = default;
-
-void AdminServer::WakeStreams() { impl_->WakeStreams(); }
 
 bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
 

@@ -48,8 +48,6 @@ class AdminServer {
   // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then cuts
   // all. False if a command still runs.
   bool Stop(std::chrono::milliseconds grace);
-  // Makes the open streams check for new data.
-  void WakeStreams();
 
  private:
   class Impl;

@@ -368,7 +368,7 @@ void AddStateAndServices(const DaemonSnapshot& s, Families& out) {
   std::map<std::string, size_t> served;
   for (const ServiceInstance& instance : *instances) {
     if (served.size() == kServiceSeriesMax && !served.contains(instance.service.name)) break;
-    served[instance.service.name] += instance.served ? 1 : 0;
+    served[instance.service.name] += instance.served && !instance.stale ? 1 : 0;
   }
   for (const auto& [name, count] : served) out.Add({{"service", name}}, count);
 }

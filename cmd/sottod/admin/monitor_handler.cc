@@ -125,12 +125,13 @@ void MonitorHandler::Look() {
     DaemonSnapshot snapshot = backend_->Snapshot();
     KeepCounts(&snapshot.handlers);
     std::vector<HttpResponse> replies;
-    std::transform(
-        waiting.begin(), waiting.end(), std::back_inserter(replies), [&](const Waiting& one) {
-          if (one.path != kTargets) return AnswerMonitor(one.path, snapshot, *watch_clients_);
-          if (!snapshot.state_access.ok()) return Problem(snapshot.state_access);
-          return AnswerPrometheusTargets(one.target, *snapshot.cluster_state, snapshot.stale);
-        });
+    std::transform(waiting.begin(), waiting.end(), std::back_inserter(replies),
+                   [&](const Waiting& one) {
+                     if (one.path != kTargets)
+                       return AnswerMonitor(one.path, snapshot, *watch_clients_);
+                     if (!snapshot.state_access.ok()) return Problem(snapshot.state_access);
+                     return AnswerPrometheusTargets(one.target, *snapshot.cluster_state);
+                   });
     // The calls go back to the server's thread, so that their connections end there.
     loop_->Post([this, waiting = std::move(waiting), replies = std::move(replies)] {
       for (size_t i = 0; i < waiting.size(); ++i) waiting[i].call->Answer(replies[i]);

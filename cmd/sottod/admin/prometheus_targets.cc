@@ -52,14 +52,13 @@ boost::json::object TargetGroup(const ServiceInstance& instance) {
 
 }  // namespace
 
-HttpResponse AnswerPrometheusTargets(std::string_view url, const ClusterState& state,
-                                     const StaleSetRef& stale) {
+HttpResponse AnswerPrometheusTargets(std::string_view url, const ClusterState& state) {
   const auto refuse = [](int http_status, const absl::Status& status) {
     return Problem(http_status, ErrorCode(status), std::string(status.message()));
   };
   const absl::StatusOr<std::string> service = RequestedService(url);
   if (!service.ok()) return refuse(400, service.status());
-  const auto instances = KnownInstances(state, *service, stale);
+  const auto instances = state.Instances(*service, InstanceFilter::kAll);
   if (!instances.ok()) return refuse(503, instances.status());
   boost::json::array groups;
   for (const ServiceInstance& instance : *instances) {

@@ -10,14 +10,12 @@
 #include <string_view>
 
 #include "cmd/http/http_handler.h"
-#include "cmd/sottod/services/stale_set.h"
 #include "gossip/state/cluster_state.h"
 
 namespace sotto {
 
 // `url` is the path with its query.
-HttpResponse AnswerPrometheusTargets(std::string_view url, const ClusterState& state,
-                                     const StaleSetRef& stale);
+HttpResponse AnswerPrometheusTargets(std::string_view url, const ClusterState& state);
 
 }  // namespace sotto
 

@@ -27,20 +27,19 @@ std::map<std::string, CatalogNode> MembersOf(const NodeView& view) {
 
 }  // namespace
 
-void Catalog::Update(const ClusterState& state, const std::shared_ptr<const NodeView>& view,
-                     const StaleSetRef& stale) {
-  bool inputs_changed = state.services_revision() != services_revision_ || stale != stale_;
+void Catalog::Update(const ClusterState& state, const std::shared_ptr<const NodeView>& view) {
+  bool inputs_changed = state.services_revision() != services_revision_ || state.stale() != stale_;
   if (std::exchange(view_, view) != view) {
     std::map<std::string, CatalogNode> members = MembersOf(*view);
     inputs_changed |= members != members_;
     members_ = std::move(members);
   }
   if (!inputs_changed) return;
-  auto instances = KnownInstances(state, "", stale);
+  auto instances = state.Instances("", InstanceFilter::kAll);
   if (!instances.ok()) return;
-  const bool was_partial = is_partial();
+  const bool was_cut_off = stale_->is_cut_off;
   services_revision_ = state.services_revision();
-  stale_ = stale;
+  stale_ = state.stale();
 
   // The view and the state are published separately. The state decides about instances, as in DNS.
   std::erase_if(*instances, [](const auto& one) { return one.member_state > MemberState::kDead; });
@@ -48,24 +47,25 @@ void Catalog::Update(const ClusterState& state, const std::shared_ptr<const Node
   for (const ServiceInstance& instance : *instances) {
     CatalogNode& node = nodes[instance.member];
     if (node.name.empty()) node = {.name = instance.member, .address = instance.service.address};
-    node.passing |= instance.served || IsServedStale(instance, stale);
+    node.passing |= instance.served;
   }
   std::map<std::string, CatalogService> services;
   for (const ServiceInstance& instance : *instances) {
-    const bool is_stale = IsServedStale(instance, stale);
     services[absl::AsciiStrToLower(instance.service.name)].instances.push_back(
-        {nodes[instance.member], instance.service, instance.served || is_stale, is_stale});
+        {nodes[instance.member], instance.service, instance.served, instance.stale});
   }
   if (nodes != nodes_) ++index_;
   nodes_ = std::move(nodes);
-  ReplaceServices(std::move(services), was_partial != is_partial());
+  ReplaceServices(std::move(services), was_cut_off != stale_->is_cut_off);
 }
 
 void Catalog::ReplaceServices(std::map<std::string, CatalogService> services, bool all_changed) {
   const uint64_t next = index_ + 1;
   for (auto& [name, service] : services) {
+    service.is_partial = IsPartial(name);
     const auto before = services_.find(name);
     if (!all_changed && before != services_.end() &&
+        before->second.is_partial == service.is_partial &&
         before->second.instances == service.instances) {
       service.index = before->second.index;
     } else {

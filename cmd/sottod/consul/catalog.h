@@ -11,7 +11,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/services/stale_set.h"
 #include "gossip/node.h"
 
 namespace sotto::consul {
@@ -36,6 +35,7 @@ struct CatalogInstance {
 
 struct CatalogService {
   std::vector<CatalogInstance> instances;  // sorted by member and id
+  bool is_partial = false;
   uint64_t index = 0;
 };
 
@@ -46,14 +46,15 @@ class Catalog {
       : first_index_(first_index), index_(first_index), absent_index_(first_index) {}
 
   // `state` must be ready. The call is cheap if nothing has changed.
-  void Update(const ClusterState& state, const std::shared_ptr<const NodeView>& view,
-              const StaleSetRef& stale);
+  void Update(const ClusterState& state, const std::shared_ptr<const NodeView>& view);
 
   const std::map<std::string, CatalogNode>& nodes() const { return nodes_; }
   // The keys are in lower case. No service is empty.
   const std::map<std::string, CatalogService>& services() const { return services_; }
-  // The node is cut off, so a missing instance may exist elsewhere.
-  bool is_partial() const { return stale_ != nullptr; }
+  // Whether an empty list may be wrong. `service` is in lower case, or empty for all services.
+  bool IsPartial(const std::string& service) const {
+    return stale_->is_cut_off || stale_->unverified.contains(service);
+  }
 
   uint64_t first_index() const { return first_index_; }
   // Rises with every change.
@@ -74,7 +75,7 @@ class Catalog {
   std::shared_ptr<const NodeView> view_;
   std::map<std::string, CatalogNode> members_;  // from view_
   uint64_t services_revision_ = 0;
-  StaleSetRef stale_;
+  StaleSetRef stale_ = std::make_shared<const StaleSet>();
 };
 
 }  // namespace sotto::consul

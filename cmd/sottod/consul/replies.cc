@@ -69,7 +69,7 @@ json::object NodeCheck(const CatalogNode& node) {
 
 std::string CheckOutput(const CatalogInstance& instance) {
   const Service& service = instance.service;
-  if (instance.stale) return "stale: this node is cut off, but the port accepts connections";
+  if (instance.stale) return "stale: gossip has lost the member, but the port accepts connections";
   if (service.status == ServiceStatus::kFailing) {
     return absl::StrCat("failing: ", std::string(ToString(service.reason)));
   }
@@ -290,10 +290,12 @@ HttpResponse Reply(const Selection& selection, const Catalog& catalog, const Ide
     reply.body = json::serialize(Writer(selection, catalog, identity).Body());
   }
   const bool lists_services = NamesService(selection.route) || selection.route == Route::kServices;
-  if (catalog.is_partial() && lists_services && (reply.body == "[]" || reply.body == "{}")) {
-    return ErrorReply(503, codes::kIsolated,
-                      "this node is cut off from the cluster and can reach no matching instance; "
-                      "run `sotto status` on it");
+  if (catalog.IsPartial(selection.name) && lists_services &&
+      (reply.body == "[]" || reply.body == "{}")) {
+    return ErrorReply(
+        503, codes::kIsolated,
+        "this node has lost contact with members and can confirm no matching instance; "
+        "run `sotto status` on it");
   }
   reply.headers = {{"X-Consul-Index", absl::StrCat(IndexOf(selection, catalog))},
                    {"X-Consul-KnownLeader", "true"},

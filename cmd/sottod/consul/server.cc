@@ -15,6 +15,7 @@ namespace {
 
 // How often the server looks for waiting clients that have disconnected.
 constexpr std::chrono::seconds kSweepInterval{1};
+constexpr std::chrono::milliseconds kForeignIndexWait{1000};
 constexpr size_t kWaitingCeiling = 4096;
 
 HttpResponse StatusReply(int http_status, const absl::Status& status) {
@@ -73,6 +74,7 @@ void Server::Handle(HttpRequest request, std::shared_ptr<HttpCall> call) {
     return call->Answer(Reply(query->selection, catalog_, options_.identity));
   }
   Refresh();
+  ReplaceForeignIndex(*query);
   if (!MustWait(*query)) return call->Answer(ReplyTo(query->selection));
   if (waiters_.size() >= options_.waiting_max) {
     return call->Answer(ErrorReply(
@@ -92,7 +94,17 @@ void Server::Refresh() {
   const Snapshot now = source_();
   is_starting_ = now.access.ok() && !now.state->ready();
   status_ = now.access.ok() ? now.state->CheckReady() : now.access;
-  if (status_.ok()) catalog_.Update(*now.state, now.view, now.stale);
+  if (status_.ok()) catalog_.Update(*now.state, now.view);
+}
+
+// An index from another node does not say what the client has seen. An immediate reply would make
+// a watch behind a round-robin proxy spin, and a full wait could hide a change.
+void Server::ReplaceForeignIndex(Query& query) const {
+  if (!status_.ok() || query.index <= 1) return;  // clients start with 0 or 1
+  const uint64_t current = IndexOf(query.selection, catalog_);
+  if (query.index >= catalog_.first_index() && query.index <= current) return;
+  query.index = current;
+  query.wait = std::min(query.wait, kForeignIndexWait);
 }
 
 bool Server::MustWait(const Query& query) const {

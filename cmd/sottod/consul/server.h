@@ -32,7 +32,6 @@ struct Snapshot {
   absl::Status access;  // see state_access.h
   ClusterStateRef state;
   std::shared_ptr<const NodeView> view;
-  StaleSetRef stale;
 };
 
 // 5/8 of the process's limit of open files and at most 4,096, so that the rest of sottod has room.
@@ -68,6 +67,7 @@ class Server final : private HttpHandler {
   void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override;
   HttpResponse Refusal(int http_status, std::string_view code, std::string_view message) override;
   void Refresh();
+  void ReplaceForeignIndex(Query& query) const;
   bool MustWait(const Query& query) const;
   HttpResponse ReplyTo(const Selection& selection) const;
   void ServeWaiters();

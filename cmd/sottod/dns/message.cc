@@ -88,7 +88,8 @@ Content Resolve(const Question& question, const Labels& domain, const Zone* zone
   const ZoneName* found = FindName(*zone, relative, datacenter);
   const bool is_empty = found == nullptr || (found->is_host && found->v4.empty() &&
                                              found->v6.empty() && found->srv.empty());
-  if (zone->is_partial() && is_empty) return {Rcode::kServerFailure};
+  const bool is_partial = zone->is_partial() || (found != nullptr && found->is_partial);
+  if (is_partial && is_empty) return {Rcode::kServerFailure};
   if (found == nullptr) return {Rcode::kNameError, true};
   // ANY gets one set of records, as RFC 8482 allows.
   const auto asks = [&](ldns_rr_type type) {

@@ -73,6 +73,7 @@ void Zone::Add(const ZoneInstance& instance) {
     ZoneName& addresses = Create(host);
     ZoneName& records = Create(srv);
     addresses.is_host = records.is_host = true;
+    addresses.is_partial = records.is_partial = instance.is_partial;
     // The names below "all" are for finding every peer.
     addresses.is_limited = host.size() == 1 || host.back() != "all";
     if (!included) return;

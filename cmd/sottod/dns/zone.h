@@ -36,6 +36,7 @@ struct ZoneInstance {
   bool live = true;  // its member is alive or suspect
   bool passing = true;
   std::vector<std::string> tags{};
+  bool is_partial = false;  // its service may have working instances that are not served
 };
 
 struct ZoneMember {
@@ -54,6 +55,7 @@ struct ZoneName {
   std::vector<Target> v4, v6, srv;
   bool is_host = false;     // a service or a member, as opposed to a name that is only a parent
   bool is_limited = false;  // dns.addresses_max applies
+  bool is_partial = false;  // see ZoneInstance
 };
 
 class Zone {

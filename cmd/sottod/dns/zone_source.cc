@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
+
 namespace sotto::dns {
 namespace {
 
@@ -26,35 +28,35 @@ std::vector<ZoneMember> ZoneMembersOf(const NodeView& view) {
 }
 
 std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string& salt,
-                                   const StaleSetRef& stale,
+
                                    const std::vector<ZoneMember>& members) {
   std::vector<ZoneInstance> instances;
-  // The first list creates the names and the stale records. The second adds the other records.
+  // The first list creates the names, and the second adds the records.
   for (const InstanceFilter filter : {InstanceFilter::kAll, InstanceFilter::kLiving}) {
-    const auto listed = filter == InstanceFilter::kAll ? KnownInstances(state, "", stale)
-                                                       : state.Instances("", filter);
+    const auto listed = state.Instances("", filter);
     if (!listed.ok()) return nullptr;
     for (const ServiceInstance& instance : *listed) {
-      const bool is_stale = IsServedStale(instance, stale);
       instances.push_back({.service = instance.service.name,
                            .endpoint = instance.endpoint,
                            .weight = SrvWeight(instance.service.weight),
-                           .live = filter == InstanceFilter::kLiving || is_stale,
-                           .passing = instance.served || is_stale,
-                           .tags = instance.service.tags});
+                           .live = filter == InstanceFilter::kLiving,
+                           .passing = instance.served,
+                           .tags = instance.service.tags,
+                           .is_partial = state.stale()->unverified.contains(
+                               absl::AsciiStrToLower(instance.service.name))});
     }
   }
-  return std::make_shared<const Zone>(instances, salt, stale != nullptr, members);
+  return std::make_shared<const Zone>(instances, salt, state.stale()->is_cut_off, members);
 }
 
 }  // namespace
 
 ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
-                       StaleSource stale_source, ViewSource view_source) {
+                       ViewSource view_source) {
   return [current = std::move(current), salt = std::move(salt), revision = uint64_t{0},
-          stale_source = std::move(stale_source), stale = StaleSetRef(),
-          view_source = std::move(view_source), view = std::shared_ptr<const NodeView>(),
-          members = std::vector<ZoneMember>(), zone = std::shared_ptr<const Zone>()]() mutable {
+          stale = StaleSetRef(), view_source = std::move(view_source),
+          view = std::shared_ptr<const NodeView>(), members = std::vector<ZoneMember>(),
+          zone = std::shared_ptr<const Zone>()]() mutable {
     if (auto next_view = view_source ? view_source() : nullptr; next_view != view) {
       view = std::move(next_view);
       std::vector<ZoneMember> next_members = ZoneMembersOf(*view);
@@ -62,11 +64,10 @@ ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string sal
       members = std::move(next_members);
     }
     const ClusterStateRef state = current();
-    StaleSetRef next_stale = stale_source();
-    if (zone == nullptr || state->services_revision() != revision || next_stale != stale) {
-      stale = std::move(next_stale);
+    if (zone == nullptr || state->services_revision() != revision || state->stale() != stale) {
+      stale = state->stale();
       revision = state->services_revision();
-      zone = ZoneOf(*state, salt, stale, members);
+      zone = ZoneOf(*state, salt, members);
     }
     return zone;
   };

@@ -9,7 +9,6 @@
 #include <string>
 
 #include "cmd/sottod/dns/responder.h"
-#include "cmd/sottod/services/stale_set.h"
 #include "gossip/node.h"
 #include "gossip/state/cluster_state.h"
 
@@ -19,7 +18,7 @@ using ViewSource = std::function<std::shared_ptr<const NodeView>()>;
 
 // The zone is rebuilt at the first query after a service or a member has changed. `salt`: see Zone.
 ZoneSource FollowState(std::function<ClusterStateRef()> current, std::string salt,
-                       StaleSource stale_source = NoStaleSet, ViewSource view_source = nullptr);
+                       ViewSource view_source = nullptr);
 
 }  // namespace sotto::dns
 

@@ -10,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 #include <functional>
-#include <map>
 #include <optional>
 #include <system_error>
 
@@ -18,6 +17,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/catalog/port_probes.h"
 #include "cmd/config/handlers.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/sottod/services/check_tls.h"
@@ -36,17 +36,6 @@ constexpr size_t kResponseBytesMax = size_t{64} * 1024;
 constexpr size_t kDetailBytesMax = 200;
 constexpr milliseconds kBodyTimeout{100};
 constexpr milliseconds kKillGrace{100};
-
-int StartConnecting(int fd, const Endpoint& target) {
-  if (IsV4(target)) {
-    sockaddr_in address{.sin_family = AF_INET, .sin_port = htons(target.port)};
-    std::memcpy(&address.sin_addr, target.ip.data() + 12, 4);
-    return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-  }
-  sockaddr_in6 address{.sin6_family = AF_INET6, .sin6_port = htons(target.port)};
-  std::memcpy(&address.sin6_addr, target.ip.data(), 16);
-  return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-}
 
 // The status of the final response: 0 while more input is needed, and -1 if it is not HTTP.
 int FinalStatusOf(std::string_view input) {
@@ -237,35 +226,6 @@ CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
   }
   SocketProbe probe(target, check.Timeout(), stop);
   return check.http ? probe.Get(*check.http, check) : probe.Connect(check);
-}
-
-std::set<Endpoint> AcceptingEndpoints(const std::set<Endpoint>& targets, const StopSignal& stop) {
-  constexpr size_t kBatchSize = 64;
-  constexpr milliseconds kBatchTime{1500};  // allows for one lost SYN
-  std::set<Endpoint> accepting;
-  for (auto next = targets.begin(); next != targets.end();) {
-    const auto deadline = steady_clock::now() + kBatchTime;
-    std::map<Endpoint, Descriptor> batch;
-    for (; next != targets.end() && batch.size() < kBatchSize; ++next) {
-      Descriptor fd(
-          socket(IsV4(*next) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-      if (fd.ok() && (StartConnecting(fd.get(), *next) == 0 || errno == EINPROGRESS)) {
-        batch.emplace(*next, std::move(fd));
-      }
-    }
-    for (const auto& [target, fd] : batch) {
-      AwaitDescriptor(fd.get(), POLLOUT, deadline, stop);
-      sockaddr_storage peer{};
-      socklen_t size = sizeof peer;
-      if (getpeername(fd.get(), reinterpret_cast<sockaddr*>(&peer), &size) == 0) {
-        accepting.insert(target);
-      }
-    }
-    if (next == targets.end()) break;
-    AwaitDescriptor(-1, 0, deadline, stop);
-    if (steady_clock::now() < deadline) break;  // stopped
-  }
-  return accepting;
 }
 
 bool AwaitDescriptor(int fd, short events, steady_clock::time_point deadline,

@@ -7,7 +7,6 @@
 #define SOTTO_CMD_SOTTOD_SERVICES_PROBE_H_
 
 #include <chrono>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -27,9 +26,6 @@ struct CheckResult {
 // `own_address` is the target of a check whose service names no address. Its port is ignored.
 CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
                      const StopSignal& stop, const std::vector<std::string>& allowed_networks = {});
-
-// Returns the targets that accept a TCP connection. It tries 64 at a time, every 1.5 s.
-std::set<Endpoint> AcceptingEndpoints(const std::set<Endpoint>& targets, const StopSignal& stop);
 
 // Waits for `events` on `fd`, which may be -1. Returns false at the deadline or after a stop.
 bool AwaitDescriptor(int fd, short events, std::chrono::steady_clock::time_point deadline,

@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/background_file.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/api/services/messages.h"
-#include "cmd/sottod/services/background_file.h"
 #include "cmd/sottod/services/local_service.h"
 
 namespace sotto {

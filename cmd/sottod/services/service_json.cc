@@ -131,11 +131,9 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
 }
 
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
-                                                           const api::ServicesRequest& request,
-                                                           const StaleSetRef& stale) {
+                                                           const api::ServicesRequest& request) {
   if (!request.name.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceName(request.name));
-  SOTTO_ASSIGN_OR_RETURN(auto instances, KnownInstances(state, request.name, stale));
-  for (ServiceInstance& instance : instances) instance.served |= IsServedStale(instance, stale);
+  SOTTO_ASSIGN_OR_RETURN(auto instances, state.Instances(request.name, InstanceFilter::kAll));
   std::erase_if(instances, [&request](const ServiceInstance& instance) {
     return !(request.all || instance.served) ||
            !(request.tag.empty() || instance.service.HasTag(request.tag));
@@ -165,7 +163,6 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
   list.reserve(instances.size());
   for (const ServiceInstance& instance : instances) {
     const Service& service = instance.service;
-    const bool is_stale = instance.served && instance.member_state == MemberState::kDead;
     list.push_back({.service = service.name,
                     .id = service.id,
                     .member = instance.member,
@@ -175,7 +172,7 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
                     .weight = service.weight,
                     .labels = {service.labels.begin(), service.labels.end()},
                     .status = std::string(ToString(service.status)),
-                    .reason = is_stale ? "stale" : std::string(ToString(service.reason)),
+                    .reason = instance.stale ? "stale" : std::string(ToString(service.reason)),
                     .served = instance.served,
                     .tags = service.tags});
   }

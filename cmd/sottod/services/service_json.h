@@ -11,7 +11,6 @@
 #include "cmd/api/services/messages.h"
 #include "cmd/config/services/service_config.h"
 #include "cmd/sottod/services/local_service.h"
-#include "cmd/sottod/services/stale_set.h"
 #include "gossip/state/cluster_state.h"
 #include "gossip/state/state_update.h"
 #include "gossip/state/state_watch.h"
@@ -32,8 +31,7 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
                                                                const std::string& self);
 // STATE_NOT_READY, SERVICE_INVALID.
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
-                                                           const api::ServicesRequest& request,
-                                                           const StaleSetRef& stale);
+                                                           const api::ServicesRequest& request);
 // The errors of ClusterState::Owners.
 absl::StatusOr<api::KeyOwners> FindOwners(const ClusterState& state,
                                           const api::OwnerRequest& request);

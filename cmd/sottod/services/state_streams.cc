@@ -56,20 +56,14 @@ class DocumentStream final : public HttpStream {
 
 class InstanceStream final : public HttpStream {
  public:
-  InstanceStream(const Node& node, std::string self, api::ServicesRequest request,
-                 StaleSource stale)
-      : node_(node),
-        self_(std::move(self)),
-        request_(std::move(request)),
-        stale_source_(std::move(stale)) {}
+  InstanceStream(const Node& node, std::string self, api::ServicesRequest request)
+      : node_(node), self_(std::move(self)), request_(std::move(request)) {}
 
   std::string Take() override {
     const ClusterStateRef now = node_.State();
-    StaleSetRef stale = stale_source_();
-    if (revision_ == now->services_revision() && stale_ == stale) return "";
+    if (revision_ == now->services_revision()) return "";
     revision_ = now->services_revision();
-    stale_ = std::move(stale);
-    auto instances = ListInstances(*now, request_, stale_);
+    auto instances = ListInstances(*now, request_);
     if (!instances.ok() || sent_ == *instances) return "";
     const std::vector<api::Instance> list = ToApi(*instances);
     sent_ = *std::move(instances);
@@ -81,8 +75,6 @@ class InstanceStream final : public HttpStream {
   const Node& node_;
   const std::string self_;
   const api::ServicesRequest request_;
-  const StaleSource stale_source_;
-  StaleSetRef stale_;
   std::optional<uint64_t> revision_;
   std::optional<std::vector<ServiceInstance>> sent_;
 };
@@ -113,8 +105,7 @@ class PreparedStream final : public HttpStream {
 
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
                                                             const Node& node, std::string self,
-                                                            const StateAccess& access,
-                                                            const StaleSource& stale) {
+                                                            const StateAccess& access) {
   SOTTO_RETURN_IF_ERROR(access());
   if (target.route == &api::kGetStateStream) {
     api::StateRequest request;
@@ -125,9 +116,9 @@ absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& t
   }
   api::ServicesRequest request;
   SOTTO_RETURN_IF_ERROR(api::ParseRequest(target, "", &request));
-  SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request, nullptr).status());
+  SOTTO_RETURN_IF_ERROR(ListInstances(*node.State(), request).status());
   return std::make_shared<PreparedStream>(
-      std::make_unique<InstanceStream>(node, std::move(self), std::move(request), stale), access);
+      std::make_unique<InstanceStream>(node, std::move(self), std::move(request)), access);
 }
 
 }  // namespace sotto

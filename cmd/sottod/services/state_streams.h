@@ -13,7 +13,6 @@
 #include "absl/status/statusor.h"
 #include "cmd/api/request_parser.h"
 #include "cmd/http/http_handler.h"
-#include "cmd/sottod/services/stale_set.h"
 #include "cmd/sottod/services/state_access.h"
 #include "gossip/node.h"
 
@@ -22,8 +21,7 @@ namespace sotto {
 // `target.route` must be one of the two routes. The stream ends when `access` fails.
 absl::StatusOr<std::shared_ptr<HttpStream>> OpenStateStream(const api::Target& target,
                                                             const Node& node, std::string self,
-                                                            const StateAccess& access,
-                                                            const StaleSource& stale);
+                                                            const StateAccess& access);
 
 }  // namespace sotto
 

@@ -43,6 +43,11 @@ void StatePublisher::Perform(const StateReady& action) {
   WakeAll();
 }
 
+void StatePublisher::SetStale(StaleSet stale) {
+  board_->SetStale(std::move(stale));
+  WakeAll();
+}
+
 std::shared_ptr<StateSubscription> StatePublisher::Watch(StateWatcher watcher) {
   std::erase_if(subscriptions_, [](const auto& weak) { return weak.expired(); });
   auto subscription = std::make_shared<StateSubscription>(runner_, board_, std::move(watcher));

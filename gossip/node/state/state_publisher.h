@@ -44,6 +44,7 @@ class StatePublisher {
 
   void Perform(const StateChanged& action);
   void Perform(const StateReady& action);
+  void SetStale(StaleSet stale);
   ClusterStateRef Snapshot() const { return board_->Snapshot(); }
   std::shared_ptr<StateSubscription> Watch(StateWatcher watcher);
 

@@ -51,7 +51,7 @@ bool StateReadiness::MayBeReady() const {
   if (has_complete_copy_ || (has_timed_out_ && !compared_.empty())) return true;
   const std::vector<MemberEntry*>& living = host_.members().living();
   // A node that has run before may have peers that are about to reconnect.
-  const bool may_be_alone = host_.self().incarnation.boot_number() == 1;
+  const bool may_be_alone = was_only_member_ || host_.self().incarnation.boot_number() == 1;
   const bool knows_members = host_.IsCaughtUp() && (may_be_alone || !living.empty());
   if ((!knows_members || !expected_.empty()) && !has_timed_out_) return false;
   return std::ranges::all_of(living, [this](const MemberEntry* member) {

@@ -24,7 +24,10 @@ class StateReadiness {
 
   explicit StateReadiness(ExtensionHost& host) : host_(host) {}
 
-  void Expect(std::vector<std::string> members) { expected_ = std::move(members); }
+  void Expect(std::vector<std::string> members, bool was_only_member) {
+    expected_ = std::move(members);
+    was_only_member_ = was_only_member;
+  }
   bool is_ready() const { return is_ready_; }
   // Whether this node may lack documents that a living member has.
   bool IsCatchingUp() const;
@@ -47,6 +50,7 @@ class StateReadiness {
   ExtensionHost& host_;
   std::vector<std::string> expected_;  // Update removes those that the member table lists
   std::set<uint32_t> compared_;
+  bool was_only_member_ = false;
   bool has_complete_copy_ = false;
   bool is_timer_armed_ = false;
   bool has_timed_out_ = false;

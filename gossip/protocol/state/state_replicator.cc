@@ -39,8 +39,8 @@ StateReplicator::StateReplicator(const ExtensionHost& host)
       readiness_(host_) {}
 
 void StateReplicator::Enable(StateHasher hasher, StateEntries initial,
-                             std::vector<std::string> expected) {
-  readiness_.Expect(std::move(expected));
+                             std::vector<std::string> expected, bool was_only_member) {
+  readiness_.Expect(std::move(expected), was_only_member);
   hasher_ = std::move(hasher);
   if (!initial.empty()) own_.Set(std::make_shared<const StateEntries>(std::move(initial)));
 }

@@ -37,7 +37,8 @@ class StateReplicator : public Extension {
   explicit StateReplicator(const ExtensionHost& host);
 
   // The extension ignores all input until this call.
-  void Enable(StateHasher hasher, StateEntries initial, std::vector<std::string> expected);
+  void Enable(StateHasher hasher, StateEntries initial, std::vector<std::string> expected,
+              bool was_only_member);
   OwnDocument& own() { return own_; }
   void OnContactAdded();
   StateExchange Answer(const Source& from, const StateExchange& request);

@@ -214,7 +214,7 @@ TEST_F(ConsulApi, AQueryWaitsForAChangeOfItsOwnService) {
   EXPECT_GT(std::stoull(IndexIn(removed)), std::stoull(IndexIn(added)));
 }
 
-TEST_F(ConsulApi, ATimeoutRepeatsTheReplyAndAnotherIndexDoesNotWait) {
+TEST_F(ConsulApi, ATimeoutRepeatsTheReplyAndSoDoesAForeignIndex) {
   for (const std::string path : {"health/state/any", "kv/fabio/config"}) {
     const HttpReply first = Get(path);
     const auto began = std::chrono::steady_clock::now();
@@ -246,16 +246,34 @@ TEST_F(ConsulApi, ACutOffNodeServesStaleInstancesAndNoEmptyList) {
   Put("n2", {kWeb, {.name = "db", .id = "db", .port = 5432}}, MemberState::kDead);
   UnixHttp& db = Begin(Blocking("health/service/db") + "&passing");
   Change([](consul::Snapshot& now) {
-    now.stale =
-        std::make_shared<StaleSet>(StaleSet{.accepting = {{"n2", "web", AddressOf("n2", 80)}}});
+    now.state = now.state->WithStale(
+        {.accepting = {{"n2", "web", AddressOf("n2", 80)}}, .is_cut_off = true});
   });
   EXPECT_THAT(db.ReadReply().body, HasSubstr("ISOLATED"));
   EXPECT_EQ(Get("catalog/service/unknown").status, 503);
   EXPECT_THAT(Members("web?passing"), ElementsAre("n1", "n2"));
   EXPECT_THAT(Column(Get("health/state/critical"), "/CheckID"), ElementsAre("service:db"));
-  Change([](consul::Snapshot& now) { now.stale = nullptr; });
+  Change([](consul::Snapshot& now) { now.state = now.state->WithStale({}); });
   EXPECT_THAT(Members("web?passing"), ElementsAre("n1"));
   EXPECT_THAT(Members("db?passing"), IsEmpty());
+}
+
+TEST_F(ConsulApi, OnlyAnUnverifiedServiceHasNoEmptyList) {
+  Put("n2", {{.name = "DB", .id = "db", .port = 5432}}, MemberState::kDead);
+  UnixHttp& db = Begin(Blocking("health/service/db") + "&passing");
+  Change([](consul::Snapshot& now) { now.state = now.state->WithStale({.unverified = {"db"}}); });
+  EXPECT_EQ(db.ReadReply().status, 503);
+  EXPECT_THAT(Members("unknown"), IsEmpty());
+}
+
+TEST_F(ConsulApi, AnIndexOfAnotherNodeWaits) {
+  Start(0);  // every query that would wait is refused
+  for (const std::string path : {"health/service/web?index=", "catalog/services?index="}) {
+    for (const char* foreign : {"999", "999999"}) {
+      EXPECT_THAT(Get(path + foreign).body, HasSubstr("API_BUSY")) << path << foreign;
+    }
+    for (const char* outdated : {"0", "1", "1000"}) EXPECT_EQ(Get(path + outdated).status, 200);
+  }
 }
 
 TEST_F(ConsulApi, FiveHundredWaitingQueriesBlockNoOther) {

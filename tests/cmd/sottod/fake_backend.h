@@ -348,7 +348,8 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
   }
 
   absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                              const std::vector<std::string>& unset) override {
+                                              const std::vector<std::string>& unset,
+                                              bool) override {
     std::lock_guard lock(mutex_);
     for (const std::string& key : unset) {
       std::erase_if(tags_, [&](const Tag& tag) { return tag.key == key; });

@@ -21,7 +21,6 @@
 #include <vector>
 
 #include "cmd/agent/document/document_file.h"
-#include "cmd/sottod/services/last_served_file.h"
 #include "cmd/sottod/services/render_reports.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
@@ -288,22 +287,6 @@ TEST_F(Registry, StoresTagsAndNewNames) {
   Start();
   EXPECT_EQ(Seen(service.id), "draining");
   EXPECT_EQ(registry_->List().at(service.id).config.tags, service.tags);
-}
-
-TEST_F(Registry, TheLastServedInstancesAreValidatedAndExpire) {
-  const ServiceInstance web{
-      {.name = "web", .id = "a", .address = "127.0.0.1", .port = 80, .tags = {"blue"}},
-      "n2",
-      MemberState::kDead,
-      {Loopback().ip, 80}};
-  LastServedFile(Dir()).Save({});
-  EXPECT_TRUE(std::filesystem::is_empty(Dir()));
-  LastServedFile(Dir()).Save({web, ServiceInstance()});
-  EXPECT_THAT(LastServedFile(Dir()).Load(), ElementsAre(web));
-  const std::string path = Dir() + "/last-served";
-  std::filesystem::last_write_time(
-      path, std::filesystem::last_write_time(path) - 2 * LastServedFile::kAgeMax);
-  EXPECT_THAT(LastServedFile(Dir()).Load(), IsEmpty());
 }
 
 TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {

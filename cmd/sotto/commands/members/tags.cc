@@ -38,11 +38,16 @@ int ChangeTags(Context& context, const api::TagsRequest& body) {
   if (!client.ok()) return context.Fail(client.status());
   const auto envelope = client->Call(api::kPostTags, body);
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintTags(context, *envelope);
+  const int exit = PrintTags(context, *envelope);
+  if (!body.persist) {
+    context.Note(
+        "This change is temporary: it ends when sottod restarts. Add --persist to keep it.");
+  }
+  return exit;
 }
 
-int SetTags(Context& context, const std::vector<std::string>& words) {
-  api::TagsRequest request;
+int SetTags(Context& context, const std::vector<std::string>& words, bool persist) {
+  api::TagsRequest request{.persist = persist};
   std::set<std::string> keys;
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
@@ -60,8 +65,8 @@ int SetTags(Context& context, const std::vector<std::string>& words) {
   return ChangeTags(context, request);
 }
 
-int UnsetTags(Context& context, const std::vector<std::string>& keys) {
-  return ChangeTags(context, {.unset = keys});
+int UnsetTags(Context& context, const std::vector<std::string>& keys, bool persist) {
+  return ChangeTags(context, {.unset = keys, .persist = persist});
 }
 
 }  // namespace
@@ -69,24 +74,29 @@ int UnsetTags(Context& context, const std::vector<std::string>& keys) {
 void AddTags(Verb& root) {
   Context& context = root.context();
   const auto words = std::make_shared<std::vector<std::string>>();
+  const auto persist = std::make_shared<bool>(false);
+  const std::string persist_help = "Keep the change when sottod restarts";
   Verb verb = root.Sub("tags", "Show or change this node's tags")
                   .Details(
-                      "Tags are KEY=VALUE labels that all members can see. Changes last until "
-                      "sottod restarts. To keep a tag, set it in the configuration file.");
-  verb.Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
-      .Example("sotto tags unset zone", "Remove the tag zone")
+                      "Tags are KEY=VALUE labels that all members can see. A change is temporary "
+                      "unless it has --persist. It then survives restarts, and overrides node.tags "
+                      "until you change the same key there.");
+  verb.Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
+      .Example("sotto tags unset --persist zone", "Remove the tag zone")
       .Run([&context] { return ListTags(context); });
   verb.Sub("ls", "List this node's tags (same as `sotto tags`)")
       .Example("sotto tags ls", "Print one KEY=VALUE per line")
       .Run([&context] { return ListTags(context); });
-  verb.Sub("set", "Add or change tags until sottod restarts")
-      .Example("sotto tags set role=gateway zone=fra1-a", "Set two tags on this node")
+  verb.Sub("set", "Add or change tags")
+      .Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
       .Words("TAG", words.get(), 1, 64, "Tag to add or change, as KEY=VALUE")
-      .Run([&context, words] { return SetTags(context, *words); });
-  verb.Sub("unset", "Remove tags until sottod restarts")
-      .Example("sotto tags unset zone", "Remove the tag zone")
+      .Switch("--persist", persist.get(), persist_help)
+      .Run([&context, words, persist] { return SetTags(context, *words, *persist); });
+  verb.Sub("unset", "Remove tags")
+      .Example("sotto tags unset --persist zone", "Remove the tag zone")
       .Words("KEY", words.get(), 1, 64, "Key of the tag to remove")
-      .Run([&context, words] { return UnsetTags(context, *words); });
+      .Switch("--persist", persist.get(), persist_help)
+      .Run([&context, words, persist] { return UnsetTags(context, *words, *persist); });
 }
 
 }  // namespace sotto::cli

@@ -277,7 +277,13 @@ void WarnIfNoneIsServed(Context& context, const std::string& service) {
       code == codes::kEvicted || code == codes::kNameConflict) {
     context.Note("warning: " + std::string(served.status().message()));
   }
-  if (!served.ok() || !served->data.empty()) return;
+  const auto is_checked = [](const api::Instance& one) { return one.reason != "stale"; };
+  if (!served.ok() || std::ranges::any_of(served->data, is_checked)) return;
+  if (!served->data.empty()) {
+    return context.Note(
+        "warning: only stale instances of " + service +
+        " are served now. Their members are unreachable, so their health is unknown");
+  }
   context.Note("warning: no instance of " + service +
                " is served now. Load balancers that keep their last list, as `sotto render` does "
                "by default, can still send requests to this one");

@@ -2,8 +2,8 @@
 //
 // Threads: any. A thread exists only during a write. Only the destructor waits for the disk.
 // Errors: none. Retry and the destructor repeat a failed write.
-#ifndef SOTTO_CMD_SOTTOD_SERVICES_BACKGROUND_FILE_H_
-#define SOTTO_CMD_SOTTOD_SERVICES_BACKGROUND_FILE_H_
+#ifndef SOTTO_CMD_AGENT_BACKGROUND_FILE_H_
+#define SOTTO_CMD_AGENT_BACKGROUND_FILE_H_
 
 #include <chrono>
 #include <mutex>
@@ -41,4 +41,4 @@ class BackgroundFile {
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_SOTTOD_SERVICES_BACKGROUND_FILE_H_
+#endif  // SOTTO_CMD_AGENT_BACKGROUND_FILE_H_

@@ -1,4 +1,4 @@
-#include "cmd/sottod/services/background_file.h"
+#include "cmd/agent/background_file.h"
 
 #include <utility>
 

@@ -1,0 +1,87 @@
+// Keeps the instances of lost members in the node's state, also across a restart. Gossip cannot
+// tell a blocked gossip port from a dead host, but a connection to a backend can.
+//
+// Ownership: the node and the roster outlive it. Threads: a reconciler. Errors: none.
+#ifndef SOTTO_CMD_AGENT_CATALOG_STALE_PROBER_H_
+#define SOTTO_CMD_AGENT_CATALOG_STALE_PROBER_H_
+
+#include <chrono>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/catalog/last_served_file.h"
+#include "cmd/agent/catalog/port_probes.h"
+#include "cmd/agent/catalog/stale_policy.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/reconciler.h"
+#include "gossip/node.h"
+
+namespace sotto {
+
+class StaleProber final : public Reconciler {
+ public:
+  static constexpr std::chrono::milliseconds kPause{100};
+
+  struct Options {
+    std::string state_dir;
+    std::vector<std::string> never_stale;  // service names, or "*"
+    Duration show_dead;
+    std::function<bool()> is_evicted;  // whether this node is
+  };
+
+  // Reads the stored instances. Create it before the node runs, and wake it for each new view.
+  StaleProber(Node* node, const Roster* roster, Options options);
+
+  bool IsDue() override;
+  bool Step() override;
+  // Stores the instances for the next start. Call it after the last step.
+  void Stop();
+
+ private:
+  // Reads the node without copying an instance. Returns whether Update, which does, is needed.
+  bool Observe(Instant now);
+  void Update(Instant now);
+  void DropRestored(const ClusterState& state, Instant now);
+  void ListInstances(const ClusterState& state);
+  // Sets the targets of the probes, and returns their results.
+  StaleSet Probe(const std::vector<ServiceInstance>& selected, bool awaits_contact);
+  void Store();
+  bool IsAlone() const;
+  bool IsRemoved(const std::string& member) const;
+  bool IsListedDead(const std::string& member, Instant now) const;
+  bool MayBeStale(const ServiceInstance& instance) const;
+
+  Node& node_;
+  const Roster& roster_;
+  const Options options_;
+  const bool was_alone_;  // no other member was alive when this node stopped
+  const Instant started_;
+  LastServedFile file_;
+  StalePolicy policy_;
+  PortProbes probes_;
+  std::vector<StoredInstance> restored_;        // from the file, until their members return
+  std::map<std::string, Instant> returned_at_;  // of those members
+  Instant cut_off_until_;
+  Instant next_store_;
+  bool must_store_ = false;
+  bool must_update_ = false;
+
+  // Set by Observe.
+  ClusterStateRef state_;
+  std::shared_ptr<const NodeView> view_;
+  std::vector<std::string> awaited_;  // see Roster::Awaited
+  bool is_alone_ = false;
+
+  // Set by Update.
+  Instant updated_;
+  bool was_cut_off_ = false;
+  std::vector<StoredInstance> instances_;  // from gossip and from `restored_`
+  bool is_settled_ = false;                // time alone changes nothing
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_CATALOG_STALE_PROBER_H_
