@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
@@ -118,6 +119,12 @@ void MakeAdmissions(AgentParts& parts) {
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
 }
 
+bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
+  const Roster& roster = parts.roster();
+  return contacts.join == parts.config.gossip.join && contacts.hints.empty() &&
+         roster.damage().ok() && roster.Down().empty() && roster.Gone().empty();
+}
+
 // The node binds its sockets, but does nothing until its loop is released.
 absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
                         AgentParts& parts) {
@@ -125,6 +132,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   NodeOptions options;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
+  options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
   options.expected_members = parts.roster().Awaited();
@@ -300,13 +308,21 @@ absl::Status AgentParts::Start(const AgentHost& host,
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
   SOTTO_RETURN_IF_ERROR(Connect());
+  stale = std::make_unique<StaleProber>(
+      node.get(), &roster(),
+      StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
+                           [this] { return eviction_guard->is_evicted(); }});
+  runner.Add(stale.get(), StaleProber::kPause);
   ticker = std::make_unique<Ticker>(timers, kTickInterval, [this] {
     callbacks.Tick();
     Tick();
   });
 
   consumers.log = log;
-  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) { OnView(*view); };
+  consumers.on_view = [this](const std::shared_ptr<const NodeView>& view) {
+    OnView(*view);
+    runner.Wake(stale.get());
+  };
   consumers.on_event = [this, next = std::move(consumers.on_event)](const Event& event,
                                                                     const NodeView& view) {
     if (IsUrgent(event)) ticker->TickSoon();
@@ -320,6 +336,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   queries->Register(CaRotator::kViewTopic,
                     [this](const std::string&, const std::string&) { return ViewDigest(*node); });
   protocol_loop->Release();
+  runner.Wake(stale.get());
   leases->Begin();
 
   ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
@@ -343,6 +360,7 @@ AgentParts::~AgentParts() {
   node_env.Stop();
   queries->Clear();
   step_threads.Stop();
+  stale->Stop();
   disk_queue.Step();
   hosts->Store();
   eviction_guard->Update();
