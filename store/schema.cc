@@ -19,6 +19,9 @@ using internal::DbError;
 
 // "sotto" in ASCII: PostgreSQL's advisory locks have numbers for names.
 constexpr int64_t kSchemaLock = 0x736f'7474'6f;
+// MySQL's lock names are server-wide, and have at most 64 characters. Releases up to 0.3.0 use
+// another name. That is safe, because their only step is idempotent and each statement is atomic.
+constexpr char kMysqlSchemaLock[] = "LEFT(CONCAT('sotto.schema.', DATABASE()), 64)";
 
 constexpr char kBookkeeping[] =
     "CREATE TABLE IF NOT EXISTS SottoSchema (Version BIGINT NOT NULL PRIMARY KEY, AppliedAt BIGINT "
@@ -110,10 +113,9 @@ absl::Status Lock(SqlTransaction& transaction) {
   }
   const auto wait =
       std::chrono::floor<std::chrono::seconds>(internal::LockWait(transaction.deadline()));
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult result,
-      transaction.Run("SELECT GET_LOCK(CONCAT('sotto.schema.', MD5(DATABASE())), ?)",
-                      {int64_t{wait.count()}}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                         transaction.Run(absl::StrCat("SELECT GET_LOCK(", kMysqlSchemaLock, ", ?)"),
+                                         {int64_t{wait.count()}}));
   const int64_t* got = result.Number(0, 0);
   if (got != nullptr && *got == 1) return absl::OkStatus();
   return DbError(absl::StatusCode::kUnavailable, codes::kDbLocked, transaction.where(),
@@ -123,7 +125,7 @@ absl::Status Lock(SqlTransaction& transaction) {
 void Unlock(SqlTransaction& transaction) {
   if (transaction.dialect() != SqlDialect::kMysql) return;
   // A connection that is lost has given the lock back.
-  transaction.Run("SELECT RELEASE_LOCK(CONCAT('sotto.schema.', MD5(DATABASE())))")
+  transaction.Run(absl::StrCat("SELECT RELEASE_LOCK(", kMysqlSchemaLock, ")"))
       .status()
       .IgnoreError();
 }
@@ -211,8 +213,7 @@ std::string SchemaGrants(SqlDialect dialect, std::string_view role) {
   name += quote;
   std::string out = absl::StrCat("GRANT SELECT, INSERT, UPDATE ON Systems TO ", name,
                                  is_mysql ? "@'%';\n" : ";\n");
-  for (const char* table : {"SottoSchema", "ClusterKeys", "ClusterMembers", "ClusterKeyHistory",
-                            "ClusterMoves", "ClusterDiscovery"}) {
+  for (const char* table : kSchemaTables) {
     absl::StrAppend(&out, "GRANT SELECT, INSERT, UPDATE, DELETE ON ", table, " TO ", name,
                     is_mysql ? "@'%';\n" : ";\n");
   }

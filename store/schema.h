@@ -24,6 +24,11 @@
 
 namespace sotto {
 
+// The tables that sotto uses besides Systems.
+inline constexpr const char* kSchemaTables[] = {"SottoSchema",    "ClusterKeys",
+                                                "ClusterMembers", "ClusterKeyHistory",
+                                                "ClusterMoves",   "ClusterDiscovery"};
+
 // What this program makes, and needs.
 inline constexpr int64_t kSchemaVersion = 1;
 

@@ -1,7 +1,7 @@
 # The parts of tools/check, which sources this file and defines run, step, build, tests and suite.
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
-all_parts+=(autoscaling leases portable kubernetes embedding toolchains debian13 consul)
+all_parts+=(autoscaling leases portable kubernetes embedding toolchains debian13 consul databases)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -169,6 +169,21 @@ check_debian13() {
     step "setup on Debian 13" 3600 "${debian[@]}" --online "/src/tools/setup ci" &&
     step "tools/demo on Debian 13" 3600 "${debian[@]}" "/src/tools/demo --once" &&
     step ".ci/run on Debian 13" 7200 "${debian[@]}" /src/.ci/run
+}
+
+# The servers run as another user, so they cannot be installed in a private directory.
+check_databases() {
+  local package kind servers=$work/servers
+  chmod a+x "$work"
+  for package in mysql-server=8.4 mysql-server=9 postgresql; do
+    [ $package = postgresql ] && kind=postgres || kind=mysql
+    step "install $package from conda-forge" 1800 micromamba create --yes --quiet \
+      --prefix "$servers" --override-channels --channel conda-forge "$package" &&
+      tests "the store on $(basename "$servers/conda-meta/${package%=*}"-[0-9]* .json)" 3600 \
+        --config=manual "--test_env=SOTTO_${kind^^}_BIN=$servers/bin" \
+        "//tests/store:${kind}_conformance_test"
+    rm -rf "$servers"
+  done
 }
 
 check_consul() {

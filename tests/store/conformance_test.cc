@@ -134,7 +134,11 @@ TEST(Conformance, ComparesNamesByteForByte) {
   if (Store().dialect() == SqlDialect::kMysql) {
     // Its key takes both for one name.
     EXPECT_THAT(added, HasCode("ROW_NAME_CLASH"));
-    EXPECT_THAT(table->InsertIfAbsent("clusterencryptionkey ", "own"), HasCode("ROW_NAME_CLASH"));
+    // MariaDB's default collation ignores trailing spaces, and MySQL's does not.
+    const bool ignores_spaces =
+        session->Run("SELECT Name = 'clusterencryptionkey ' FROM Systems") == "1";
+    EXPECT_EQ(ErrorCode(table->InsertIfAbsent("clusterencryptionkey ", "own").status()),
+              ignores_spaces ? "ROW_NAME_CLASH" : "");
   } else {
     EXPECT_THAT(added, IsOkAndHolds(Eq("own")));
   }

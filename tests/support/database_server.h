@@ -40,6 +40,8 @@ class DatabaseServer {
   static constexpr char kReader[] = "reader";
   static constexpr char kPassword[] = "correct-horse-7431";
 
+  // SOTTO_POSTGRES_BIN and SOTTO_MYSQL_BIN name a directory with other server programs than
+  // Debian's. With the latter, StartMariadb starts MySQL.
   static std::unique_ptr<DatabaseServer> StartPostgres();
   static std::unique_ptr<DatabaseServer> StartMariadb();
   // A streaming replica of a server from StartPostgres, with the same certificate.

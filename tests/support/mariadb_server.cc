@@ -2,11 +2,13 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "gossip/base/check.h"
 #include "tests/support/database_server.h"
 
@@ -24,6 +26,9 @@ class MariadbSession : public RawSession {
   ~MariadbSession() override { mysql_close(mysql_); }
 
   bool ok() const { return ok_; }
+
+  // The session may have ended by itself.
+  void Kill(absl::string_view id) { mysql_query(mysql_, absl::StrCat("KILL ", id).c_str()); }
 
   std::string Run(const std::string& sql) override {
     if (mysql_real_query(mysql_, sql.data(), sql.size()) != 0) {
@@ -84,10 +89,17 @@ class MariadbServer : public DatabaseServer {
     Start();
   }
 
-  void EndSessions() override { Session("")->Run(absl::StrCat("KILL USER '", kOwner, "'@'%'")); }
+  void EndSessions() override {
+    MariadbSession session(Socket(), "");
+    const std::string ids = session.Run(absl::StrCat(
+        "SELECT GROUP_CONCAT(id) FROM information_schema.processlist WHERE user = '", kOwner, "'"));
+    for (const absl::string_view id : absl::StrSplit(ids, ',', absl::SkipEmpty())) session.Kill(id);
+  }
 
  protected:
-  std::string Program() const override { return "/usr/sbin/mariadbd"; }
+  std::string Program() const override {
+    return mysql_bin_ != nullptr ? absl::StrCat(mysql_bin_, "/mysqld") : "/usr/sbin/mariadbd";
+  }
 
   std::vector<std::string> Arguments() const override {
     std::vector<std::string> arguments = {
@@ -99,17 +111,22 @@ class MariadbServer : public DatabaseServer {
         absl::StrCat("--pid-file=", folder_.File("mariadb.pid")),
         absl::StrCat("--tmpdir=", folder_.path()),
         "--skip-name-resolve",
-        "--debug-no-sync",
         "--innodb-buffer-pool-size=32M",
-        "--innodb-log-file-size=4M",
         "--innodb-flush-method=nosync",
         "--innodb-flush-log-at-trx-commit=0",
         "--innodb-fast-shutdown=2",
         "--max-connections=40",
         "--character-set-server=utf8mb4",
     };
+    if (mysql_bin_ != nullptr) {
+      arguments.insert(arguments.end(),
+                       {"--loose-mysqlx=0", "--sync-binlog=0", "--innodb-redo-log-capacity=16M",
+                        absl::StrCat("--innodb-directories=", folder_.path())});
+    } else {
+      arguments.insert(arguments.end(), {"--debug-no-sync", "--innodb-log-file-size=4M"});
+    }
     if (!offers_tls_) {
-      arguments.push_back("--skip-ssl");
+      arguments.push_back(mysql_bin_ != nullptr ? "--tls-version=" : "--skip-ssl");
     } else {
       arguments.push_back(absl::StrCat("--ssl-ca=", folder_.File("ca.crt")));
       arguments.push_back(absl::StrCat("--ssl-cert=", folder_.File("server.crt")));
@@ -126,6 +143,13 @@ class MariadbServer : public DatabaseServer {
 
   // What mariadb-install-db does, without the tables of help texts and the waits for the disk.
   void MakeSystemTables() const {
+    if (mysql_bin_ != nullptr) {
+      RunTool(
+          {Program(), "--no-defaults", "--initialize-insecure", absl::StrCat("--datadir=", Data()),
+           "--innodb-redo-log-capacity=16M", "--innodb-flush-method=nosync"},
+          300);
+      return;
+    }
     SOTTO_CHECK(std::filesystem::create_directories(Data() + "/mysql"));
     GiveToServer(Data());
     GiveToServer(Data() + "/mysql");
@@ -146,6 +170,7 @@ class MariadbServer : public DatabaseServer {
             120, script);
   }
 
+  const char* const mysql_bin_ = std::getenv("SOTTO_MYSQL_BIN");  // null: MariaDB
   bool offers_tls_ = true;
 };
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <string>
@@ -22,6 +23,8 @@ constexpr char kAdmin[] = "administrator";
 
 // Debian installs the server's programs outside PATH, in a directory for each major version.
 std::string PostgresProgram(std::string_view name) {
+  if (const char* bin = std::getenv("SOTTO_POSTGRES_BIN"))
+    return absl::StrCat(bin, "/", std::string(name));
   std::error_code error;
   int newest_major = 0;
   for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", error)) {
