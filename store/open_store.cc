@@ -104,6 +104,8 @@ class ReloadingDriver : public SqlDriver {
                                    password.status().message()));
   }
 
+  size_t AvoidLastServer() override { return driver_->AvoidLastServer(); }
+
  private:
   const StoreUrl url_;
   const StoreOptions options_;

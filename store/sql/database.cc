@@ -93,7 +93,9 @@ class RevocableConnection : public SqlConnection {
 
 absl::StatusOr<SqlResult> SqlTransaction::Run(std::string_view sql,
                                               std::span<const SqlParam> params) {
-  return connection_.Run(sql, params, deadline_);
+  absl::StatusOr<SqlResult> result = connection_.Run(sql, params, deadline_);
+  was_read_only_ |= ErrorCode(result.status()) == codes::kDbReadOnly;
+  return result;
 }
 
 // One call's hold on the connection.
@@ -202,14 +204,18 @@ absl::Status Database::CheckStillWritable(SqlTime deadline) {
 }
 
 Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline,
-                                bool may_have_committed) {
+                                const Attempt& previous) {
+  bool may_have_committed = previous.may_have_committed;
+  size_t avoided = previous.servers_avoided;
   const bool is_new = connection_ == nullptr || !connection_->IsUsable();
   absl::Status status = Ready(deadline);
-  if (!status.ok()) return {status, may_have_committed};
+  if (!status.ok()) return {status, may_have_committed, /*is_demoted=*/false, avoided};
+  bool is_read_only = false;
   status = Begin(mode, is_new, deadline);
   if (status.ok()) {
     SqlTransaction transaction(*connection_, display_url(), deadline, may_have_committed);
     status = body(transaction);
+    is_read_only = transaction.was_read_only();
     if (status.ok() && mode != SqlMode::kRead) status = CheckStillWritable(deadline);
     if (status.ok()) status = CheckNotSuspended();
     if (status.ok()) {
@@ -219,15 +225,20 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
       may_have_committed |= code == codes::kDbConnectionLost || code == codes::kDbTimeout;
     }
   }
+  is_read_only |= ErrorCode(status) == codes::kDbReadOnly;
   // A server that was the primary when we came. Another one takes writes by now, behind the same
   // name or in the same list.
-  const bool is_demoted = !is_new && ErrorCode(status) == codes::kDbReadOnly;
+  bool is_demoted = is_read_only && !is_new;
+  // A server can claim to be writable and still refuse writes, for example behind a proxy.
+  if (is_read_only && is_new && mode != SqlMode::kRead) {
+    is_demoted = avoided++ < driver_->AvoidLastServer();
+  }
   if (is_demoted) ++*epoch_;
   // A server may end a session and answer the body with something else first.
   if (is_demoted || !connection_->Rollback(std::max(deadline, Clock::now() + kRollbackTime)).ok()) {
     connection_.reset();
   }
-  return {status, may_have_committed, is_demoted};
+  return {status, may_have_committed, is_demoted, avoided};
 }
 
 bool Database::IsWorthRetrying(const absl::Status& status) const {
@@ -240,12 +251,11 @@ absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline
   const Turn turn(*this, deadline);
   if (!turn.is_mine()) return WhyBusy();
   milliseconds pause = kRetryFirst;
-  bool may_have_committed = false;
+  Attempt attempt;
   absl::Status telling;  // OK: none so far
   while (true) {
-    Attempt attempt = Try(mode, body, deadline, may_have_committed);
+    attempt = Try(mode, body, deadline, attempt);
     if (attempt.status.ok()) return attempt.status;
-    may_have_committed = attempt.may_have_committed;
     const bool is_best = telling.ok() || RankOf(attempt.status) >= RankOf(telling);
     if (is_best) telling = attempt.status;
     const SqlTime now = Clock::now();

@@ -8,6 +8,7 @@
 // DB_TOO_MANY_CLIENTS, and DB_REFUSED once there was a connection, are tried again after short
 // pauses with jitter; at the deadline the most telling of them is returned. So is DB_READ_ONLY on a
 // connection from before: it is given up, and a new one may lead to the new primary.
+// If that one refuses the write too, each other listed server is tried once.
 // Nothing is written to a read-only server. Reads use one only while no primary is found.
 #ifndef SOTTO_STORE_SQL_DATABASE_H_
 #define SOTTO_STORE_SQL_DATABASE_H_
@@ -51,12 +52,15 @@ class SqlTransaction {
   // The answer to an earlier COMMIT of this call was lost: what the body is about to do may be done
   // already, by itself.
   bool may_have_committed() const { return may_have_committed_; }
+  // Whether a statement failed with DB_READ_ONLY, whatever error the body returns for that.
+  bool was_read_only() const { return was_read_only_; }
 
  private:
   SqlConnection& connection_;
   const std::string where_;
   const SqlTime deadline_;
   const bool may_have_committed_;
+  bool was_read_only_ = false;
 };
 
 // Whether the error says that no server accepts connections.
@@ -95,7 +99,8 @@ class Database {
   struct Attempt {
     absl::Status status;
     bool may_have_committed = false;
-    bool is_demoted = false;  // the server takes no writes any more, and was given up
+    bool is_demoted = false;     // the server takes no writes any more, and was given up
+    size_t servers_avoided = 0;  // in this call so far
   };
 
   absl::Status CheckNotSuspended();
@@ -103,7 +108,7 @@ class Database {
   absl::Status Ready(SqlTime deadline);
   absl::Status Begin(SqlMode mode, bool is_new, SqlTime deadline);
   absl::Status CheckStillWritable(SqlTime deadline);
-  Attempt Try(SqlMode mode, const Body& body, SqlTime deadline, bool may_have_committed);
+  Attempt Try(SqlMode mode, const Body& body, SqlTime deadline, const Attempt& previous);
   bool IsWorthRetrying(const absl::Status& status) const;
 
   const std::unique_ptr<SqlDriver> driver_;

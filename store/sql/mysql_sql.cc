@@ -417,35 +417,48 @@ class MysqlConnection : public SqlConnection {
         .status();
   }
 
-  absl::Status Commit(SqlTime deadline) override {
-    return Query("COMMIT", false, deadline).status();
-  }
+  absl::Status Commit(SqlTime deadline) override { return End("COMMIT", deadline); }
 
   absl::Status Rollback(SqlTime deadline) override {
     if (is_lost_) return absl::OkStatus();  // the server does it
-    return Query("ROLLBACK", false, deadline).status();
+    return End("ROLLBACK", deadline);
   }
 
   absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
-    SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                           Query("SELECT @@GLOBAL.read_only", false, deadline));
-    if (const std::string* word = result.Text(0, 0)) return *word != "OFF";
-    const int64_t* number = result.Number(0, 0);
-    return number != nullptr && *number != 0;
+    // Aurora's readers set only innodb_read_only.
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult result,
+        Query("SELECT @@GLOBAL.read_only, @@GLOBAL.innodb_read_only", false, deadline));
+    const auto is_on = [&result](size_t column) {
+      if (const std::string* word = result.Text(0, column)) return *word != "OFF";
+      const int64_t* number = result.Number(0, column);
+      return number != nullptr && *number != 0;
+    };
+    return is_on(0) || is_on(1);
   }
 
  private:
+  absl::Status End(const std::string& statement, SqlTime deadline) {
+    SOTTO_RETURN_IF_ERROR(Query(statement, false, deadline).status());
+    // If this fails, the server closes the idle connection, and the next call opens another.
+    Query("SET SESSION wait_timeout = DEFAULT", false, deadline).IgnoreError();
+    return absl::OkStatus();
+  }
+
   // MariaDB can refuse a lock at once, and the caller's loop then does the waiting; MySQL waits for
   // whole seconds only.
   absl::Status SetLimits(SqlTime deadline) {
     const auto wait = std::chrono::floor<std::chrono::seconds>(internal::LockWait(deadline));
     const int64_t seconds = std::max<int64_t>(wait.count(), is_mariadb_ ? 0 : 1);
     const auto left = std::max(LeftUntil(deadline), milliseconds(1));
-    const std::string limits = absl::StrCat(
-        "SET SESSION innodb_lock_wait_timeout = ", seconds, ", lock_wait_timeout = ", seconds,
-        is_mariadb_ ? absl::StrFormat(", max_statement_time = %.3f",
-                                      std::chrono::duration<double>(left).count())
-                    : "");
+    const int64_t silence = internal::SilenceLimit(deadline).count();
+    const std::string limits =
+        absl::StrCat("SET SESSION innodb_lock_wait_timeout = ", seconds,
+                     ", lock_wait_timeout = ", seconds, ", wait_timeout = ", silence,
+                     ", net_read_timeout = ", silence, ", net_write_timeout = ", silence,
+                     is_mariadb_ ? absl::StrFormat(", max_statement_time = %.3f",
+                                                   std::chrono::duration<double>(left).count())
+                                 : "");
     return Query(limits, false, deadline).status();
   }
 
@@ -530,7 +543,7 @@ class MysqlDriver : public SqlDriver {
   const std::string& display_url() const override { return url_.display; }
 
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool, SqlTime deadline) override {
-    return ConnectToServers(
+    return servers_.Connect(
         url_, /*each_address=*/false, deadline,
         [this](const ServerPlace& place, std::string_view attrs,
                SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
@@ -540,6 +553,8 @@ class MysqlDriver : public SqlDriver {
           return connection;
         });
   }
+
+  size_t AvoidLastServer() override { return servers_.AvoidLast(); }
 
  private:
   absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectTo(const ServerPlace& place,
@@ -613,6 +628,7 @@ class MysqlDriver : public SqlDriver {
   const Libmariadb& lib_;
   const StoreUrl url_;
   const SecretBytes password_;
+  ServerList servers_;
 };
 
 }  // namespace

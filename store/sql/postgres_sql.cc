@@ -266,11 +266,18 @@ class PostgresConnection : public SqlConnection {
                                                       : "READ COMMITTED";
     // 0 would mean no limit.
     const int64_t left = std::max<int64_t>(LeftUntil(deadline).count(), 1);
-    return Simple(
+    const int64_t silence = milliseconds(internal::SilenceLimit(deadline)).count();
+    std::string sql =
         absl::StrCat("BEGIN ISOLATION LEVEL ", isolation,
                      "; SET LOCAL lock_timeout = ", internal::LockWait(deadline).count(),
-                     "; SET LOCAL statement_timeout = ", std::min<int64_t>(left, 1 << 30)),
-        deadline);
+                     "; SET LOCAL statement_timeout = ", std::min<int64_t>(left, 1 << 30),
+                     "; SET LOCAL idle_in_transaction_session_timeout = ", silence);
+    if (mode != SqlMode::kRead) {
+      // A session that is stuck sending a result is not idle. The setting exists since version 12.
+      absl::StrAppend(&sql, "; SELECT set_config('tcp_user_timeout', '", silence,
+                      "', true) WHERE current_setting('tcp_user_timeout', true) IS NOT NULL");
+    }
+    return Simple(sql, deadline);
   }
 
   absl::Status Commit(SqlTime deadline) override {
@@ -449,10 +456,12 @@ class PostgresDriver : public SqlDriver {
   const std::string& display_url() const override { return url_.display; }
 
   absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool, SqlTime deadline) override {
-    return ConnectToServers(url_, /*each_address=*/true, deadline,
+    return servers_.Connect(url_, /*each_address=*/true, deadline,
                             [this](const ServerPlace& place, std::string_view attrs,
                                    SqlTime until) { return ConnectTo(place, attrs, until); });
   }
+
+  size_t AvoidLastServer() override { return servers_.AvoidLast(); }
 
  private:
   // Each keyword whose default libpq would take from the environment or the home folder is given;
@@ -551,6 +560,7 @@ class PostgresDriver : public SqlDriver {
   const Libpq& lib_;
   const StoreUrl url_;
   const SecretBytes password_;
+  ServerList servers_;
 };
 
 }  // namespace

@@ -54,13 +54,17 @@ std::vector<std::string_view> WishesOf(const StoreUrl& url, size_t places) {
 
 }  // namespace
 
-Connection ConnectToServers(const StoreUrl& url, bool each_address, SqlTime deadline,
-                            const ConnectToPlace& connect) {
+Connection ServerList::Connect(const StoreUrl& url, bool each_address, SqlTime deadline,
+                               const ConnectToPlace& connect) {
   SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, each_address, deadline));
   const std::vector<std::string_view> wishes = WishesOf(url, places.size());
-  absl::Status first;
+  if (const auto avoided = std::ranges::find(places, avoided_); avoided != places.end()) {
+    std::rotate(places.begin(), avoided + 1, places.end());
+  }
+  absl::Status first, rejected_login;
   for (size_t wish = 0; wish < wishes.size(); ++wish) {
     const size_t wishes_after = wishes.size() - wish - 1;
+    const bool wants_primary = wishes[wish] == "read-write" || wishes[wish] == "primary";
     std::vector<ServerPlace> refused;  // they answered, but not as it was wished
     for (size_t i = 0; i < places.size(); ++i) {
       SqlTime until = Share(deadline, places.size() - i + wishes_after);
@@ -68,16 +72,26 @@ Connection ConnectToServers(const StoreUrl& url, bool each_address, SqlTime dead
         until = std::min(until, Clock::now() + url.connect_timeout);
       }
       Connection connection = connect(places[i], wishes[wish], until);
-      if (connection.ok()) return connection;
+      if (connection.ok()) {
+        last_ = places[i];
+        alternatives_ = wants_primary ? places.size() - 1 : 0;
+        return connection;
+      }
       if (first.ok()) first = connection.status();
-      // The same password would be refused elsewhere, and be counted.
-      if (ErrorCode(connection.status()) == codes::kDbAuthFailed) return connection;
+      if (ErrorCode(connection.status()) == codes::kDbAuthFailed)
+        rejected_login.Update(connection.status());
       if (ErrorCode(connection.status()) == codes::kDbReadOnly) refused.push_back(places[i]);
     }
-    if (refused.empty()) break;
+    // Reading from a standby would hide that the primary rejects the login.
+    if (refused.empty() || (wants_primary && !rejected_login.ok())) break;
     places = std::move(refused);
   }
-  return first;
+  return rejected_login.ok() ? first : rejected_login;
+}
+
+size_t ServerList::AvoidLast() {
+  if (alternatives_ > 0) avoided_ = last_;
+  return alternatives_;
 }
 
 }  // namespace sotto

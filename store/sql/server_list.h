@@ -4,7 +4,8 @@
 // choice, the first server that takes writes is taken, and where none does, the first that answers:
 // after a failover the list leads to the new primary. Each place has its share of the time that is
 // left, so that a silent one does not take that of those behind it.
-// Threads: as plain functions. Blocking until the deadline.
+// A rejected login does not end the search, but is the result if no server is writable.
+// Threads: one call at a time. Blocking until the deadline.
 #ifndef SOTTO_STORE_SQL_SERVER_LIST_H_
 #define SOTTO_STORE_SQL_SERVER_LIST_H_
 
@@ -24,17 +25,28 @@ struct ServerPlace {
   std::string host;     // as in the URL; empty: a Unix socket
   std::string address;  // one IP address of it
   uint16_t port = 0;
+  friend bool operator==(const ServerPlace&, const ServerPlace&) = default;
 };
 
 // `attrs` as target_session_attrs: a server that does not have them is refused with DB_READ_ONLY.
 using ConnectToPlace = std::function<absl::StatusOr<std::unique_ptr<SqlConnection>>(
     const ServerPlace&, std::string_view attrs, SqlTime deadline)>;
 
-// `each_address`: a host's addresses are places of their own; otherwise it is one place, without an
-// address. The error of the first place that was refused.
-absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectToServers(const StoreUrl& url,
-                                                                bool each_address, SqlTime deadline,
-                                                                const ConnectToPlace& connect);
+class ServerList {
+ public:
+  // `each_address`: a host's addresses are places of their own; otherwise it is one place, without
+  // an address. The error of the first place that was refused.
+  absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(const StoreUrl& url, bool each_address,
+                                                         SqlTime deadline,
+                                                         const ConnectToPlace& connect);
+  // As SqlDriver::AvoidLastServer.
+  size_t AvoidLast();
+
+ private:
+  ServerPlace last_;         // of the newest connection
+  size_t alternatives_ = 0;  // 0 unless `last_` was chosen as the primary
+  ServerPlace avoided_;      // the search starts after this place
+};
 
 }  // namespace sotto
 

@@ -116,6 +116,7 @@ class SqlConnection {
 
   // Servers give up on locks a good while before the deadline, so that DB_LOCKED can be told from
   // DB_TIMEOUT; and on a statement at the deadline, whether we still listen or not.
+  // A server ends the session if the transaction sends no statement for 20 s.
   virtual absl::Status Begin(SqlMode mode, SqlTime deadline) = 0;
   // After DB_CONNECTION_LOST and DB_TIMEOUT nobody can say whether it took effect.
   virtual absl::Status Commit(SqlTime deadline) = 0;
@@ -146,6 +147,9 @@ class SqlDriver {
   // With `may_create` it may make the database file (SQLite).
   virtual absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool may_create,
                                                                  SqlTime deadline) = 0;
+  // Call it if the newest connection refused a write as read-only. Connect then tries that server
+  // last. Returns how many other servers may be writable.
+  virtual size_t AvoidLastServer() { return 0; }
 };
 
 // " FOR UPDATE" at the end of a SELECT; nothing on SQLite, whose writers hold the whole database.

@@ -56,6 +56,13 @@ inline std::chrono::milliseconds LockWait(SqlTime deadline) {
                     std::chrono::milliseconds(2000));
 }
 
+// How long a server waits for a silent client inside a transaction. It then ends the session, which
+// releases the locks of a dead host.
+inline std::chrono::seconds SilenceLimit(SqlTime deadline) {
+  using std::chrono::seconds;
+  return std::min(std::chrono::ceil<seconds>(LeftUntil(deadline)) + seconds(1), seconds(20));
+}
+
 // The first line of a server's message, without blanks around it.
 inline std::string FirstLine(std::string_view text) {
   while (!text.empty() && (text.front() == ' ' || text.front() == '\n')) text.remove_prefix(1);

@@ -18,8 +18,7 @@ namespace {
 using std::chrono::seconds;
 using std::chrono::steady_clock;
 
-// Servers at ports of loopback, and what is asked of them. A connection is an error with the place
-// for its message: nothing here needs a real one.
+// Servers at ports of loopback, and what is asked of them. A successful connection is null.
 class Servers : public testing::Test {
  protected:
   enum class Kind { kPrimary, kStandby, kGone, kWrongPassword };
@@ -27,12 +26,17 @@ class Servers : public testing::Test {
   std::string Connect(const std::string& url) {
     const auto parsed = ParseStoreUrl(url);
     EXPECT_THAT(parsed, IsOk()) << url;
-    const auto made = ConnectToServers(
-        *parsed, /*each_address=*/true, steady_clock::now() + seconds(8),
-        [this](const ServerPlace& place, std::string_view attrs, SqlTime until) {
-          shares_.push_back(until - steady_clock::now());
-          return absl::StatusOr<std::unique_ptr<SqlConnection>>(Answer(place, attrs));
-        });
+    const auto made =
+        list_.Connect(*parsed, /*each_address=*/true, steady_clock::now() + seconds(8),
+                      [this](const ServerPlace& place, std::string_view attrs,
+                             SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
+                        shares_.push_back(until - steady_clock::now());
+                        last_port_ = place.port;
+                        if (const absl::Status status = Answer(place, attrs); !status.ok())
+                          return status;
+                        return std::unique_ptr<SqlConnection>();
+                      });
+    if (made.ok()) return absl::StrCat("taken ", last_port_);
     return ErrorCode(made.status()) + " " + std::string(made.status().message());
   }
 
@@ -45,11 +49,12 @@ class Servers : public testing::Test {
       return CodedError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", name);
     }
     const bool fits = attrs == "any" || wants_primary == (kind == Kind::kPrimary);
-    // The only answer that ends the search at once.
-    return fits ? CodedError(absl::StatusCode::kUnauthenticated, "DB_AUTH_FAILED", "taken " + name)
+    return fits ? absl::OkStatus()
                 : CodedError(absl::StatusCode::kPermissionDenied, "DB_READ_ONLY", name);
   }
 
+  ServerList list_;
+  uint16_t last_port_ = 0;
   std::map<uint16_t, Kind> kinds_;
   std::vector<SqlTime::duration> shares_;
 };
@@ -58,30 +63,48 @@ constexpr char kTwo[] = "postgres://me@127.0.0.1:1,127.0.0.1:2/app?sslmode=disab
 
 TEST_F(Servers, TheOneThatTakesWritesIsTaken) {
   kinds_ = {{1, Kind::kStandby}, {2, Kind::kPrimary}};
-  EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED taken 2");
+  EXPECT_EQ(Connect(kTwo), "taken 2");
   kinds_ = {{1, Kind::kPrimary}, {2, Kind::kStandby}};
-  EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED taken 1");
+  EXPECT_EQ(Connect(kTwo), "taken 1");
   kinds_ = {{1, Kind::kGone}, {2, Kind::kPrimary}};
-  EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED taken 2");
+  EXPECT_EQ(Connect(kTwo), "taken 2");
   // Better one to read from than none.
   kinds_ = {{1, Kind::kGone}, {2, Kind::kStandby}};
-  EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED taken 2");
+  EXPECT_EQ(Connect(kTwo), "taken 2");
   kinds_ = {{1, Kind::kGone}, {2, Kind::kGone}};
   EXPECT_EQ(Connect(kTwo), "DB_REFUSED 1");
+}
+
+TEST_F(Servers, ARejectedLoginIsReportedOnlyIfNoServerIsWritable) {
   kinds_ = {{1, Kind::kWrongPassword}, {2, Kind::kPrimary}};
-  EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED 1");
+  EXPECT_EQ(Connect(kTwo), "taken 2");
+  for (const Kind other : {Kind::kStandby, Kind::kGone}) {
+    kinds_ = {{1, other}, {2, Kind::kWrongPassword}};
+    EXPECT_EQ(Connect(kTwo), "DB_AUTH_FAILED 2");
+  }
+}
+
+TEST_F(Servers, AServerThatRefusedAWriteIsTriedLast) {
+  kinds_ = {{1, Kind::kPrimary}, {2, Kind::kPrimary}};
+  for (const char* expected : {"taken 1", "taken 2", "taken 1"}) {
+    EXPECT_EQ(Connect(kTwo), expected);
+    EXPECT_EQ(list_.AvoidLast(), 1U);
+  }
+  kinds_ = {{1, Kind::kStandby}, {2, Kind::kGone}};
+  EXPECT_EQ(Connect(kTwo), "taken 1");
+  EXPECT_EQ(list_.AvoidLast(), 0U);
 }
 
 TEST_F(Servers, TheUrlMayWishForOthers) {
   const std::string url = std::string(kTwo) + "&target_session_attrs=";
   kinds_ = {{1, Kind::kPrimary}, {2, Kind::kStandby}};
-  EXPECT_EQ(Connect(url + "any"), "DB_AUTH_FAILED taken 1");
-  EXPECT_EQ(Connect(url + "standby"), "DB_AUTH_FAILED taken 2");
-  EXPECT_EQ(Connect(url + "prefer-standby"), "DB_AUTH_FAILED taken 2");
+  EXPECT_EQ(Connect(url + "any"), "taken 1");
+  EXPECT_EQ(Connect(url + "standby"), "taken 2");
+  EXPECT_EQ(Connect(url + "prefer-standby"), "taken 2");
   kinds_ = {{1, Kind::kStandby}, {2, Kind::kGone}};
   EXPECT_EQ(Connect(url + "read-write"), "DB_READ_ONLY 1");
   kinds_ = {{1, Kind::kPrimary}, {2, Kind::kGone}};
-  EXPECT_EQ(Connect(url + "prefer-standby"), "DB_AUTH_FAILED taken 1");
+  EXPECT_EQ(Connect(url + "prefer-standby"), "taken 1");
 }
 
 TEST_F(Servers, ASilentOneLeavesTimeForTheOthers) {
