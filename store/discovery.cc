@@ -11,6 +11,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 
 namespace sotto {
 namespace {
@@ -113,6 +114,10 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
                         {kDiscoveryType, std::string_view(cluster_), host, number, number, now_ms,
                          std::string_view(id_)}));
     is_new = refreshed.changed == 0;
+    if (is_new && was_registered_) {
+      SOTTO_ASSIGN_OR_RETURN(const bool awaits_load, IsSystemsEmpty(transaction));
+      is_new = !awaits_load;
+    }
     if (!is_new) return absl::OkStatus();
     constexpr std::array<std::string_view, 8> kColumns = {
         "Id", "Type", "ClusterName", "Hostname", "GossipPort", "Port", "CreateAt", "LastPingAt"};
@@ -123,6 +128,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
         .status();
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
+  was_registered_ = true;
   return is_new;
 }
 

@@ -41,12 +41,4 @@ absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::strin
   return content == RowContent::kWrappedKey ? std::string(row) : ClusterKeyRowOf(cluster);
 }
 
-absl::Status StoreKeyInSystems(SqlTransaction& transaction, std::string_view cluster,
-                               std::string_view row, std::string_view value) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string chosen, ChooseKeyRow(transaction, cluster, row, value));
-  SOTTO_ASSIGN_OR_RETURN(const RowContent content, ContentOfRow(transaction, chosen));
-  return content == RowContent::kMissing ? AddSystemsRow(transaction, chosen, value)
-                                         : SetSystemsRow(transaction, chosen, value);
-}
-
 }  // namespace sotto

@@ -19,10 +19,6 @@ namespace sotto {
 absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::string_view cluster,
                                          std::string_view row, std::string_view value);
 
-// Inserts or updates the row that ChooseKeyRow returns.
-absl::Status StoreKeyInSystems(SqlTransaction& transaction, std::string_view cluster,
-                               std::string_view row, std::string_view value);
-
 }  // namespace sotto
 
 #endif  // SOTTO_STORE_KEY_ROW_CHOICE_H_

@@ -13,6 +13,7 @@
 #include "store/key_row_choice.h"
 #include "store/schema.h"
 #include "store/tables/kek_backup_internal.h"
+#include "store/tables/systems_key.h"
 
 namespace sotto {
 namespace {
@@ -324,7 +325,8 @@ absl::Status Change::Write(SqlTransaction& transaction, std::string_view action)
     Say(slot.row ? WhereOf(*slot.row) : "systems");
     SOTTO_RETURN_IF_ERROR(
         slot.row ? SetKeyValue(transaction, params_.cluster, slot.row->generation, slot.wanted)
-                 : StoreKeyInSystems(transaction, params_.cluster, rows_.row, slot.wanted));
+                 : WriteSystemsKey(transaction, rows_, params_.policy,
+                                   {params_.cluster, slot.wanted, params_.actor, params_.now_ms}));
   }
   KeyEvent event{params_.now_ms, params_.actor, std::string(action), "", 0, {}};
   event.detail = absl::StrCat(report_.changed, " values",

@@ -13,7 +13,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
-#include "store/key_row_choice.h"
 #include "store/systems_rows.h"
 
 namespace sotto {
@@ -98,15 +97,28 @@ absl::Status HeldByRow(const KeyRows& rows, const ClusterKey& key) {
                    ToString(key.id()), ", which must be activated first"));
 }
 
+// Whether the Systems row holds a current key, or a new one that TakeExternal would import.
+bool HasUsableRow(const KeyRows& rows, std::string_view cluster, const KeyPolicy& policy,
+                  const std::set<KeyId>& former = {}) {
+  const absl::StatusOr<SystemsKey> found =
+      rows.row_status.ok() ? KeyInSystems(rows, cluster, policy) : rows.row_status;
+  if (!found.ok() || found->key == nullptr) return found.ok();
+  return !former.contains(found->key->id()) &&
+         (!IsWrappedKey(rows.value) || found->key->generation() > rows.newest());
+}
+
+// A repair succeeds even if a new key stays in the Systems row.
+absl::Status UnlessKeyStays(const absl::Status& written) {
+  return ErrorCode(written) == codes::kRowChanged ? absl::OkStatus() : written;
+}
+
 // Puts the ACTIVE key back into a Systems row that holds no usable key.
 absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view cluster,
-                             const KeyPolicy& policy, KeyRows* rows) {
-  const absl::StatusOr<SystemsKey> found =
-      rows->row_status.ok() ? KeyInSystems(*rows, cluster, policy) : rows->row_status;
-  const bool is_outdated = found.ok() && found->key != nullptr && IsWrappedKey(rows->value) &&
-                           found->key->generation() <= rows->newest();
-  if ((found.ok() && !is_outdated) || rows->active() == nullptr) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster, rows->row, rows->active()->value));
+                             const KeyPolicy& policy, std::string_view actor, int64_t now_ms,
+                             KeyRows* rows) {
+  if (HasUsableRow(*rows, cluster, policy) || rows->active() == nullptr) return absl::OkStatus();
+  SOTTO_RETURN_IF_ERROR(
+      WriteSystemsKey(transaction, *rows, policy, {cluster, rows->active()->value, actor, now_ms}));
   WipeText(&rows->value);
   rows->value = rows->active()->value;
   rows->row_status = absl::OkStatus();
@@ -187,6 +199,8 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
     row.generation = std::max<uint64_t>(key->generation(), 1);
     row.id = key->id();
     row.state = KeyState::kActive;
+    rows.keys.push_back(row);
+    SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
     row.value = rows.value;
     row.created_ms = row.activated_ms = Now();
     row.actor = std::string(actor);
@@ -266,7 +280,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
   Prepared out;
   const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
     if (params.is_urgent)
-      SOTTO_RETURN_IF_ERROR(ResetInvalidRow(transaction, cluster_, policy, &rows));
+      SOTTO_RETURN_IF_ERROR(
+          ResetInvalidRow(transaction, cluster_, policy, params.actor, Now(), &rows));
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
     SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
@@ -336,7 +351,8 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
     key->activated_ms = now;
     SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, key, KeyState::kActive));
     if (rows.value != key->value) {
-      SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, key->value));
+      SOTTO_RETURN_IF_ERROR(
+          WriteSystemsKey(transaction, rows, policy, {cluster_, key->value, params.actor, now}));
     }
     std::string detail = absl::StrCat("replaces generation ", old_generation);
     if (!params.without.empty()) {
@@ -378,8 +394,8 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     if (key->state == KeyState::kPrepared) SOTTO_RETURN_IF_ERROR(CheckUnused(rows, *key));
     // A raw UPDATE that is given up gives the row back.
     if (key->state == KeyState::kPrepared && rows.value == key->value) {
-      SOTTO_RETURN_IF_ERROR(
-          StoreKeyInSystems(transaction, cluster_, rows.row, rows.active()->value));
+      SOTTO_RETURN_IF_ERROR(WriteSystemsKey(transaction, rows, {},
+                                            {cluster_, rows.active()->value, params.actor, Now()}));
     }
     const KeyState before = key->state;
     key->retire_at_ms = Now();
@@ -459,7 +475,13 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     WipeText(&row.value);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
-    SOTTO_RETURN_IF_ERROR(StoreKeyInSystems(transaction, cluster_, rows.row, row.value));
+    const SystemsKeyWrite write{cluster_,
+                                row.value,
+                                params.actor,
+                                Now(),
+                                params.known ? UnknownKeyRule::kKeep : UnknownKeyRule::kReplace,
+                                params.known.value_or(std::set<KeyId>())};
+    SOTTO_RETURN_IF_ERROR(UnlessKeyStays(WriteSystemsKey(transaction, rows, policy, write)));
     out = {generation, key->id(), is_active};
     if (is_active) return NotifyKeys(transaction, cluster_);
     if (same != nullptr) {
@@ -602,7 +624,9 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
 }
 
 absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey> held,
-                               int64_t retire_after_ms, std::string_view actor, bool has_own_row) {
+                               int64_t retire_after_ms, std::string_view actor, bool has_own_row,
+                               std::set<KeyId> known) {
+  for (const HeldKey& key : held) known.insert(key.key->id());
   return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     if (has_own_row) RequireOwnRow(cluster_, &rows);
@@ -619,7 +643,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     }
     const KeyRow* active = rows.active();
     const bool behind = active == nullptr || active->generation < in_use->key->generation();
-    const bool row_wrong = !rows.row_status.ok() || !KeyInSystems(rows, cluster_, policy).ok();
+    const bool row_wrong = !HasUsableRow(rows, cluster_, policy, known);
     const std::vector<KeyRow*> damaged = DamagedRows(rows, held, policy);
     if (!behind && !row_wrong && damaged.empty()) {
       if (transaction.may_have_committed()) return absl::OkStatus();
@@ -649,7 +673,9 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef numbered, WithGeneration(key->key, generation));
     SOTTO_ASSIGN_OR_RETURN(std::string value, KeyRowText(*numbered, policy));
     const absl::Cleanup wipe = [&value] { WipeText(&value); };
-    return StoreKeyInSystems(transaction, cluster_, rows.row, value);
+    const UnknownKeyRule rule = behind ? UnknownKeyRule::kKeep : UnknownKeyRule::kKeepIfUsable;
+    return UnlessKeyStays(
+        WriteSystemsKey(transaction, rows, policy, {cluster_, value, actor, Now(), rule, known}));
   });
 }
 

@@ -47,6 +47,7 @@
 #include "store/cluster_key.h"
 #include "store/sql/database.h"
 #include "store/tables/key_rows.h"
+#include "store/tables/systems_key.h"
 
 namespace sotto {
 
@@ -73,6 +74,7 @@ class KeyTable {
   absl::StatusOr<KeyRows> Read();
 
   // Takes over what Systems holds as the first ACTIVE key, where the table has none.
+  // KEY_ROLLBACK: this node has used a higher generation, so the table needs Restore.
   absl::Status Adopt(const KeyPolicy& policy, std::string_view actor);
 
   struct Prepared {
@@ -139,6 +141,8 @@ class KeyTable {
     bool has_own_row = false;                      // as in Restore
     // As in PrepareParams. Set for a key that was just drawn.
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
+    // Set by a repair, as in Restore. Without it, an unknown key in Systems is replaced too.
+    std::optional<std::set<KeyId>> known = std::nullopt;
   };
   // Makes `key` the ACTIVE one at once, whatever it was here before, and writes it into the Systems
   // row: for a host whose key is not that of the others. Nobody is waited for. `resumed`: it was
@@ -164,8 +168,11 @@ class KeyTable {
   // (KEY_RETURNS where the node seals with it). `retire_after_ms`: of the RETIRED ones that are
   // added. KEY_STATE: nothing is to be mended. `has_own_row`: the key belongs into the Systems row
   // with the cluster's name, even if that row is gone.
+  // A new key in the Systems row stays there for TakeExternal. `known` names the former keys that
+  // the node remembers, which are not new.
   absl::Status Restore(const KeyPolicy& policy, std::span<const HeldKey> held,
-                       int64_t retire_after_ms, std::string_view actor, bool has_own_row = false);
+                       int64_t retire_after_ms, std::string_view actor, bool has_own_row = false,
+                       std::set<KeyId> known = {});
 
   absl::StatusOr<std::vector<KeyEvent>> History(size_t limit);
 

@@ -1,6 +1,7 @@
 #include "store/tables/store_copy.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <span>
 #include <utility>
@@ -14,8 +15,8 @@
 #include "store/key_row_choice.h"
 #include "store/open_store.h"
 #include "store/schema.h"
-#include "store/systems_rows.h"
 #include "store/tables/key_rows.h"
+#include "store/tables/systems_key.h"
 
 namespace sotto {
 namespace {
@@ -118,6 +119,7 @@ class Copy {
   absl::Status WriteRows(SqlTransaction& target, const Holding& from) const;
   absl::Status WriteHistory(SqlTransaction& target, const std::vector<SqlRow>& history) const;
   absl::Status Clear(SqlTransaction& target) const;
+  void KeepSourceOpen() const;
   absl::Status Compare(const Holding& from);
   absl::Status Point(SqlTransaction& transaction, const std::string& to, bool anew) const;
   absl::Status Note(SqlTransaction& transaction, const std::string& detail) const;
@@ -127,6 +129,8 @@ class Copy {
   Database& target_;
   const StoreCopyParams& params_;
   StoreCopyReport report_;
+  SqlTransaction* source_transaction_ = nullptr;  // valid during ReadAndWrite
+  mutable SqlTime next_ping_;
   KeyEvent event_;  // for both histories
   Found found_ = Found::kNothing;
 };
@@ -198,6 +202,7 @@ absl::Status Copy::Point(SqlTransaction& transaction, const std::string& to, boo
 
 absl::Status Copy::WriteHistory(SqlTransaction& target, const std::vector<SqlRow>& history) const {
   for (const SqlRow& row : history) {
+    KeepSourceOpen();
     std::vector<SqlParam> values = {std::string_view(params_.cluster)};
     for (const SqlValue& value : row) {
       if (const auto* number = std::get_if<int64_t>(&value)) {
@@ -223,13 +228,15 @@ absl::Status Copy::WriteRows(SqlTransaction& target, const Holding& from) const 
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(target, params_.cluster, key));
   }
   for (const KeyMember& member : from.rows.members) {
+    KeepSourceOpen();
     SOTTO_RETURN_IF_ERROR(WriteKeyMember(target, params_.cluster, member));
   }
   return WriteHistory(target, from.history);
 }
 
 absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
+  KeepSourceOpen();
+  SOTTO_ASSIGN_OR_RETURN(KeyRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
   SOTTO_ASSIGN_OR_RETURN(found_, LookAtTarget(from, held));
   const std::string own_row = ClusterKeyRowOf(params_.cluster);
   report_.row = held.row_status.ok() || held.row == own_row ? held.row : from.rows.row;
@@ -239,23 +246,35 @@ absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   }
   SOTTO_RETURN_IF_ERROR(Clear(target));
   SOTTO_RETURN_IF_ERROR(WriteRows(target, from));
+  SystemsKeyWrite write{params_.cluster, from.rows.value, params_.actor, params_.now_ms,
+                        UnknownKeyRule::kKeep};
+  for (const KeyRow& key : from.rows.keys) write.known.insert(key.id);
+  const auto write_to = [&](const std::string& row) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(held.row, ChooseKeyRow(target, params_.cluster, row, write.value));
+    report_.row = held.row;
+    return WriteSystemsKey(target, held, {.generation_seen = from.rows.newest()}, write);
+  };
   if (!held.row_status.ok()) {
     // A row of the wrong shape is not ours to overwrite.
     if (ErrorCode(held.row_status) != codes::kKeyMissing) return held.row_status;
-    SOTTO_ASSIGN_OR_RETURN(report_.row,
-                           ChooseKeyRow(target, params_.cluster, report_.row, from.rows.value));
-    return AddSystemsRow(target, report_.row, from.rows.value);
+    return write_to(report_.row);
   }
   const bool needs_own_row = from.rows.has_own_row_marker && held.row != own_row;
   if (held.value == from.rows.value && !needs_own_row) return absl::OkStatus();
   if (found_ == Found::kUnfinished && (held.row == own_row || held.row == from.rows.row)) {
-    SOTTO_ASSIGN_OR_RETURN(report_.row,
-                           ChooseKeyRow(target, params_.cluster, held.row, from.rows.value));
-    return StoreKeyInSystems(target, params_.cluster, report_.row, from.rows.value);
+    const absl::Status status = write_to(held.row);
+    if (ErrorCode(status) != codes::kRowChanged) return status;
   }
   // The row of all clusters holds another one's key; our own wins over it.
-  report_.row = own_row;
-  return AddSystemsRow(target, own_row, from.rows.value);
+  return write_to(own_row);
+}
+
+// The source's server ends a silent transaction, and writing the target can take long.
+void Copy::KeepSourceOpen() const {
+  const SqlTime now = std::chrono::steady_clock::now();
+  if (now < next_ping_) return;
+  next_ping_ = now + std::chrono::seconds(1);
+  source_transaction_->Run("SELECT 1").IgnoreError();  // its next statement reports the failure
 }
 
 absl::Status Copy::Compare(const Holding& from) {
@@ -280,6 +299,7 @@ absl::Status Copy::Note(SqlTransaction& transaction, const std::string& detail) 
 }
 
 absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
+  source_transaction_ = &source;
   Say(1);
   SOTTO_ASSIGN_OR_RETURN(const Holding from, ReadHolding(source, params_.cluster, /*lock=*/true));
   SOTTO_RETURN_IF_ERROR(CheckSource(from.rows));

@@ -108,6 +108,9 @@ TEST_F(DiscoveryConformance, ALostRowIsWrittenAnew) {
   DiscoveryTable table = Table("gw-1");
   EXPECT_THAT(table.Register("10.0.3.11", 7950, Soon()), IsOkAndHolds(true));
   session_->Run("DELETE FROM ClusterDiscovery");
+  EXPECT_THAT(table.Register("10.0.3.11", 7950, Soon()), IsOkAndHolds(false));
+  EXPECT_EQ(Count(), "0") << "a data load may follow while Systems is empty";
+  session_->Run("INSERT INTO Systems VALUES ('Version', '9')");
   EXPECT_THAT(table.Register("10.0.3.11", 7950, Soon()), IsOkAndHolds(true));
   EXPECT_EQ(Count(), "1");
 }

@@ -357,6 +357,35 @@ TEST_F(KeyTableConformance, RefusesWhatAnOldBackupSays) {
   SOTTO_EXPECT_OK(Table().Prepare(policy_, {}));
 }
 
+TEST_F(KeyTableConformance, ARepairKeepsANewKeyButNotAFormerOne) {
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  SetValue(kKeyB);
+  const auto restore = [&](uint64_t generation, const std::set<KeyId>& known) {
+    const KeyTable::HeldKey held[] = {{*DrawClusterKey(kCluster, generation)}};
+    return Table().Restore(policy_, held, 1, "repair", false, known);
+  };
+  SOTTO_ASSERT_OK(restore(2, {}));
+  EXPECT_EQ(Value(), kKeyB);
+  KeyTable::ReplaceParams params{*DrawClusterKey(kCluster, 1), 1, "repair"};
+  params.known.emplace();
+  SOTTO_ASSERT_OK(Table().Replace(policy_, params));
+  EXPECT_EQ(Value(), kKeyB);
+  policy_.keks = Keks(3);  // the node now refuses the key, and must be able to report it
+  SOTTO_ASSERT_OK(restore(4, {}));
+  EXPECT_EQ(Value(), kKeyB);
+  SOTTO_ASSERT_OK(restore(5, {(*ParseClusterKey(kKeyB, kCluster, {}))->id()}));
+  EXPECT_TRUE(IsWrappedKey(Value()));
+}
+
+TEST_F(KeyTableConformance, TheHistoryNamesAKeyThatAnOperatorReplacedBeforeItsImport) {
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  SetValue(kKeyB);
+  SOTTO_ASSERT_OK(Table().Replace(policy_, {*DrawClusterKey(kCluster, 1), 1, "uid 0"}));
+  ExpectMirrored();
+  EXPECT_EQ(Run("SELECT KeyId FROM ClusterKeyHistory WHERE Action = 'remove'"),
+            ToString((*ParseClusterKey(kKeyB, kCluster, policy_))->id()));
+}
+
 TEST_F(KeyTableConformance, RecordsAnswersOnlyOfThoseWhoShareIt) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   Ack("gw-1", 1, 1);

@@ -16,6 +16,7 @@
 #include "cmd/agent/keys/gift.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"
 #include "tests/store/sql_relay.h"
@@ -142,6 +143,54 @@ TEST(ServerConformance, ReadsAndWritesLeaveADemotedPrimary) {
   EXPECT_EQ(old->Session(database)->Run("SELECT count(*) FROM Systems"), "0");
   EXPECT_THAT((*reader)->Get("a"), IsOkAndHolds(Eq("1")));
   EXPECT_FALSE((*listener)->IsUsable());
+}
+
+TEST(ServerConformance, TheSearchPassesAServerThatRefusesTheWriteOrTheLogin) {
+  const std::string database = NewStore();
+  const auto first = IsMysql() ? DatabaseServer::StartMariadb() : DatabaseServer::StartPostgres();
+  first->Session("")->Run("CREATE DATABASE " + database);
+  first->Session(database)->Run(Store().MattermostTable());
+  const std::string refuse_writes =
+      IsMysql() ? "CREATE TRIGGER refuse BEFORE INSERT ON Systems FOR EACH ROW SIGNAL SQLSTATE "
+                  "'45000' SET MYSQL_ERRNO = 1836"
+                : "CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE "
+                  "SQLSTATE '25006'; END$$; CREATE TRIGGER refuse BEFORE INSERT ON Systems EXECUTE "
+                  "FUNCTION refuse()";
+  first->Session(database)->Run(refuse_writes);
+  const std::string url =
+      Server().TcpUrl(database, absl::StrCat("127.0.0.1:", first->port(), ",127.0.0.1"),
+                      Server().NoTlsParameters());
+  const auto open = [&] { return SystemsTable(OpenDatabase(url, Within(seconds(60))).value()); };
+  SOTTO_EXPECT_OK(open().InsertIfAbsent("a", "1"));
+  Store().Session(database)->Run(refuse_writes);
+  EXPECT_THAT(open().InsertIfAbsent("b", "1"), HasCode("DB_READ_ONLY"));
+  first->SetOwnerPassword("another-password");
+  EXPECT_THAT(open().Get("a"), IsOkAndHolds(Eq("1")));
+}
+
+TEST(ServerConformance, TheServerReleasesTheLocksOfASilentClientButKeepsAnIdleOne) {
+  const std::string database = NewStore();
+  const auto table = OpenTable(database, Within(seconds(60)));
+  SOTTO_ASSERT_OK(table->InsertIfAbsent("a", "1"));
+  const SqlTime later = steady_clock::now() + seconds(120);
+  const auto base = OpenBase(database);
+  const auto idle = base->Connect(later).value(), silent = base->Connect(later).value();
+  SOTTO_ASSERT_OK(idle->Begin(SqlMode::kLocked, steady_clock::now() + seconds(3)));
+  SOTTO_ASSERT_OK(idle->Commit(later));
+  SOTTO_ASSERT_OK(silent->Begin(SqlMode::kLocked, steady_clock::now() + seconds(4)));
+  SOTTO_ASSERT_OK(silent->Run("UPDATE Systems SET Value = 'lost'", {}, later));
+  SOTTO_EXPECT_OK(table->Replace("a", "1", "2"));
+  EXPECT_THAT(silent->Commit(later), HasCode("DB_CONNECTION_LOST"));
+  SOTTO_EXPECT_OK(idle->Run("SELECT 1", {}, later));
+}
+
+TEST(ServerConformance, FindsTheTablesOfAnotherProgram) {
+  const std::string database = NewStore();
+  const auto base = OpenBase(database);
+  SOTTO_ASSERT_OK(EnsureSchema(*base, steady_clock::now() + seconds(60)));
+  EXPECT_THAT(HasForeignTables(*base), IsOkAndHolds(false));
+  Store().Session(database)->Run("CREATE TABLE Posts (Id BIGINT PRIMARY KEY)");
+  EXPECT_THAT(HasForeignTables(*base), IsOkAndHolds(true));
 }
 
 TEST(ServerConformance, SuspensionRollsBackAndRefusesCallsUntilResumed) {

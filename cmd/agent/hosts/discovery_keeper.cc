@@ -12,6 +12,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/contacts.h"
 #include "gossip/protocol/event.h"
+#include "store/data_load.h"
 #include "store/schema.h"
 
 namespace sotto {
@@ -184,6 +185,8 @@ milliseconds DiscoveryKeeper::Turn() {
 absl::Status DiscoveryKeeper::WithTable(const std::function<absl::Status()>& work) {
   const absl::Status status = work();
   if (ErrorCode(status) != codes::kDbTableMissing) return status;
+  // The key repair decides whether an emptied database gets its tables back.
+  if (!CheckDataLoaded(*database_).ok()) return status;
   SOTTO_RETURN_IF_ERROR(EnsureSchema(*database_, In(kCallDeadline)));
   return work();
 }

@@ -76,6 +76,7 @@ class DiscoveryKeeperTest : public NodeTest {
     database_ = *std::move(database);
     SOTTO_ASSERT_OK(CheckStore(*database_, true));
     SOTTO_ASSERT_OK(EnsureSchema(*database_, Soon()));
+    Run("INSERT INTO Systems VALUES ('Version', '9')");
   }
 
   std::unique_ptr<DiscoveryKeeper> Keep(Node& node, const std::string& name,
@@ -145,6 +146,15 @@ TEST_F(DiscoveryKeeperTest, ADatabaseThatRefusesIsToldAndGotOver) {
   EXPECT_TRUE(a->IsResponsive(seconds(5)));
   Run("ALTER TABLE Elsewhere RENAME TO ClusterDiscovery");
   EXPECT_TRUE(Eventually([&] { return keeper->Report().ok() && Rows().size() == 1; }));
+}
+
+TEST_F(DiscoveryKeeperTest, NoTableIsCreatedInAnEmptiedDatabase) {
+  for (const std::string table : {"Systems", "SottoSchema", "ClusterDiscovery"})
+    Run("DROP TABLE " + table);
+  auto a = Start(Options("a"));
+  const auto keeper = Keep(*a, "a");
+  ASSERT_TRUE(Eventually([&] { return !keeper->Report().ok(); }));
+  EXPECT_THAT(ReadSchemaVersion(*database_, Soon()), IsOkAndHolds(0));
 }
 
 TEST_F(DiscoveryKeeperTest, JunkCostsAFewDialsAndTheTrueOneIsFound) {
