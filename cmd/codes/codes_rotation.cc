@@ -26,8 +26,10 @@ constexpr CodeInfo kRotationPages[] = {
      "host that only reads.",
      "Disable the host's role, or change the password of a shared role. End the role's connections "
      "with `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'` "
-     "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Then run `sotto evict NAME --access-removed` "
-     "on an issuer, which changes the key again. Use one role per host; see docs/database.md."},
+     "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Restart any connection pooler or proxy, such "
+     "as pgbouncer, after it has the changed login, because its clients stay connected. Then run "
+     "`sotto evict NAME --access-removed` on an issuer, which changes the key again. Use one role "
+     "per host; see docs/database.md."},
     {"INTERRUPTED", "The command was interrupted before it finished.",
      "It received Ctrl-C or SIGTERM. Completed steps are not undone.",
      "Run the same command again. If a rotation has already activated its key, run `sotto keys "

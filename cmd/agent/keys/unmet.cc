@@ -65,7 +65,9 @@ std::string RemoveAccessAdvice(const std::string& host) {
       "Disable the host's database role, or change the password if the hosts share a role. "
       "Neither closes open connections, so end them too. PostgreSQL: `SELECT "
       "pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'`. "
-      "MariaDB: `KILL USER 'ROLE'`. Then run `sotto evict ",
+      "MariaDB: `KILL USER 'ROLE'`. MySQL: `KILL ID` for each connection. Restart any connection "
+      "pooler or proxy, such as pgbouncer, after it has the changed login, because its clients "
+      "stay connected. Then run `sotto evict ",
       host,
       " --access-removed` on an issuer to change the key again. sotto cannot verify that the "
       "access is gone, because it does not see a host that only reads. "

@@ -155,9 +155,10 @@ TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");
   const RunResult evicted = Run({"gw-3", "--yes"});
   EXPECT_EQ(evicted.exit, 0) << evicted.err;
-  EXPECT_THAT(evicted.err, AllOf(HasSubstr("gw-3 may still read new keys from the shared database"),
-                                 HasSubstr("pg_terminate_backend"), HasSubstr("KILL USER"),
-                                 HasSubstr("`sotto evict gw-3 --access-removed`")));
+  EXPECT_THAT(evicted.err,
+              AllOf(HasSubstr("gw-3 may still read new keys from the shared database"),
+                    HasSubstr("pg_terminate_backend"), HasSubstr("KILL USER"),
+                    HasSubstr("pgbouncer"), HasSubstr("`sotto evict gw-3 --access-removed`")));
   const RunResult removed = Run({"gw-3", "--access-removed"});
   EXPECT_EQ(removed.exit, 0) << removed.err;
   EXPECT_THAT(removed.out, HasSubstr("Recorded that gw-3 has no database access"));
