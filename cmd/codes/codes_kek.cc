@@ -94,8 +94,8 @@ constexpr CodeInfo kKekPages[] = {
      "A disk fault or a manual edit damaged the file.",
      "sottod rewrites the cache once the database is reachable. Check `dmesg` for disk errors."},
     {"KEY_CACHE_MISSING", "The state directory has no key cache to use while the database is down.",
-     "sottod caches keys only if a key-encryption key (KEK) is configured, and only after it has "
-     "read the database once.",
+     "sottod caches keys only if a key-encryption key (KEK) is configured or store.when_down is "
+     "\"cached-plain\", and only after it has read the database once.",
      "Restore access to the database, verify it with `sotto config check`, and start sottod "
      "again."},
     {"KEY_CACHE_OTHER_NODE", "The key cache belongs to another node or cluster and was ignored.",

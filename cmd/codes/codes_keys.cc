@@ -96,8 +96,8 @@ constexpr CodeInfo kKeysPages[] = {
      "The database belongs to another application, has not been initialized, or has lost its "
      "tables.",
      "Check store.url. To let sottod create the table, set store.create = true. If the tables were "
-     "lost, run the statements from `sotto store schema`. Running nodes then write their keys "
-     "back."},
+     "lost, load a dump, or run `sotto keys verify --repair` on a running node. If its role may "
+     "not create tables, first run the statements from `sotto store schema`."},
     {"DB_TIMEOUT", "The database did not respond in time.",
      "The server is hung or overloaded, the network is dropping packets, or DNS is slow.",
      "Retry. If the error persists, test the connection from this host with psql or mariadb."},
@@ -230,6 +230,7 @@ constexpr CodeInfo kKeysPages[] = {
     {"KEY_MISSING", "The database contains no key for this cluster.",
      "The key's row was deleted, or this node has a new database. A node that joins an existing "
      "cluster does not generate a key, because that key would not match the cluster's.",
+     "If a shared database was emptied, load its dump or run `sotto keys verify --repair`. "
      "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. Without "
      "an issuer, run `sotto keys export --to FILE` on a member and `sotto keys import --from FILE` "
      "here."},

@@ -320,9 +320,9 @@ constexpr KeySpec kSchema[] = {
            100 * kMs, kDay),
     Key<&Config::store, &Store::when_down>(
         "store.when_down", kText, "cached",
-        "what to do if the database is down at startup: use the encrypted key cache in "
-        "node.state_dir, or refuse to start",
-        "cached|refuse"),
+        "what to do if the database is down at startup: use the key cache in node.state_dir, or "
+        "refuse to start. cached needs a KEK; cached-plain also caches the keys without one",
+        "cached|refuse|cached-plain"),
 
     Key<&Config::discovery, &Discovery::enabled>(
         "discovery.enabled", kBool, "",

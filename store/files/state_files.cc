@@ -17,7 +17,7 @@ constexpr StateFileInfo kRows[] = {
     {StateFile::kDatabase, "sotto.db", nullptr, Access::kSecret, Loss::kReader, Kind::kDatabase,
      Rejoin::kUpdate, "The cluster keys, with SQLite", "The node does not start. Rejoin it"},
     {StateFile::kKeyCache, "key.cache", nullptr, Access::kSecret, Loss::kHarmless, Kind::kData,
-     Rejoin::kDelete, "The cluster keys, encrypted with the KEK",
+     Rejoin::kDelete, "The cluster keys, encrypted with the KEK if there is one",
      "The node needs its database for the next start"},
     {StateFile::kKnownKeys, "known-keys", "sotto-known-keys 1", Access::kSecret, Loss::kRelearn,
      Kind::kData, Rejoin::kDelete, "The numbers and hand-over secrets of the last 64 keys",

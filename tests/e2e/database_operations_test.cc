@@ -5,6 +5,7 @@
 #include <atomic>
 #include <csignal>
 #include <filesystem>
+#include <fstream>
 #include <optional>
 #include <string>
 #include <thread>
@@ -138,6 +139,41 @@ TEST_P(DatabaseOperations, MembersRepairALostDatabase) {
   lab_->Kill(1);
   ASSERT_TRUE(lab_->Start(1).ok());
   EXPECT_TRUE(Eventually([&] { return AllSealWith(All(), key); }, Seconds(60)));
+}
+
+TEST_P(DatabaseOperations, ALostDatabaseOfAnotherProgramIsRepairedOnlyOnRequest) {
+  Sql("CREATE TABLE Posts (Id BIGINT PRIMARY KEY)");
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  const std::string key = ActiveId();
+  lab_->Kill(1);
+  LoseDatabase();
+  EXPECT_EQ(ExitOfStart(1), 75);
+  EXPECT_THAT(lab_->LogOf(1), testing::HasSubstr("keys verify --repair"));
+  EXPECT_EQ(
+      Sql("SELECT COUNT(*) FROM information_schema.tables WHERE LOWER(table_name) = 'systems'"),
+      "0");
+  Sotto(0, {"keys", "verify", "--repair"});
+  EXPECT_EQ(ActiveId(), key) << last_;
+}
+
+TEST_P(DatabaseOperations, APlainCacheAllowsAStartDuringAnOutage) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2, "500ms", "when_down = \"cached-plain\"\n"));
+  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  ASSERT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(60))) << Keys();
+  lab_->Kill(1);
+  const std::string cache = lab_->File(1, "state/key.cache");
+  EXPECT_EQ(std::filesystem::status(cache).permissions(), std::filesystem::perms{0600});
+  server_->Stop();
+  ASSERT_TRUE(lab_->Start(1).ok());
+  EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(60))) << lab_->LogOf(1);
+
+  lab_->Kill(1);
+  std::ofstream(lab_->File(1, "conf.d/z.toml")) << "[store]\nwhen_down = \"cached\"\n";
+  EXPECT_EQ(ExitOfStart(1), 75);
+  server_->Start();
+  ASSERT_TRUE(lab_->Start(1).ok());
+  EXPECT_TRUE(Eventually([&] { return !std::filesystem::exists(cache); }, Seconds(60)));
 }
 
 TEST_P(DatabaseOperations, MembersRepairATableThatRevivesADestroyedKey) {

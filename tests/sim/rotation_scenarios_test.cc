@@ -439,6 +439,36 @@ TEST(SharedTable, ADeletedSystemsRowGetsTheKeyBack) {
   });
 }
 
+TEST(SharedTable, AKeyThatIsWrittenAfterARestoreTakesEffect) {
+  for (const bool has_only_systems : {false, true}) {
+    Play({kShared}, [&](World& world, Host& a, Host& b, Host&, Host&) {
+      const std::string backup = BackUpTable(world);
+      RotateAndWait(world, a);
+      RestoreTable(world, backup);
+      if (has_only_systems) Sql(a, "DELETE FROM ClusterKeys");
+      const KeyId key = UpdateRowOn(world, a);
+      Restart(world, b);
+      Wait(world, 60);
+      EXPECT_EQ(KeyOf(a), key);
+    });
+  }
+}
+
+TEST(SharedTable, TheRepairWaitsForAnotherProgramsData) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, "INSERT INTO Systems VALUES ('Version', '9')");
+    const std::string backup = BackUpTable(world);
+    const KeyId key = RotateAndWait(world, a);
+    RestoreTable(world, "");
+    Wait(world, 60);
+    EXPECT_EQ(Sql(a, "SELECT Name FROM Systems UNION SELECT Name FROM ClusterMembers"), "");
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    EXPECT_EQ(a.node->Rows()->active()->id, key);
+    Sql(a, "DELETE FROM Systems WHERE Name = 'Version'");
+  });
+}
+
 constexpr char kAddOwnRow[] = "INSERT INTO Systems SELECT Name || ':sim', Value FROM Systems";
 constexpr char kDeleteOwnRow[] = "DELETE FROM Systems WHERE Name = 'ClusterEncryptionKey:sim'";
 

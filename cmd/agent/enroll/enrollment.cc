@@ -65,8 +65,9 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
       options.rotation.frames_max < 0) {
     return BadOption("rotation", "must not have a negative value");
   }
-  if (options.store.when_down != "cached" && options.store.when_down != "refuse") {
-    return BadOption("store.when_down", "must be \"cached\" or \"refuse\"");
+  if (options.store.when_down != "cached" && options.store.when_down != "cached-plain" &&
+      options.store.when_down != "refuse") {
+    return BadOption("store.when_down", "must be \"cached\", \"cached-plain\" or \"refuse\"");
   }
   const bool has_own = HasOwnCertificates(options);
   if (has_own && !options.token.empty()) {

@@ -166,6 +166,17 @@ std::string KeyCachePlace::path() const {
   return StateDirectory(folder).PathOf(StateFile::kKeyCache);
 }
 
+KekRingRef PlainCacheKeks() {
+  const std::vector<uint8_t> zeros(Kek::kKeyBytes);
+  return KekRing::Create(Kek::Create(SecretBytes(zeros), /*allow_weak=*/true).value(), {}).value();
+}
+
+absl::Status RemovePlainKeyCache(const KeyCachePlace& place) {
+  const std::optional<Head> head = ParseHead(ReadCacheText(place.path()).value_or(""));
+  if (!head || head->kek != ToString(PlainCacheKeks()->active()->id())) return absl::OkStatus();
+  return StateDirectory(place.folder).Remove(StateFile::kKeyCache);
+}
+
 absl::Status WriteKeyCache(const KeyCachePlace& place, const KekRing& keks, const KeyCache& cache) {
   if (!IsRing(cache.keys)) {
     return absl::InvalidArgumentError("a key cache must hold 1 to 4 keys, one of them active");

@@ -4,11 +4,10 @@
 // One small text file, key.cache, replaced whole: a head in clear (cluster, node, KEK id), the
 // sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK,
 // bound to cluster, node and KEK id; it holds when it was written, and each key with its generation
-// and state, wrapped once more as it would stand in a row. Written only where a KEK is configured:
-// with plain keys, a copy beside the database would be the key itself, in one more file that nobody
-// thinks of, and would save a start only where the database lies on another machine. Threads: no
-// state; calls block on the disk.  Errors: a file that is damaged, foreign or too old is told by
-// its code and used for nothing; it is never a reason to end.
+// and state, wrapped once more as it would stand in a row. Without a KEK, it is written only
+// if the operator chooses "cached-plain".
+// Threads: no state; calls block on the disk.  Errors: a file that is damaged, foreign or too old
+// is told by its code and used for nothing; it is never a reason to end.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_CACHE_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_CACHE_H_
 
@@ -45,6 +44,12 @@ struct KeyCachePlace {
   std::string node;
   std::string path() const;
 };
+
+// A public constant that takes the KEK's place, so that both kinds of cache have one format. It
+// hides nothing: only the file's mode protects such a cache. Never use it for anything else.
+KekRingRef PlainCacheKeks();
+// Deletes the cache if it was written without a KEK. STATE_UNWRITABLE.
+absl::Status RemovePlainKeyCache(const KeyCachePlace& place);
 
 // Replaces the file, mode 0600. KEY_CACHE_UNWRITABLE, or the disk's codes of AtomicWrite in its
 // message; INVALID_ARGUMENT for keys that are no ring.

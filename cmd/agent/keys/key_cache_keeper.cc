@@ -16,12 +16,12 @@ constexpr std::chrono::hours kRewriteAfter{1};
 
 }  // namespace
 
-KeyCacheKeeper::KeyCacheKeeper(KeyCachePlace place, LogSink log)
-    : place_(std::move(place)), log_(std::move(log)) {}
+KeyCacheKeeper::KeyCacheKeeper(KeyCachePlace place, LogSink log, bool allows_plain)
+    : place_(std::move(place)), log_(std::move(log)), allows_plain_(allows_plain) {}
 
 void KeyCacheKeeper::SetKeks(KekRingRef keks) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  keks_ = std::move(keks);
+  keks_ = keks == nullptr && allows_plain_ ? PlainCacheKeks() : std::move(keks);
 }
 
 void KeyCacheKeeper::Note(const NodeKeys& ring) {
@@ -52,6 +52,23 @@ void KeyCacheKeeper::Note(const NodeKeys& ring) {
   written_at_ = Clock::now();
   written_ = std::move(what);
   written_kek_ = kek;
+}
+
+void KeyCacheKeeper::Prune(const NodeKeys& ring, const absl::Status& table_status) {
+  if (!allows_plain_) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const KekRingRef plain = PlainCacheKeks();
+  absl::StatusOr<KeyCache> cache = ReadKeyCache(place_, *plain, UnixSeconds());
+  if (ErrorCode(table_status) != codes::kEvicted) {
+    const auto is_dropped = [&](const CachedKey& one) {
+      return ring.Find(one.key->id()) == nullptr;
+    };
+    if (!cache.ok() || std::erase_if(cache->keys, is_dropped) == 0) return;
+    // The cache keeps its age. The write fails if the active key was dropped.
+    if (WriteKeyCache(place_, *plain, *cache).ok()) return;
+  }
+  written_.clear();
+  RemovePlainKeyCache(place_).IgnoreError();  // the next step tries again
 }
 
 }  // namespace sotto

@@ -19,16 +19,20 @@ namespace sotto {
 
 class KeyCacheKeeper {
  public:
-  KeyCacheKeeper(KeyCachePlace place, LogSink log);
+  KeyCacheKeeper(KeyCachePlace place, LogSink log, bool allows_plain);
 
-  // Null: nothing is kept, and nothing that is there is touched.
+  // Null: the cache is written only with `allows_plain`.
   void SetKeks(KekRingRef keks);
   // The ring as the table has it just now.
   void Note(const NodeKeys& ring);
+  // While the table cannot be read, removes the keys that `ring` has dropped from a plain cache.
+  // Deletes that cache if `table_status` says that this node is evicted.
+  void Prune(const NodeKeys& ring, const absl::Status& table_status);
 
  private:
   const KeyCachePlace place_;
   const LogSink log_;
+  const bool allows_plain_;
   std::mutex mutex_;  // guards what follows, and the file
   KekRingRef keks_;
   std::string written_;  // which keys, and their states

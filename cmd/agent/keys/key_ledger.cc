@@ -315,6 +315,16 @@ void KeyLedger::NoteOwnRow() {
   has_own_row_ = true;
 }
 
+bool KeyLedger::has_other_program() const {
+  const std::lock_guard lock(mutex_);
+  return has_other_program_;
+}
+
+void KeyLedger::SetOtherProgram(bool has_other_program) {
+  const std::lock_guard lock(mutex_);
+  has_other_program_ = has_other_program;
+}
+
 std::map<std::string, KeyLedger::EvictedRow> KeyLedger::evicted_rows() const {
   const std::lock_guard lock(mutex_);
   return evicted_rows_;
@@ -480,6 +490,11 @@ bool ReadStoredOwnRow(const std::string& state_dir) {
   return std::ranges::count(Split(body, '\n'), "own-row") > 0;
 }
 
+bool ReadStoredOtherProgram(const std::string& state_dir) {
+  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
+  return std::ranges::count(Split(body, '\n'), "other-program") > 0;
+}
+
 void KeyLedger::Load() {
   const std::string& folder = state_->folder();
   NoteDamage(state_->recovered());
@@ -525,6 +540,7 @@ void KeyLedger::ParseStored(const std::string& line) {
   const Words words = Split(line, ' ');
   if (const std::optional<KeyMarks::Entry> mark = KeyMarks::ParseLine(line)) marks_.Raise(*mark);
   if (line == "own-row") has_own_row_ = true;
+  if (line == "other-program") has_other_program_ = true;
   if (line == "has-record") has_record_ = true;
   if (line == "lost-record") has_lost_record_ = true;
   if (line.starts_with("damage ")) damage_ = line.substr(sizeof("damage ") - 1);
@@ -563,6 +579,7 @@ std::string KeyLedger::Format() const {
                     row.has_written ? " 1\n" : " 0\n");
   }
   if (has_own_row_) text += "own-row\n";
+  if (has_other_program_) text += "other-program\n";
   if (has_record_) text += "has-record\n";
   if (has_lost_record_) text += "lost-record\n";
   if (!damage_.empty() && is_damage_stored_) absl::StrAppend(&text, "damage ", damage_, "\n");

@@ -30,6 +30,8 @@ namespace sotto {
 KeyLabels ReadStoredLabels(const std::string& state_dir);
 // KeyLedger::has_own_row, as stored in this state directory.
 bool ReadStoredOwnRow(const std::string& state_dir);
+// KeyLedger::has_other_program, as stored in this state directory.
+bool ReadStoredOtherProgram(const std::string& state_dir);
 
 class KeyLedger {
  public:
@@ -94,6 +96,9 @@ class KeyLedger {
   // Whether the cluster's key has ever been in the Systems row with the cluster's name.
   bool has_own_row() const;
   void NoteOwnRow();
+  // Whether another program used the database when it last had the cluster's keys.
+  bool has_other_program() const;
+  void SetOtherProgram(bool has_other_program);
 
   // The state of EvictedRows for one host.
   struct EvictedRow {
@@ -174,6 +179,7 @@ class KeyLedger {
   std::optional<KeyId> first_active_;      // the active key at this start
   std::map<std::string, EvictedRow> evicted_rows_;
   bool has_own_row_ = false;
+  bool has_other_program_ = false;
   bool has_seen_record_ = false;
   bool has_lost_evictions_ = false;
   bool has_record_ = false;  // the file `evicted` must exist

@@ -70,6 +70,8 @@ void KeyReconciler::Step() {
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadRowAlone();
     context_.agent->NoteTrouble(status);
+    if (context_.options.cache != nullptr)
+      context_.options.cache->Prune(context_.agent->ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
   }
@@ -123,6 +125,7 @@ KeyLook KeyReconciler::Look(KeyTable& table) {
 
 KeyLook KeyReconciler::ReadTable(KeyTable& table) {
   KeyLook look = Look(table);
+  if (repair_.AwaitsDataLoad(&look, table)) return look;
   const auto read_again = [&] { look = Look(table); };
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
     look.read = false;

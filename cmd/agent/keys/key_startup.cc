@@ -17,6 +17,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
@@ -30,7 +31,13 @@ KeyCachePlace KeyCachePlaceOf(const AgentConfig& config) {
   return {config.node.state_dir, config.node.cluster, config.node.name};
 }
 
-bool UsesKeyCache(const AgentConfig& config) { return config.store.when_down == "cached"; }
+bool AllowsPlainCache(const AgentConfig& config) {
+  return config.store.when_down == "cached-plain";
+}
+
+bool UsesKeyCache(const AgentConfig& config) {
+  return config.store.when_down == "cached" || AllowsPlainCache(config);
+}
 
 // A node that knows members on other hosts must not generate a key. That would split the cluster.
 bool KnowsOtherMachines(const AgentConfig& config, const std::vector<KnownPeer>& peers) {
@@ -43,10 +50,11 @@ bool KnowsOtherMachines(const AgentConfig& config, const std::vector<KnownPeer>&
 }
 
 // Reads the keyring from the key cache.
-absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& keks,
+absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRingRef& keks,
                                    uint64_t generation_seen) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyCache cache,
-                         ReadKeyCache(KeyCachePlaceOf(config), keks, UnixSeconds()));
+  SOTTO_ASSIGN_OR_RETURN(
+      const KeyCache cache,
+      ReadKeyCache(KeyCachePlaceOf(config), keks ? *keks : *PlainCacheKeks(), UnixSeconds()));
   if (cache.active()->generation() < generation_seen) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
@@ -58,7 +66,10 @@ absl::StatusOr<NodeKeys> ReadCache(const AgentConfig& config, const KekRing& kek
   NodeKeys ring;
   ring.sealing = cache.active()->id();
   for (const CachedKey& cached : cache.keys) {
-    SOTTO_ASSIGN_OR_RETURN(std::string wrapped, WrapKey(*cached.key, *keks.active()));
+    std::string wrapped;
+    if (keks != nullptr) {
+      SOTTO_ASSIGN_OR_RETURN(wrapped, WrapKey(*cached.key, *keks->active()));
+    }
     ring.keys.push_back({cached.key, cached.state, std::move(wrapped)});
   }
   std::sort(ring.keys.begin(), ring.keys.end(), [](const NodeKey& one, const NodeKey& other) {
@@ -82,9 +93,10 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   const bool is_away = IsRetryable(table_status, RetryWithin::kService);
-  if (!is_away || !UsesKeyCache(config) || keys->policy.keks == nullptr) return table_status;
+  if (!is_away || !UsesKeyCache(config)) return table_status;
+  if (keys->policy.keks == nullptr && !AllowsPlainCache(config)) return table_status;
   absl::StatusOr<NodeKeys> ring =
-      ReadCache(config, *keys->policy.keks, keys->policy.generation_seen);
+      ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
   if (!ring.ok()) {
     log({LogLevel::kWarn,
          "key_cache_unusable",
@@ -188,7 +200,9 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   KeyLook look = keys->agent->Look(*table);
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
     SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
-    SOTTO_RETURN_IF_ERROR(table->Adopt(keys->policy, config.node.name));
+    KeyPolicy policy = keys->policy;
+    if (start.accept_rollback) policy.generation_seen = 0;
+    SOTTO_RETURN_IF_ERROR(table->Adopt(policy, config.node.name));
     look = keys->agent->Look(*table);
   }
   const std::string code = ErrorCode(look.status);
@@ -221,6 +235,16 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   return absl::OkStatus();
 }
 
+// A start creates missing tables, which would break a data load that is about to create them.
+absl::Status CheckNoDataLoad(const KeyStartup& start, Database& database) {
+  if (start.accept_rollback || !ReadStoredOtherProgram(start.state->folder()))
+    return absl::OkStatus();
+  const absl::Status status = CheckDataLoaded(database);
+  if (ErrorCode(status) != codes::kKeyMissing) return status;
+  const SqlTime deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
+  return ReadSchemaVersion(database, deadline).value_or(0) > 0 ? absl::OkStatus() : status;
+}
+
 }  // namespace
 
 absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks) {
@@ -235,7 +259,8 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   keys.policy.may_create = keys.policy.generation_seen == 0 && is_first && !start.is_read_only;
   const StoreOptions options = StoreOptionsOf(config);
   SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
-  absl::Status status = CheckStore(*keys.database, options.create);
+  absl::Status status = CheckNoDataLoad(start, *keys.database);
+  if (status.ok()) status = CheckStore(*keys.database, options.create);
   if (start.is_read_only) {
     SOTTO_RETURN_IF_ERROR(status);
     status = PeekAtTable(start, &keys);
@@ -253,8 +278,17 @@ absl::Status RecordStart(const KeyAgent& agent, NodeState* state) {
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
+  const bool allows_plain = AllowsPlainCache(start.config);
+  const absl::Status removed =
+      allows_plain ? absl::OkStatus() : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
+  if (!removed.ok()) {
+    start.log({LogLevel::kWarn,
+               "key_cache_not_removed",
+               {{"code", ErrorCode(removed)}, {"message", std::string(removed.message())}}});
+  }
   if (!UsesKeyCache(start.config)) return nullptr;
-  auto cache = std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log);
+  auto cache =
+      std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log, allows_plain);
   cache->SetKeks(keys.policy.keks);
   if (!keys.from_cache) cache->Note(keys.agent->ring());
   return cache;

@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 #include "store/schema.h"
 #include "store/tables/order_rows.h"
 
@@ -17,6 +19,7 @@ namespace {
 constexpr int64_t kRepairTurnMs = 1'000;
 // Time for a restore to load its rows, or for a member with newer keys to repair the table first.
 constexpr int64_t kRepairPatienceMs = 5'000;
+constexpr int64_t kTableSearchEveryMs = 60'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
 
@@ -32,6 +35,14 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
 
 // False for a key that this node got from a member and has not yet seen in the table.
 bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->provisional; }
+
+// A restored Systems row can hold one of these keys, which must not count as a new one.
+std::set<KeyId> RememberedKeys(const KeyContext& context) {
+  std::set<KeyId> ids = context.ledger.marks().With(KeyMark::kDestroyed);
+  for (const KeyId id : context.agent->lineage().ids()) ids.insert(id);
+  for (const auto& [generation, id] : context.agent->removed()) ids.insert(id);
+  return ids;
+}
 
 absl::Status WriteOrCreate(KeyTable& table, bool may_create,
                            const std::function<absl::Status()>& write) {
@@ -139,6 +150,29 @@ int64_t TableRepair::DelayMs(Fault fault, const KeyLook& look) const {
          (is_clear ? 0 : kRepairPatienceMs) + (is_informed ? 0 : kRepairPatienceMs);
 }
 
+bool TableRepair::AwaitsDataLoad(KeyLook* look, KeyTable& table) {
+  const KeyRows& rows = look->rows;
+  const bool is_lost = ErrorCode(look->status) == codes::kDbTableMissing ||
+                       ErrorCode(rows.row_status) == codes::kKeyMissing;
+  if (!is_lost && rows.active() == nullptr) return false;
+  const int64_t now_ms = context_.host.SteadyMs();
+  const bool had_other_program = context_.ledger.has_other_program();
+  if (is_lost ? !had_other_program : now_ms >= next_table_search_ms_) {
+    has_foreign_tables_ = HasForeignTables(table.database()).value_or(had_other_program);
+    next_table_search_ms_ = now_ms + kTableSearchEveryMs;
+  }
+  const bool has_other_program =
+      has_foreign_tables_ || !rows.foreign_row.empty() || (is_lost && had_other_program);
+  context_.ledger.SetOtherProgram(has_other_program);
+  if (!is_lost || !has_other_program) return false;
+  const absl::Status status = CheckDataLoaded(table.database());
+  if (status.ok()) return false;
+  timer_.Reset();
+  look->status = status;
+  look->read = false;
+  return true;
+}
+
 bool TableRepair::Run(const KeyLook& look, KeyTable& table) {
   const Fault fault = Diagnose(look);
   if (fault == Fault::kNone) {
@@ -192,7 +226,7 @@ absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bo
   return WriteOrCreate(table, may_create, [&] {
     return table.Restore(context_.agent->policy(), HeldKeys(),
                          context_.options.rotation.retire_after_ms, actor,
-                         context_.ledger.has_own_row());
+                         context_.ledger.has_own_row(), RememberedKeys(context_));
   });
 }
 
@@ -201,6 +235,7 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
+  params.known = RememberedKeys(context_);
   params.above = std::max(
       {context_.agent->ring().newest(), context_.agent->generation_seen(), LostGeneration(rows)});
   return WriteOrCreate(table, context_.options.may_create_tables,

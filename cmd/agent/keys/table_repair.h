@@ -34,6 +34,9 @@ class TableRepair {
   // KEY_ROLLBACK if the table has lost this node's key, and following it would undo an eviction or
   // the response to a leak, or would take another cluster's key.
   absl::Status Check(const KeyRows& rows) const;
+  // Whether another program may be about to load its data. The step must then write nothing, so
+  // `look` becomes unread and gets the reason.
+  bool AwaitsDataLoad(KeyLook* look, KeyTable& table);
   // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
   bool Run(const KeyLook& look, KeyTable& table);
   // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
@@ -52,6 +55,8 @@ class TableRepair {
   KeyContext& context_;
   KeySurvey& survey_;
   KeyTimer timer_;
+  bool has_foreign_tables_ = false;
+  int64_t next_table_search_ms_ = 0;  // on the steady clock
   StatusLog log_, marker_log_;
 };
 

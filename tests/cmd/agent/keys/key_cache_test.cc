@@ -9,6 +9,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/key_cache_keeper.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/crc32.h"
 #include "tests/support/read_file.h"
@@ -62,6 +64,29 @@ class KeyCacheTest : public testing::Test {
   KeyCachePlace place_;
   KekRingRef keks_;
 };
+
+TEST_F(KeyCacheTest, APlainCacheKeepsNoKeyLongerThanTheNode) {
+  KeyCacheKeeper keeper(
+      place_, [](const LogRecord&) {}, /*allows_plain=*/true);
+  const auto read = [&] { return ReadKeyCache(place_, *PlainCacheKeks(), UnixSeconds()); };
+  NodeKeys ring;
+  ring.keys = {{KeyFrom(80, 8), KeyState::kActive, ""}, {KeyFrom(40, 7), KeyState::kRetired, ""}};
+  ring.sealing = ring.keys.front().key->id();
+  keeper.SetKeks(nullptr);
+  keeper.Note(ring);
+  EXPECT_EQ(read().value().keys.size(), 2U);
+  EXPECT_THAT(Read(UnixSeconds()), HasCode("KEK_MISSING")) << "a node with a KEK rejects it";
+  ring.keys.pop_back();
+  keeper.Prune(ring, absl::UnavailableError("outage"));
+  EXPECT_EQ(read().value().keys.size(), 1U);
+  keeper.Prune(ring, CodedError(absl::StatusCode::kFailedPrecondition, "EVICTED", "evicted"));
+  EXPECT_THAT(read(), HasCode("KEY_CACHE_MISSING"));
+  keeper.Note(ring);
+  keeper.SetKeks(keks_);
+  keeper.Note(ring);
+  SOTTO_EXPECT_OK(RemovePlainKeyCache(place_));
+  SOTTO_EXPECT_OK(Read(UnixSeconds()));
+}
 
 TEST_F(KeyCacheTest, HoldsKeysGenerationsAndStates) {
   const auto cache = Read(kNow + 60);
