@@ -75,6 +75,8 @@ void KeyReconciler::Step() {
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadSystemsRowOnly();
     context_.keyring->NoteTrouble(status);
+    if (context_.options.cache != nullptr)
+      context_.options.cache->Prune(context_.keyring->ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
   }
@@ -130,6 +132,7 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
 
 TableRead KeyReconciler::ReadTable(KeyTable& table) {
   TableRead loaded = LoadKeys(table);
+  if (repair_.AwaitsDataLoad(&loaded, table)) return loaded;
   const auto read_again = [&] { loaded = LoadKeys(table); };
   if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
     loaded.read = false;

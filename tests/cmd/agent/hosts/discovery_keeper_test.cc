@@ -76,6 +76,7 @@ class DiscoveryKeeperTest : public NodeTest {
     database_ = *std::move(database);
     SOTTO_ASSERT_OK(CheckStore(*database_, true));
     SOTTO_ASSERT_OK(EnsureSchema(*database_, Soon()));
+    Run("INSERT INTO Systems VALUES ('Version', '9')");
   }
 
   std::unique_ptr<DiscoveryKeeper> Keep(Node& node, const std::string& name,
