@@ -145,6 +145,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
                                       options.post_callback, parts.log};
   SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
+  lease_options.is_name_evicted = std::bind_front(&Roster::IsEvicted, &parts.roster());
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));

@@ -37,13 +37,26 @@ bool MaySupportLeases(const MemberInfo& member) {
   return member.claims->addresses.empty() || (member.claims->capabilities & kCapabilityLeases) != 0;
 }
 
-std::vector<lease::Peer> LeasePeersOf(const NodeView& view, const std::string& self) {
+// The member table may have dropped an evicted voter, so the result includes such voters too.
+std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease::VoterList& list) {
+  const auto is_evicted = [&host](const std::string& name) {
+    return host.is_name_evicted && host.is_name_evicted(name);
+  };
+  const std::shared_ptr<const NodeView> view = host.view();
+  std::vector<std::string> unlisted = list.Names();
   std::vector<lease::Peer> peers;
-  for (const MemberInfo& member : view.members) {
-    if (member.name != self && MaySupportLeases(member)) {
-      peers.push_back({member.name, member.state == MemberState::kLeft,
-                       member.state == MemberState::kForgotten});
-    }
+  for (const MemberInfo& member : view->members) {
+    std::erase(unlisted, member.name);
+    if (member.name == host.name || !MaySupportLeases(member)) continue;
+    const bool has_left = member.state == MemberState::kLeft;
+    // A live member may be a successor whose admission this node has not processed yet.
+    const bool is_down = has_left || member.state == MemberState::kDead;
+    peers.push_back(
+        {member.name, has_left,
+         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name))});
+  }
+  for (const std::string& name : unlisted) {
+    if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
   }
   return peers;
 }
@@ -241,7 +254,7 @@ LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
     : host_(std::move(host)),
       handle_key_(state.handle_key),
       machine_(std::make_unique<lease::Machine>(
-          host_.name, [this] { return LeasePeersOf(*host_.view(), host_.name); }, std::move(state),
+          host_.name, [this] { return LeasePeersOf(host_, machine_->list()); }, std::move(state),
           host_.seed, host_.now())) {}
 
 LeaseDriver::~LeaseDriver() = default;

@@ -43,6 +43,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<void(std::function<void()>)> post;       // runs an application's callback later
     std::function<bool()> is_evicted;                      // may be null
     std::function<void(const lease::HolderChange&)> on_change;  // may be null
+    // Whether the host with this name was evicted and has no successor. May be null.
+    std::function<bool(const std::string& name)> is_name_evicted;
   };
   // The voters, as this node last heard from them.
   struct Health {

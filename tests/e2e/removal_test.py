@@ -61,13 +61,22 @@ class Removal(unittest.TestCase):
         self.cluster.start("x")
         self.cluster.wait_for_members()
 
-    def test_a_voter_reset_names_the_flag_that_skips_an_evicted_voter(self):
+    def evict_the_only_voter(self):
         self.cluster.run("a", "lock", "voters", "set", "x")
         wait_for("a stores the list", (self.cluster.home("a") / "state/lock-voters").exists)
         self.evict_x()
+
+    def test_a_voter_reset_skips_an_evicted_voter_after_a_restart(self):
+        self.evict_the_only_voter()
+        self.restart_a()
+        self.cluster.run("a", "lock", "voters", "reset", "a", "--token-floor", "9", "--yes")
+
+    def test_a_voter_reset_waits_for_the_successor_of_an_evicted_voter(self):
+        self.evict_the_only_voter()
+        self.cluster.join("x", self.cluster.invite("a"), start=False)
         self.restart_a()
         reset = ("lock", "voters", "reset", "a", "--token-floor", "9", "--yes")
-        self.assertRegex(self.cluster.attempt("a", *reset).stderr, r"--gone NAME.* evicted host")
+        self.assertRegex(self.cluster.attempt("a", *reset).stderr, "(?s)x does not.*--gone NAME")
         self.cluster.run("a", *reset, "--gone", "x")
 
 

@@ -52,7 +52,8 @@ LeaseService::LeaseService(Options options)
       .store = [this](const lease::StoredState& state) { Store(state); },
       .post = options_.post_callback,
       .is_evicted = options_.is_evicted,
-      .on_change = std::bind_front(&LeaseService::OnHolderChange, this)};
+      .on_change = std::bind_front(&LeaseService::OnHolderChange, this),
+      .is_name_evicted = options_.is_name_evicted};
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists();
   logged_rank_ = state.list.rank;

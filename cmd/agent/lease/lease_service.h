@@ -39,6 +39,7 @@ class LeaseService {
     LogSink log;
     std::array<uint8_t, 32> new_handle_key{};  // random; used if the file has no key
     std::function<bool()> is_evicted;
+    std::function<bool(const std::string& name)> is_name_evicted;
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
