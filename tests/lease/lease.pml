@@ -2,6 +2,7 @@
  * model_test.py runs it, and passes the scenario and a mutation in the environment.
  *
  * Checked: no two holders at once, rising tokens, and one successor for each voter list.
+ *   A restoration never changes the names in the list.
  *
  * Network: a request that was sent can arrive at any later time, any number of times, or never.
  * Time: there is no clock. `expired[c]` is the last round of holder c whose deadline has passed.
@@ -11,6 +12,7 @@
  *   A correct restart therefore changes nothing here. A crashed holder or proposer takes no step.
  * Names: there is one. A list waits only for reported grants of that name, and a voter stops
  *   waiting once a holder has renewed it there. Other names can only lengthen the wait.
+ *   With `fetches`, the wait also ends once most former voters report the name as free.
  * Tokens: the two holders' tokens are equal or in either order, whatever their queries returned.
  */
 #define HOSTS 4
@@ -37,14 +39,21 @@
 #define RENEWAL_AFTER_ACCEPT 15
 #define WAIT_ONLY_FOR_THE_REST 16
 #define RENEWAL_OF_UNREPORTED_GRANT 17
+#define RETURNED_VOTER_DECIDES 18
+#define RESTORATION_OUTLIVES_ITS_LIST 19
+#define ONE_REPORT_ENDS_THE_WAIT 20
+#define REPORT_OMITS_EARLIER_WAIT 21
+#define REPORT_WITHOUT_VOTER_ID 22
 
 /* What a proposer does. */
 #define CHANGE 1
 #define FIRST 2
 #define RESET 3
+/* A change that only replaces the IDs of the `wanted` voters. */
+#define RESTORE 4
 
 /* The scenario. Sets of hosts are bit masks. */
-hidden byte mutation, members, may_lose, renewals, legacy;
+hidden byte mutation, members, may_lose, renewals, legacy, fetches;
 hidden byte task[2], wanted[2];
 hidden byte i;
 
@@ -56,6 +65,7 @@ typedef List {
   byte wait[2];  /* no new grant until these rounds of the two holders have expired */
   byte reported; /* the holders for which it waits a whole TTL from the time when it is chosen */
   byte successor;
+  byte free_at;  /* the voters that had no grant when they adopted the successor */
   bit chosen
 }
 List list[4];
@@ -88,6 +98,7 @@ bit saw_list[2];
 #define FROZEN(h, l) (host[h].known == l && host[h].promised > 0 && mutation != NO_FREEZE)
 #define MINE (2 + p)
 #define BALLOT (1 + p)
+#define USES_PAXOS (task[p] == CHANGE || task[p] == RESTORE)
 
 inline adopt(h, l) {
   if
@@ -183,7 +194,7 @@ inline report(h) {
   :: else
   fi;
   if
-  :: LIVE(h) && mutation != NO_WAIT && task[p] == CHANGE ->
+  :: LIVE(h) && mutation != NO_WAIT && USES_PAXOS ->
      list[MINE].wait[host[h].holder] = MAX(list[MINE].wait[host[h].holder], host[h].round);
      if
      :: !HAS(legacy, h) && mutation != WAIT_ONLY_FOR_THE_REST ->
@@ -193,14 +204,15 @@ inline report(h) {
   :: else
   fi;
   if
-  :: mutation != WAIT_NOT_PASSED_ON && task[p] == CHANGE ->
+  :: mutation != WAIT_NOT_PASSED_ON && USES_PAXOS ->
      for (i : 0 .. 1) { list[MINE].wait[i] = MAX(list[MINE].wait[i], list[base[p]].wait[i]) }
   :: else
   fi;
   replies[p] = replies[p] | BIT(h)
 }
 
-#define MAY_DECIDE(h) (IS_VOTER(h, base[p]) && \
+#define MAY_DECIDE(h) ((IS_VOTER(h, base[p]) || \
+    mutation == RETURNED_VOTER_DECIDES && HAS(wanted[p], h)) && \
     (host[h].known != base[p] || host[h].promised <= BALLOT))
 
 #define ACCEPTOR_STEPS(h) \
@@ -222,9 +234,17 @@ inline report(h) {
        saw_list[p] = saw_list[p] || host[h].known != 0; \
        report(h) }
 
+#define DISKS (host[0].disk | host[1].disk << 1 | host[2].disk << 2 | host[3].disk << 3)
+#define RETURNED(l) ((list[l].ids ^ DISKS) & list[l].voters & wanted[p])
+#define NOTICED_IN(l) (mutation == RESTORATION_OUTLIVES_ITS_LIST -> 1 : l)
+
 #define CHANGE_STEP(l) \
   :: d_step { phase[p] == 0 && task[p] == CHANGE && list[l].chosen -> \
        name_voters(); base[p] = l; value[p] = MINE; phase[p] = PREPARE; \
+       list[MINE].generation = list[l].generation; list[MINE].epoch = list[l].epoch + 1 } \
+  :: d_step { phase[p] == 0 && task[p] == RESTORE && list[l].chosen && RETURNED(NOTICED_IN(l)) -> \
+       list[MINE].voters = list[NOTICED_IN(l)].voters; list[MINE].ids = list[l].ids ^ RETURNED(l); \
+       base[p] = l; value[p] = MINE; phase[p] = PREPARE; \
        list[MINE].generation = list[l].generation; list[MINE].epoch = list[l].epoch + 1 }
 
 /* Proposer p runs on host p. */
@@ -237,13 +257,14 @@ end:
        phase[p] = ACCEPT; replies[p] = 0; best[p] = 0 }
   :: d_step { phase[p] == ACCEPT && MAJORITY(replies[p], base[p]) ->
        assert(list[base[p]].successor == 0 || list[base[p]].successor == value[p]);
+       assert(task[value[p] - 2] != RESTORE || list[value[p]].voters == list[base[p]].voters);
        for (i : 0 .. 1) {
          if :: HAS(list[value[p]].reported, i) -> list[value[p]].wait[i] = sent[i] :: else fi
        };
        list[value[p]].reported = 0;
        list[base[p]].successor = value[p]; list[value[p]].chosen = 1;
        phase[p] = DONE; replies[p] = 0 }
-  :: d_step { phase[p] == 0 && task[p] >= FIRST ->
+  :: d_step { phase[p] == 0 && (task[p] == FIRST || task[p] == RESET) ->
        name_voters(); list[MINE].generation = 2 + p; phase[p] = SET_MINIMUM }
   :: d_step { phase[p] == SET_MINIMUM && replies[p] == members && mutation != NO_CONFIRMATION ->
        phase[p] = CONFIRM; replies[p] = 0 }
@@ -263,6 +284,27 @@ end:
        fi;
        list[MINE].chosen = 1; adopt(p, MINE);
        phase[p] = DONE; replies[p] = 0; seen_ids[p] = 0; saw_list[p] = 0 }
+  od
+}
+
+/* ---- the former voters' reports of held names ---- */
+
+#define NEXT(l) list[l].successor
+#define REPORT_STEP(h, l) \
+  :: d_step { fetches && NEXT(l) && WAITS(NEXT(l)) && HAS(list[l].voters & ~legacy, h) && \
+       RANK(host[h].known) <= RANK(l) && !LIVE(h) && \
+       (HAS(list[l].ids, h) == host[h].disk || mutation == REPORT_WITHOUT_VOTER_ID) && \
+       (!WAITS(l) || mutation == REPORT_OMITS_EARLIER_WAIT) -> \
+       adopt(h, NEXT(l)); list[l].free_at = list[l].free_at | BIT(h) }
+#define REPORT_STEPS(l) REPORT_STEP(0, l) REPORT_STEP(1, l) REPORT_STEP(2, l) REPORT_STEP(3, l) \
+  :: d_step { list[l].free_at && \
+       (MAJORITY(list[l].free_at, l) || mutation == ONE_REPORT_ENDS_THE_WAIT) -> \
+       i = NEXT(l); list[i].wait[0] = 0; list[i].wait[1] = 0; list[l].free_at = 0 }
+
+proctype Reports() {
+end:
+  do
+  REPORT_STEPS(1) REPORT_STEPS(2) REPORT_STEPS(3)
   od
 }
 
@@ -289,7 +331,7 @@ init {
       may_lose = atoi(getenv("MAY_LOSE")); renewals = atoi(getenv("RENEWALS"));
       task[0] = atoi(getenv("TASK0")); wanted[0] = atoi(getenv("WANTED0"));
       task[1] = atoi(getenv("TASK1")); wanted[1] = atoi(getenv("WANTED1"));
-      legacy = atoi(getenv("LEGACY"));
+      legacy = atoi(getenv("LEGACY")); fetches = atoi(getenv("FETCHES"));
       now.list[1].voters = atoi(getenv("VOTERS"));
     };
     list[1].generation = 1;
@@ -298,6 +340,6 @@ init {
     token[0] = 1;
     token[1] = 1;
     if :: skip :: token[1] = 2 :: renewals == 1 || renewals == 2 -> token[0] = 2 fi;
-    run Holder(0); run Holder(1); run Proposer(0); run Proposer(1); run Disks()
+    run Holder(0); run Holder(1); run Proposer(0); run Proposer(1); run Reports(); run Disks()
   }
 }

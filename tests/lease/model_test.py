@@ -20,20 +20,22 @@ CONSTANTS = dict(re.findall(r"^#define (\w+) (\d+)$", MODEL.read_text(), re.MULT
 
 @dataclasses.dataclass(frozen=True)
 class Scenario:
-    """Hosts are the letters a to d. A task is CHANGE, FIRST or RESET, and the wanted voters."""
+    """Hosts are the letters a to d. A task is CHANGE, FIRST, RESET or RESTORE, and its voters."""
 
     voters: str
     tasks: tuple[str, ...] = ()
     may_lose: str = ""  # these hosts may lose their disks
     renewals: str = ""  # which of the holders a and b may renew
     legacy: str = ""  # these hosts run 0.2.0
+    fetches: bool = False  # new voters fetch the held names from the former voters
 
     def environment(self) -> dict[str, str]:
         def mask(hosts: str) -> str:
             return str(sum(1 << "abcd".index(host) for host in set(hosts)))
 
         values = {"VOTERS": mask(self.voters), "MAY_LOSE": mask(self.may_lose),
-                  "RENEWALS": mask(self.renewals), "LEGACY": mask(self.legacy)}
+                  "RENEWALS": mask(self.renewals), "LEGACY": mask(self.legacy),
+                  "FETCHES": str(int(self.fetches))}
         members = self.voters + self.may_lose + "ab"
         for index, task in enumerate((*self.tasks, "", "")[:2]):
             kind, _, wanted = task.partition(" ")
@@ -50,8 +52,19 @@ SMALL = {
     "rival first lists": Scenario("", ("FIRST a", "FIRST b"), renewals="ab"),
     "reset during a change": Scenario("a", ("CHANGE c", "RESET b"), may_lose="c"),
     "reset after a lost disk": Scenario("a", ("RESET b",), may_lose="a", renewals="ab"),
+    "restoration": Scenario("abc", ("RESTORE a",), may_lose="a", renewals="a"),
+    "restoration and a change": Scenario("abc", ("RESTORE a", "CHANGE d"), may_lose="a"),
+    "fetched names": Scenario("abc", ("CHANGE d",), may_lose="a", fetches=True),
+    "fetched names of two changes": Scenario("a", ("CHANGE b", "CHANGE c"), renewals="ab",
+                                             fetches=True),
 }
 LARGE = {
+    "restoration with fetched names": Scenario("abc", ("RESTORE a",), may_lose="a", renewals="ab",
+                                               fetches=True),
+    "restoration with mixed releases": Scenario("abc", ("RESTORE a",), may_lose="a", renewals="ab",
+                                                legacy="b"),
+    "restorations in turn": Scenario("abc", ("RESTORE a", "RESTORE ab"), may_lose="ab"),
+    "restoration and a reset": Scenario("abc", ("RESTORE a", "RESET b"), may_lose="a"),
     "mixed releases": Scenario("abc", ("CHANGE d",), renewals="ab", legacy="a"),
     "one of three is replaced": Scenario("abc", ("CHANGE bcd",), may_lose="a", renewals="ab"),
     "a lost disk is named again": Scenario("abc", ("CHANGE abc",), may_lose="a", renewals="ab"),
@@ -77,6 +90,11 @@ MUTATIONS = {
     "NO_MIN_GENERATION": "rival first lists",
     "NO_CONFIRMATION": "reset during a change",
     "RESET_WITHOUT_WAIT": "reset after a lost disk",
+    "RETURNED_VOTER_DECIDES": "restoration",
+    "RESTORATION_OUTLIVES_ITS_LIST": "restoration and a change",
+    "ONE_REPORT_ENDS_THE_WAIT": "fetched names",
+    "REPORT_WITHOUT_VOTER_ID": "fetched names",
+    "REPORT_OMITS_EARLIER_WAIT": "fetched names of two changes",
 }
 
 
