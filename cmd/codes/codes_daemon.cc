@@ -103,7 +103,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "\"7d\"."},
     {"CONFIRMATION_NEEDED", "The command needs confirmation, so it made no changes.",
      "sotto cannot prompt because there is no terminal, for example in a script.",
-     "Add --yes to confirm."},
+     "Add --yes to confirm, or the flag that the error names."},
     {"DAEMON_FORBIDDEN", "This user does not have permission to open the admin socket.",
      "Only root, the user that runs sottod and the members of admin.group have access.",
      "Run the command as the daemon's user, for example `sudo -u sotto sotto status`, or add your "

@@ -62,11 +62,16 @@ constexpr CodeInfo kLockPages[] = {
      "a member that has the voter list.",
      "Check that this node reaches its cluster. Then find the highest fencing token in use, and "
      "see `sotto lock voters reset --help`."},
+    {"LOCK_VOTERS_EPHEMERAL", "Most lock voters are ephemeral members, or would be after a change.",
+     "Such members vanish at a scale-in. All locks then stop until the voters are reset.",
+     "Name permanent members with `sotto lock voters set`. To accept the risk, add "
+     "--allow-ephemeral."},
     {"LOCK_VOTER_DOWN", "A lock voter does not vote. The others still form a majority.",
      "The voter is down, is unreachable, has left or was evicted. Its disk may also be full. A "
-     "host that was restored, reset or rejoined has lost its voter state.",
-     "Run `sotto lock voters`. Repair the host, or replace it or name it again with `sotto lock "
-     "voters set NAME...`."},
+     "host that has lost its voter state gets its vote back within seconds, unless a voter's disk "
+     "is too slow for the shortest TTL in use.",
+     "Run `sotto lock voters`. Repair the host, join a new host under its name, or name another "
+     "voter with `sotto lock voters set NAME...`."},
     {"VIP_FAILED", "`sotto vip` cannot manage its addresses.",
      "It lacks CAP_NET_ADMIN, CAP_NET_RAW or the library libmnl, or the kernel refused an address, "
      "for example because IPv6 is disabled on the device.",

@@ -278,6 +278,7 @@ inline constexpr char kLockNotEligible[] = "LOCK_NOT_ELIGIBLE";
 inline constexpr char kLockNoMajority[] = "LOCK_NO_MAJORITY";
 inline constexpr char kLockNoVoters[] = "LOCK_NO_VOTERS";
 inline constexpr char kLockResetNeeded[] = "LOCK_RESET_NEEDED";
+inline constexpr char kLockVotersEphemeral[] = "LOCK_VOTERS_EPHEMERAL";
 inline constexpr char kLockVoterDown[] = "LOCK_VOTER_DOWN";
 inline constexpr char kLogLinesLost[] = "LOG_LINES_LOST";
 inline constexpr char kLogUnwritable[] = "LOG_UNWRITABLE";

@@ -61,6 +61,12 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
   return peers;
 }
 
+LeaseDriver::Health LeaseHealthOf(lease::Machine& machine) {
+  const lease::Monitor& monitor = machine.monitor();
+  return {machine.list(), monitor.Statuses(), monitor.IsListLost(), monitor.IsInvolved(),
+          monitor.IsUnconfirmed()};
+}
+
 bool HasReachedCluster(const NodeView& view) {
   return view.members.size() > 1 ||
          std::ranges::all_of(view.contacts, [](auto& c) { return c.is_self; });
@@ -229,7 +235,10 @@ void LeaseDriver::Release(const lease::Grant& grant, Done done) {
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
   Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
-    machine_->changer().Begin(number, {change.voters, change.reset_token_floor, change.gone});
+    machine_->changer().Begin(
+        number, {change.voters, change.reset_token_floor, change.gone,
+                 host_.ephemeral_members ? host_.ephemeral_members() : std::set<std::string>(),
+                 change.allow_ephemeral});
     return absl::OkStatus();
   });
 }
@@ -255,7 +264,8 @@ LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
       handle_key_(state.handle_key),
       machine_(std::make_unique<lease::Machine>(
           host_.name, [this] { return LeasePeersOf(host_, machine_->list()); }, std::move(state),
-          host_.seed, host_.now())) {}
+          host_.seed, host_.now())),
+      health_(LeaseHealthOf(*machine_)) {}
 
 LeaseDriver::~LeaseDriver() = default;
 
@@ -312,7 +322,7 @@ Instant LeaseDriver::Step() {
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();
-  health_ = {machine_->list(), machine_->monitor().Statuses(), machine_->monitor().IsListLost()};
+  health_ = LeaseHealthOf(*machine_);
   return output.wake;
 }
 

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -45,12 +46,15 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<void(const lease::HolderChange&)> on_change;  // may be null
     // Whether the host with this name was evicted and has no successor. May be null.
     std::function<bool(const std::string& name)> is_name_evicted;
+    std::function<std::set<std::string>()> ephemeral_members;  // may be null
   };
   // The voters, as this node last heard from them.
   struct Health {
     lease::VoterList list;
-    std::vector<lease::VoterStatus> voters;  // empty if this node neither votes nor uses leases
+    std::vector<lease::VoterStatus> voters;
     bool is_list_lost = false;
+    bool is_involved = false;     // this node votes or uses leases
+    bool is_unconfirmed = false;  // no working majority has answered since the start
   };
   // Called once from Step, unless the driver stops first. It must not block.
   using Done = std::function<void(const absl::Status&, const lease::Result&)>;

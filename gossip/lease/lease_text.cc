@@ -24,7 +24,7 @@ VoterWords WordsOf(Verdict verdict) {
     case Verdict::kSilent:
       return {"unreachable", "does not answer"};
     case Verdict::kNotVoter:
-      return {"lost_state", "has lost its voter state and must be named again"};
+      return {"lost_state", "has lost its voter state"};
     case Verdict::kChanging:
     case Verdict::kStaleBallot:
       return {"changing", "is in an unfinished change of the voters"};
@@ -118,6 +118,9 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
     case Outcome::kBusy:
       return CodedError(Kind::kAborted, codes::kLockChangeBusy,
                         "another change of the lock voters is in progress");
+    case Outcome::kEphemeral:
+      return CodedError(Kind::kFailedPrecondition, codes::kLockVotersEphemeral,
+                        "the voters were not changed, because most of the new ones are ephemeral");
     case Outcome::kUnfinished:
       return CodedError(Kind::kUnavailable, codes::kLockChangeUnfinished,
                         "the new voter list is in force, but not every voter has it: " + problems);

@@ -59,6 +59,8 @@ struct VoterChange {
   std::optional<uint64_t> reset_token_floor;
   // For a reset: former voters that you have stopped for good. They do not have to answer.
   std::vector<std::string> gone = {};
+  // Consent to replace permanent voters with a majority of ephemeral members.
+  bool allow_ephemeral = false;
 };
 
 class Leases {
@@ -71,7 +73,7 @@ class Leases {
   // Names the voters for the whole cluster, as `sotto lock voters set` and `reset` do. `done` may
   // be null, and is not called once the node has stopped. LOCK_INVALID, MEMBER_UNKNOWN,
   // NODE_NOT_READY, LOCK_MEMBER_UNREACHABLE, LOCK_NO_MAJORITY, LOCK_RESET_NEEDED, LOCK_CHANGE_BUSY,
-  // LOCK_CHANGE_UNFINISHED.
+  // LOCK_CHANGE_UNFINISHED, LOCK_VOTERS_EPHEMERAL.
   virtual void SetVoters(VoterChange change, std::function<void(absl::Status)> done) = 0;
 };
 

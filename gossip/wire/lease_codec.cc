@@ -23,9 +23,9 @@ void PutWaitNames(const WaitNames& names, Proto* out) {
 }
 
 template <typename Proto>
-WaitNames GetWaitNames(const Proto& in) {
+WaitNames GetWaitNames(const Proto& in, size_t limit) {
   const auto& hashes = in.wait_names().hashes();
-  if (!in.has_wait_names() || static_cast<size_t>(hashes.size()) > kWaitNamesMax) return {};
+  if (!in.has_wait_names() || static_cast<size_t>(hashes.size()) > limit) return {};
   return std::set<uint32_t>(hashes.begin(), hashes.end());
 }
 
@@ -48,7 +48,7 @@ bool GetList(const wire::LeaseVoters& in, VoterList* list) {
            .floor = in.floor(),
            .wait = Duration::Millis(in.wait_ms()),
            .lineages = {in.lineages().begin(), in.lineages().end()},
-           .wait_names = GetWaitNames(in)};
+           .wait_names = GetWaitNames(in, kWaitNamesMax)};
   for (const wire::LeaseVoter& voter : in.voters()) {
     const bool is_sorted = list->voters.empty() || list->voters.back().name < voter.name();
     if (!is_sorted || !IsValidMemberName(voter.name()) || voter.id() == 0) return false;
@@ -82,8 +82,7 @@ bool HasFieldsOfItsKind(const Message& message) {
     case Kind::kHandOver:
       return !message.name.empty();
     case Kind::kAccept:
-      return message.proposal &&
-             message.proposal->rank == ListRank{message.rank.generation, message.rank.epoch + 1};
+      return message.proposal && message.proposal->rank == message.rank.Next();
     default:
       return true;
   }
@@ -130,7 +129,7 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
   wire::LeaseMessage in;
   if (bytes.size() > kLeaseDatagramBytesMax ||
       !in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) || in.kind() == 0 ||
-      in.kind() > static_cast<uint32_t>(Kind::kInstall) ||
+      in.kind() > static_cast<uint32_t>(Kind::kHeldNames) ||
       in.verdict() > static_cast<uint32_t>(Verdict::kStaleBallot)) {
     return std::nullopt;
   }
@@ -145,7 +144,7 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .verdict = static_cast<Verdict>(in.verdict()),
                   .voter_id = in.voter_id(),
                   .had_voters = in.had_voters(),
-                  .wait_names = GetWaitNames(in),
+                  .wait_names = GetWaitNames(in, kWaitNamesPerPage),
                   .write_limit = Duration::Millis(in.write_limit_ms()),
                   .priority = in.priority()};
   const bool is_valid = (in.name().empty() || IsValidLeaseName(in.name())) &&

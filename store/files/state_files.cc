@@ -94,7 +94,7 @@ constexpr StateFileInfo kRows[] = {
     // A voter that was restored with old grants could grant a lock twice.
     {StateFile::kLeases, "leases", "sotto-leases 1", Access::kSecret, Loss::kLog, Kind::kTransient,
      Rejoin::kDelete, "The voter list, grants and the key for lease handles",
-     "The node does not vote until it is named again. See `sotto lock voters`"},
+     "The node does not vote until a majority restores its vote. See `sotto lock voters`"},
     {StateFile::kSetup, "setup", nullptr, Access::kPrivate, Loss::kHarmless, Kind::kData,
      Rejoin::kUpdate, "Hashes of the `init` or `join` request",
      "A repeated command may not be recognized"},

@@ -5,6 +5,7 @@
 // end, and the lease must become available again.
 // A second run for each seed has no network faults, and checks progress through voter changes.
 // In a third, one host or its disk fails in the middle of a change. A fourth has rival changes.
+// In a fifth, voters lose their disks in turn and must get their votes back without a command.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -184,6 +185,15 @@ void ExpectRecovery(World& world) {
   if (violation != nullptr) world.Fail(violation);
 }
 
+// More names than a list has room for, so new voters must fetch them.
+void HoldManyNames(World& world) {
+  for (size_t i = 0; i <= kWaitNamesMax; ++i) {
+    world.Do(0, [i](Machine& m, uint64_t op) {
+      m.holder().Acquire(op, std::to_string(i), Duration::Seconds(15), {});
+    });
+  }
+}
+
 void RunOnce(World& world) {
   Rng& rng = world.rng();
   std::deque<Client> clients;
@@ -196,6 +206,7 @@ void RunOnce(World& world) {
     world.After(Millis(rng, 20), [&world, host] { world.Do(host, NameVoters(world, false)); });
   }
   world.RunFor(Duration::Seconds(2));
+  if (rng.Chance(1, 3)) HoldManyNames(world);
   world.network() = {.loss_percent = rng.Below(3) * 10,
                      .duplicate_percent = rng.Below(2) * 10,
                      .slow_percent = rng.Below(4) * 15,
@@ -343,6 +354,35 @@ void RunRivalChanges(World& world) {
   world.RunFor(Duration::Seconds(3));
 }
 
+void RunRestorations(World& world) {
+  Rng& rng = world.rng();
+  world.Await(0, [](Machine& m, uint64_t op) { m.changer().Begin(op, {{"a", "b", "c"}}); });
+  SteadyHolder holder(world, kLease, kTtlMin);
+  for (size_t host = 0; host < kHosts; ++host) world.host(host).disk_delay = Millis(rng, 40);
+  const auto replace = [&](size_t host) {
+    world.RunFor(Duration::Millis(400) + Millis(rng, 1'000));
+    LoseDisk(world, host);
+    world.Start(host);
+  };
+  for (size_t host = 0; host < 3; ++host) {
+    if (host == holder.host()) continue;
+    replace(host);
+    world.RunFor(Duration::Seconds(4));
+    const NamedVoter* voter = world.host(host).disk.list.Find(world.host(host).name);
+    if (voter == nullptr || voter->id != world.host(host).disk.id) world.Fail("a vote stays lost");
+  }
+  // An operator's change races with a restoration, and must win in the end.
+  replace((holder.host() + 1) % 3);
+  world.RunFor(Millis(rng, 1'500));
+  const std::vector<std::string> wanted = {"c", "d", "e"};
+  const Result result = world.Await(
+      rng.Below(kHosts), [&](Machine& m, uint64_t op) { m.changer().Begin(op, {wanted}); });
+  world.RunFor(Duration::Seconds(4));
+  if (result.outcome != Outcome::kOk || world.host(2).disk.list.Names() != wanted) {
+    world.Fail("a restoration defeats an operator's change");
+  }
+}
+
 }  // namespace
 }  // namespace sotto::lease
 
@@ -355,8 +395,9 @@ int main(int argc, char** argv) {
   }
   uint64_t holdings = 0;
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
-    for (const auto run : {sotto::lease::RunOnce, sotto::lease::RunProgress,
-                           sotto::lease::RunInterruptedChange, sotto::lease::RunRivalChanges}) {
+    for (const auto run :
+         {sotto::lease::RunOnce, sotto::lease::RunProgress, sotto::lease::RunInterruptedChange,
+          sotto::lease::RunRivalChanges, sotto::lease::RunRestorations}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
       run(world);
       if (run == sotto::lease::RunOnce) holdings += world.holdings();

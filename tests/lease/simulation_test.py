@@ -47,6 +47,7 @@ MORE_MUTATIONS = {
     "a lost disk still votes": ("voter.cc", " || named->id != state_.id", ""),
     "a new list does not wait": ("voter.cc", "ctx_.now + list.wait", "ctx_.now"),
     "a held name does not wait": ("voter.cc", "!names->contains(HashOfName(name))", "true"),
+    "a former voter reports no names": ("voter.cc", "hash >= request.token", "false"),
     "a new list has no floor": ("voter.cc", "std::max(state_.floor, list.floor)", "state_.floor"),
     "Paxos ignores what was accepted": ("list_changer.cc", "if (accepted_) next_ = *accepted_;",
                                         ""),

@@ -102,8 +102,7 @@ void Holder::Attempt(Session& session) {
     return Ask(session, Kind::kQuery, list);
   }
   if (session.is_held && granted == list.rank) return Ask(session, Kind::kRenew, list);
-  if (session.is_held && granted == voter_.previous_list().rank &&
-      list.rank == ListRank{granted.generation, granted.epoch + 1}) {
+  if (session.is_held && granted == voter_.previous_list().rank && list.rank == granted.Next()) {
     return Ask(session, Kind::kHandOver, voter_.previous_list());
   }
   session.is_backing_off = false;

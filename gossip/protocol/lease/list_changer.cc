@@ -10,6 +10,9 @@ constexpr Duration kPhaseTimeout = Duration::Seconds(3);  // since the last usef
 constexpr Duration kRepairAfter = Duration::Seconds(1);
 constexpr Duration kRepeatAcceptAfter = Duration::Millis(100);
 constexpr int kRetriesMax = 10;
+constexpr Duration kRestoreStagger = Duration::Millis(300);  // between the voters' first attempts
+constexpr Duration kRestorePauseMin = Duration::Seconds(2);
+constexpr Duration kRestorePauseMax = Duration::Seconds(16);
 
 }  // namespace
 
@@ -22,6 +25,7 @@ void ListChanger::Begin(uint64_t operation, ListChange change) {
   change_ = std::move(change);
   std::sort(change_.voters.begin(), change_.voters.end());
   retries_ = 0;
+  found_rank_.reset();
   Identify();
 }
 
@@ -44,8 +48,14 @@ std::vector<std::string> ListChanger::AllMembers() const {
 }
 
 std::vector<NamedVoter> ListChanger::WantedVoters() const {
-  if (operation_ == 0) return voter_.list().voters;
   std::vector<NamedVoter> voters;
+  if (operation_ == 0) {
+    voters = voter_.list().voters;
+    for (NamedVoter& voter : voters) {
+      if (ids_.contains(voter.name)) voter.id = ids_.at(voter.name);
+    }
+    return voters;
+  }
   voters.reserve(change_.voters.size());
   for (const std::string& name : change_.voters) voters.push_back({name, ids_.at(name)});
   return voters;
@@ -64,16 +74,21 @@ void ListChanger::Ask(Phase phase, Message request, const std::vector<std::strin
 }
 
 void ListChanger::Identify() {
-  if (operation_ == 0) return Prepare();
   ids_.clear();
   highest_min_generation_ = 0;
   had_voters_ = false;
-  Ask(Phase::kIdentify, {.kind = Kind::kIdentify},
-      IsBootstrapping() ? AllMembers() : change_.voters);
+  if (IsBootstrapping()) return Ask(Phase::kIdentify, {.kind = Kind::kIdentify}, AllMembers());
+  // A new voter needs the current list to fetch the held names later.
+  Ask(Phase::kIdentify, {.kind = Kind::kIdentify, .list = voter_.list()}, change_.voters);
 }
 
 void ListChanger::OnIdentified() {
   const VoterList& list = voter_.list();
+  if (!found_rank_) found_rank_ = list.rank;
+  if (!change_.allow_ephemeral && IsMajorityIn(change_.voters, change_.ephemeral) &&
+      !list.voters.empty() && !IsMajorityIn(list.Names(), change_.ephemeral)) {
+    return Finish(Outcome::kEphemeral);
+  }
   // Another host may be in the middle of the same work, so it gets time to finish.
   const bool is_resetting = highest_min_generation_ > list.rank.generation;
   if (is_resetting && retries_ == 0) return Retry();
@@ -114,7 +129,7 @@ Verdict ListChanger::EffectiveVerdict(const std::string& from, const Message& re
 
 void ListChanger::Prepare() {
   const VoterList& list = voter_.list();
-  next_ = {.rank = {list.rank.generation, list.rank.epoch + 1},
+  next_ = {.rank = list.rank.Next(),
            .voters = WantedVoters(),
            .lineages = list.lineages,
            .wait_names = std::set<uint32_t>()};
@@ -238,7 +253,9 @@ void ListChanger::Finish(Outcome outcome) {
                           .outcome = outcome,
                           .wait = voter_.WaitLeft(),
                           .voters = round_.Missing(),
-                          .list = voter_.list()});
+                          .list = voter_.list(),
+                          .is_changed = found_rank_ && found_rank_ != voter_.list().rank,
+                          .is_ephemeral = IsMajorityIn(voter_.list().Names(), change_.ephemeral)});
 }
 
 bool ListChanger::MayRepeatAccept() const {
@@ -252,6 +269,7 @@ bool ListChanger::MayRepeatAccept() const {
 void ListChanger::Repair() {
   operation_ = 0;
   change_ = {};
+  ids_.clear();
   const StoredState& state = voter_.state();
   if (!MayRepeatAccept()) return Prepare();
   repeated_ballot_ = state.accepted_ballot;
@@ -265,9 +283,42 @@ Instant ListChanger::RepairAt() const {
   return std::max(voter_.changing_since(), last_finished_) + kRepairAfter;
 }
 
+// Every voter tries, because the others may run an earlier release. A returned voter goes first.
+void ListChanger::SetRestorable(std::vector<std::string> names) {
+  const NamedVoter* self = names.empty() ? nullptr : voter_.list().Find(ctx_.self);
+  restorable_ = std::move(names);
+  if (self == nullptr || voter_.changing_since() != Instant::Never()) {
+    restore_at_ = Instant::Never();
+  } else if (restore_at_ == Instant::Never()) {
+    const int64_t turn =
+        restorable_.front() == ctx_.self ? 1 : 4 + (self - voter_.list().voters.data());
+    restore_at_ = ctx_.now + kRestoreStagger * turn;
+    restore_pause_ = kRestorePauseMin;
+  }
+}
+
+// It proposes a successor of the current list only, and ends when any other list arrives. It
+// therefore cannot undo an operator's change.
+void ListChanger::Restore() {
+  operation_ = 0;
+  change_ = {.voters = restorable_};
+  // A returned voter that cannot write must not block another one.
+  if (restore_pause_ > kRestorePauseMin)
+    change_.voters = {restorable_[ctx_.rng.Below(restorable_.size())]};
+  restore_at_ = ctx_.now + restore_pause_;
+  restore_pause_ = std::min(restore_pause_ * 2, kRestorePauseMax);
+  Identify();
+}
+
 void ListChanger::OnTime() {
+  // The repair of another host's change is more urgent than a restoration that has no ballot.
+  const bool has_ballot = phase_ == Phase::kPrepare || phase_ == Phase::kAccept;
+  if (operation_ == 0 && !has_ballot && voter_.changing_since() != Instant::Never()) {
+    phase_ = Phase::kIdle;
+  }
   if (phase_ == Phase::kIdle) {
-    if (ctx_.now >= RepairAt()) Repair();
+    if (ctx_.now >= RepairAt()) return Repair();
+    if (ctx_.now >= restore_at_) Restore();
     return;
   }
   if (ctx_.now < round_.end()) return round_.ResendIfDue(ctx_);
@@ -278,7 +329,7 @@ void ListChanger::OnTime() {
 }
 
 Instant ListChanger::NextWake() const {
-  return phase_ == Phase::kIdle ? RepairAt() : round_.NextWake();
+  return phase_ == Phase::kIdle ? std::min(RepairAt(), restore_at_) : round_.NextWake();
 }
 
 }  // namespace sotto::lease

@@ -2,6 +2,7 @@
 //
 // A change:  identify the new voters, let the previous change settle, test the disks, prepare and
 // accept at a majority of the old voters, install.
+// A restoration:  a change that a voter starts by itself, and that only replaces lost voter IDs.
 // A first list or a reset:  identify all members, set their min_generation, confirm it, install.
 //
 // Ownership: the Machine owns it. Threads: none. Errors: outcomes in Context::results.
@@ -12,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,7 +28,9 @@ namespace sotto::lease {
 struct ListChange {
   std::vector<std::string> voters;      // 1, 3 or 5 different members
   std::optional<uint64_t> reset_floor;  // set: a reset, which needs no majority of the old voters
-  std::vector<std::string> gone;  // a reset does not ask these, because the operator stopped them
+  std::vector<std::string> gone;    // a reset does not ask these, because the operator stopped them
+  std::set<std::string> ephemeral;  // the members that vanish at a scale-in
+  bool allow_ephemeral = false;     // they may replace a permanent majority
 };
 
 class ListChanger {
@@ -37,6 +41,8 @@ class ListChanger {
 
   // `operation` must not be 0.
   void Begin(uint64_t operation, ListChange change);
+  // Schedules a restoration of these voters, or cancels it if there are none.
+  void SetRestorable(std::vector<std::string> names);
   void OnReply(const std::string& from, const Message& reply);
   void OnNewList();
   void OnTime();
@@ -63,6 +69,7 @@ class ListChanger {
   bool MayRepeatAccept() const;
   void Repair();
   Instant RepairAt() const;
+  void Restore();
   uint64_t NextBallot();
   void Ask(Phase phase, Message request, const std::vector<std::string>& targets);
   void Identify();
@@ -82,8 +89,12 @@ class ListChanger {
   const std::function<void(const VoterList&)> adopt_;
 
   Phase phase_ = Phase::kIdle;
-  uint64_t operation_ = 0;  // 0: this voter finishes a change that another host abandoned
-  ListChange change_;
+  uint64_t operation_ = 0;  // 0: a restoration, or the repair of an abandoned change
+  ListChange change_;       // in a restoration, `voters` has only those that get a new ID
+  std::optional<ListRank> found_rank_;  // of the list that the operation found
+  std::vector<std::string> restorable_;
+  Instant restore_at_ = Instant::Never();
+  Duration restore_pause_;
   int retries_ = 0;
   Instant last_finished_;
   Round round_;

@@ -32,7 +32,8 @@ Machine::Machine(std::string self, std::function<std::vector<Peer>()> peers, Sto
       voter_(ctx_, std::move(state)),
       holder_(ctx_, voter_),
       changer_(ctx_, voter_, [this](const VoterList& list) { Adopt(list); }),
-      monitor_(ctx_, voter_) {}
+      monitor_(ctx_, voter_),
+      fetcher_(ctx_, voter_) {}
 
 Machine& Machine::At(Instant now) {
   SOTTO_CHECK(now >= ctx_.now);
@@ -47,6 +48,7 @@ void Machine::OnMessage(const std::string& from, const Message& message) {
     case Kind::kReply:
       holder_.OnReply(from, message);
       changer_.OnReply(from, message);
+      fetcher_.OnReply(from, message);
       return monitor_.OnReply(from, message);
     case Kind::kList:
       if (message.list && message.list->rank < list().rank) voter_.SendList(from);
@@ -76,6 +78,7 @@ void Machine::Adopt(const VoterList& list) {
   holder_.OnNewList();
   changer_.OnNewList();
   monitor_.OnNewList();
+  fetcher_.OnNewList();
 }
 
 Machine::Output Machine::Run() {
@@ -84,7 +87,9 @@ Machine::Output Machine::Run() {
   for (bool has_input = true; has_input;) {
     voter_.OnTime();
     holder_.OnTime();
+    changer_.SetRestorable(monitor_.RestorableVoters());
     changer_.OnTime();
+    fetcher_.OnTime();
     monitor_.OnTime();
     has_input = false;
     if (is_evicted_) ctx_.sends.clear();
@@ -101,8 +106,8 @@ Machine::Output Machine::Run() {
   output.results = std::exchange(ctx_.results, {});
   for (Result& result : output.results) result.is_evicted = is_evicted_;
   output.changes = std::exchange(ctx_.changes, {});
-  output.wake =
-      std::min({voter_.NextWake(), holder_.NextWake(), changer_.NextWake(), monitor_.NextWake()});
+  output.wake = std::min({voter_.NextWake(), holder_.NextWake(), changer_.NextWake(),
+                          monitor_.NextWake(), fetcher_.NextWake()});
   return output;
 }
 

@@ -19,6 +19,7 @@
 #include "gossip/protocol/lease/holder.h"
 #include "gossip/protocol/lease/list_changer.h"
 #include "gossip/protocol/lease/monitor.h"
+#include "gossip/protocol/lease/name_fetcher.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
@@ -64,6 +65,7 @@ class Machine {
   Holder holder_;
   ListChanger changer_;
   Monitor monitor_;
+  NameFetcher fetcher_;
   bool is_evicted_ = false;
 };
 

@@ -6,6 +6,8 @@ namespace sotto::lease {
 namespace {
 
 constexpr Duration kStatusInterval = Duration::Seconds(1);
+constexpr Duration kIdlePollDelay = Duration::Seconds(4);
+constexpr Duration kPollDelayPerMember = Duration::Millis(20);  // 50 idle polls a second in all
 constexpr int kUnansweredMax = 4;
 constexpr size_t kListRequestPeers = 3;
 constexpr Duration kUseLasts = Duration::Seconds(60);
@@ -19,14 +21,43 @@ void Monitor::NoteUse() { used_until_ = ctx_.now + kUseLasts; }
 
 bool Monitor::IsListLost() const { return MissesList() && list_requests_ == kUnansweredMax; }
 
-bool Monitor::IsPolling() const {
-  if (MissesList()) return true;
-  return !voter_.list().voters.empty() && (ctx_.now < used_until_ || voter_.list().Find(ctx_.self));
+bool Monitor::IsPolling() const { return MissesList() || !voter_.list().voters.empty(); }
+
+bool Monitor::IsInvolved() const { return ctx_.now < used_until_ || voter_.list().Find(ctx_.self); }
+
+bool Monitor::HasMajority(int unanswered_max) const {
+  size_t working = 0;
+  for (const auto& [name, polled] : polled_) {
+    const Verdict verdict = polled.status.verdict;
+    const bool works = verdict == Verdict::kYes || verdict == Verdict::kWaiting;
+    if (works && polled.unanswered <= unanswered_max) ++working;
+  }
+  return working >= voter_.list().majority();
+}
+
+std::vector<std::string> Monitor::RestorableVoters() const {
+  std::vector<std::string> names;
+  for (const auto& [name, polled] : polled_) {
+    if (polled.status.verdict != Verdict::kNotVoter || voter_.IsRestorationPaused(name)) continue;
+    if (name != ctx_.self || ctx_.now >= own_pause_ends_) names.push_back(name);
+  }
+  if (!names.empty() && !HasMajority(1)) names.clear();
+  return names;
+}
+
+Instant Monitor::PollAt() const {
+  if (!IsPolling()) return Instant::Never();
+  if (IsInvolved() || polled_.empty()) return next_poll_;
+  if (HasMajority(0)) return next_poll_ + std::max(kIdlePollDelay, cluster_delay_);
+  // A few quick polls decide whether the majority is lost.
+  return HasMajority(kUnansweredMax) ? next_poll_ : next_poll_ + cluster_delay_;
 }
 
 void Monitor::Poll() {
   next_poll_ = ctx_.now + kStatusInterval;
   poll_round_ = ctx_.NewId();
+  if (!IsInvolved())
+    cluster_delay_ = kPollDelayPerMember * static_cast<int64_t>(ctx_.peers().size());
   const VoterList& list = voter_.list();
   for (const NamedVoter& voter : list.voters) {
     Polled& polled =
@@ -36,7 +67,8 @@ void Monitor::Poll() {
     ctx_.Send(voter.name, {.kind = Kind::kStatus, .round = poll_round_, .rank = list.rank});
   }
   if (MissesList()) list_requests_ = std::min(list_requests_ + 1, kUnansweredMax);
-  if (!list.Find(ctx_.self) && !MissesList()) return;
+  // Without a majority, this host's list may be out of date.
+  if (!list.Find(ctx_.self) && HasMajority(kUnansweredMax)) return;
   for (const std::string& peer : ctx_.NextPeers(MissesList() ? kListRequestPeers : 1)) {
     if (!list.Find(peer)) ctx_.Send(peer, {.kind = Kind::kList, .list = list});
   }
@@ -95,7 +127,13 @@ void Monitor::EndListing() {
 
 void Monitor::OnReply(const std::string& from, const Message& reply) {
   const VoterStatus status{from, reply.verdict, reply.time};
-  if (reply.round == poll_round_ && polled_.contains(from)) polled_[from] = {status};
+  if (reply.round == poll_round_ && polled_.contains(from)) {
+    polled_[from] = {status};
+    polled_[from].status.delays_all_names =
+        reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
+    if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;
+    if (HasMajority(0)) is_unconfirmed_ = false;
+  }
   for (Reading& reading : readings_) {
     if (!reading.page.Take(from, reply)) continue;
     reading.status = status;
@@ -121,7 +159,7 @@ void Monitor::OnNewList() {
 }
 
 void Monitor::OnTime() {
-  if (IsPolling() && ctx_.now >= next_poll_) Poll();
+  if (ctx_.now >= PollAt()) Poll();
   bool is_reading = false;
   for (Reading& reading : readings_) {
     if (ctx_.now >= reading.page.end()) continue;
@@ -132,7 +170,7 @@ void Monitor::OnTime() {
 }
 
 Instant Monitor::NextWake() const {
-  Instant wake = IsPolling() ? next_poll_ : Instant::Never();
+  Instant wake = PollAt();
   for (const Reading& reading : readings_) {
     if (ctx_.now < reading.page.end()) wake = std::min(wake, reading.page.NextWake());
   }

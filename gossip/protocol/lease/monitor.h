@@ -1,5 +1,5 @@
 // Asks the voters how they are and what they have granted, for health and for listings.
-// Voters and hosts that use leases poll regularly. The polls also spread the current list.
+// Every host that has a list polls regularly. The polls also spread the current list.
 //
 // Ownership: the Machine owns it. Threads: none. Errors: none; a voter may be reported as silent.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_MONITOR_H_
@@ -24,12 +24,18 @@ class Monitor {
 
   // Its result has the list, each voter's status, and the leases that may have a majority.
   void ListLeases(uint64_t operation);
-  // This host uses leases, so it polls for a while even if it is not a voter.
+  // This host uses leases, so it polls as often as a voter for a while.
   void NoteUse();
-  // As of the last polls. Empty if this host does not poll.
+  // As of the last polls. Empty if there are no voters.
   std::vector<VoterStatus> Statuses() const;
   // This host has lost its list, and has asked other members for it without success.
   bool IsListLost() const;
+  // This host is a voter, or has used a lease recently.
+  bool IsInvolved() const;
+  // The cluster has had voters, but no working majority has answered since this host started.
+  bool IsUnconfirmed() const { return is_unconfirmed_; }
+  // The voters that run without their state. Empty unless the others are a working majority.
+  std::vector<std::string> RestorableVoters() const;
 
   void OnReply(const std::string& from, const Message& reply);
   void OnNewList();
@@ -48,6 +54,9 @@ class Monitor {
 
   bool MissesList() const { return voter_.state().had_voters && !voter_.list().exists(); }
   bool IsPolling() const;
+  // Counts the voters that have left at most this many polls unanswered.
+  bool HasMajority(int unanswered_max) const;
+  Instant PollAt() const;
   void Poll();
   void BeginListing();
   void AskPage(Reading& reading, const std::string& after);
@@ -58,8 +67,11 @@ class Monitor {
 
   Instant used_until_;
   Instant next_poll_;
+  Duration cluster_delay_;  // between the polls of an uninvolved host
+  Instant own_pause_ends_;  // a voter has paused the restoration of this host's vote
   uint64_t poll_round_ = 0;
   int list_requests_ = 0;
+  bool is_unconfirmed_ = voter_.state().had_voters || voter_.list().exists();
   std::map<std::string, Polled> polled_;
 
   std::vector<uint64_t> listings_;  // they share one set of replies

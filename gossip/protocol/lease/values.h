@@ -25,8 +25,9 @@ inline constexpr size_t kNameBytesMax = 64;
 inline constexpr size_t kNamesMax = 256;  // held at one time
 inline constexpr size_t kVotersMax = 5;
 inline constexpr size_t kLineagesMax = 8;
-inline constexpr size_t kGrantsPerPage = 4;  // this many fit into one datagram
-inline constexpr size_t kWaitNamesMax = 12;  // two sets and a list fit into one datagram
+inline constexpr size_t kGrantsPerPage = 4;       // this many fit into one datagram
+inline constexpr size_t kWaitNamesMax = 12;       // two sets and a list fit into one datagram
+inline constexpr size_t kWaitNamesPerPage = 200;  // in a reply to kHeldNames
 inline constexpr uint32_t kPriorityMax = 255;
 
 // Hashes of the lease names that a wait applies to. Unset: it applies to all names.
@@ -41,6 +42,7 @@ inline void AddWaitNames(const WaitNames& more, WaitNames& names) {
 struct ListRank {
   uint64_t generation = 0;  // 0: no list
   uint64_t epoch = 0;
+  ListRank Next() const { return {generation, epoch + 1}; }
   friend auto operator<=>(const ListRank&, const ListRank&) = default;
 };
 
@@ -75,6 +77,12 @@ struct VoterList {
   }
 };
 
+inline bool IsMajorityIn(const std::vector<std::string>& voters, const std::set<std::string>& set) {
+  size_t count = 0;
+  for (const std::string& name : voters) count += set.count(name);
+  return count > voters.size() / 2;
+}
+
 // The numbers of Kind and Verdict are sent on the wire.
 enum class Kind : uint8_t {
   kReply = 1,
@@ -92,6 +100,7 @@ enum class Kind : uint8_t {
   kAccept = 13,    // Paxos phase 2
   kSetMinGeneration = 14,  // never vote under a generation below `ballot`
   kInstall = 15,           // store this list
+  kHeldNames = 16,  // to a voter of the previous list: which hashes from `token` on were in use?
 };
 
 enum class Verdict : uint8_t {
@@ -123,16 +132,17 @@ struct Message {
   ListRank rank;       // of the list that the request is for
   std::string name;    // of the lease
   uint64_t holder = 0;
-  uint64_t token = 0;  // in a reply: the highest that the voter knows
-  Duration time;       // the TTL; in a reply: how long until the voter can grant
-  uint64_t ballot = 0;
+  uint64_t token = 0;   // in a reply: the highest that the voter knows
+  Duration time;        // the TTL; in a reply: how long until the voter can grant
+  uint64_t ballot = 0;  // in a reply to kStatus: 1 if the requester's restoration is paused
   Verdict verdict = Verdict::kSilent;
   uint64_t voter_id = 0;
   std::vector<GrantInfo> grants;
   std::optional<VoterList> list;      // a list that is in force
   std::optional<VoterList> proposal;  // a list that may never be chosen
   bool had_voters = false;
-  WaitNames wait_names;  // in a reply to kPrepare
+  // In a reply to kPrepare or kHeldNames. In a reply to kStatus: empty if only some names wait.
+  WaitNames wait_names;
   // In a reply to kStatus: the slowest disk write that the held leases survive during a change.
   // In kIdentify, unless zero: say yes only after a write that was this fast.
   Duration write_limit;
@@ -187,7 +197,8 @@ struct Peer {
 struct VoterStatus {
   std::string name;
   Verdict verdict = Verdict::kSilent;
-  Duration wait;  // for kWaiting
+  Duration wait;                  // for kWaiting
+  bool delays_all_names = false;  // for kWaiting
 };
 
 struct HeldLease : GrantInfo {
@@ -213,6 +224,7 @@ enum class Outcome : uint8_t {
   kNeedsReset,  // the list is lost, two lists conflict, or a reset was interrupted
   kBusy,        // another change is in progress
   kUnfinished,  // the list is chosen, but `voters` have not stored it
+  kEphemeral,   // the list would start to depend on ephemeral members
 };
 
 // The outcome of an operation. The fields that an outcome does not mention are empty.
@@ -229,6 +241,8 @@ struct Result {
   bool is_cut_off = false;  // set by the driver: no list, and the node has not reached its cluster
   bool is_evicted = false;
   uint32_t waiting_priority = 0;  // after a renewal: the highest of another member's waiters
+  bool is_changed = false;        // the list differs from the one that the change found
+  bool is_ephemeral = false;      // after a change: most voters are ephemeral
 };
 
 }  // namespace sotto::lease

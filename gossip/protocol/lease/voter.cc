@@ -46,6 +46,10 @@ Instant Voter::changing_since() const {
 }
 
 void Voter::Adopt(const VoterList& list) {
+  const bool was_voter = VotingState() != Verdict::kNotVoter;
+  retired_names_ = was_voter && list.rank == state_.list.rank.Next() ? NamesInUse() : WaitNames();
+  wait_names_ = list.wait_names;
+  backoff_.OnNewList(state_.list, list, ctx_.now);
   state_.previous_list = std::exchange(state_.list, list);
   moved_.clear();
   disk_tests_.clear();
@@ -96,6 +100,8 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
       if (list().rank <= request.rank) return Verdict::kSilent;
       return HasLaterRival(request) ? Verdict::kHeld : Verdict::kYes;
     case Kind::kStatus:
+      reply->ballot = IsRestorationPaused(from) ? 1 : 0;  // that host has lost its own history
+      [[fallthrough]];
     case Kind::kGrants:
       return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;
     case Kind::kIdentify:
@@ -105,6 +111,8 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
       return is_same_list ? OnBallot(request, reply) : Verdict::kSilent;
     case Kind::kSetMinGeneration:
       return OnSetMinGeneration(request, reply);
+    case Kind::kHeldNames:
+      return is_same_list ? OnHeldNames(request, reply) : Verdict::kSilent;
     case Kind::kInstall:
       return is_same_list ? Verdict::kYes : Verdict::kSilent;
     default:
@@ -131,7 +139,7 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
     return Verdict::kHeld;
   }
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
-  return has_room ? Verdict::kYes : Verdict::kFull;
+  return has_room && !IsRoomReserved() ? Verdict::kYes : Verdict::kFull;
 }
 
 Verdict Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {
@@ -143,7 +151,7 @@ Verdict Voter::OnAcquire(const std::string& from, const Message& request, Messag
     return Verdict::kHeld;
   }
   if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
-  return RecordGrant(from, request);
+  return IsRoomReserved() ? Verdict::kFull : RecordGrant(from, request);
 }
 
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
@@ -153,7 +161,8 @@ Verdict Voter::OnRenew(const std::string& from, const Message& request, Message*
   const Verdict verdict = HasLaterRival(request) ? Verdict::kHeld : RecordGrant(from, request);
   if (verdict != Verdict::kYes) return verdict;
   // The handover has excluded all rivals under earlier lists, and the grant protects the sender.
-  if (WaitLeft() > Duration() && moved_.size() < kNamesMax) moved_.insert(request.name);
+  if (WaitLeftFor(request.name) > Duration() && moved_.size() < kNamesMax)
+    moved_.insert(request.name);
   Running& running = running_[request.name];
   if (running.preferred.member == from) running.preferred = {};
   reply->priority = RivalPriority(from, request.name);
@@ -215,6 +224,7 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   if (disk_.NeedsTestWrite(ctx_.now)) RequestTestWrite();  // a voter polls itself every second
   if (!disk_.IsHealthy(ctx_.now)) return Verdict::kDiskFailed;
   const WaitNames unmoved = UnmovedNames();
+  if (unmoved && request.kind == Kind::kStatus) reply->wait_names.emplace();
   return unmoved && unmoved->empty() ? Verdict::kYes : Verdict::kWaiting;
 }
 
@@ -257,11 +267,10 @@ Verdict Voter::OnBallot(const Message& request, Message* reply) {
   reply->proposal = state_.accepted;
   reply->token = HighestOfAll();
   reply->time = WaitLeft();
-  reply->wait_names = WaitLeft() > Duration() ? list().wait_names : std::set<uint32_t>();
+  reply->wait_names.emplace();
+  AddWaitNames(NamesInUse(), reply->wait_names);
   for (const auto& [name, grant] : state_.grants) {
-    if (!FindLive(name)) continue;
-    reply->time = std::max(reply->time, grant.ttl);
-    AddWaitNames(std::set{HashOfName(name)}, reply->wait_names);
+    if (FindLive(name)) reply->time = std::max(reply->time, grant.ttl);
   }
   return Verdict::kYes;
 }
@@ -273,6 +282,16 @@ Verdict Voter::OnSetMinGeneration(const Message& request, Message* reply) {
   MakeId();
   if (request.ballot > std::exchange(state_.min_generation, request.ballot)) NotePromise();
   reply->token = HighestOfAll();
+  return Verdict::kYes;
+}
+
+// The reply waits until the new list is stored, so this host grants nothing more under the old one.
+Verdict Voter::OnHeldNames(const Message& request, Message* reply) const {
+  if (!retired_names_) return Verdict::kNotVoter;
+  std::set<uint32_t>& page = reply->wait_names.emplace();
+  for (const uint32_t hash : *retired_names_) {
+    if (hash >= request.token && page.size() < kWaitNamesPerPage) page.insert(hash);
+  }
   return Verdict::kYes;
 }
 
@@ -317,14 +336,14 @@ uint64_t Voter::HighestOfAll() const {
 Duration Voter::WaitLeft() const { return std::max(Duration(), wait_ends_ - ctx_.now); }
 
 Duration Voter::WaitLeftFor(const std::string& name) const {
-  const WaitNames& names = list().wait_names;
+  const WaitNames& names = wait_names_;
   const bool was_free = names && !names->contains(HashOfName(name));
   return was_free || moved_.contains(name) ? Duration() : WaitLeft();
 }
 
 WaitNames Voter::UnmovedNames() const {
   if (WaitLeft() == Duration()) return std::set<uint32_t>();
-  WaitNames names = list().wait_names;
+  WaitNames names = wait_names_;
   if (!names) return names;
   for (const std::string& name : moved_) {
     const auto running = running_.find(name);
@@ -333,6 +352,24 @@ WaitNames Voter::UnmovedNames() const {
     if (has_replied) names->erase(HashOfName(name));
   }
   return names;
+}
+
+WaitNames Voter::NamesInUse() const {
+  WaitNames names = WaitLeft() > Duration() ? wait_names_ : std::set<uint32_t>();
+  for (const auto& [name, grant] : state_.grants) {
+    if (names && FindLive(name)) names->insert(HashOfName(name));
+  }
+  return names;
+}
+
+// A new grant must not take the last free entry from a holder that has yet to move to this list.
+bool Voter::IsRoomReserved() const {
+  WaitNames names = UnmovedNames();
+  if (!names || names->empty()) return false;
+  for (const auto& [name, grant] : state_.grants) {
+    if (FindLive(name)) names->insert(HashOfName(name));
+  }
+  return names->size() >= kNamesMax;
 }
 
 uint32_t Voter::RivalPriority(const std::string& member, const std::string& name) const {

@@ -14,6 +14,7 @@
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/lease/disk_health.h"
+#include "gossip/protocol/lease/restoration_backoff.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 
@@ -31,6 +32,13 @@ class Voter {
   Instant changing_since() const;
   // Until this host may grant new leases under its list.
   Duration WaitLeft() const;
+  bool WaitsForAllNames() const { return !wait_names_ && WaitLeft() > Duration(); }
+  // `names` must include every name that may be held under an earlier list.
+  void LimitWaitTo(std::set<uint32_t> names) { wait_names_ = std::move(names); }
+
+  bool IsRestorationPaused(const std::string& name) const {
+    return backoff_.IsPaused(name, ctx_.now);
+  }
 
   // `list` must rank above the current one.
   void Adopt(const VoterList& list);
@@ -77,6 +85,7 @@ class Voter {
   Verdict OnIdentify(const std::string& from, const Message& request, Message* reply);
   Verdict OnBallot(const Message& request, Message* reply);
   Verdict OnSetMinGeneration(const Message& request, Message* reply);
+  Verdict OnHeldNames(const Message& request, Message* reply) const;
   Verdict RecordGrant(const std::string& member, const Message& request);
 
   // kYes if this host may vote under its list.
@@ -85,6 +94,9 @@ class Voter {
   Duration WaitLeftFor(const std::string& name) const;
   // The names whose holders under an earlier list may not have moved to this one.
   WaitNames UnmovedNames() const;
+  // The names that may be held under this list or an earlier one.
+  WaitNames NamesInUse() const;
+  bool IsRoomReserved() const;
   uint32_t RivalPriority(const std::string& member, const std::string& name) const;
   void ReportEnd(const std::string& name, HolderChange::Type type);
   void RequestTestWrite();
@@ -102,6 +114,9 @@ class Voter {
   StoredState state_;
   std::map<std::string, Running> running_;  // has the keys of state_.grants
   Instant wait_ends_;
+  WaitNames wait_names_ = state_.list.wait_names;
+  // NamesInUse when this host stopped voting under the list's predecessor. Unset: unknown.
+  WaitNames retired_names_;
   std::set<std::string> moved_;  // renewed under the current list during its wait
   Instant changing_since_;
   Instant sweep_at_ = Instant::Never();
@@ -117,6 +132,7 @@ class Voter {
   std::vector<HeldBack> held_back_;
   std::map<std::string, DiskTest> disk_tests_;  // by proposer, under the current list
   DiskHealth disk_{ctx_.now};
+  RestorationBackoff backoff_;
 };
 
 }  // namespace sotto::lease

@@ -43,6 +43,9 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
   for (uint32_t hash = 0; hash < kWaitNamesMax; ++hash) names.insert(hash);
   promise.wait_names = promise.proposal.emplace(LargestList()).wait_names = names;
   messages.push_back(promise);
+  for (uint32_t hash = 0; hash < kWaitNamesPerPage; ++hash) names.insert(hash);
+  messages.emplace_back(LargestReply()).wait_names = names;
+  messages.push_back({.kind = Kind::kHeldNames, .token = UINT32_MAX});
   for (const Message& message : messages) {
     const std::string bytes = EncodeMessage(message);
     ASSERT_LE(bytes.size(), kLeaseDatagramBytesMax);

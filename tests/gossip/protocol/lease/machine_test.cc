@@ -164,16 +164,99 @@ TEST_F(LeaseMachineTest, AReleasedLeaseCannotBeRenewed) {
             Outcome::kLost);
 }
 
-TEST_F(LeaseMachineTest, ALostDiskVotesOnlyAfterItIsNamedAgain) {
+TEST_F(LeaseMachineTest, ALostDiskVotesOnlyAfterAMajorityRestoresIt) {
   NameThree();
   ReplaceDisk(0);
   EXPECT_EQ(ListLeases(3).voters.at(0).verdict, Verdict::kNotVoter);
   world_.Crash(1);
   EXPECT_EQ(Acquire(3).outcome, Outcome::kNoMajority);
+  world_.RunFor(kSecond * 30);
+  EXPECT_EQ(Acquire(3).outcome, Outcome::kNoMajority);
   world_.Start(1);
-  NameThree();
+  world_.RunFor(kSecond * 3);
   world_.Crash(1);
   EXPECT_EQ(Acquire(3).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, AVoteIsRestoredWhileAnotherVoterIsDownOrCannotWrite) {
+  ASSERT_EQ(Name(0, {"a", "b", "c", "d", "e"}).outcome, Outcome::kOk);
+  world_.LoseDisk(0);
+  world_.host(0).is_disk_full = true;
+  for (const bool is_down : {true, false}) {
+    if (!is_down) world_.Start(0);
+    ReplaceDisk(1);
+    world_.RunFor(kSecond * 30);
+    EXPECT_EQ(ListLeases(2).voters.at(1).verdict, Verdict::kYes);
+  }
+}
+
+TEST_F(LeaseMachineTest, AVoterThatLosesItsStateAtEveryStartCausesFewChanges) {
+  NameThree();
+  const auto holder = AcquireAndRenew(3);
+  for (int start = 0; start < 200; ++start) {
+    ReplaceDisk(0);
+    world_.RunFor(kSecond * 3);
+    ASSERT_EQ(Acquire(4, "other").outcome, Outcome::kOk);
+  }
+  EXPECT_LE(world_.host(1).disk.list.rank.epoch, 10U);
+  EXPECT_EQ(holder->losses, 0);
+  world_.RunFor(kSecond * 600);
+  EXPECT_EQ(ListLeases(2).voters.at(0).verdict, Verdict::kYes);
+}
+
+TEST_F(LeaseMachineTest, TwoHostsThatAlternateUnderOneNameCauseFewChanges) {
+  NameThree();
+  const auto holder = AcquireAndRenew(3), waiter = AcquireAndRenew(4);
+  StoredState other_disk;
+  for (int turn = 0; turn < 200; ++turn) {
+    world_.Crash(0);
+    std::swap(world_.host(0).disk, other_disk);
+    world_.Start(0);
+    world_.RunFor(kSecond * 3);
+  }
+  EXPECT_LE(world_.host(1).disk.list.rank.epoch, 10U);
+  EXPECT_EQ(holder->losses, 0);
+}
+
+TEST_F(LeaseMachineTest, OneVoterThatKnowsRestorationsIsEnough) {
+  NameThree();
+  for (size_t upgraded = 0; upgraded < 3; ++upgraded) {
+    world_.network().drops = [upgraded](size_t from, size_t, const Message& m) {
+      return from != upgraded && m.kind == Kind::kIdentify;
+    };
+    ReplaceDisk(0);
+    world_.RunFor(kSecond * 5);
+    EXPECT_EQ(ListLeases(2).voters.at(0).verdict, Verdict::kYes);
+  }
+}
+
+TEST_F(LeaseMachineTest, AnEphemeralMajorityNeedsConsentOnlyToReplaceAPermanentOne) {
+  const auto name = [this](const std::vector<std::string>& voters, bool allow = false) {
+    return world_.Await(5, [&](Machine& m, uint64_t op) {
+      m.changer().Begin(op, {.voters = voters, .ephemeral = {"e", "f"}, .allow_ephemeral = allow});
+    });
+  };
+  NameThree();
+  world_.RunFor(kSecond);
+  ReplaceDisk(5);  // a new worker has no list yet
+  EXPECT_EQ(name({"a", "e", "f"}).outcome, Outcome::kEphemeral);
+  EXPECT_TRUE(name({"a", "b", "f"}).is_changed);
+  EXPECT_FALSE(name({"a", "b", "f"}).is_changed);
+  EXPECT_TRUE(name({"f"}, true).is_ephemeral);
+  EXPECT_EQ(name({"e"}).outcome, Outcome::kOk);
+}
+
+TEST_F(LeaseMachineTest, AnIdleHostNoticesALostMajorityAndARestartedOneAssumesNone) {
+  NameThree();
+  world_.RunFor(kSecond * 2);
+  for (size_t host = 0; host < 3; ++host) world_.Crash(host);
+  world_.Start(0);
+  EXPECT_TRUE(world_.host(0).machine->monitor().IsUnconfirmed());
+  world_.RunFor(kSecond * 10);
+  EXPECT_EQ(world_.host(5).machine->monitor().Statuses().at(1).verdict, Verdict::kSilent);
+  world_.Start(1);
+  world_.RunFor(kSecond * 2);
+  EXPECT_FALSE(world_.host(0).machine->monitor().IsUnconfirmed());
 }
 
 TEST_F(LeaseMachineTest, ALostMajorityNeedsAResetAndWaitsForTheLongestTtl) {
@@ -405,6 +488,43 @@ TEST_F(LeaseMachineTest, AChangeWithManyHeldNamesProtectsThemAll) {
   for (size_t i = 0; i <= kWaitNamesMax; ++i) {
     EXPECT_EQ(Acquire(4, std::to_string(i)).outcome, Outcome::kWaiting);
   }
+}
+
+TEST_F(LeaseMachineTest, AChangeWithANearlyFullTableDelaysOnlyHeldNames) {
+  NameThree();
+  std::vector<Grant> grants;
+  for (size_t i = 1; i < kNamesMax; ++i) {
+    world_.network().cuts = {{3, i % 9}};  // the voters' pages then end at different hashes
+    grants.push_back(Acquire(3, std::to_string(i), {}, kTtlMax).grant);
+  }
+  world_.network().cuts.clear();
+  ASSERT_EQ(Name(3, {"f"}).outcome, Outcome::kOk);
+  world_.RunFor(kSecond);
+  for (const Grant& grant : grants) ASSERT_EQ(Acquire(4, grant.name).outcome, Outcome::kWaiting);
+  EXPECT_EQ(Acquire(4, "last", {}, kTtlMax).outcome, Outcome::kOk);
+  EXPECT_EQ(Acquire(4, "too-many").outcome, Outcome::kFull);
+  for (const Grant& grant : grants) {
+    ASSERT_EQ(
+        world_.Await(3, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); }).outcome,
+        Outcome::kOk);
+  }
+  EXPECT_EQ(ListLeases(4).voters.at(0).verdict, Verdict::kYes);
+}
+
+TEST_F(LeaseMachineTest, AllNamesWaitUnlessMostFormerVotersReportTheirs) {
+  NameThree();
+  for (size_t i = 0; i <= kWaitNamesMax; ++i) Acquire(3, std::to_string(i), {}, kTtlMax);
+  world_.network().drops = [](size_t, size_t to, const Message& m) {
+    return to == 1 && m.kind == Kind::kHeldNames;  // as 0.3.0 does
+  };
+  ReplaceDisk(0);
+  world_.RunFor(kSecond * 5);
+  EXPECT_EQ(Acquire(4, "other").outcome, Outcome::kWaiting);
+  EXPECT_TRUE(world_.host(0).machine->monitor().Statuses().at(0).delays_all_names);
+  world_.network().drops = nullptr;
+  world_.RunFor(kSecond * 2);
+  EXPECT_EQ(Acquire(4, "other").outcome, Outcome::kOk);
+  EXPECT_FALSE(world_.host(0).machine->monitor().Statuses().at(0).delays_all_names);
 }
 
 TEST_F(LeaseMachineTest, WaitersWinInOrderOfPriorityAndVotersReportIt) {
