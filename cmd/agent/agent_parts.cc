@@ -102,6 +102,9 @@ void MakeJoinServer(AgentParts& parts) {
       own.cluster, own.state_dir,
       [&parts, keeper] { return GiftOf(parts.config, keeper->agent(), *keeper->database()); },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
+  options.lock_voters = [&parts](const std::string& name, bool ask) {
+    return parts.leases->VoterStatesFor(name, ask);
+  };
   parts.admissions =
       std::make_unique<Admissions>(parts.env.get(), parts.tokens.get(), std::move(options));
   parts.join_server = std::make_shared<JoinServer>(parts.admissions.get(), parts.log);
@@ -145,7 +148,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
                                       options.post_callback, parts.log};
   SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
-  lease_options.is_name_evicted = std::bind_front(&Roster::IsEvicted, &parts.roster());
+  lease_options.roster = &parts.roster();
+  lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));

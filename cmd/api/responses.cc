@@ -220,7 +220,8 @@ SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
               SOTTO_FIELD(renewal, 0, kTime),
               SOTTO_FIELD(ca_key, kOptional, {.values = "yes pending no"}));
 
-SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty));
+SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty),
+              SOTTO_FIELD(changed, kOptional));
 
 SOTTO_MESSAGE(TrustedCa, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(not_after, 0, kTime));
 

@@ -532,6 +532,7 @@ struct MemberCertificate : Certificate {
 struct IssuerAdded {
   std::string name;
   std::string waiting_for;
+  bool changed = true;
   static const Type& Describe();
 };
 

@@ -96,7 +96,7 @@ class StateFiles(unittest.TestCase):
         cluster.attempt(0, "ca", "rotate", "--compromised", "--yes", "--recovery", f"{home}/new")
         self.sample(0, "replaced-ca.pem", "ca-rejoin")
         self.start(0)
-        cluster.run(0, "leave", "--yes")
+        cluster.run(0, "leave", "--yes", "--yes-stop-locks")
         self.sample(0, "left")
 
     def restore(self, name):

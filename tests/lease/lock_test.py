@@ -478,7 +478,7 @@ class LockTest(WaitingTest):
         with self.assertRaisesRegex(SottoError, "LOCK_LOST"):
             self.client("a").call("POST", "/v1/leases/renew", body)
 
-    def test_a_voter_with_a_damaged_file_must_be_named_again(self):
+    def test_a_voter_with_a_damaged_file_gets_its_vote_back(self):
         # In the shared cluster, the change of voters would wait for the leases of other cases.
         self.cluster = self.new_cluster("damaged")
         start_nodes(self.cluster)
@@ -491,11 +491,10 @@ class LockTest(WaitingTest):
         self.cluster.kill("c")
         os.truncate(self.cluster.home("c") / "state/leases", 30)
         self.cluster.start("c")
-        self.expect(lambda: "c has lost its voter state" in self.findings("a"))
-        self.assertRegex(self.sotto("a", "lock", "voters").stdout, r"c +lost_state")
-        self.assertEqual(self.sotto("c", "lock", "voters", "set", *NAMES).returncode, 0)
+        self.expect(lambda: "lock_state_lost" in self.cluster.log("c"))
         self.expect(lambda: {v["state"] for v in self.client("a").leases()["voters"]} == {"voting"})
-        self.assertNotIn("LOCK_VOTER_DOWN", self.findings("a"))
+        self.expect(lambda: "LOCK_VOTER_DOWN" not in self.findings("a"))
+        self.assertGreater(self.cluster.log("a").count("lock_voters_changed"), 1)
         self.assertIsNone(wrapper.poll())
         self.assertEqual(self.holders()["kept"], "b")
 
@@ -535,7 +534,7 @@ class VoterRemovalTest(WaitingTest):
         voters = Client(self.cluster.socket_path("a"), LIMIT_S).leases()["voters"]
         return [voter["state"] for voter in voters]
 
-    def test_an_evicted_voter_loses_its_lock_and_does_not_vote_after_a_rejoin(self):
+    def test_an_evicted_voter_loses_its_lock_and_votes_again_after_a_rejoin(self):
         wrapper, child = self.hold("c")
         self.assertIn("c is a lock voter", self.on("a", "evict", "c"))
         with Client(self.cluster.socket_path("b"), LIMIT_S).lock("job", wait=LIMIT_S):
@@ -545,9 +544,42 @@ class VoterRemovalTest(WaitingTest):
 
         self.cluster.kill("c")
         self.assertIn("this host is a lock voter", self.join("c"))
-        self.expect(lambda: self.voters() == ["voting", "voting", "lost_state"])
-        self.on("a", "lock", "voters", "set", *NAMES)
-        self.expect(lambda: "lost_state" not in self.voters())
+        self.expect(lambda: self.voters() == ["voting"] * 3)
+
+    def test_a_second_run_of_the_setup_changes_nothing(self):
+        for name in NAMES[1:]:
+            token = self.cluster.invite("a", name)
+            self.assertIn("Nothing was changed", self.cluster.join(name, token, start=False))
+        self.assertFalse(self.cluster.data("a", "lock", "voters", "set", *NAMES)["changed"])
+        for command in ("issuer add b", "services add web 80", "services add web 81",
+                        "state set k v", "tags set k=v", "lock voters set a"):
+            for changed in (True, False):
+                output = json.loads(self.cluster.run("a", "-o", "json", *command.split()))
+                self.assertIs((output | output["data"])["changed"], changed, command)
+
+    def test_no_command_destroys_the_majority_without_consent(self):
+        self.cluster.kill("c")
+        token = self.cluster.invite("a", "b")
+        refusal = "(?s)exit 5.*no majority without b.*--yes-stop-locks"
+        for command in (lambda: self.on("b", "leave"), lambda: self.on("a", "evict", "b"),
+                        lambda: self.cluster.local("b", "reset", "--dir", "b", "--yes"),
+                        lambda: self.cluster.join("b", token, "--rejoin", "--yes")):
+            self.assertRaisesRegex(AssertionError, refusal, command)
+        self.cluster.kill("b")
+        self.assertRaisesRegex(AssertionError, refusal, self.cluster.join, "b", token)
+        self.cluster.start("b")
+        self.cluster.wait_for_members("a", "b")
+        self.on("a", "lock", "job", "--", "true")
+        self.on("a", "evict", "b", "--keep-key", "--yes-stop-locks")
+
+    def test_a_worker_needs_consent_to_become_the_only_voter(self):
+        self.cluster.join("w", self.cluster.invite("a", "--group", "workers", "--valid", "1d",
+                                                   "--ephemeral", "10m"))
+        self.cluster.wait_for_members()
+        command = ("w", "lock", "voters", "set", "w")
+        self.assertRaisesRegex(AssertionError, "(?s)exit 5.*--allow-ephemeral", self.on, *command)
+        self.assertIn("warning: most lock voters", self.on(*command, "--allow-ephemeral"))
+        self.expect(lambda: "LOCK_VOTERS_EPHEMERAL" in self.status())
 
     def test_the_former_voters_can_stop_once_a_change_has_returned(self):
         wrapper, _ = self.hold("a")
@@ -563,7 +595,8 @@ class VoterRemovalTest(WaitingTest):
     def test_a_lost_majority_shows_in_health_and_a_reset_needs_the_former_voters(self):
         self.assertIn("b is a lock voter", self.on("b", "leave"))
         self.assertIn("this host is a lock voter",
-                      self.cluster.local("c", "reset", "--dir", "c", "--yes", with_stderr=True))
+                      self.cluster.local("c", "reset", "--dir", "c", "--yes", "--yes-stop-locks",
+                                         with_stderr=True))
         self.expect(lambda: "LOCK_NO_MAJORITY" in self.status())
         reset = ("lock", "voters", "reset", "a", "--token-floor", "9")
         self.on("a", "forget", "b")
@@ -579,7 +612,9 @@ class VoterRemovalTest(WaitingTest):
             pathlib.Path(self.cluster.folder, name, "state/leases").unlink()
             self.cluster.start(name)
         self.on("a", "wait", "--members", "3")
+        self.assertRegex(self.status(), "LOCK_NO_MAJORITY|LOCK_RESET_NEEDED")
         self.on("a", "lock", "voters", "reset", "a", "--token-floor", "9")
+        self.expect(lambda: "LOCK_HELD" in self.status())
         self.expect(lambda: "lock_voters_reset" in self.cluster.log("a"))
 
 

@@ -256,7 +256,7 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, context_.RequireIssuer());
   if (name == context_.name) {
     env_.SpreadRecord("", kSpreadTimeout).status().IgnoreError();
-    return IssuerOutcome{true, ""};
+    return IssuerOutcome{true, "", /*was_issuer=*/true};
   }
   SOTTO_ASSIGN_OR_RETURN(const IssuerEntry receiver, AdmissionOf(issuer, name));
   const std::optional<IssuerState> state = StateOf(receiver, env_.Trust()->record());
@@ -270,7 +270,7 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
   bool has_withdrawn = false;
   if (is_reachable) {
     const absl::Status status = Transfer(issuer, receiver);
-    if (status.ok()) return IssuerOutcome{true, ""};
+    if (status.ok()) return IssuerOutcome{true, "", state == IssuerState::kActive};
     // Another command may already have replaced the withdrawal in the record.
     has_withdrawn = absl::IsAborted(status);
   }
@@ -281,7 +281,7 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
     wanted.state = IssuerState::kSent;
     SOTTO_RETURN_IF_ERROR(exchange_.Record(issuer, wanted));
     // Scripts repeat this command. Health shows the missing confirmation.
-    if (!is_reachable && !has_withdrawn) return IssuerOutcome{true, ""};
+    if (!is_reachable && !has_withdrawn) return IssuerOutcome{true, "", /*was_issuer=*/true};
     if (is_reachable && has_withdrawn && Transfer(issuer, receiver).ok()) {
       return IssuerOutcome{true, ""};
     }

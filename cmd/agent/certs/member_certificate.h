@@ -24,6 +24,7 @@ struct MemberCertificate {
 struct IssuerOutcome {
   bool is_done = false;
   std::string waiting_for;  // why the member does not have the CA key yet
+  bool was_issuer = false;
 };
 
 }  // namespace sotto

@@ -389,6 +389,13 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
                                 HasKey(applicant.in_use, applicant.previous_key));
   answer.set_profile(gift.profile);
   answer.set_store_url(gift.store_url);
+  if (options_.lock_voters) {
+    for (const auto& [name, state] : options_.lock_voters(request.name(), request.check_only())) {
+      invite::JoinAnswer::LockVoter* voter = answer.add_lock_voters();
+      voter->set_name(name);
+      voter->set_state(state);
+    }
+  }
   return answer;
 }
 

@@ -33,6 +33,9 @@ class Admissions final : public JoinHandler {
     std::function<absl::StatusOr<ClusterGift>()> gift;
     // kDead or kLeft for a permanent host that the roster counts as down. May be null.
     std::function<std::optional<MemberState>(const std::string& name)> down_state = nullptr;
+    // LeaseService::VoterStatesFor. May be null.
+    std::function<std::map<std::string, std::string>(const std::string& name, bool ask)>
+        lock_voters = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}

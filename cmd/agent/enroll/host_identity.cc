@@ -234,7 +234,7 @@ std::string PreviousKey(const AgentConfig& config) {
   return std::move(pair.key_pem);
 }
 
-bool HasValidCertificate(const AgentConfig& config) {
+bool HasValidCertificate(const AgentConfig& config, const Joined* offer) {
   const AgentConfig::Node& node = config.node;
   std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
   PemPair pair{ReadPemFile(config.tls.cert).value_or(""),
@@ -243,7 +243,10 @@ bool HasValidCertificate(const AgentConfig& config) {
   if (!UseReplacedCa(node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) return false;
   UseRenewedPair(node.state_dir, &pair, ServiceOwner(config));
   const absl::StatusOr<TrustStoreRef> trust =
-      TrustStore::Create(ca_pem, "", node.cluster, 1, nullptr, ReadEvicted(node.state_dir));
+      offer != nullptr
+          ? TrustStore::Create(offer->authority_pem, offer->revoked_pem, node.cluster, 1, nullptr,
+                               offer->evicted)
+          : TrustStore::Create(ca_pem, "", node.cluster, 1, nullptr, ReadEvicted(node.state_dir));
   const auto chain = Certificate::AllFromPem(pair.certificate_pem);
   if (!trust.ok() || !chain.ok() || chain->empty()) return false;
   const absl::StatusOr<CertificateIdentity> identity =

@@ -54,7 +54,8 @@ void UseAnsweringAddress(Joined* joined);
 std::string PreviousKey(const AgentConfig& config);
 
 // Whether the node's certificate is for its name, and is valid now according to its own files.
-bool HasValidCertificate(const AgentConfig& config);
+// With an `offer`, the issuer's CAs and revocations decide instead.
+bool HasValidCertificate(const AgentConfig& config, const Joined* offer = nullptr);
 
 // Whether `offer` is from the cluster that this host's files belong to. FAILED_PRECONDITION
 // JOIN_OTHER_CLUSTER: it has another name. JOIN_OTHER_CA: it has an unrelated CA, and

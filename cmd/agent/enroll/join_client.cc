@@ -50,6 +50,7 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->certificate_pem = answer.certificate();
   joined->contacts.assign(answer.contacts().begin(), answer.contacts().end());
   joined->contact_names.assign(answer.contact_names().begin(), answer.contact_names().end());
+  for (const auto& voter : answer.lock_voters()) joined->lock_voters[voter.name()] = voter.state();
   joined->is_check = answer.is_check();
   joined->uses_kek = answer.uses_kek() || !answer.kek().empty();
   joined->knows_previous_key = answer.knows_previous_key();

@@ -3,6 +3,7 @@
 #define SOTTO_CMD_AGENT_ENROLL_JOIN_CLIENT_H_
 
 #include <chrono>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,7 @@ struct Joined {
   ClusterGift gift;
   Endpoint found_at;  // the inviting host
   Endpoint own;       // the local address of that connection, without a port
+  std::map<std::string, std::string> lock_voters = {};  // their states, if this host is one of them
 };
 
 // Overwrites the cluster key and the KEK.

@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <future>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -27,6 +29,46 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
   std::string bytes;
   if (!body.ok() || !absl::Base64Unescape(*body, &bytes)) return std::nullopt;
   return lease::DecodeState(bytes);
+}
+
+std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
+  const auto warn = [](const char* code, std::string text) {
+    return std::vector<HealthNote>{{code, NoteLevel::kYellow, std::move(text)}};
+  };
+  const std::string cannot = "this node cannot acquire a lock, because ";
+  const std::string problems = DescribeVoterProblems(health.voters);
+  const VotersState state = VotersStateOf(health.list, health.voters, health.is_list_lost);
+  if (health.is_list_lost) {
+    return warn(codes::kLockResetNeeded, cannot + "no reachable member has the voter list");
+  }
+  if (state == VotersState::kNeedsReset) {
+    return warn(codes::kLockResetNeeded,
+                "no lock can be held until the voters are reset: " +
+                    (problems.empty() ? "two voter lists conflict" : problems));
+  }
+  if (state == VotersState::kNoMajority && !problems.empty()) {
+    return warn(codes::kLockNoMajority,
+                cannot + "no majority of the voters is available: " + problems);
+  }
+  if (health.is_unconfirmed) {
+    return warn(codes::kLockNoMajority, cannot + "it has not reached a majority of the voters yet");
+  }
+  size_t granting = 0;
+  Duration wait;
+  for (const lease::VoterStatus& voter : health.voters) {
+    if (voter.delays_all_names) {
+      wait = std::max(wait, voter.wait);
+    } else if (voter.verdict == lease::Verdict::kYes || voter.verdict == lease::Verdict::kWaiting) {
+      ++granting;
+    }
+  }
+  if (wait > Duration() && granting < health.list.majority()) {
+    return warn(codes::kLockHeld, "the new voters grant no lock for another " +
+                                      std::to_string(wait.seconds() + 1) +
+                                      " s, until all earlier leases have expired");
+  }
+  if (problems.empty() || !health.is_involved) return {};
+  return warn(codes::kLockVoterDown, "locks still work, but " + problems);
 }
 
 }  // namespace
@@ -53,7 +95,8 @@ LeaseService::LeaseService(Options options)
       .post = options_.post_callback,
       .is_evicted = options_.is_evicted,
       .on_change = std::bind_front(&LeaseService::OnHolderChange, this),
-      .is_name_evicted = options_.is_name_evicted};
+      .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
+      .ephemeral_members = [this] { return EphemeralMembers(); }};
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists();
   logged_rank_ = state.list.rank;
@@ -192,31 +235,49 @@ LockStatisticsByName LeaseService::Statistics() const {
   return recent;
 }
 
+// The roster can lag behind a member that has just joined, so a change reads the certificates.
+std::set<std::string> LeaseService::EphemeralMembers() const {
+  std::set<std::string> names;
+  for (const auto& [name, delay_s] : options_.ephemeral_delays()) {
+    if (delay_s > 0) names.insert(name);
+  }
+  return names;
+}
+
 std::vector<HealthNote> LeaseService::Notes() const {
   const LeaseDriver::Health health = driver_->health();
-  const std::string problems = DescribeVoterProblems(health.voters);
-  switch (VotersStateOf(health.list, health.voters, health.is_list_lost)) {
-    case VotersState::kNoVoters:
-      return {};
-    case VotersState::kNeedsReset:
-      if (health.is_list_lost) {
-        return {
-            {codes::kLockResetNeeded, NoteLevel::kYellow,
-             "this node cannot acquire a lock, because no reachable member has the voter list"}};
-      }
-      return {{codes::kLockResetNeeded, NoteLevel::kYellow,
-               "no lock can be held until the voters are reset: " +
-                   (problems.empty() ? "two voter lists conflict" : problems)}};
-    case VotersState::kNoMajority:
-      if (problems.empty()) return {};  // this node does not poll the voters
-      return {{codes::kLockNoMajority, NoteLevel::kYellow,
-               "this node cannot acquire a lock, because no majority of the voters is available: " +
-                   problems}};
-    case VotersState::kOk:
-      break;
+  std::vector<HealthNote> notes = LockAvailabilityNotes(health);
+  if (health.list.voters.empty()) return notes;
+  Roster::Census census = options_.roster->Get();
+  if (census.is_self_ephemeral) census.ephemeral.insert(options_.name);
+  // Only permanent members warn, because a cluster without any has no better list.
+  if (lease::IsMajorityIn(health.list.Names(), census.ephemeral)) {
+    notes.push_back({codes::kLockVotersEphemeral,
+                     census.is_self_ephemeral ? NoteLevel::kNote : NoteLevel::kYellow,
+                     "most lock voters are ephemeral, so a scale-in can stop all locks"});
   }
-  if (problems.empty()) return {};
-  return {{codes::kLockVoterDown, NoteLevel::kYellow, "locks still work, but " + problems}};
+  return notes;
+}
+
+std::map<std::string, std::string> LeaseService::VoterStatesFor(const std::string& member,
+                                                                bool ask) {
+  LeaseDriver::Health health = driver_->health();
+  if (health.list.Find(member) == nullptr) return {};
+  if (ask) {
+    const auto answer = std::make_shared<std::promise<std::vector<lease::VoterStatus>>>();
+    auto voters = answer->get_future();
+    driver_->ListLeases([answer](const absl::Status&, const lease::Result& result) {
+      answer->set_value(result.voters);
+    });
+    if (voters.wait_for(std::chrono::seconds(1)) == std::future_status::ready) {
+      health.voters = voters.get();
+    }
+  }
+  std::map<std::string, std::string> states;
+  for (const lease::VoterStatus& voter : health.voters) {
+    states[voter.name] = VoterStateOf(voter.verdict);
+  }
+  return states;
 }
 
 }  // namespace sotto

@@ -10,8 +10,10 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -25,6 +27,7 @@
 namespace sotto {
 
 class Node;
+class Roster;
 
 // Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
 bool IsStoredLockVoter(const std::string& state_dir, const std::string& name);
@@ -39,7 +42,8 @@ class LeaseService {
     LogSink log;
     std::array<uint8_t, 32> new_handle_key{};  // random; used if the file has no key
     std::function<bool()> is_evicted;
-    std::function<bool(const std::string& name)> is_name_evicted;
+    const Roster* roster = nullptr;
+    std::function<std::map<std::string, int64_t>()> ephemeral_delays;  // see AgentEnv
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
@@ -55,6 +59,9 @@ class LeaseService {
 
   LeaseDriver& driver() { return *driver_; }
   std::vector<HealthNote> Notes() const;
+  // Each voter's state as in VoterStateOf, or nothing unless `member` is a voter. With `ask`, it
+  // blocks for up to a second to get fresh answers.
+  std::map<std::string, std::string> VoterStatesFor(const std::string& member, bool ask);
   // Empty unless this host is a voter. A lock that has been free for a day is left out.
   LockStatisticsByName Statistics() const;
 
@@ -63,6 +70,7 @@ class LeaseService {
   void Store(const lease::StoredState& state);
   absl::Status Write(const lease::StoredState& state);
   void OnHolderChange(const lease::HolderChange& change);
+  std::set<std::string> EphemeralMembers() const;
   void Wake();
   void Run();
 

@@ -22,9 +22,11 @@ SOTTO_MESSAGE(ReleasedLease, "", SOTTO_FIELD(name));
 SOTTO_MESSAGE(LeaseVotersRequest, "", SOTTO_FIELD(voters, 0, {.bytes_max = 128}),
               SOTTO_FIELD(reset_token_floor, kOmitIfEmpty,
                           {.minimum = 0, .complaint = "must be a whole number"}),
-              SOTTO_FIELD(gone, kOptional, {.bytes_max = 128, .items_max = 64}));
+              SOTTO_FIELD(gone, kOptional, {.bytes_max = 128, .items_max = 64}),
+              SOTTO_FIELD(allow_ephemeral, kOmitIfEmpty));
 
-SOTTO_MESSAGE(LeaseVotersNamed, "", SOTTO_FIELD(voters), SOTTO_FIELD(wait_s));
+SOTTO_MESSAGE(LeaseVotersNamed, "", SOTTO_FIELD(voters), SOTTO_FIELD(wait_s),
+              SOTTO_FIELD(changed, kOptional), SOTTO_FIELD(ephemeral, kOptional));
 
 SOTTO_MESSAGE(LeaseVoter, "lease_voter", SOTTO_FIELD(name),
               SOTTO_FIELD(state, 0,

@@ -51,12 +51,15 @@ struct LeaseVotersRequest {
   Strings voters;
   std::optional<uint64_t> reset_token_floor;
   Strings gone;
+  bool allow_ephemeral = false;
   static const Type& Describe();
 };
 
 struct LeaseVotersNamed {
   Strings voters;
   double wait_s = 0;  // the longest time for which they grant no new lease
+  bool changed = true;
+  bool ephemeral = false;  // most voters are ephemeral
   static const Type& Describe();
 };
 

@@ -35,7 +35,7 @@ SOTTO_MESSAGE(MemberDocument, "document", SOTTO_FIELD(member), SOTTO_FIELD(self)
 SOTTO_MESSAGE(DocumentChange, "document_change", SOTTO_FIELD(member), SOTTO_FIELD(set),
               SOTTO_FIELD(set_base64), SOTTO_FIELD(unset));
 
-SOTTO_MESSAGE(StateUpdated, "", SOTTO_FIELD(version));
+SOTTO_MESSAGE(StateUpdated, "", SOTTO_FIELD(version), SOTTO_FIELD(changed, kOptional));
 
 SOTTO_MESSAGE(ServicesRequest, "", SOTTO_FIELD(name, kOmitIfEmpty), SOTTO_FIELD(all, kOmitIfEmpty),
               SOTTO_FIELD(tag, kOmitIfEmpty));
@@ -72,7 +72,8 @@ SOTTO_MESSAGE(LocalInstance, "local_instance", SOTTO_FIELD(service), SOTTO_FIELD
               SOTTO_FIELD(port), SOTTO_FIELD(weight), SOTTO_FIELD(labels),
               SOTTO_FIELD(status, 0, kInstanceStatus), SOTTO_FIELD(reason, kNullIfEmpty),
               SOTTO_FIELD(check, 0, {.values = "none http tcp run ttl"}),
-              SOTTO_FIELD(detail, kNullIfEmpty), SOTTO_FIELD(tags, kOptional));
+              SOTTO_FIELD(detail, kNullIfEmpty), SOTTO_FIELD(tags, kOptional),
+              SOTTO_FIELD(changed, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RenderReport, "", SOTTO_FIELD(file, 0, {.bytes_max = 4096}),
               SOTTO_FIELD(problem, kOptional, {.bytes_max = 512}),

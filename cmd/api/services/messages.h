@@ -50,6 +50,7 @@ struct DocumentChange {
 
 struct StateUpdated {
   uint64_t version = 0;
+  bool changed = true;
   static const Type& Describe();
 };
 
@@ -130,6 +131,7 @@ struct LocalInstance {
   std::string check;   // "none", "http", "tcp", "run" or "ttl"
   std::string detail;  // the result of the last check
   Strings tags{};
+  std::optional<bool> changed{};  // only in the response to an addition
   static const Type& Describe();
 };
 

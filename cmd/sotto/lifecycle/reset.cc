@@ -11,6 +11,7 @@
 #include <string>
 
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/lease/lease_service.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -18,7 +19,7 @@
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/lifecycle/reset_plan.h"
-#include "cmd/sotto/lock/voter_warning.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -146,7 +147,8 @@ int Print(Context& context, const Host& host, const ResetPlan& plan) {
   const std::string& name = host.config.node.name;
   const json::object data{{"node", name.empty() ? json::value(nullptr) : json::value(name)},
                           {"deleted", json::array(plan.deleted.begin(), plan.deleted.end())},
-                          {"kept", kept}};
+                          {"kept", kept},
+                          {"changed", host.has_node}};
   return PrintOne(context, LocalEnvelope("sotto.reset/1", data), [&](std::ostream& out) {
     if (!host.has_node) {
       out << Escape("Nothing to reset: " + host.place.folder + " has no node.") << '\n';
@@ -160,14 +162,19 @@ int Print(Context& context, const Host& host, const ResetPlan& plan) {
   });
 }
 
-int RunReset(Context& context, const std::string& dir) {
+int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   const absl::StatusOr<Host> host = FindHost(context, dir);
   if (!host.ok()) return context.Fail(host.status());
   if (!host->has_node) return Print(context, *host, {});
   const Config::Node& node = host->config.node;
   const std::string warning = IssuerWarning(*host);
   if (!warning.empty()) context.err() << "warning: " << warning << '\n';
-  WarnIfStoredLockVoter(context, node.state_dir, node.name);
+  if (IsStoredLockVoter(node.state_dir, node.name)) {
+    const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kDeletion, may_stop_locks, [&] {
+      return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);
+    });
+    if (!allowed.ok()) return context.Fail(allowed);
+  }
   const std::string who =
       node.name.empty() ? "The node" : node.name + " of cluster " + node.cluster;
   if (!context.Confirm(who + " will leave, and its keys, state and configuration in " +
@@ -201,15 +208,18 @@ int RunReset(Context& context, const std::string& dir) {
 void AddReset(Verb& root) {
   Context& context = root.context();
   const auto dir = std::make_shared<std::string>();
-  root.Sub("reset", "Leave the cluster and delete this node's keys, state and configuration")
-      .Details(
+  const auto may_stop_locks = std::make_shared<bool>();
+  Verb verb =
+      root.Sub("reset", "Leave the cluster and delete this node's keys, state and configuration");
+  verb.Details(
           "The host returns to its state before `sotto init` or `sotto join`, and the service is "
           "disabled. Your handlers and settings, the recovery file, a key-encryption key and a "
           "shared database are kept. The command warns if this host is the last issuer.")
       .Text("--dir", dir.get(), "DIR", "Reset the node that was set up with --dir DIR")
       .Example("sotto reset", "Decommission this host, as root")
       .Example("sotto reset --dir a --yes", "Remove a test node without a confirmation prompt")
-      .Run([&context, dir] { return RunReset(context, *dir); });
+      .Run([&context, dir, may_stop_locks] { return RunReset(context, *dir, *may_stop_locks); });
+  AddStopLocksFlag(verb, may_stop_locks.get());
 }
 
 }  // namespace sotto::cli

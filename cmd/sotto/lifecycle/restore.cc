@@ -19,6 +19,7 @@
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/lifecycle/restore_plan.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -195,6 +196,17 @@ absl::Status Start(Context& context, const RestoreFlags& flags, HostPlace place)
   return StartHost(context, place);
 }
 
+void AwaitLocks(Context& context, const RestoreFlags& flags, const HostPlace& place) {
+  if (!StateDirectory(place.state_dir).Has(StateFile::kLockVoters)) return;
+  context.Note(
+      "A backup has no lock voter state. A working majority of the voters gives a restored voter "
+      "its vote back. If most voters were lost, all locks stay stopped until you run `sotto lock "
+      "voters reset`.");
+  if (flags.no_start) return;
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  if (config.ok()) AwaitRestoredVote(context, ApiClient(config->admin.socket, 2));
+}
+
 int RunRestore(Context& context, const RestoreFlags& flags) {
   const absl::StatusOr<HostPlace> place = DefaultPlace(context, flags.dir);
   if (!place.ok()) return context.Fail(place.status());
@@ -214,11 +226,13 @@ int RunRestore(Context& context, const RestoreFlags& flags) {
     return context.Fail(complaint.Add("state", "The files are restored, but sottod is not running.")
                             .Add("do", "After fixing the cause, run: " + StartCommand(*place)));
   }
+  AwaitLocks(context, flags, *place);
   const Config::Node& node = plan->config.node;
   const boost::json::object data{{"cluster", node.cluster},
                                  {"node", node.name},
                                  {"config", place->config},
-                                 {"started", !flags.no_start}};
+                                 {"started", !flags.no_start},
+                                 {"changed", true}};
   return PrintDone(
       context, LocalEnvelope("sotto.restore/1", data),
       "Restored " + node.name + " of cluster " + node.cluster +

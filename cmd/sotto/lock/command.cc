@@ -35,6 +35,7 @@ struct LockFlags {
   std::vector<std::string> voters;
   std::vector<std::string> gone;
   int64_t token_floor = -1;
+  bool allow_ephemeral = false;
 };
 
 int LockUsage(Context& context, const std::string& message, const std::string& example) {
@@ -164,6 +165,9 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
     response->data.wait_s = 0;
     response->json.as_object()["data"] = api::ToJson(response->data);
   }
+  if (response->data.ephemeral) {
+    context.err() << "warning: most lock voters are ephemeral, so a scale-in can stop all locks.\n";
+  }
   std::string text = "The lock voters are " + absl::StrJoin(response->data.voters, ", ") + ".";
   if (response->data.wait_s > 0) {
     absl::StrAppend(&text, " They grant no new lease for the next ",
@@ -180,12 +184,13 @@ int ResetLockVoters(Context& context, const LockFlags& flags) {
   if (!context.Confirm("All locks are lost, and none is granted for 60 s. Reset the voters?")) {
     return context.Fail(context.NotConfirmed());
   }
-  return NameLockVoters(context,
-                        {flags.voters, static_cast<uint64_t>(flags.token_floor), flags.gone});
+  return NameLockVoters(context, {flags.voters, static_cast<uint64_t>(flags.token_floor),
+                                  flags.gone, flags.allow_ephemeral});
 }
 
 void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
   Context& context = lock.context();
+  constexpr char kAllowEphemeral[] = "Accept a majority of voters that can vanish at a scale-in";
   Verb voters = lock.Sub("voters", "Show or name the members that grant locks");
   voters.Example("sotto lock voters", "Show the state of each voter").Run([&context] {
     return ListLocks(context, "voters", LockVotersView);
@@ -193,11 +198,15 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
   voters.Sub("set", "Name the voters, or replace some of them")
       .Details(
           "The first list needs an answer from every member. A later change needs a majority of "
-          "the current voters and all new ones. Holders keep their locks through a change. Run "
-          "the command again after a voter was restored, reset or rejoined.")
+          "the current voters and all new ones. Holders keep their locks through a change. A "
+          "voter that was replaced, rejoined or restored gets its vote back without this command.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Let these three members grant locks")
       .Words("MEMBER", &flags->voters, 1, 64, "A voter; name 1, 3 or 5")
-      .Run([&context, flags] { return NameLockVoters(context, {flags->voters}); });
+      .Switch("--allow-ephemeral", &flags->allow_ephemeral, kAllowEphemeral)
+      .Run([&context, flags] {
+        return NameLockVoters(context,
+                              {.voters = flags->voters, .allow_ephemeral = flags->allow_ephemeral});
+      });
   voters.Sub("reset", "Name new voters after most of the old ones lost their state")
       .Details(
           "Every member must answer, and so must each voter in this node's list. A restored or "
@@ -213,6 +222,7 @@ void AddLockVoters(Verb& lock, const std::shared_ptr<LockFlags>& flags) {
               "A number above every fencing token used so far (required)")
       .ListOfWords("--gone", &flags->gone, "NAME",
                    "A former voter that is stopped for good, and need not answer")
+      .Switch("--allow-ephemeral", &flags->allow_ephemeral, kAllowEphemeral)
       .Run([&context, flags] { return ResetLockVoters(context, *flags); });
 }
 

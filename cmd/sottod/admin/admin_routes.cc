@@ -261,7 +261,7 @@ Answer PostIssuer(const Call& call, const api::NameRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const IssuerOutcome outcome,
                          call.backend.cluster().AddIssuer(request.name));
   return Respond(api::kPostIssuer, CurrentObserver(call.backend),
-                 {request.name, outcome.waiting_for}, outcome.is_done);
+                 {request.name, outcome.waiting_for, !outcome.was_issuer}, outcome.is_done);
 }
 
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
@@ -325,8 +325,11 @@ Answer GetState(const StateAdmin& state, const api::StateRequest& request) {
 
 Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const StateUpdate update, StateUpdateOf(request));
+  const ClusterStateRef before = state.node->State();
+  const StateDocument* own = before->StateOf(state.self);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
-  return Respond(api::kPostState, StateObserver(state), {version});
+  return Respond(api::kPostState, StateObserver(state),
+                 {version, version != (own == nullptr ? 0 : own->version)});
 }
 
 Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {
@@ -364,7 +367,14 @@ Answer ServiceAnswer(const StateAdmin& state, const absl::StatusOr<LocalService>
 }
 
 Answer PostService(const StateAdmin& state, const api::AddServiceRequest& request, AppUser user) {
-  return ServiceAnswer(state, state.services->Add(ServiceConfigOf(request), user));
+  const LocalServices before = state.services->List();
+  SOTTO_ASSIGN_OR_RETURN(const LocalService added,
+                         state.services->Add(ServiceConfigOf(request), user));
+  const auto old = before.find(added.config.id);
+  api::LocalInstance instance = ToApi(added);
+  instance.changed = old == before.end() ||
+                     ToToml(std::vector{old->second.config}) != ToToml(std::vector{added.config});
+  return Respond(api::kPostService, StateObserver(state), instance);
 }
 
 Answer PostServiceRemove(const StateAdmin& state, const api::ServiceIdRequest& request,

@@ -147,9 +147,10 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(
-        {request.voters, request.reset_token_floor, request.gone},
+        {request.voters, request.reset_token_floor, request.gone, request.allow_ephemeral},
         call.Reply(api::kPostLeaseVoters, [](const lease::Result& result) {
-          return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait)};
+          return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait), result.is_changed,
+                                       result.is_ephemeral};
         }));
   } else {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));

@@ -137,7 +137,7 @@ int RunAddThisNode(Context& context, const IssuerFlags& flags) {
       .IgnoreError();
   const std::string folder = AuthorityFolderIn(config->node.state_dir);
   const int exit =
-      PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}}),
+      PrintDone(context, LocalEnvelope("sotto.issuer/1", {{"folder", folder}, {"changed", true}}),
                 "This node is now an issuer: it renews certificates and can invite hosts.");
   context.Note("The CA key is in " + folder + ". Anyone who can read it can add members.");
   return exit;

@@ -15,7 +15,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/lock/voter_warning.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/key_calls.h"
@@ -37,6 +37,7 @@ struct EvictFlags {
   bool keep_key = false;
   bool forgotten = false;
   bool access_removed = false;
+  bool may_stop_locks = false;
 };
 
 struct Question {
@@ -230,7 +231,10 @@ int RunEvict(Context& context, const EvictFlags& flags) {
     if (!question->is_member && context.flags().yes && !flags.forgotten) {
       return context.Fail(Unknown(flags.name, question->near));
     }
-    WarnIfLockVoter(context, *client, flags.name);
+    const absl::Status allowed =
+        CheckVoterLoss(context, VoterLoss::kEviction, flags.may_stop_locks,
+                       [&] { return SurveyVoters(context, *client, flags.name); });
+    if (!allowed.ok()) return context.Fail(allowed);
     if (!flags.keep_key) WarnIfRowIsShared(context, *client);
     if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
   }
@@ -239,6 +243,7 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   auto envelope = Order(*client, flags, &can_check);
   if (!envelope.ok()) return context.Fail(envelope.status());
   if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
+  envelope->json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
   const api::Eviction& data = envelope->data;
   const size_t confirmed = data.refused_by.size();
   const size_t live = confirmed + data.unheard.size();
@@ -279,6 +284,7 @@ void AddEvict(Verb& root) {
       .Example("sotto evict gw-6 --access-removed",
                "Run this after you revoke gw-6's database access")
       .Run([&context, flags] { return RunEvict(context, *flags); });
+  AddStopLocksFlag(evict, &flags->may_stop_locks);
   // Not Verb::Switch, which would also read this statement from the environment.
   evict.app()->add_flag("--access-removed", flags->access_removed,
                         "Record that the evicted host can no longer read the shared database, and "

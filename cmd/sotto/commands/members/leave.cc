@@ -1,30 +1,33 @@
 // sotto leave: the node says goodbye, and its daemon ends.
 #include <algorithm>
+#include <memory>
 #include <string>
 
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/lock/voter_warning.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
 namespace sotto::cli {
 namespace {
 
-int RunLeave(Context& context) {
+int RunLeave(Context& context, bool may_stop_locks) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  WarnIfLockVoter(context, *client, "");
+  const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kLeave, may_stop_locks,
+                                              [&] { return SurveyVoters(context, *client, ""); });
+  if (!allowed.ok()) return context.Fail(allowed);
   if (!context.Confirm("The node at " + client->socket_path() +
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
   const double deadline = context.TimeoutOr(10);
   client->set_timeout_s(deadline);
-  const auto envelope =
-      client->Call(api::kPostLeave, {.timeout_s = std::min(deadline * 0.8, 60.0)});
+  auto envelope = client->Call(api::kPostLeave, {.timeout_s = std::min(deadline * 0.8, 60.0)});
   if (!envelope.ok()) return context.Fail(envelope.status());
+  envelope->json.at("data").as_object()["changed"] = true;
   const std::string& node = envelope->observer;
   const bool heard = envelope->data.heard;
   const int exit =
@@ -46,9 +49,10 @@ void AddLeave(Verb& root) {
                       "The node keeps its files. The systemd service no longer starts at boot, "
                       "until you start it to rejoin. To delete the node's files as well, use "
                       "`sotto reset`. The exit status is 3 if no member confirmed the leave.");
-  verb.Example("sotto leave --yes", "Leave without a confirmation prompt").Run([&context] {
-    return RunLeave(context);
-  });
+  const auto may_stop_locks = std::make_shared<bool>();
+  AddStopLocksFlag(verb, may_stop_locks.get());
+  verb.Example("sotto leave --yes", "Leave without a confirmation prompt")
+      .Run([&context, may_stop_locks] { return RunLeave(context, *may_stop_locks); });
 }
 
 }  // namespace sotto::cli

@@ -10,6 +10,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/setup/join_host.h"
 #include "cmd/sotto/commands/setup/token_text.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -72,11 +73,14 @@ void AddJoin(Verb& root) {
   AddHostOptions(verb, flags.get(), "the address that reaches the inviting host");
   verb.Switch("--new-ca", &flags->new_ca,
               "Rejoin a cluster with the same name whose CA this host does not know")
+      .Switch("--rejoin", &flags->rejoin,
+              "Get a new certificate even if this host is a working member")
       .Example("sotto join sotto1-…", "Join a new host, or rejoin an existing one, as root")
       .Example("sotto join --token-file token --tag role=gateway", "Join from a script")
       .Example("sotto join sotto1-… --new-ca", "Rejoin after a compromised CA was replaced")
       .Example("sotto join gw-2.internal:7950", "Make the running node contact a member")
       .Run([&context, flags] { return Run(context, *flags); });
+  AddStopLocksFlag(verb, &flags->may_stop_locks);
 }
 
 }  // namespace sotto::cli

@@ -22,6 +22,7 @@
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/rejoin.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -220,7 +221,8 @@ std::string DoneLine(const JoinedHost& host) {
   }
   if (host.is_repeat) {
     return "This host has already joined cluster " + where +
-           (host.is_changed ? ". Started sottod." : ". Nothing was changed.");
+           (host.is_changed ? ". Started sottod." : ". Nothing was changed.") +
+           " It keeps its certificate and private key.";
   }
   return (host.is_rejoin ? "Rejoined cluster " : "Joined cluster ") + where + " through " +
          ToString(host.joined.found_at) + ".";
@@ -245,6 +247,9 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
       is_stopped ? std::vector<std::string>() : Meet(context, *host);
   if (!members.ok()) return context.Fail(members.status());
   const Joined& joined = host->joined;
+  if (!is_stopped && !joined.lock_voters.empty()) {
+    if (const auto client = context.Client(); client.ok()) AwaitRestoredVote(context, *client);
+  }
   boost::json::value found_at;
   if (!host->is_repeat) found_at = ToString(joined.found_at);
   const boost::json::value envelope = LocalEnvelope(

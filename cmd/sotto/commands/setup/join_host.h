@@ -13,6 +13,8 @@ namespace sotto::cli {
 struct JoinHostFlags : HostOptions {
   bool new_ca = false;       // rejoin even if this host does not know the cluster's CA
   std::string cluster = {};  // if not empty, the host joins only a cluster with this name
+  bool rejoin = false;       // even if the host is a working member
+  bool may_stop_locks = false;
 };
 
 int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags& flags);

@@ -7,16 +7,18 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/lease/lease_service.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/lock/voter_warning.h"
+#include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -72,14 +74,7 @@ absl::Status MakeStateDirectory(const Host& host) {
                     "cannot set the owner of " + path);
 }
 
-// A token does not name its CA. But a refusal comes from the token's issuer, so the token is for
-// this cluster if a member has the issuer's address.
-bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
-  const std::string code = ErrorCode(refusal);
-  if (code != codes::kNameTaken && code != codes::kTokenUsedUp && code != codes::kTokenEnded &&
-      code != codes::kTokenUnknown) {
-    return false;
-  }
+bool KnowsIssuerAddress(const Host& host, const InviteToken& token) {
   std::vector<std::string> known;
   if (host.daemon.pid == 0) known = host.config.gossip.join;
   if (host.daemon.has_peers) {
@@ -93,6 +88,17 @@ bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Stat
   for (const Endpoint& address : token.addresses) issuer.push_back(ToString(address));
   return std::find_first_of(known.begin(), known.end(), issuer.begin(), issuer.end()) !=
          known.end();
+}
+
+// A token does not name its CA. But a refusal comes from the token's issuer, so the token is for
+// this cluster if a member has the issuer's address.
+bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
+  const std::string code = ErrorCode(refusal);
+  if (code != codes::kNameTaken && code != codes::kTokenUsedUp && code != codes::kTokenEnded &&
+      code != codes::kTokenUnknown) {
+    return false;
+  }
+  return KnowsIssuerAddress(host, token);
 }
 
 // Everything that can refuse the rejoin, before the daemon stops and the token is used. `refusal`
@@ -163,6 +169,30 @@ bool IsMember(const Host& host) {
           HasValidCertificate(host.config));
 }
 
+// Hosts that are locked out together still see each other, so the issuer must be among the peers.
+bool IsWorkingMember(const Host& host, const InviteToken& token, const Joined& offer) {
+  return offer.is_check && host.daemon.has_peers && !NeedsRejoin(host) &&
+         KnowsIssuerAddress(host, token) && HasValidCertificate(host.config, &offer);
+}
+
+// A host that must rejoin cannot reach the voters, so the issuer reports their states.
+absl::Status CheckVoteLoss(Context& context, const Host& host, const JoinHostFlags& flags,
+                           const Joined& offer,
+                           const std::function<absl::StatusOr<Joined>()>& ask_issuer) {
+  const Config::Node& node = host.config.node;
+  if (!IsStoredLockVoter(node.state_dir, node.name)) return absl::OkStatus();
+  // After a CA theft, every host must rejoin at once, whatever happens to the locks.
+  const bool is_urgent = flags.new_ca && !HasValidCertificate(host.config, &offer);
+  bool is_first = true;
+  return CheckVoterLoss(context, VoterLoss::kDeletion, flags.may_stop_locks || is_urgent, [&] {
+    if (offer.lock_voters.empty()) {
+      return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name);
+    }
+    if (std::exchange(is_first, false)) return VoterSurvey{node.name, offer.lock_voters};
+    return VoterSurvey{node.name, ask_issuer().value_or(Joined()).lock_voters};
+  });
+}
+
 bool HasLeft(const Host& host) {
   const Config::Node& node = host.config.node;
   if (StateDirectory(node.state_dir).Has(StateFile::kLeft)) return true;
@@ -213,17 +243,28 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   const absl::Cleanup wipe_key = [&previous_key] { WipeText(&previous_key); };
   absl::Status refusal;
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
-  if (IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
+  if (!flags.rejoin && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
     context.Note(
-        "The token was not used. To get a new certificate, use a new token from `sotto invite " +
+        "The token was not used. To get a new certificate, use --rejoin with a new token from "
+        "`sotto invite " +
         config.node.name + "`.");
     return Repeat(context, host, request);
   }
   SOTTO_ASSIGN_OR_RETURN(Joined joined, std::move(offer));
   WipeGift(&joined);
+  if (!flags.rejoin && IsWorkingMember(host, token, joined)) {
+    key.Remove();
+    context.Note("The token was not used. To get a new certificate, add --rejoin.");
+    return Repeat(context, host, request);
+  }
+  const absl::Status allowed = CheckVoteLoss(context, host, flags, joined, [&] {
+    return AskWithKey(token, config.node.name, &key,
+                      {.check_only = true, .previous_key_pem = previous_key});
+  });
+  if (!allowed.ok() && joined.is_check && key.is_new()) key.Remove();
+  SOTTO_RETURN_IF_ERROR(allowed);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
   UseAnsweringAddress(&joined);
-  WarnIfStoredLockVoter(context, config.node.state_dir, config.node.name);
   const absl::Status installed = InstallIdentity(config, joined, key.pem());
   WipeGift(&joined);
   if (!installed.ok()) {

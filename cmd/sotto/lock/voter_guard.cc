@@ -1,0 +1,154 @@
+#include "cmd/sotto/lock/voter_guard.h"
+
+#include <poll.h>
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <ostream>
+
+#include "absl/strings/str_join.h"
+#include "cmd/agent/lease/boot_clock.h"
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr double kVoterSurveyTimeoutS = 5;
+constexpr double kVotersSettleWithinS = 20;  // a holder with the longest TTL renews every 12 s
+constexpr int kVoterSurveyPauseMs = 500;
+
+struct VoterCounts {
+  explicit VoterCounts(const VoterSurvey& survey) : majority(survey.states.size() / 2 + 1) {
+    for (const auto& [name, state] : survey.states) {
+      const bool is_busy = state == "waiting" || state == "changing";
+      const bool works = is_busy || state == "voting";
+      if (works) ++working;
+      if (works && name != survey.member) ++others_working;
+      // Renewals need no disk, so a voter with a failed disk still keeps the holders running.
+      if (works || state == "disk_failed") ++renewing;
+      if (state == "lost_state") ++lost;
+      if (is_busy) ++busy;
+    }
+  }
+  bool IsSettling() const { return working >= majority && lost + busy > 0; }
+
+  size_t majority;
+  size_t working = 0, others_working = 0, renewing = 0, lost = 0, busy = 0;
+};
+
+VoterSurvey AwaitSettledVoters(Context& context, const std::function<VoterSurvey()>& ask) {
+  const double limit_s = std::min(context.TimeoutOr(kVotersSettleWithinS), kVotersSettleWithinS);
+  const Instant give_up = BootNow() + api::LeaseDuration(limit_s);
+  VoterSurvey survey = ask();
+  for (int round = 0; BootNow() < give_up; ++round) {
+    if (!survey.states.contains(survey.member) || !VoterCounts(survey).IsSettling()) break;
+    if (round == 2) context.Note("Waiting for the lock voters to finish a change.");
+    poll(nullptr, 0, kVoterSurveyPauseMs);
+    if (VoterSurvey next = ask(); !next.states.empty()) survey = std::move(next);
+  }
+  return survey;
+}
+
+bool DestroysVoterMajority(const VoterSurvey& survey, VoterLoss loss) {
+  const VoterCounts counts(survey);
+  const std::string& state = survey.states.at(survey.member);
+  if (counts.others_working >= counts.majority || state == "lost_state") return false;
+  if (counts.renewing >= counts.majority && state != "unreachable") return true;
+  // Locks have already stopped, but this voter's state may be needed to resume without a reset.
+  return loss == VoterLoss::kDeletion && counts.lost < counts.majority && !survey.is_cut_off;
+}
+
+absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
+  const std::string problem = "the lock voters have no majority without " + survey.member;
+  const auto& streams = context.streams();
+  // Scripts pass --yes for every host, so it does not count as consent.
+  if (!context.flags().yes && streams.in_is_terminal && streams.err_is_terminal) {
+    if (context.Confirm("All locks and virtual IP addresses will stop, because " + problem +
+                        ". Continue?")) {
+      return absl::OkStatus();
+    }
+    return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kNotConfirmed,
+                               "cancelled; nothing was changed"),
+                    "do", "sotto lock voters");
+  }
+  absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition,
+                                   codes::kConfirmationNeeded, problem + "; nothing was changed");
+  status = WithLine(status, "why", "Every lock and virtual IP address needs that majority.");
+  status = WithLine(status, "state", absl::StrJoin(survey.states, ", ", absl::PairFormatter(": ")));
+  status =
+      WithLine(status, "do",
+               "First repair the other voters, or name new ones with `sotto lock voters set`.");
+  return WithLine(status, "do", "To continue anyway, add --yes-stop-locks.");
+}
+
+}  // namespace
+
+VoterSurvey SurveyVoters(const Context& context, ApiClient client, const std::string& member) {
+  client.set_timeout_s(std::min(context.TimeoutOr(kVoterSurveyTimeoutS), kVoterSurveyTimeoutS));
+  const auto response = client.Call(api::kGetLeases);
+  if (!response.ok()) return {member};
+  VoterSurvey survey{member.empty() ? response->observer : member};
+  survey.is_cut_off = survey.member == response->observer;
+  for (const api::LeaseVoter& voter : response->data.voters) {
+    survey.states[voter.name] = voter.state;
+    if (voter.name != survey.member && voter.state != "unreachable") survey.is_cut_off = false;
+  }
+  if (survey.states.size() == 1 && survey.states.contains(survey.member)) {
+    const auto members = client.Call(api::kGetMembers);
+    survey.is_last_member =
+        members.ok() && std::ranges::all_of(members->data, [&](const api::Member& row) {
+          return row.name == survey.member || row.state == "left";
+        });
+  }
+  return survey;
+}
+
+absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
+                            const std::function<VoterSurvey()>& survey) {
+  const bool may_wait = !has_consent && loss != VoterLoss::kEviction;
+  const VoterSurvey voters = may_wait ? AwaitSettledVoters(context, survey) : survey();
+  const std::string who = loss == VoterLoss::kDeletion ? "this host" : Escape(voters.member);
+  const auto warn = [&](const char* text) {
+    context.err() << "warning: " << who << " is a lock voter. " << text << '\n';
+    return absl::OkStatus();
+  };
+  if (voters.states.empty() && loss == VoterLoss::kDeletion) {
+    return warn(
+        "sottod does not answer, so the other voters were not checked. Locks need a reset if most "
+        "voters lose their state.");
+  }
+  if (!voters.states.contains(voters.member) || voters.is_last_member) return absl::OkStatus();
+  if (!has_consent && DestroysVoterMajority(voters, loss)) return AskToStopLocks(context, voters);
+  if (const VoterCounts counts(voters); counts.others_working < counts.majority) {
+    return warn(
+        "No majority of the other voters is available. See `sotto explain LOCK_NO_MAJORITY`.");
+  }
+  return warn("If no host returns under its name, replace it with `sotto lock voters set`.");
+}
+
+// Not Verb::Switch, which would also read the consent from the environment.
+void AddStopLocksFlag(Verb& verb, bool* has_consent) {
+  verb.app()->add_flag("--yes-stop-locks", *has_consent,
+                       "Continue even if the lock voters lose their majority");
+}
+
+void AwaitRestoredVote(Context& context, const ApiClient& client) {
+  const auto ask = [&] {
+    // A node that has just started needs a moment to reach the voters.
+    VoterSurvey survey;
+    for (int attempt = 0; attempt < 4; ++attempt) {
+      survey = SurveyVoters(context, client, "");
+      if (const VoterCounts counts(survey); counts.working >= counts.majority) break;
+    }
+    return survey;
+  };
+  const VoterSurvey survey = AwaitSettledVoters(context, ask);
+  const auto own = survey.states.find(survey.member);
+  if (own == survey.states.end() || own->second != "lost_state") return;
+  context.err() << "warning: this host is a lock voter, and has not got its vote back yet. Check "
+                   "`sotto lock voters`.\n";
+}
+
+}  // namespace sotto::cli
