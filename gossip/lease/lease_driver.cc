@@ -38,15 +38,34 @@ bool MaySupportLeases(const MemberInfo& member) {
   return member.claims->addresses.empty() || (member.claims->capabilities & kCapabilityLeases) != 0;
 }
 
-std::vector<lease::Peer> LeasePeersOf(const NodeView& view, const std::string& self) {
+// The member table may have dropped an evicted voter, so the result includes such voters too.
+std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease::VoterList& list) {
+  const auto is_evicted = [&host](const std::string& name) {
+    return host.is_name_evicted && host.is_name_evicted(name);
+  };
+  const std::shared_ptr<const NodeView> view = host.view();
+  std::vector<std::string> unlisted = list.Names();
   std::vector<lease::Peer> peers;
-  for (const MemberInfo& member : view.members) {
-    if (member.name != self && MaySupportLeases(member)) {
-      peers.push_back({member.name, member.state == MemberState::kLeft,
-                       member.state == MemberState::kForgotten});
-    }
+  for (const MemberInfo& member : view->members) {
+    std::erase(unlisted, member.name);
+    if (member.name == host.name || !MaySupportLeases(member)) continue;
+    const bool has_left = member.state == MemberState::kLeft;
+    // A live member may be a successor whose admission this node has not processed yet.
+    const bool is_down = has_left || member.state == MemberState::kDead;
+    peers.push_back(
+        {member.name, has_left,
+         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name))});
+  }
+  for (const std::string& name : unlisted) {
+    if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
   }
   return peers;
+}
+
+LeaseDriver::Health LeaseHealthOf(lease::Machine& machine) {
+  const lease::Monitor& monitor = machine.monitor();
+  return {machine.list(), monitor.Statuses(), monitor.IsListLost(), monitor.IsInvolved(),
+          monitor.IsUnconfirmed()};
 }
 
 bool HasReachedCluster(const NodeView& view) {
@@ -218,7 +237,10 @@ void LeaseDriver::Release(const lease::Grant& grant, Done done) {
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
   Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
-    machine_->changer().Begin(number, {change.voters, change.reset_token_floor, change.gone});
+    machine_->changer().Begin(
+        number, {change.voters, change.reset_token_floor, change.gone,
+                 host_.ephemeral_members ? host_.ephemeral_members() : std::set<std::string>(),
+                 change.allow_ephemeral});
     return absl::OkStatus();
   });
 }
@@ -243,8 +265,9 @@ LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
     : host_(std::move(host)),
       handle_key_(state.handle_key),
       machine_(std::make_unique<lease::Machine>(
-          host_.name, [this] { return LeasePeersOf(*host_.view(), host_.name); }, std::move(state),
-          host_.seed, host_.now())) {}
+          host_.name, [this] { return LeasePeersOf(host_, machine_->list()); }, std::move(state),
+          host_.seed, host_.now())),
+      health_(LeaseHealthOf(*machine_)) {}
 
 LeaseDriver::~LeaseDriver() = default;
 
@@ -301,7 +324,7 @@ Instant LeaseDriver::Step() {
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();
-  health_ = {machine_->list(), machine_->monitor().Statuses(), machine_->monitor().IsListLost()};
+  health_ = LeaseHealthOf(*machine_);
   return output.wake;
 }
 
