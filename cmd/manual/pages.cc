@@ -90,7 +90,7 @@ std::string ToolPage() {
   page.Section("EXAMPLES");
   for (const auto& example : context.ExamplesOf(&app)) page.Item(example.command, example.meaning);
   page.Section("OPTIONS").Paragraph(
-      "These options work with every command. Most options can also be set in the environment, as "
+      "These options work with every command. They and many other options can also be set in the environment, as "
       "SOTTO_ followed by the option's name: SOTTO_OUTPUT=json is the same as `--output json`. The "
       "command line takes precedence.");
   AddOptions(app, &page);

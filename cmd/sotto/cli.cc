@@ -18,6 +18,7 @@
 #include "cmd/sotto/render/command.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/sotto/vip/command.h"
+#include "cmd/version.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
@@ -303,7 +304,11 @@ void LimitVariables(CLI::App* app, const CLI::App* verb) {
     const bool is_token_for_switch = option->get_items_expected_max() == 0 && value != nullptr &&
                                      option->get_envname() == "SOTTO_TOKEN" &&
                                      std::string_view(value).size() > kSwitchWordBytesMax;
-    if (!is_running || is_token_for_switch) option->envname("");
+    // A single duration in SOTTO_WAIT is meant for `sotto lock`, which rejects MIN:MAX.
+    const bool is_wait_for_lock = app->get_name() == "render" && value != nullptr &&
+                                  option->get_envname() == "SOTTO_WAIT" &&
+                                  std::string_view(value).find(':') == std::string_view::npos;
+    if (!is_running || is_token_for_switch || is_wait_for_lock) option->envname("");
   }
   for (CLI::App* sub : app->get_subcommands([](CLI::App*) { return true; })) {
     LimitVariables(sub, verb);
@@ -378,7 +383,9 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   if (complaint.has_value()) return fail(*complaint);
   const CLI::App* verb = scan.verb();
   std::vector<std::string> words = args;
-  if (scan.wants_version() && (verb == &root || verb == root.get_subcommand("check"))) {
+  const bool is_version_flag =
+      scan.wants_version() && (verb == &root || verb == root.get_subcommand("check"));
+  if (is_version_flag) {
     words = {"version"};
     verb = root.get_subcommand("version");
   }
@@ -387,6 +394,11 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
     ParseWords(root, *verb, std::move(words), context);
   } catch (const CLI::ParseError& error) {
     return fail(UsageOf(error, *verb));
+  }
+  if (is_version_flag &&
+      (context.format() == Format::kTable || context.format() == Format::kWide)) {
+    context.out() << "sotto " << BuildVersion() << '\n';
+    return kExitOk;
   }
   const std::function<int()>* run = context.FindRun(verb);
   if (run != nullptr) return (*run)();

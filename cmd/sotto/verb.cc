@@ -5,6 +5,8 @@
 #include <optional>
 #include <utility>
 
+#include "cmd/sotto/help.h"
+#include "cmd/sotto/option_variables.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/number.h"
@@ -15,8 +17,9 @@ namespace {
 // Words that mean yes and no for a switch in the environment.
 constexpr const char* kLongPrefix = "--";
 
-void SetEnvironment(CLI::Option* option) {
+void SetEnvironment(const CLI::App& app, CLI::Option* option) {
   if (option->get_lnames().empty()) return;
+  if (!OptionHasVariable(PathOf(app), option->get_lnames().front())) return;
   option->envname(EnvironmentNameOf(option->get_lnames().front()));
 }
 
@@ -57,7 +60,7 @@ Verb& Verb::Details(const std::string& text) {
 }
 
 Verb& Verb::Switch(const std::string& names, bool* target, const std::string& help) {
-  SetEnvironment(app_->add_flag(names, *target, help));
+  SetEnvironment(*app_, app_->add_flag(names, *target, help));
   return *this;
 }
 
@@ -70,7 +73,7 @@ Verb& Verb::Text(const std::string& names, std::string* target, const std::strin
       return given.empty() ? std::string("the ") + what + " name is empty" : std::string();
     });
   }
-  SetEnvironment(option);
+  SetEnvironment(*app_, option);
   return *this;
 }
 
@@ -78,7 +81,7 @@ Verb& Verb::List(const std::string& names, std::vector<std::string>* target,
                  const std::string& value, const std::string& help) {
   CLI::Option* option = app_->add_option(names, *target, help)->type_name(value);
   TakeListValues(option);
-  SetEnvironment(option);
+  SetEnvironment(*app_, option);
   return *this;
 }
 
@@ -107,7 +110,7 @@ Verb& Verb::Number(const std::string& names, int64_t* target, int64_t min, int64
     return "expected a whole number from " + std::to_string(min) + " to " + std::to_string(max) +
            ", got \"" + Escape(text) + "\"";
   }));
-  SetEnvironment(option);
+  SetEnvironment(*app_, option);
   return *this;
 }
 
@@ -125,7 +128,7 @@ Verb& Verb::Seconds(const std::string& names, double* target, const std::string&
     if (*time > Duration() && *time <= Duration::Hours(7 * 24)) return "";
     return "expected a duration above 0 and at most 7d, got \"" + Escape(text) + "\"";
   }));
-  SetEnvironment(option);
+  SetEnvironment(*app_, option);
   return *this;
 }
 
@@ -142,7 +145,7 @@ Verb& Verb::Choice(const std::string& names, std::string* target,
     return "expected " + JoinWords(choices, " or ") + ", got \"" + Escape(text) + "\"" +
            (near.empty() ? "" : "; did you mean \"" + near + "\"?");
   }));
-  SetEnvironment(option);
+  SetEnvironment(*app_, option);
   return *this;
 }
 

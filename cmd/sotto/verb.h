@@ -1,6 +1,5 @@
 // One verb in the tree, as the commands declare it. A thin layer over CLI11, so that its header,
-// which costs seconds a file, is compiled in few places, and so that every flag gets its
-// environment variable and every error one form.
+// which costs seconds a file, is compiled in few places, and so that every error has one form.
 //
 // Ownership: the targets of flags must outlive the parse; commands keep them in a shared struct
 // that the run function holds.
@@ -26,9 +25,8 @@ class Verb {
   // A paragraph that `--help` and the man page show below the summary.
   Verb& Details(const std::string& text);
 
-  // `names` as "-f,--follow". Flags take one value each; SOTTO_FOLLOW in the environment stands in
-  // for
-  // --follow.
+  // `names` as "-f,--follow". Flags take one value each; option_variables.cc lists those that
+  // an environment variable can set.
   Verb& Switch(const std::string& names, bool* target, const std::string& help);
   Verb& Text(const std::string& names, std::string* target, const std::string& value,
              const std::string& help);

@@ -361,6 +361,22 @@ TEST(Explain, KnowsEveryWordOfEvents) {
             count + 4);  // user_event, query, and no word too many
 }
 
+TEST(OptionVariables, OnlyListedOptionsReadOne) {
+  const auto error_with = [](const char* name, const char* value, const char* command) {
+    const TempDir dir;
+    std::vector<std::string> args = {"--target", dir.File("none"), command};
+    if (args.back() == "render") args.insert(args.end(), {"--template", dir.File("none")});
+    setenv(name, value, 1);
+    const RunResult result = RunSotto(args);
+    unsetenv(name);
+    return result.err;
+  };
+  EXPECT_NE(error_with("SOTTO_TTL", "x", "lock").find("--ttl"), std::string::npos);
+  EXPECT_EQ(error_with("SOTTO_EVERY", "x", "lock").find("--every"), std::string::npos);
+  EXPECT_NE(error_with("SOTTO_WAIT", "1s:2h", "render").find("--wait"), std::string::npos);
+  EXPECT_EQ(error_with("SOTTO_WAIT", "2h", "render").find("--wait"), std::string::npos);
+}
+
 TEST(Version, SaysItsOwnWithoutADaemon) {
   TempDir dir;
   const RunResult alone = RunSotto({"--target", dir.File("none"), "version"});
@@ -371,6 +387,9 @@ TEST(Version, SaysItsOwnWithoutADaemon) {
   daemon.Answer("GET /v1/version",
                 R"({"schema":"sotto.version/1","observer":"a","as_of":"x","complete":true,
                     "data":{"version":"9.9.9","api":1,"frame_version":1}})");
+  setenv("SOTTO_TARGET", dir.File("s").c_str(), 1);
+  EXPECT_EQ(RunSotto({"--version"}).out, alone.out);
+  unsetenv("SOTTO_TARGET");
   EXPECT_NE(RunSotto({"--target", dir.File("s"), "version"}).out.find("sottod 9.9.9\n"),
             std::string::npos);
   FakeDaemon stamped(dir.File("t"));
