@@ -1,4 +1,4 @@
-"""The tarball's install script and the package's postrm, in a minimal Debian. Needs root.
+"""The tarball's install script and the package's scripts, in a minimal Debian. Needs root.
 
 sottod and systemctl are mocks. portable_hosts.py tests the same scripts with the real ones.
 """
@@ -25,6 +25,8 @@ chmod 755 /bin/systemctl
 : >/calls
 """
 INSTALL = "sh /unpacked/share/sotto/install"
+INSTANCES = " ".join(sorted(unit.name.replace("@", "@*")
+                            for unit in ROOT.glob("cmd/sotto/*/*@.service")))
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root")
@@ -33,7 +35,7 @@ class Installer(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.host = cls.enterClassContext(DebianRoot("trixie"))
         os.mkdir(f"{cls.host.root}/source")
-        for name in ("tarball_install", "debian/sotto.postrm"):
+        for name in ("tarball_install", "debian/sotto.postinst", "debian/sotto.postrm"):
             shutil.copy(f"{SOURCE}/{name}", f"{cls.host.root}/source")
 
     def setUp(self) -> None:
@@ -52,7 +54,34 @@ class Installer(unittest.TestCase):
         self.host.run(f"touch /enabled && {INSTALL}")
         self.assertIn("start sottod.service", self.host.read("calls").splitlines())
         self.host.run(f": >/calls && {INSTALL}")  # an upgrade leaves a stopped node stopped
-        self.assertEqual(self.host.read("calls"), "daemon-reload\ntry-restart sottod.service\n")
+        self.assertEqual(self.host.read("calls").splitlines(), [
+            "daemon-reload", f"try-restart {INSTANCES}", "is-active --quiet sotto-vip@*.service",
+            "try-restart sottod.service"])
+
+    def calls_of(self, command: str) -> list[str]:
+        self.host.run(f": >/calls && {command}")
+        return self.host.read("calls").splitlines()
+
+    def test_both_installers_handle_every_unit(self) -> None:
+        units = "/etc/systemd/system"
+        instances = [name.replace("*", "web") for name in INSTANCES.split()]
+        self.addCleanup(self.host.run, f"rm -r {units}/sotto-web.service {units}/test.target.wants")
+        self.leave_removed_package()
+        self.host.run(f"mkdir -p /mocks {units}/test.target.wants && cd {units} &&"
+                      f" touch sotto-web.service && ln -s {' '.join(instances)} test.target.wants"
+                      " && cp /bin/systemctl /mocks/deb-systemd-invoke")
+        postinst = "PATH=/mocks:$PATH sh /source/sotto.postinst configure 0.3.0"
+        starts = {f"start {name}" for name in instances}
+        for reinstall in (INSTALL, f"touch /run/sotto-installed-again && {postinst}"):
+            self.assertLessEqual(starts, set(self.calls_of(reinstall)))
+        for upgrade in (INSTALL, postinst):
+            calls = self.calls_of(upgrade)
+            self.assertIn(f"try-restart {INSTANCES}", calls)
+            self.assertFalse(starts.intersection(calls))
+        self.assertIn("try-restart sotto-web.service", self.calls_of(INSTALL))
+        self.host.run("mkdir -p /usr/local/share/doc/sotto /usr/local/share/doc/sotto-web")
+        self.assertLessEqual({f"stop {INSTANCES}", "disable --now --quiet sotto-web.service"},
+                             set(self.calls_of(f"{INSTALL} --uninstall")))
 
     def test_it_does_not_start_a_disabled_node(self) -> None:
         self.leave_removed_package()

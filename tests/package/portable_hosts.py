@@ -28,10 +28,13 @@ def _check_service(host: Host, program: str) -> None:
 
 def _check_application_restart(host: Host) -> None:
     """An application waits while sottod is stopped, and while it starts slowly."""
+    # Like a container's mount, the working directory does not follow a replaced directory.
+    host.run("cd /run/sotto-app && systemctl restart sottod && test -S app.sock")
     host.run("useradd --groups sotto-app shop; systemctl stop sottod")
     shop = "runuser -u shop -- env PYTHONPATH=/usr/share/sotto/python"
     python = "python3 -c 'import sotto_client; sotto_client.Client().members()'"
-    for state in ("true", "install -d -m 750 -o sotto -g sotto /run/sotto /run/sotto-app"):
+    for state in ("true", "rm -rf /run/sotto /run/sotto-app",
+                  "install -d -m 750 -o sotto -g sotto /run/sotto /run/sotto-app"):
         for command in ("sotto members", python):
             output = host.run(f"{state}; ! {shop} {command} 2>&1")
             expect(f"the error is temporary:\n{output}", "DAEMON_UNREACHABLE" in output)
