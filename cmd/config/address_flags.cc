@@ -17,6 +17,7 @@ namespace {
 using Bytes = std::span<const uint8_t>;
 
 constexpr size_t kReplyBytesMax = size_t{32} << 10;
+constexpr uint32_t kVirtualLifetimeMaxS = 60;  // the longest TTL of a lease
 
 // Netlink pads every record to four bytes.
 Bytes After(Bytes bytes, size_t length) {
@@ -38,10 +39,15 @@ void AddAddress(Bytes message, FlaggedAddresses* out) {
   Endpoint ip{};
   if (!is_ipv6) ip.ip[10] = ip.ip[11] = 0xff;
   bool has_local = false;  // on a point-to-point link, IFA_ADDRESS is the peer's address
+  bool expires_soon = false;
   rtattr field{};
   for (Bytes rest = After(message, sizeof info); ReadHeader(rest, &field);
        rest = After(rest, field.rta_len)) {
     if (field.rta_len < sizeof field || field.rta_len > rest.size()) return;
+    if (ifa_cacheinfo lifetimes{};
+        field.rta_type == IFA_CACHEINFO && ReadHeader(rest.subspan(sizeof field), &lifetimes)) {
+      expires_soon = lifetimes.ifa_valid <= kVirtualLifetimeMaxS;
+    }
     const bool is_own =
         field.rta_type == IFA_LOCAL || (field.rta_type == IFA_ADDRESS && !has_local);
     if (!is_own || field.rta_len != sizeof field + size) continue;
@@ -51,6 +57,7 @@ void AddAddress(Bytes message, FlaggedAddresses* out) {
   // For IPv4, the bit of IFA_F_TEMPORARY marks a secondary address.
   const int short_lived = IFA_F_DEPRECATED | (is_ipv6 ? IFA_F_TEMPORARY : 0);
   if ((info.ifa_flags & short_lived) != 0) out->short_lived.push_back(ip);
+  if ((info.ifa_flags & IFA_F_DEPRECATED) != 0 && expires_soon) out->virtual_ips.push_back(ip);
   if ((info.ifa_flags & (IFA_F_TENTATIVE | IFA_F_DADFAILED)) != 0) out->tentative.push_back(ip);
 }
 

@@ -13,6 +13,8 @@ namespace sotto {
 struct FlaggedAddresses {
   std::vector<Endpoint> short_lived;  // temporary (RFC 8981) or deprecated
   std::vector<Endpoint> tentative;    // duplicate address detection is running or has failed
+  // Deprecated, and valid for at most a minute. `sotto vip` adds its addresses that way.
+  std::vector<Endpoint> virtual_ips;
 };
 
 FlaggedAddresses ReadFlaggedAddresses();

@@ -44,7 +44,9 @@ std::optional<Endpoint> DefaultSource(const HostView& host) {
 }  // namespace
 
 std::vector<std::string> AutomaticBind(const HostView& host, std::optional<Endpoint> source) {
-  if (!source.has_value()) source = DefaultSource(host);
+  if (!source.has_value() || IsVirtualIp(host, LastingAddressFor(host, *source))) {
+    source = DefaultSource(host);
+  }
   if (!source.has_value()) return {ToString(Named(kOutwardAddress, false, kDefaultPort))};
   const Endpoint ip = LastingAddressFor(host, *source);
   const std::optional<OwnAddress> first = NameFor(host, ip, kDefaultPort);

@@ -59,9 +59,10 @@ std::vector<HostView::Address> InterfaceAddresses() {
     const std::optional<Endpoint> ip = FromSockaddr(at->ifa_addr);
     if (!ip.has_value() || (at->ifa_flags & IFF_UP) == 0) continue;
     if (absl::c_linear_search(flagged.tentative, *ip)) continue;
-    out.push_back({at->ifa_name, *ip,
-                   IsLinkLocal(*ip) || IsLinkLocalV4(*ip) ||
-                       absl::c_linear_search(flagged.short_lived, *ip)});
+    out.push_back(
+        {at->ifa_name, *ip,
+         IsLinkLocal(*ip) || IsLinkLocalV4(*ip) || absl::c_linear_search(flagged.short_lived, *ip),
+         absl::c_linear_search(flagged.virtual_ips, *ip)});
   }
   return out;
 }
@@ -144,6 +145,7 @@ class Chooser {
     Candidates out;
     std::set<std::string> interfaces;
     for (const HostView::Address& address : host_.addresses) {
+      if (address.is_virtual) continue;
       interfaces.insert(address.interface);
       if (address.interface == name) out.ips.push_back(address.ip);
     }
@@ -179,6 +181,10 @@ class Chooser {
     }
     PutLastingFirst(out.ips.begin() + routed, out.ips.end());
     if (out.ips.empty()) out.why_none = "only the loopback interface has an address";
+    const auto is_virtual = [this](const Endpoint& ip) { return IsVirtualIp(host_, ip); };
+    if (std::erase_if(out.ips, is_virtual) > 0 && out.ips.empty()) {
+      out.why_none = "this host has only virtual IP addresses";
+    }
     return out;
   }
 
@@ -277,6 +283,11 @@ const HostView::Address* FindLocal(const HostView& host, const Endpoint& ip) {
   const auto found = std::find_if(host.addresses.begin(), host.addresses.end(),
                                   [&ip](const auto& address) { return address.ip.ip == ip.ip; });
   return found == host.addresses.end() ? nullptr : &*found;
+}
+
+bool IsVirtualIp(const HostView& host, const Endpoint& ip) {
+  const HostView::Address* const local = FindLocal(host, ip);
+  return local != nullptr && local->is_virtual;
 }
 
 std::optional<Endpoint> ChooseLocal(const OwnAddress& own, const HostView& host) {

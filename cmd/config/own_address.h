@@ -42,6 +42,7 @@ struct HostView {
     std::string interface;
     Endpoint ip;
     bool is_short_lived = false;  // temporary, deprecated or link-local
+    bool is_virtual = false;      // it can move to another host, so the node never chooses it
   };
   std::vector<Address> addresses;  // of the interfaces that are up, in the kernel's order
   std::function<std::vector<Endpoint>(const std::string& host)> look_up;
@@ -51,6 +52,8 @@ HostView LookAtThisHost();
 
 // Null if the host does not have `ip`. The port is ignored.
 const HostView::Address* FindLocal(const HostView& host, const Endpoint& ip);
+
+bool IsVirtualIp(const HostView& host, const Endpoint& ip);
 
 // The address that "auto" or an interface name selects, without a port. Nothing for a host name.
 std::optional<Endpoint> ChooseLocal(const OwnAddress& own, const HostView& host);

@@ -51,8 +51,8 @@ int ChangeKernelAddress(const VirtualAddress& address, uint32_t lifetime_s) {
   mnl.attr_put(header, IFA_LOCAL, address.bytes.size(), address.bytes.data());
   if (lifetime_s > 0) {
     header->nlmsg_flags |= NLM_F_CREATE | NLM_F_REPLACE;
-    // An IPv6 address is deprecated, so that outgoing connections do not use it.
-    const ifa_cacheinfo lifetimes{address.is_v6() ? 0 : lifetime_s, lifetime_s, 0, 0};
+    // The address is deprecated, so that sottod and outgoing IPv6 connections do not choose it.
+    const ifa_cacheinfo lifetimes{0, lifetime_s, 0, 0};
     mnl.attr_put(header, IFA_CACHEINFO, sizeof lifetimes, &lifetimes);
     // The lease replaces duplicate detection. The subnet's route must not get this lifetime.
     if (address.is_v6()) mnl.attr_put_u32(header, IFA_FLAGS, IFA_F_NODAD | IFA_F_NOPREFIXROUTE);

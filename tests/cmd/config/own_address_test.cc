@@ -238,6 +238,17 @@ TEST(SelfRestart, ClosesInheritableDescriptors) {
       ::testing::ExitedWithCode(kClosed), "");
 }
 
+TEST(VirtualIp, IsNeverChosen) {
+  HostView host = MakeHost({{"eth0", "~10.0.3.100"}, {"eth0", "10.0.3.11"}}, "10.0.3.100");
+  host.addresses[0].is_virtual = true;
+  for (const char* bind : {"bind='auto'\n", "bind='eth0'\n"}) {
+    EXPECT_THAT(Load(bind, host).config.gossip.bind, ElementsAre("10.0.3.11:7950"));
+  }
+  host.addresses.pop_back();
+  for (const char* bind : {"bind='auto'\n", "bind='eth0'\n"}) EXPECT_FALSE(Load(bind, host).ok());
+  EXPECT_THAT(AutomaticBind(host, ParseIp("10.0.3.100")), ElementsAre("auto:7950"));
+}
+
 TEST(LookAtThisHost, KnowsItsLoopback) {
   ConfigResult result = Load("bind='lo'\n", LookAtThisHost());
   EXPECT_THAT(result.config.gossip.bind, ElementsAre("127.0.0.1:7950"));
