@@ -19,8 +19,11 @@ constexpr CodeInfo kServicePages[] = {
      "Run `sotto services undrain ID` to serve the instance again. Only `undrain --all` ends the "
      "drain of a whole host."},
     {"SERVICE_FAILING", "A service instance on this node fails its health check.",
-     "The backend is down, slow or unhealthy, or it does not listen on the checked address.",
-     "Run `sotto services local` to see the result of the last check."},
+     "The backend is down, slow or unhealthy, or it does not listen on the checked address. "
+     "A check command runs in the sandbox of sottod.service, where `pidof`, `pgrep`, `killall`, "
+     "`kill -0` and `ping` fail.",
+     "Run `sotto services local` to see the result of the last check. To check a process, use "
+     "`systemctl is-active UNIT`."},
     {"SERVICE_INVALID", "The definition or the name of a service is invalid.",
      "Names, labels and ports appear in DNS and in other hosts' configuration files, so they are "
      "restricted. The settings of a check have limits too.",
