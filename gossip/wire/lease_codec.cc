@@ -66,7 +66,7 @@ bool GetGrants(const wire::LeaseMessage& in, std::vector<GrantInfo>* grants) {
     if (!IsValidLeaseName(grant.name()) || !IsValidMemberName(grant.member())) return false;
     grants->push_back({grant.name(), grant.member(), grant.token(),
                        Duration::Millis(grant.ttl_ms()), Duration::Millis(grant.remaining_ms()),
-                       Duration::Seconds(grant.age_s())});
+                       Duration::Seconds(grant.age_s()), grant.is_restored()});
   }
   return grants->size() <= kGrantsPerPage;
 }
@@ -120,6 +120,7 @@ std::string EncodeMessage(const Message& message) {
     entry->set_ttl_ms(ToMillis(grant.ttl));
     entry->set_remaining_ms(ToMillis(grant.remaining));
     entry->set_age_s(static_cast<uint32_t>(grant.age.seconds()));
+    entry->set_is_restored(grant.is_restored);
   }
   if (message.list) PutList(*message.list, out.mutable_list());
   if (message.proposal) PutList(*message.proposal, out.mutable_proposal());

@@ -105,6 +105,7 @@ void Monitor::OnReply(const std::string& from, const Message& reply) {
       if (lease.member != grant.member) continue;
       ++lease.votes;
       lease.age = std::max(lease.age, grant.age);
+      lease.is_restored = lease.is_restored && grant.is_restored;
     }
     if (reply.grants.size() == kGrantsPerPage && leases_.size() <= kNamesMax * kVotersMax) {
       AskPage(reading, reply.grants.back().name);

@@ -114,6 +114,8 @@ struct GrantInfo {
   Duration ttl;
   Duration remaining;
   Duration age;  // since the voter first saw the grant, or last started
+  // The voter read it from disk and has seen no renewal, so the holder may be gone.
+  bool is_restored = false;
 };
 
 // Each kind uses a few of the fields.

@@ -356,7 +356,8 @@ GrantInfo Voter::Describe(const std::string& name, const StoredGrant& grant) con
           grant.token,
           grant.ttl,
           running.expires - ctx_.now,
-          ctx_.now - running.since};
+          ctx_.now - running.since,
+          running.version == 0 && !running.has_won};
 }
 
 // A full table drops its free names. The floor keeps their tokens from being used again.

@@ -37,6 +37,11 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
                              kLarge, kTtlMax, kTtlMax});
   for (GrantInfo& grant : messages[2].grants) grant.age = Duration::Seconds(1'000'000'000);
   messages[2].write_limit = kTtlMax;
+  messages.push_back(messages[2]);
+  for (GrantInfo& grant : messages.back().grants) {
+    grant.is_restored = true;
+    grant.age = kTtlMax;  // by then, it has expired or been renewed
+  }
   Message promise = messages[1];
   promise.name.clear();
   std::set<uint32_t> names;
