@@ -173,6 +173,12 @@ constinit const decltype(kPostServiceFail) kPostServiceFail(
 constinit const decltype(kPostRenderReport) kPostRenderReport(
     {"POST", "/v1/render/report", Permission::kApp, Pool::kStatus, "sotto.render_report/1",
      "Report whether a rendered file is up to date"});
+constinit const decltype(kPostVipReport) kPostVipReport(
+    {"POST", "/v1/vips/report", Permission::kAdmin, Pool::kStatus, "sotto.vip_notice/1",
+     "Report the state of a candidate for a virtual IP address"});
+constinit const decltype(kGetVips) kGetVips(
+    {"GET", "/v1/vips", Permission::kRead, Pool::kStatus, "sotto.vips/1",
+     "List the holder and the standbys of each virtual IP address that this node competes for"});
 constinit const decltype(kGetEvictions) kGetEvictions({"GET", "/v1/evictions", Permission::kRead,
                                                        Pool::kStatus, "sotto.evictions/1",
                                                        "List the names of the evicted hosts"});
@@ -252,6 +258,8 @@ std::span<const Route* const> AllRoutes() {
                                           &kPostServicePass,
                                           &kPostServiceFail,
                                           &kPostRenderReport,
+                                          &kPostVipReport,
+                                          &kGetVips,
                                           &kGetEvictions,
                                           &kGetOwner,
                                           &kGetLeases,

@@ -134,6 +134,8 @@ extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostUndra
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass;
 extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail;
 extern const TypedRoute<RenderReport, RenderReport> kPostRenderReport;
+extern const TypedRoute<VipReport, VipNotice> kPostVipReport;
+extern const TypedRoute<EmptyRequest, std::vector<VipStatus>> kGetVips;
 extern const TypedRoute<EmptyRequest, EvictedMembers> kGetEvictions;
 extern const TypedRoute<OwnerRequest, KeyOwners> kGetOwner;
 extern const TypedRoute<EmptyRequest, LeaseOverview> kGetLeases;

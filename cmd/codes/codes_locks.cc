@@ -74,6 +74,16 @@ constexpr CodeInfo kLockPages[] = {
      "for example because IPv6 is disabled on the device.",
      "Run it as root or through sotto-vip@.service, and install libmnl. Check the device with `ip "
      "address`."},
+    {"VIP_NO_HOLDER", "No host reports that it holds a virtual IP address.",
+     "Every candidate has a fault or is drained, the voters cannot grant the lock, or another "
+     "program holds the lock. A `sotto vip` older than 0.4.0 does not report.",
+     "Repair a host that the finding names, and check `sotto lock ls`. To clear the finding for an "
+     "address that you no longer use, start its `sotto vip` and stop it while sottod runs."},
+    {"VIP_NO_STANDBY", "No other host can take over a virtual IP address.",
+     "The other candidates are stopped, drained or down, or they name the wrong device, service or "
+     "lock. A `sotto vip` older than 0.4.0 does not report.",
+     "Run `systemctl status 'sotto-vip@*'` on the other hosts. Do not drain the holder until one "
+     "of them is a standby."},
 };
 
 }  // namespace

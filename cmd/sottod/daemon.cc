@@ -525,17 +525,25 @@ void Daemon::BeginReload() {
 
 void Daemon::EndForRestart() {
   leaving_ = restarting_ = true;
-  agent_->admin().PrepareRestart();
-  log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
-  io_.stop();
+  const auto end = [this] {
+    agent_->admin().PrepareRestart();
+    log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
+    io_.stop();
+  };
+  if (!backend_->state()->vips->TakesPartInHandover()) return end();
+  leaver_ = std::thread([this, end] {
+    backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
+    asio::post(io_, end);
+  });
 }
 
 void Daemon::BeginLeave() {
   leaving_ = true;
-  guard_->Arm(kLeaveTimeout + kEndLimit, kExitFailed);
+  guard_->Arm(VipMonitor::kHandoverTimeout + kLeaveTimeout + kEndLimit, kExitFailed);
   NotifyStopping();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
+    backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
     FlushTopics(agent_->node());
     const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
@@ -28,7 +29,9 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   state.services->RecheckLoss();
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
-  state.renders->AddNotes(RenderReports::Clock::now(), &out->lasting_notes);
+  state.reports->AddNotes(ProcessReports::Clock::now(), &out->lasting_notes);
+  out->vips = state.vips->List();
+  state.vips->AddNotes(out->vips, &out->lasting_notes);
   out->stale = state.stale();
   out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
@@ -51,8 +54,9 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              StateAccessOf(*agent),
              hooks.stale,
              [agent] { return agent->admin().EvictedHosts(); },
-             std::make_shared<RenderReports>(admin_.config().node.state_dir,
-                                             RenderReports::Clock::now())},
+             std::make_shared<ProcessReports>(admin_.config().node.state_dir,
+                                              ProcessReports::Clock::now()),
+             &vips_},
       syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),
@@ -136,8 +140,14 @@ absl::StatusOr<int> NodeBackend::Join(const std::vector<std::string>& contacts,
 }
 
 absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  vips_.AwaitHandover(/*for_restart=*/false);
+  timeout = std::max(timeout / 4, std::chrono::ceil<std::chrono::milliseconds>(
+                                      deadline - std::chrono::steady_clock::now()));
+  absl::Cleanup resume = [this] { vips_.CancelHandover(); };
   FlushTopics(node_);
   SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, admin_.LeaveForGood(timeout));
+  std::move(resume).Cancel();
   hooks_.on_left();
   return is_confirmed;
 }

@@ -17,6 +17,7 @@
 #include "cmd/config/own_address.h"
 #include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/handlers/handler_runner.h"
+#include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/log/log.h"
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/services/state_sync_watch.h"
@@ -73,6 +74,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   Node& node_;
   HandlerRunner* const handlers_;
   const StateAdmin state_;
+  VipMonitor vips_{node_, *admin_.leases(), *state_.reports};
   const StateSyncWatch* const syncs_;
   DaemonLog* const log_;
   const std::vector<HealthNote> start_notes_;

@@ -42,6 +42,18 @@ absl::Status CheckDocumentLimits(const StateEntries& entries) {
   return CheckStateLimit(subject, StateBytes(entries), "bytes", kStateBytesMax);
 }
 
+absl::Status ReplaceVipCandidates(const StateEntries& candidates, StateEntries& entries) {
+  std::erase_if(entries, [](const auto& entry) { return entry.first.starts_with(kVipKeyPrefix); });
+  for (const auto& [lock, record] : candidates) {
+    const std::string key = std::string(kVipKeyPrefix) + lock;
+    SOTTO_RETURN_IF_ERROR(CheckWritableKey(lock));
+    SOTTO_RETURN_IF_ERROR(CheckStateLimit("a key", key.size(), "bytes", kStateKeyBytesMax));
+    SOTTO_RETURN_IF_ERROR(CheckStateLimit(key, record.size(), "bytes", kStateValueBytesMax));
+    entries[key] = record;
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
@@ -70,6 +82,9 @@ absl::StatusOr<StateEntries> ApplyStateUpdate(const StateEntries& entries,
                         absl::StrCat("two instances have the id ", id, "; give each its own id"));
     }
     result[ServiceKey(id)] = EncodeServiceRecord(service);
+  }
+  if (update.vip_candidates) {
+    SOTTO_RETURN_IF_ERROR(ReplaceVipCandidates(*update.vip_candidates, result));
   }
   SOTTO_RETURN_IF_ERROR(CheckDocumentLimits(result));
   return result;

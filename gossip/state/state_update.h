@@ -20,6 +20,9 @@ namespace sotto {
 // Applications cannot set or unset keys with this prefix.
 inline constexpr std::string_view kReservedStatePrefix = "_sotto/";
 
+// Followed by the name of a virtual IP address's lock.
+inline constexpr std::string_view kVipKeyPrefix = "_sotto/vip/";
+
 // Removals are applied first. Removing something that does not exist is not an error.
 struct StateUpdate {
   StateEntries set{};
@@ -28,6 +31,8 @@ struct StateUpdate {
   std::vector<std::string> withdraw{};  // instance ids
   // Apply the update only if the document has this version. A member without a document has 0.
   std::optional<uint64_t> if_version{};
+  // For sottod only. It replaces all keys under kVipKeyPrefix, which are never stored on disk.
+  std::optional<StateEntries> vip_candidates{};
 };
 
 // Returns the document after the update. It ignores `if_version`.

@@ -83,7 +83,7 @@ constexpr StateFileInfo kRows[] = {
      Kind::kTransient, Rejoin::kKeep, "A cache of other members' service instances",
      "A node that starts while it is cut off lists only its own instances"},
     {StateFile::kRenders, "renders", "sotto-renders 1", Access::kPrivate, Loss::kHarmless,
-     Kind::kTransient, Rejoin::kKeep, "The files that `sotto render` maintains",
+     Kind::kTransient, Rejoin::kKeep, "The `sotto render` and `sotto vip` processes",
      "The node does not report a process that ended before the node started"},
     {StateFile::kHandledEvents, "handled-events", "sotto-handled-events 1", Access::kPrivate,
      Loss::kLog, Kind::kData, Rejoin::kKeep, "User events for which handlers have run",

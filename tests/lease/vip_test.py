@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
 """Tests `sotto vip` on two hosts and a witness. The kernels' address logs reveal any overlap."""
 
+import json
+import re
 import signal
 import unittest
 
 from namespace_case import NamespaceCase, systems
+from local_cluster import call_api
 
 PAIR = (systems.ADDRESS, "fd77::100")
 GROUP = (f"{PAIR[0]}/24@eth0", f"{PAIR[1]}/64@eth0")
@@ -95,14 +98,90 @@ class VipTest(NamespaceCase):
         self.sotto(0, "services", "fail", "web")
         self.expect_holders(1)
 
-    def test_an_address_that_the_host_adds_later_survives(self):
+    def test_an_address_that_the_host_adds_later_survives_and_is_the_source(self):
         self.on(0, "sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/*/promote_secondaries")
-        holder = self.compete(0, "10.78.0.100/24@eth0")
+        holder = self.compete(0, "10.78.0.100/24@eth0", "10.78.0.101/24@eth0")
         self.expect_log(0, "<holder>")
         self.on(0, "ip", "address", "add", "10.78.0.7/24", "dev", "eth0")
+        self.expect(lambda: "src 10.78.0.7 " in self.on(0, "ip", "route", "get", "10.78.0.9"))
         holder.terminate()
         self.assertEqual(holder.wait(60), 0)
         self.assertIn("10.78.0.7/", self.on(0, "ip", "address"))
+
+    def findings(self, host):
+        status = json.loads(self.system.cluster.attempt(host, "-o", "json", "status").stdout)
+        return "\n".join(f"{note['level']} {note['code']} {note['text']}"
+                         for note in status["data"]["notes"])
+
+    def expect_finding(self, host, pattern):
+        self.expect(lambda: re.search(pattern, self.findings(host)))
+
+    def leases(self):
+        listing = json.loads(self.system.cluster.attempt(2, "-o", "json", "lock", "ls").stdout)
+        return [(lease["member"], lease["ttl_s"]) for lease in listing["data"]["leases"]]
+
+    def test_health_and_a_drain_show_that_no_host_can_take_over(self):
+        self.sotto(0, "services", "add", "web", "80")
+        self.compete(0, "--while-service", "web")
+        self.expect_holders(0)
+        standby = self.compete(1, "--while-service", "web")
+        self.expect_finding(0, "yellow VIP_NO_STANDBY .*web is not registered")
+        self.assertRegex(self.sotto(0, "services", "drain", "--all"),
+                         "ready to take over vip(.|\n)*web is not registered")
+        self.expect_finding(1, "yellow VIP_NO_HOLDER .*web is draining")
+        self.sotto(0, "services", "undrain", "--all")
+        self.expect_holders(0)
+        self.sotto(1, "services", "add", "web", "80")
+        self.expect(lambda: "VIP_" not in self.findings(0))
+        self.assertNotIn("take over", self.sotto(0, "services", "drain", "web"))
+        self.expect_holders(1)
+        standby.kill()
+        self.expect_finding(0, "yellow VIP_NO_HOLDER .*was killed")
+
+    def test_sottod_hands_the_group_over_before_it_exits(self):
+        self.compete(0, "--ttl", "9s")
+        self.expect_holders(0)
+        self.compete(1, "--ttl", "9s")
+        for host, how in ((0, signal.SIGUSR1), (1, signal.SIGTERM)):
+            self.expect(lambda: call_api(self.system.cluster.socket_path(host), "vips")[0][
+                "standbys"] and "LOCK_VOTER_DOWN" not in self.findings(host))
+            self.system.cluster.stop(host, how)
+            self.expect_holders(1 - host)
+            self.expect_log(host, "Handing the addresses over")
+            self.system.cluster.start(host)
+        self.assertNotIn("lock_expired", self.system.cluster.log(2))
+
+    def test_a_holder_without_a_standby_covers_a_restart_with_a_longer_lease(self):
+        self.compete(0)
+        self.expect_finding(0, "VIP_NO_STANDBY")
+        self.system.cluster.stop_for_restart(0)
+        name = self.system.cluster.name(0)
+        self.assertEqual(self.leases(), [(name, 15)])
+        self.system.cluster.start(0)
+        self.expect(lambda: self.leases() == [(name, 3)])
+        self.expect_holders(0)
+        self.assertNotIn("lock_expired", self.system.cluster.log(2))
+
+    def test_the_group_stays_while_all_hosts_restart(self):
+        cluster = self.system.cluster
+        self.compete(0)
+        self.expect_finding(0, "VIP_NO_STANDBY")
+        self.expect(lambda: "_sotto/vip/vip" in self.sotto(2, "state", "ls", "_sotto/"))
+        for host in systems.HOSTS:
+            cluster.send_signal(host, signal.SIGUSR1)
+        self.expect(lambda: all(cluster.exit_code(host) == 0 for host in systems.HOSTS))
+        self.expect_log(0, "with token 2")
+        self.expect_holders(0)
+
+    def test_a_link_local_address_belongs_to_its_device(self):
+        self.on(0, "ip", "link", "add", "eth1", "up", "type", "veth", "peer", "name", "eth2")
+        self.on(0, "ip", "link", "set", "eth2", "up")
+        self.on(0, "ip", "address", "add", "fe80::1/64", "dev", "eth0")
+        holder = self.compete(0, "fe80::1/64@eth1", "fe80::1/64@eth2")
+        self.expect(lambda: self.on(0, "ip", "address").count("fe80::1/") == 3)
+        holder.terminate()
+        self.assertEqual(holder.wait(60), 0)
+        self.assertEqual(self.on(0, "ip", "address").count("fe80::1/"), 1)
 
     def test_bad_setups_leave_the_addresses_alone(self):
         for words in (["10.77.0.9"], ["10.77.0.9/33@eth0"], ["ff02::1@eth0"], ["@"], GROUP * 2,
@@ -119,6 +198,30 @@ class VipTest(NamespaceCase):
         self.expect_holders(2)  # the broken host must fail without waiting for the lock
         self.assertIn(f"cannot add {PAIR[1]}", self.sotto(1, "vip", "vip", *GROUP, code=1))
         self.assertNotIn(PAIR[0], self.on(1, "ip", "address"))
+
+
+class FullDiskTest(NamespaceCase):
+    class SmallDisks(systems.SottoLock):
+        def start(self):
+            self.use_small_disks()
+            super().start()
+
+    def test_a_holder_is_not_asked_to_yield_while_no_grant_can_be_stored(self):
+        self.start_system(self.SmallDisks)
+        socket = self.system.cluster.socket_path(0)
+        lease = call_api(socket, "leases/acquire", {"name": "vip", "ttl_s": 60})
+
+        def waiting_priority():
+            lease.update(call_api(socket, "leases/renew", {"handle": lease["handle"]}))
+            return lease["waiting_priority"]
+        self.system.spawn(1, self.system.sotto(1, "vip", "vip", *GROUP, "--priority", "9"),
+                          "contender")
+        self.expect(lambda: waiting_priority() == 9)
+        for host in (1, 2):
+            self.on(host, "cp", "/dev/zero", f"{self.system.state_dir(host)}/filler", code=1)
+        self.expect(lambda: waiting_priority() == 0)
+        (self.system.state_dir(1) / "filler").unlink()
+        self.expect(lambda: waiting_priority() == 9)
 
 
 if __name__ == "__main__":

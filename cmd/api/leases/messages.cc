@@ -34,10 +34,25 @@ SOTTO_MESSAGE(LeaseVoter, "lease_voter", SOTTO_FIELD(name),
 
 SOTTO_MESSAGE(HeldLease, "held_lease", SOTTO_FIELD(name), SOTTO_FIELD(member), SOTTO_FIELD(token),
               SOTTO_FIELD(ttl_s), SOTTO_FIELD(remaining_s), SOTTO_FIELD(confirmed),
-              SOTTO_FIELD(age_s, kOptional));
+              SOTTO_FIELD(age_s, kOptional), SOTTO_FIELD(restored, kOptional));
 
 SOTTO_MESSAGE(LeaseOverview, "",
               SOTTO_FIELD(state, 0, {.values = "ok no_voters no_majority needs_reset"}),
               SOTTO_FIELD(voters), SOTTO_FIELD(leases));
+
+SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
+              SOTTO_FIELD(state, 0, {.values = "holder standby fault"}),
+              SOTTO_FIELD(problem, kOptional, {.bytes_max = 256}),
+              SOTTO_FIELD(service, kOptional, {.bytes_max = 128}), SOTTO_FIELD(process, kOptional),
+              SOTTO_FIELD(prepared_for, kOptional, {.bytes_max = 16}),
+              SOTTO_FIELD(ttl_s, kOmitIfEmpty,
+                          {.minimum = 1, .maximum = 60, .complaint = "must be from 1 to 60"}));
+
+SOTTO_MESSAGE(VipNotice, "", SOTTO_FIELD(shutdown, kNullIfEmpty), SOTTO_FIELD(can_grant),
+              SOTTO_FIELD(has_successor));
+
+SOTTO_MESSAGE(VipStatus, "vip_status", SOTTO_FIELD(lock), SOTTO_FIELD(service, kNullIfEmpty),
+              SOTTO_FIELD(holder, kNullIfEmpty), SOTTO_FIELD(standbys), SOTTO_FIELD(faults),
+              SOTTO_FIELD(complete));
 
 }  // namespace sotto::api

@@ -75,6 +75,7 @@ struct HeldLease {
   double remaining_s = 0;
   bool confirmed = false;  // a majority of the voters reported it
   uint64_t age_s = 0;      // a lower bound: a voter that restarts counts from 0
+  bool restored = false;   // no voter has seen a renewal since it started
   static const Type& Describe();
 };
 
@@ -82,6 +83,36 @@ struct LeaseOverview {
   std::string state;
   std::vector<LeaseVoter> voters;
   std::vector<HeldLease> leases;
+  static const Type& Describe();
+};
+
+struct VipReport {
+  std::string lock;
+  std::string state;
+  std::string problem;          // why the state is "fault"
+  std::string service;          // of --while-service
+  uint64_t process = 0;         // distinguishes two candidates for one lock
+  std::string prepared_for;     // the VipNotice::shutdown that the candidate has acted on
+  std::optional<double> ttl_s;  // absent: the candidate exits
+  static const Type& Describe();
+};
+
+// The response to a VipReport.
+struct VipNotice {
+  std::string shutdown;        // "restart" or "stop" if sottod is about to exit
+  bool can_grant = false;      // a majority of the voters can store a new grant
+  bool has_successor = false;  // a standby can get the lock, and keep it without this node
+  static const Type& Describe();
+};
+
+// A virtual IP address that this node competes for.
+struct VipStatus {
+  std::string lock;
+  std::string service;
+  std::string holder;
+  Strings standbys;
+  Strings faults;        // "MEMBER: PROBLEM"
+  bool complete = true;  // false if some members may compete without reporting it
   static const Type& Describe();
 };
 

@@ -121,15 +121,10 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
     // The default path of the socket depends on directories that sottod creates when it starts.
     if (code == codes::kDaemonUnreachable) client_ = context_.Client().value_or(client_);
     notifier_.Enter(is_held ? "standby" : "fault");
+    if (terms.on_refusal) terms.on_refusal(status);
     if (BootNow() >= give_up) {
-      // LOCK_HELD can also mean a split vote, or voters that wait after a change. A voter that
-      // pauses for a second causes LOCK_NO_MAJORITY. Neither may cost a scheduled run.
-      const bool confirms = terms.confirms_holder && (is_held || code == codes::kLockNoMajority);
-      if (confirms && is_held && IsHeldElsewhere())
-        return {.status = status, .is_held_elsewhere = true};
-      if (!confirms || BootNow() >= give_up + kConfirmationTime) {
-        return {.status = status, .has_timed_out = true};
-      }
+      const bool is_final = BootNow() >= give_up + kConfirmationTime;
+      if (const auto result = GiveUp(terms, status, is_final)) return *result;
       if (const int signal = signals_.Take(kRetryPause)) return {.signal = signal};
     } else if (std::exchange(last_reason, reason) != reason) {
       context_.Note("Waiting: " + std::string(status.message()) + ".");
@@ -140,7 +135,8 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
 absl::Status LockCandidate::Attempt(const Terms& terms, Duration left) {
   SOTTO_RETURN_IF_ERROR(CheckEligible(terms));
   const Duration wait = std::clamp(left, Duration(), kWaitPerCall);
-  api::AcquireLeaseRequest request{flags_.name, InSeconds(flags_.ttl()), InSeconds(wait)};
+  api::AcquireLeaseRequest request{
+      flags_.name, InSeconds(std::max(flags_.ttl(), terms.shortest_ttl)), InSeconds(wait)};
   if (priority_ > 0) request.priority = static_cast<uint64_t>(priority_);
   Duration timeout = wait + std::clamp(left, kWaitPerCall, flags_.ttl() / 2) + kCallTimeout;
   if (terms.confirms_holder) timeout = std::max(timeout, std::min(left, wait) + kSlowGrantTime);
@@ -173,22 +169,56 @@ absl::Status LockCandidate::CheckService(Duration timeout) {
   return NotEligibleError(absl::StrCat("service ", flags_.service, " is ", state, " on this node"));
 }
 
-bool LockCandidate::IsHeldElsewhere() {
+// Returns nothing if another attempt is worthwhile. LOCK_HELD can also mean a split vote, or voters
+// that wait after a change. A voter that pauses for a second causes LOCK_NO_MAJORITY. Neither may
+// cost a scheduled run.
+std::optional<LockCandidate::Acquisition> LockCandidate::GiveUp(const Terms& terms,
+                                                                const absl::Status& refusal,
+                                                                bool is_final) {
+  const std::string code = ErrorCode(refusal);
+  Acquisition failure{.status = refusal, .has_timed_out = true};
+  if (!terms.confirms_holder || (code != codes::kLockHeld && code != codes::kLockNoMajority)) {
+    return failure;
+  }
+  if (const auto held = code == codes::kLockHeld ? FindConfirmedHolder() : std::nullopt) {
+    const bool is_earlier_run =
+        std::cmp_greater_equal(held->age_s, terms.earlier_run_age.seconds());
+    if (!held->restored && !is_earlier_run) {
+      return Acquisition{.status = refusal, .is_held_elsewhere = true};
+    }
+    failure.status = CodedError(
+        absl::StatusCode::kUnavailable, codes::kLockHeld,
+        held->restored ? absl::StrCat("this run may have been skipped on all hosts: ", held->member,
+                                      " held lock ", flags_.name,
+                                      " before the voters restarted, and has not renewed it since")
+                       : absl::StrCat("this run was skipped: an earlier run on ", held->member,
+                                      " has held lock ", flags_.name, " for ", held->age_s, " s"));
+  }
+  return is_final ? std::optional(failure) : std::nullopt;
+}
+
+std::optional<api::HeldLease> LockCandidate::FindConfirmedHolder() {
   SetTimeout(kCallTimeout);
   const auto response = client_.Call(api::kGetLeases);
-  return response.ok() && std::ranges::any_of(response->data.leases, [this](const auto& lease) {
-           return lease.name == flags_.name && lease.confirmed;
-         });
+  if (!response.ok()) return std::nullopt;
+  for (const api::HeldLease& held : response->data.leases) {
+    if (held.name == flags_.name && held.confirmed) return held;
+  }
+  return std::nullopt;
 }
 
 void LockCandidate::RenewIfDue(Instant limit) {
   notifier_.Poll();
-  if (BootNow() < renew_at_) return;
+  if (BootNow() >= renew_at_) RenewNow(limit);
+}
+
+bool LockCandidate::RenewNow(Instant limit) {
   const absl::Status status =
       Ask(api::kPostLeaseRenew, {lease_.handle}, std::min(kCallTimeout, limit - BootNow()));
   // The last call is cut short at the limit. Its timeout must not hide the real cause.
   if (renewal_.ok() || ErrorCode(status) != codes::kDaemonTimeout) renewal_ = status;
   if (!status.ok()) renew_at_ = BootNow() + kRetryPause;
+  return status.ok();
 }
 
 std::string LockCandidate::ReasonToYield(Instant limit) {

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -47,6 +48,10 @@ class LockCandidate {
     bool confirms_holder = false;         // see Acquisition::is_held_elsewhere
     bool outlasts_errors = false;         // also wait for sottod, and for voters to be named
     std::function<absl::Status()> check;  // another condition for competing; may be null
+    std::function<void(const absl::Status&)> on_refusal;  // after each failed attempt; may be null
+    Duration shortest_ttl;                                // raises the TTL of this lease
+    // With `confirms_holder`: a lease of this age belongs to an earlier scheduled run.
+    Duration earlier_run_age = Duration::Max();
   };
   struct Acquisition {
     absl::Status status;
@@ -59,8 +64,9 @@ class LockCandidate {
       : context_(context), flags_(std::move(flags)), client_(std::move(client)) {}
 
   Acquisition Acquire(const Terms& terms);
-  // These two block until `limit` at most.
+  // These three block until `limit` at most.
   void RenewIfDue(Instant limit);
+  bool RenewNow(Instant limit);
   // Why the holder should give the lease up. Empty if it should keep it.
   std::string ReasonToYield(Instant limit);
   // When to call them again.
@@ -72,6 +78,7 @@ class LockCandidate {
   uint64_t token() const { return lease_.token; }
   Instant deadline() const { return deadline_; }
   bool is_preempted() const { return is_preempted_; }
+  const ApiClient& client() const { return client_; }
   std::string DescribeLoss() const;
   CaughtSignals& signals() { return signals_; }
   LockNotifier& notifier() { return notifier_; }
@@ -83,7 +90,8 @@ class LockCandidate {
   absl::Status Attempt(const Terms& terms, Duration left);
   absl::Status CheckEligible(const Terms& terms);
   absl::Status CheckService(Duration timeout);
-  bool IsHeldElsewhere();
+  std::optional<Acquisition> GiveUp(const Terms& terms, const absl::Status& refusal, bool is_final);
+  std::optional<api::HeldLease> FindConfirmedHolder();
 
   Context& context_;
   const CandidateFlags flags_;

@@ -24,4 +24,21 @@ std::optional<VirtualAddress> VirtualAddress::Parse(const std::string& text) {
   return VirtualAddress{cidr[0], bytes, static_cast<uint8_t>(prefix), parts[1]};
 }
 
+bool VirtualAddress::is_link_local() const {
+  return is_v6() ? bytes[0] == 0xfe && (bytes[1] & 0xc0) == 0x80
+                 : bytes[0] == 169 && bytes[1] == 254;
+}
+
+bool VirtualAddress::ConflictsWith(const VirtualAddress& other) const {
+  return bytes == other.bytes && (!is_link_local() || device == other.device);
+}
+
+bool VirtualAddress::SharesSubnetWith(const VirtualAddress& other) const {
+  if (device != other.device || prefix != other.prefix || is_v6() != other.is_v6()) return false;
+  for (size_t bit = 0; bit < prefix; ++bit) {
+    if (((bytes[bit / 8] ^ other.bytes[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
+  }
+  return true;
+}
+
 }  // namespace sotto::cli

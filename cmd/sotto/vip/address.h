@@ -15,6 +15,11 @@ struct VirtualAddress {
   // ADDRESS[/PREFIX]@DEVICE. Returns nothing unless it is a unicast address.
   static std::optional<VirtualAddress> Parse(const std::string& text);
   bool is_v6() const { return bytes.size() == 16; }
+  bool is_link_local() const;
+  // A link-local address belongs to its device. Any other belongs to the whole host.
+  bool ConflictsWith(const VirtualAddress& other) const;
+  // Whether the device, the prefix length and the network are equal.
+  bool SharesSubnetWith(const VirtualAddress& other) const;
 
   std::string ip;
   std::vector<uint8_t> bytes;  // 4 or 16

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cerrno>
 #include <fstream>
+#include <map>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -12,6 +14,7 @@
 #include "cmd/sotto/vip/announcer.h"
 #include "cmd/sotto/vip/interfaces.h"
 #include "cmd/sotto/vip/netlink.h"
+#include "cmd/sotto/vip/reporter.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -25,6 +28,10 @@ constexpr Duration kExpiryLead =
 constexpr Duration kPauseAfterLoss = Duration::Millis(500);  // lets another host go first
 constexpr Duration kFirstRepeat = Duration::Millis(250);
 constexpr Duration kLongestRepeat = Duration::Seconds(10);
+// With this TTL, the addresses survive 6 s without renewals, so a restart needs no preparation.
+constexpr Duration kTtlThatCoversRestart = Duration::Seconds(10);
+constexpr Duration kRestartTtl = Duration::Seconds(15);
+constexpr Duration kSuccessorHeadStart = Duration::Millis(300);
 
 // The longest lifetime in seconds after which an address is gone by `deadline`. The kernel looks
 // for expired addresses up to a second late, and its timers can take an eighth longer.
@@ -46,24 +53,35 @@ void KeepSecondaryAddresses(const VirtualAddress& address) {
   std::ofstream("/proc/sys/net/ipv4/conf/" + address.device + "/promote_secondaries") << "1\n";
 }
 
+bool KeepsSecondaryAddresses(const std::string& device) {
+  int is_on = 0;
+  std::ifstream("/proc/sys/net/ipv4/conf/" + device + "/promote_secondaries") >> is_on;
+  return is_on != 0;
+}
+
 class AddressHolder {
  public:
   AddressHolder(Context& context, const CandidateFlags& flags,
                 const std::vector<VirtualAddress>& addresses, ApiClient client)
-      : context_(context), addresses_(addresses), candidate_(context, flags, std::move(client)) {}
+      : context_(context),
+        addresses_(addresses),
+        ttl_(flags.ttl()),
+        candidate_(context, flags, std::move(client)),
+        reporter_(candidate_.client(), flags) {}
 
   // Returns OK after a signal.
   absl::Status Run() {
     SOTTO_RETURN_IF_ERROR(CheckNetlinkAccess());
     SOTTO_RETURN_IF_ERROR(announcer_.Open());
     while (true) {
-      const LockCandidate::Acquisition result =
-          candidate_.Acquire({.needed = kLeaseNeeded, .outlasts_errors = true, .check = [this] {
-                                return CheckAddressesAreFree();
-                              }});
+      const LockCandidate::Acquisition result = Acquire();
       if (result.signal != 0 || !result.status.ok()) return result.status;
       absl::Status end = Hold();
       SOTTO_RETURN_IF_ERROR(RemoveAll());  // on failure, the lease must outlast the addresses
+      if (retake_) {
+        if (!ReleaseForRetake(*retake_)) return absl::OkStatus();
+        continue;
+      }
       const bool is_refused = ErrorCode(end) == codes::kVipFailed && CheckCarriers().ok();
       if (!end.ok()) candidate_.notifier().Enter(candidate_.is_preempted() ? "standby" : "fault");
       candidate_.Release();
@@ -75,6 +93,47 @@ class AddressHolder {
   }
 
  private:
+  // After a planned release, this host asks for the lock once more, in case no other host takes it.
+  struct Retake {
+    bool defers_to_successor;
+    bool uses_restart_ttl;
+  };
+
+  LockCandidate::Acquisition Acquire() {
+    LockCandidate::Terms terms{
+        .needed = kLeaseNeeded,
+        .outlasts_errors = true,
+        .check = [this] { return CheckAddressesAreFree(); },
+        .on_refusal = [this](const absl::Status& status) { reporter_.ReportRefusal(status); }};
+    if (const std::optional<Retake> retake = std::exchange(retake_, std::nullopt)) {
+      has_restart_ttl_ = retake->uses_restart_ttl;
+      LockCandidate::Terms once = terms;
+      once.wait = Duration();
+      if (has_restart_ttl_) once.shortest_ttl = kRestartTtl;
+      LockCandidate::Acquisition result = candidate_.Acquire(once);
+      if (result.signal != 0 || result.status.ok()) return result;
+    }
+    has_restart_ttl_ = false;
+    terms.check = [this] {
+      if (!reporter_.notice().shutdown.empty()) return NotEligibleError("sottod is shutting down");
+      return CheckAddressesAreFree();
+    };
+    return candidate_.Acquire(terms);
+  }
+
+  // Returns false after a signal.
+  bool ReleaseForRetake(Retake retake) {
+    candidate_.Release();
+    if (!retake.defers_to_successor) {
+      context_.Note(retake.uses_restart_ttl ? "Taking a longer lease, because sottod is restarting."
+                                            : "Returning to the configured TTL.");
+      return true;
+    }
+    context_.Note("Handing the addresses over, because sottod is shutting down.");
+    candidate_.notifier().Enter("standby");
+    return candidate_.signals().Take(kSuccessorHeadStart) == 0;
+  }
+
   absl::Status CheckCarriers() {
     SOTTO_ASSIGN_OR_RETURN(host_, HostInterfaces::Read());
     for (const VirtualAddress& address : addresses_) {
@@ -90,7 +149,7 @@ class AddressHolder {
     SOTTO_RETURN_IF_ERROR(CheckCarriers());
     for (const VirtualAddress& address : addresses_) {
       if (address.is_v6()) SOTTO_RETURN_IF_ERROR(CheckIpv6Enabled(address));
-      if (!host_.addresses.contains(address.bytes)) continue;
+      if (!host_.Has(address)) continue;
       return NotEligibleError(address.ip +
                               " is already configured on this host, and the holder adds it too. If "
                               "it stays, remove it with `ip address delete`");
@@ -98,10 +157,12 @@ class AddressHolder {
     return absl::OkStatus();
   }
 
-  // Returns why the addresses must go. OK: a signal.
+  // Returns why the addresses must go. OK: a signal, or a planned release that sets retake_.
   absl::Status Hold() {
     expires_ = refresh_at_ = announce_at_ = BootNow();
     repeat_ = kFirstRepeat;
+    deadline_after_restart_ = Instant::Never();
+    devices_at_start_ = host_.devices;
     std::ranges::for_each(addresses_, KeepSecondaryAddresses);
     SOTTO_RETURN_IF_ERROR(Refresh());
     context_.Note(absl::StrCat("Holding the addresses with token ", candidate_.token(), "."));
@@ -116,7 +177,37 @@ class AddressHolder {
       if (!reason.empty()) return NotEligibleError(reason);
       candidate_.RenewIfDue(expires_);
       SOTTO_RETURN_IF_ERROR(Refresh());
+      retake_ = reporter_.ReportHolding(expires_) ? PlanForShutdown() : PlanAfterRestart();
+      if (retake_) return {};
     }
+  }
+
+  std::optional<Retake> PlanForShutdown() {
+    const api::VipNotice& notice = reporter_.notice();
+    const bool restarts = notice.shutdown == "restart";
+    const bool stays =
+        restarts ? has_restart_ttl_ || ttl_ >= kTtlThatCoversRestart : !notice.has_successor;
+    // The renewal shows that a majority still runs. Without one, nobody could get the lock again.
+    if (stays || !notice.can_grant || !candidate_.RenewNow(expires_)) return std::nullopt;
+    return Retake{.defers_to_successor = notice.has_successor, .uses_restart_ttl = restarts};
+  }
+
+  // The longer TTL would slow a takeover. It ends once the new sottod has renewed the lease.
+  std::optional<Retake> PlanAfterRestart() {
+    const api::VipNotice& notice = reporter_.notice();
+    const bool is_over = has_restart_ttl_ && notice.shutdown.empty() && notice.can_grant;
+    deadline_after_restart_ =
+        is_over ? std::min(deadline_after_restart_, candidate_.deadline()) : Instant::Never();
+    if (candidate_.deadline() <= deadline_after_restart_) return std::nullopt;
+    return Retake{.defers_to_successor = false, .uses_restart_ttl = false};
+  }
+
+  // Removing the primary address promotes the next one. The caller adds this one again.
+  absl::Status DemoteIfPrimary(const VirtualAddress& address) const {
+    const bool demotes =
+        host_.DisplacesOwnAddress(address) && SafeLifetime(candidate_.deadline()) >= 1 &&
+        (KeepsSecondaryAddresses(address.device) || KeepsSecondaryAddresses("all"));
+    return demotes ? RemoveKernelAddress(address) : absl::OkStatus();
   }
 
   // Extends the lifetimes as far as the lease allows. It also restores a deleted address.
@@ -125,6 +216,7 @@ class AddressHolder {
     if (now < refresh_at_) return absl::OkStatus();
     int64_t lifetime_s = 0;
     for (const VirtualAddress& address : addresses_) {
+      SOTTO_RETURN_IF_ERROR(DemoteIfPrimary(address));
       lifetime_s = SafeLifetime(candidate_.deadline());  // each call can block, so read the clock
       if (lifetime_s < 1) break;
       SOTTO_RETURN_IF_ERROR(SetKernelAddress(address, static_cast<uint32_t>(lifetime_s)));
@@ -156,17 +248,27 @@ class AddressHolder {
     for (const VirtualAddress& address : addresses_) status.Update(RemoveKernelAddress(address));
     SOTTO_RETURN_IF_ERROR(status);
     SOTTO_ASSIGN_OR_RETURN(host_, HostInterfaces::Read());
-    for (const VirtualAddress& address : addresses_) {  // a device may have been renamed
-      if (host_.addresses.contains(address.bytes)) return VipStatus(EBUSY, "remove " + address.ip);
+    for (VirtualAddress address : addresses_) {
+      const int index = devices_at_start_[address.device].index;
+      for (const auto& [name, device] : host_.devices) {  // the device may have been renamed
+        if (index != 0 && device.index == index) address.device = name;
+      }
+      if (host_.Has(address)) return VipStatus(EBUSY, "remove " + address.ip);
     }
     return absl::OkStatus();
   }
 
   Context& context_;
   const std::vector<VirtualAddress>& addresses_;
+  const Duration ttl_;
   LockCandidate candidate_;
+  VipReporter reporter_;
   AddressAnnouncer announcer_;
   HostInterfaces host_;
+  std::map<std::string, HostInterfaces::Device> devices_at_start_;  // of this lease
+  std::optional<Retake> retake_;
+  bool has_restart_ttl_ = false;
+  Instant deadline_after_restart_;
   Instant expires_;  // the kernel keeps the addresses at least until then
   Instant refresh_at_;
   Instant announce_at_;

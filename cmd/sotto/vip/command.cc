@@ -1,6 +1,7 @@
 #include "cmd/sotto/vip/command.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -38,7 +39,7 @@ int RunVip(Context& context, const VipFlags& flags) {
       return usage("expected a unicast address and a device, such as 10.0.3.100/24@eth0, got \"" +
                    Escape(text) + "\"");
     }
-    if (std::ranges::count(addresses, address->bytes, &VirtualAddress::bytes) > 0) {
+    if (std::ranges::any_of(addresses, std::bind_front(&VirtualAddress::ConflictsWith, *address))) {
       return usage(address->ip + " is given twice");
     }
     addresses.push_back(*address);

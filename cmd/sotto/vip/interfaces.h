@@ -6,11 +6,11 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "cmd/sotto/vip/address.h"
 
 namespace sotto::cli {
 
@@ -23,8 +23,13 @@ struct HostInterfaces {
 
   static absl::StatusOr<HostInterfaces> Read();
 
+  bool Has(const VirtualAddress& address) const;
+  // Whether this IPv4 address precedes one of the host's own in its subnet. The first address is
+  // the primary one, which outgoing connections use as their source.
+  bool DisplacesOwnAddress(const VirtualAddress& address) const;
+
   std::map<std::string, Device> devices;
-  std::set<std::vector<uint8_t>> addresses;  // on any device
+  std::vector<VirtualAddress> addresses;  // all of them, in the kernel's order and without `ip`
 };
 
 }  // namespace sotto::cli

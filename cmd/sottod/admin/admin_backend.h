@@ -21,7 +21,7 @@
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/cluster_admin.h"
 #include "cmd/sottod/handlers/handler_runner.h"
-#include "cmd/sottod/services/render_reports.h"
+#include "cmd/sottod/services/process_reports.h"
 #include "cmd/sottod/services/service_summary.h"
 #include "cmd/sottod/services/stale_set.h"
 #include "cmd/sottod/services/state_access.h"
@@ -45,6 +45,7 @@ struct DaemonSnapshot : AgentStatus {
   TopicStats topics;
   std::vector<HandlerStats> handlers;  // in the order of the configuration
   ServiceSummary services;             // its notes are also in lasting_notes
+  std::vector<api::VipStatus> vips;
   // How long the gone are shown.
   Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
@@ -65,6 +66,7 @@ struct EventParams {
 };
 
 class ServiceRegistry;
+class VipMonitor;
 
 // What the routes for state and services act on.
 struct StateAdmin {
@@ -74,7 +76,8 @@ struct StateAdmin {
   StateAccess access;
   StaleSource stale = NoStaleSet;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
-  std::shared_ptr<RenderReports> renders;
+  std::shared_ptr<ProcessReports> reports;
+  VipMonitor* vips = nullptr;
 };
 
 class AdminBackend {

@@ -19,6 +19,7 @@
 #include "cmd/sottod/admin/api_talk_json.h"
 #include "cmd/sottod/admin/api_tokens.h"
 #include "cmd/sottod/leases/lease_routes.h"
+#include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/services/service_json.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "gossip/base/clock.h"
@@ -341,8 +342,17 @@ Answer GetOwner(const StateAdmin& state, const api::OwnerRequest& request) {
 }
 
 Answer PostRenderReport(const StateAdmin& state, const api::RenderReport& report, AppUser user) {
-  SOTTO_RETURN_IF_ERROR(state.renders->Set(report, RenderReports::Clock::now(), user));
+  SOTTO_RETURN_IF_ERROR(state.reports->Set(report, ProcessReports::Clock::now(), user));
   return Respond(api::kPostRenderReport, StateObserver(state), report);
+}
+
+Answer PostVipReport(const StateAdmin& state, const api::VipReport& report) {
+  SOTTO_ASSIGN_OR_RETURN(const api::VipNotice notice, state.vips->Report(report));
+  return Respond(api::kPostVipReport, StateObserver(state), notice);
+}
+
+Answer GetVips(const StateAdmin& state, const api::EmptyRequest&) {
+  return Respond(api::kGetVips, StateObserver(state), state.vips->List());
 }
 
 Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
@@ -475,6 +485,8 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostServiceFail, kOnState<PostServiceReport<false>>>,
     kBind<api::kGetEvictions, kOnState<GetEvictions, /*kIsLocal=*/true>>,
     kBind<api::kPostRenderReport, kOnState<PostRenderReport, /*kIsLocal=*/true>>,
+    kBind<api::kPostVipReport, kOnState<PostVipReport, /*kIsLocal=*/true>>,
+    kBind<api::kGetVips, kOnState<GetVips>>,
 };
 
 absl::Status CheckOwner(const ApiRequest& request) {
@@ -590,9 +602,9 @@ ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const E
     RealValues advice = own;
     const Answer answer = RunHandler(binding, {request, backend, events, &advice});
     // Heartbeats would flood the log. The registry logs each change of health.
-    const bool is_repeated = binding.route == &api::kPostRenderReport ||
-                             binding.route == &api::kPostServicePass ||
-                             binding.route == &api::kPostServiceFail;
+    const bool is_repeated =
+        binding.route == &api::kPostRenderReport || binding.route == &api::kPostVipReport ||
+        binding.route == &api::kPostServicePass || binding.route == &api::kPostServiceFail;
     const bool is_heartbeat =
         is_repeated && (answer.ok() || ErrorCode(answer.status()) == codes::kApiTooLarge);
     if (binding.route->HasBody() && !is_heartbeat)

@@ -321,9 +321,15 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
       .Add({}, dropped);
 }
 
-void AddLocks(const LockStatisticsByName& locks, Families& out) {
-  out.Gauge("sotto_lock_held", "1 if this voter knows a holder of the lock");
+void AddLocks(const LockStatisticsByName& locks, const std::vector<api::VipStatus>& vips,
+              Families& out) {
+  out.Gauge("sotto_lock_held", "1 if this node knows a holder of the lock");
   for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, !lock.holder.empty());
+  for (const api::VipStatus& vip : vips) {
+    if (!locks.contains(vip.lock)) out.Add({{"lock", vip.lock}}, !vip.holder.empty());
+  }
+  out.Gauge("sotto_vip_standbys", "Hosts that are ready to take over the virtual IP address");
+  for (const api::VipStatus& vip : vips) out.Add({{"lock", vip.lock}}, vip.standbys.size());
   out.Gauge("sotto_lock_acquired_timestamp_seconds", "When this voter first saw the holder");
   for (const auto& [name, lock] : locks) {
     if (lock.holder.empty()) continue;
@@ -385,7 +391,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddSyncs(snapshot.stats, out);
   AddCertificateMetrics(snapshot.certificates, out);
   AddHost(snapshot, out);
-  AddLocks(snapshot.locks, out);
+  AddLocks(snapshot.locks, snapshot.vips, out);
   AddStateAndServices(snapshot, out);
   AddTopicMetrics(snapshot.topics, out);
   out.Gauge("sotto_watch_clients", "Clients connected to this node's event stream")

@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/json/parse.hpp>
 #include <cstdint>
@@ -105,13 +106,16 @@ absl::StatusOr<lease::Grant> GrantOf(const std::string& handle, const std::strin
 }
 
 // The client sent its request before now, so its own deadline cannot be later than the real one.
+// A holder must not yield to a waiter while the voters cannot grant the lease.
 LeaseDriver::Done ReplyWithLease(const LeaseCall& call) {
-  return call.Reply(api::kPostLeaseAcquire, [key = call.leases.handle_key(),
-                                             received = BootNow()](const lease::Result& result) {
-    const lease::Grant& grant = result.grant;
-    return api::GrantedLease{grant.name, grant.token, HandleOf(grant, key),
-                             Seconds(grant.deadline - received), result.waiting_priority};
-  });
+  return call.Reply(api::kPostLeaseAcquire,
+                    [key = call.leases.handle_key(), can_grant = CanGrantLease(call.leases),
+                     received = BootNow()](const lease::Result& result) {
+                      const lease::Grant& grant = result.grant;
+                      return api::GrantedLease{grant.name, grant.token, HandleOf(grant, key),
+                                               Seconds(grant.deadline - received),
+                                               can_grant ? result.waiting_priority : 0};
+                    });
 }
 
 api::LeaseOverview OverviewOf(const lease::Result& result) {
@@ -128,7 +132,7 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
   for (const lease::HeldLease& held : result.leases) {
     overview.leases.push_back({held.name, held.member, held.token, Seconds(held.ttl),
                                Seconds(held.remaining), held.votes >= result.list.majority(),
-                               static_cast<uint64_t>(held.age.seconds())});
+                               static_cast<uint64_t>(held.age.seconds()), held.is_restored});
   }
   return overview;
 }
@@ -142,8 +146,11 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseAcquire));
     const Duration ttl =
         request.ttl_s ? api::LeaseDuration(*request.ttl_s) : Duration(kDefaultLeaseTtl);
+    // The waiter may reach other voters than the holder. Before its first request, it knows none.
+    const bool can_win = CanGrantLease(call.leases) || call.leases.health().voters.empty();
     call.leases.Acquire(request.name, ttl, api::LeaseDuration(request.wait_s.value_or(0)),
-                        static_cast<uint32_t>(request.priority.value_or(0)), ReplyWithLease(call));
+                        can_win ? static_cast<uint32_t>(request.priority.value_or(0)) : 0,
+                        ReplyWithLease(call));
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(
@@ -170,6 +177,15 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
 
 bool IsLeaseRoute(const api::Route* route) {
   return route != nullptr && route->path.starts_with(api::kGetLeases.path);
+}
+
+bool CanGrantLease(const LeaseDriver& leases, std::string_view without) {
+  const LeaseDriver::Health health = leases.health();
+  const auto working = std::ranges::count_if(health.voters, [without](const auto& voter) {
+    return voter.name != without &&
+           (voter.verdict == lease::Verdict::kYes || voter.verdict == lease::Verdict::kWaiting);
+  });
+  return static_cast<size_t>(working) >= health.list.majority();
 }
 
 void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response) {

@@ -94,14 +94,26 @@ std::set<std::string> RoutesThatNeed(Permission permission) {
 }
 
 TEST(ApiPermission, DependsOnTheRoute) {
-  EXPECT_EQ(
-      RoutesThatNeed(Permission::kRead),
-      (std::set<std::string>{
-          "GET /v1/version", "GET /v1/status", "GET /v1/members", "GET /v1/members/{name}",
-          "GET /v1/events", "GET /v1/stream", "GET /v1/tags", "GET /v1/certs",
-          "GET /v1/certs/members", "GET /v1/keys/history", "GET /v1/keys/status", "GET /v1/reach",
-          "GET /v1/leases", "GET /v1/state", "GET /v1/state/stream", "GET /v1/services",
-          "GET /v1/services/stream", "GET /v1/owner", "GET /v1/evictions"}));
+  EXPECT_EQ(RoutesThatNeed(Permission::kRead), (std::set<std::string>{"GET /v1/version",
+                                                                      "GET /v1/status",
+                                                                      "GET /v1/members",
+                                                                      "GET /v1/members/{name}",
+                                                                      "GET /v1/events",
+                                                                      "GET /v1/stream",
+                                                                      "GET /v1/tags",
+                                                                      "GET /v1/certs",
+                                                                      "GET /v1/certs/members",
+                                                                      "GET /v1/keys/history",
+                                                                      "GET /v1/keys/status",
+                                                                      "GET /v1/reach",
+                                                                      "GET /v1/leases",
+                                                                      "GET /v1/state",
+                                                                      "GET /v1/state/stream",
+                                                                      "GET /v1/services",
+                                                                      "GET /v1/services/stream",
+                                                                      "GET /v1/owner",
+                                                                      "GET /v1/evictions",
+                                                                      "GET /v1/vips"}));
   EXPECT_EQ(
       RoutesThatNeed(Permission::kApp),
       (std::set<std::string>{
@@ -112,11 +124,11 @@ TEST(ApiPermission, DependsOnTheRoute) {
           "POST /v1/leases/acquire", "POST /v1/leases/renew", "POST /v1/leases/release"}));
   EXPECT_EQ(RoutesThatNeed(Permission::kAdmin),
             (std::set<std::string>{
-                "POST /v1/host/drain", "POST /v1/host/undrain", "POST /v1/tags", "POST /v1/join",
-                "POST /v1/leave", "POST /v1/forget", "POST /v1/reload", "GET /v1/ping/{name}",
-                "GET /v1/keys", "POST /v1/keys/prepare", "POST /v1/keys/replace",
-                "POST /v1/keys/activate", "POST /v1/keys/remove", "POST /v1/keys/verify",
-                "GET /v1/ca", "POST /v1/leases/voters"}));
+                "POST /v1/vips/report", "POST /v1/host/drain", "POST /v1/host/undrain",
+                "POST /v1/tags", "POST /v1/join", "POST /v1/leave", "POST /v1/forget",
+                "POST /v1/reload", "GET /v1/ping/{name}", "GET /v1/keys", "POST /v1/keys/prepare",
+                "POST /v1/keys/replace", "POST /v1/keys/activate", "POST /v1/keys/remove",
+                "POST /v1/keys/verify", "GET /v1/ca", "POST /v1/leases/voters"}));
   EXPECT_EQ(RoutesThatNeed(Permission::kOwner),
             (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/invite",
                                    "POST /v1/invite/end", "POST /v1/invite/revoke",

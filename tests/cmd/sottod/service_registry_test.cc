@@ -22,7 +22,7 @@
 
 #include "cmd/agent/document/document_file.h"
 #include "cmd/sottod/services/last_served_file.h"
-#include "cmd/sottod/services/render_reports.h"
+#include "cmd/sottod/services/process_reports.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
@@ -306,11 +306,11 @@ TEST_F(Registry, TheLastServedInstancesAreValidatedAndExpire) {
   EXPECT_THAT(LastServedFile(Dir()).Load(), IsEmpty());
 }
 
-TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
+TEST(ProcessReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
   const TempDir dir;
-  const RenderReports::Clock::time_point start;
-  RenderReports reports(dir.path(), start);
-  const auto count_at = [&reports](RenderReports::Clock::time_point now) {
+  const ProcessReports::Clock::time_point start;
+  ProcessReports reports(dir.path(), start);
+  const auto count_at = [&reports](ProcessReports::Clock::time_point now) {
     std::vector<HealthNote> notes;
     reports.AddNotes(now, &notes);
     return notes.size();
@@ -326,10 +326,10 @@ TEST(RenderReportsTest, AProblemOrSilenceIsAFindingButACleanExitIsNot) {
   EXPECT_EQ(count_at(later), 0u);
 }
 
-TEST(RenderReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
+TEST(ProcessReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
   const TempDir dir;
-  const RenderReports::Clock::time_point now;
-  RenderReports reports(dir.path(), now);
+  const ProcessReports::Clock::time_point now;
+  ProcessReports reports(dir.path(), now);
   EXPECT_TRUE(reports.Set({"/operator", "DISK_FULL", 15}, now).ok());
   EXPECT_TRUE(reports.Set({"/application", "DISK_FULL", 15}, now, 1000).ok());
   EXPECT_TRUE(reports.Set({.file = "/operator"}, now, 1001).ok());
@@ -342,9 +342,9 @@ TEST(RenderReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
   EXPECT_EQ(after.size(), 1u);
 }
 
-TEST(RenderReportsTest, AnApplicationLeavesRoomForOthers) {
+TEST(ProcessReportsTest, AnApplicationLeavesRoomForOthers) {
   const TempDir dir;
-  RenderReports reports(dir.path(), {});
+  ProcessReports reports(dir.path(), {});
   const auto fill = [&reports](const std::string& prefix, AppUser user) {
     size_t count = 0;
     while (count < 1000 && reports.Set({prefix + std::to_string(count), "", 15}, {}, user).ok())
@@ -352,17 +352,38 @@ TEST(RenderReportsTest, AnApplicationLeavesRoomForOthers) {
     return count;
   };
   for (const int user : {1, 2, 3, 4})
-    EXPECT_EQ(fill("/app", user), RenderReports::kFilesPerUserMax);
+    EXPECT_EQ(fill("/app", user), ProcessReports::kFilesPerUserMax);
   EXPECT_EQ(fill("/app", 5), 0u);
-  EXPECT_EQ(fill("/operator", std::nullopt), RenderReports::kFilesMax);
-  EXPECT_EQ(fill("/app", 1), RenderReports::kFilesPerUserMax);  // renewals still work
+  EXPECT_EQ(fill("/operator", std::nullopt), ProcessReports::kFilesMax);
+  EXPECT_EQ(fill("/app", 1), ProcessReports::kFilesPerUserMax);  // renewals still work
 }
 
-TEST(RenderReportsTest, ARestartHidesNoMissingProcess) {
+TEST(ProcessReportsTest, AVipHolderOutranksAnotherProcessAndIsMissedAfterARestart) {
   const TempDir dir;
-  const RenderReports::Clock::time_point start;
+  const ProcessReports::Clock::time_point start;
   {
-    RenderReports reports(dir.path(), start);
+    ProcessReports reports(dir.path(), start);
+    uint64_t process = 0;
+    for (const char* state : {"standby", "holder", "fault"}) {
+      ASSERT_TRUE(
+          reports.SetVip({.lock = "vip", .state = state, .process = ++process, .ttl_s = 5}, start)
+              .ok());
+    }
+    EXPECT_EQ(reports.Vips(start).at("vip").state, "holder");
+  }
+  ProcessReports reports(dir.path(), start);
+  EXPECT_TRUE(reports.Vips(start).empty());
+  const auto later = start + ProcessReports::kStartGrace;
+  EXPECT_EQ(reports.Vips(later).at("vip").state, "fault");
+  ASSERT_TRUE(reports.SetVip({.lock = "vip"}, later).ok());
+  EXPECT_TRUE(reports.Vips(later).empty());
+}
+
+TEST(ProcessReportsTest, ARestartHidesNoMissingProcess) {
+  const TempDir dir;
+  const ProcessReports::Clock::time_point start;
+  {
+    ProcessReports reports(dir.path(), start);
     EXPECT_TRUE(reports.Set({"/killed", "", 15}, start).ok());
     for (const char* file : {"/running", "/stopped", "/killed-later"}) {
       EXPECT_TRUE(reports.Set({file, "", 60}, start, 1000).ok());
@@ -371,7 +392,7 @@ TEST(RenderReportsTest, ARestartHidesNoMissingProcess) {
     std::vector<HealthNote> notes;
     reports.AddNotes(start + std::chrono::seconds(15), &notes);
   }
-  RenderReports reports(dir.path(), start);
+  ProcessReports reports(dir.path(), start);
   const auto names = [](const char* file) {
     return ::testing::Field(&HealthNote::text, HasSubstr(file));
   };
@@ -379,7 +400,7 @@ TEST(RenderReportsTest, ARestartHidesNoMissingProcess) {
   reports.AddNotes(start, &at_once);
   EXPECT_THAT(at_once, ElementsAre(names("/killed ")));
   EXPECT_TRUE(reports.Set({"/running", "", 60}, start, 1000).ok());
-  reports.AddNotes(start + RenderReports::kStartGrace, &later);
+  reports.AddNotes(start + ProcessReports::kStartGrace, &later);
   EXPECT_THAT(later, ElementsAre(names("/killed "), names("/killed-later ")));
 }
 

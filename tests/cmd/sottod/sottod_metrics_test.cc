@@ -39,6 +39,16 @@ TEST(Metrics, EverySeriesExistsFromTheStart) {
   }
 }
 
+TEST(Metrics, ACandidateKeepsItsLockVisible) {
+  DaemonSnapshot s = MakeSnapshot();
+  s.locks = {{"vip-a", {"gw-2", 5'000, 1, 0}}};
+  s.vips = {{.lock = "vip-a", .standbys = {"gw-1"}}, {.lock = "vip-b"}};
+  const std::string text = MetricsText(s);
+  EXPECT_THAT(MatchedNames(text, "\nsotto_lock_held(.*)"),
+              testing::ElementsAre("{lock=\"vip-a\"} 1", "{lock=\"vip-b\"} 0"));
+  EXPECT_THAT(text, HasSubstr("\nsotto_vip_standbys{lock=\"vip-a\"} 1\n"));
+}
+
 TEST(Metrics, OnlyAHeldLockHasAHolder) {
   DaemonSnapshot s = MakeSnapshot();
   s.locks = {{"job", {"", 1'000, 3, 2}}, {"vip", {"gw-2", 5'000, 1, 0}}};

@@ -18,6 +18,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "cmd/sotto/vip/drain_warning.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/number.h"
@@ -272,6 +273,7 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
 }
 
 void WarnIfNoneIsServed(Context& context, const std::string& service) {
+  WarnIfVipHasNoSuccessor(context, service);
   const auto served = CallStateRoute(context, api::kGetServices, {.name = service});
   if (const std::string code = ErrorCode(served.status());
       code == codes::kEvicted || code == codes::kNameConflict) {
@@ -346,6 +348,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           const auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
           const bool is_gone = change.route == &api::kPostServiceRemove;
+          if (is_gone) WarnIfVipHasNoSuccessor(context, response->data.service);
           if (drains) WarnIfNoneIsServed(context, response->data.service);
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",

@@ -1,0 +1,69 @@
+#include "cmd/sotto/vip/reporter.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "cmd/agent/lease/boot_clock.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/duration.h"
+#include "gossip/base/escape.h"
+
+namespace sotto::cli {
+namespace {
+
+constexpr double kVipReportTtlS = 5;
+constexpr Duration kHolderReportInterval = Duration::Millis(250);
+constexpr Duration kVipReportTimeout = Duration::Millis(150);  // it must not delay a renewal much
+constexpr Duration kWithdrawalTimeout = Duration::Seconds(2);
+constexpr size_t kVipProblemBytesMax = 256;
+constexpr size_t kVipServiceBytesMax = 128;
+
+}  // namespace
+
+VipReporter::VipReporter(const ApiClient& client, const CandidateFlags& flags)
+    : client_(client),
+      report_{.lock = flags.name,
+              .service = EscapeToAscii(flags.service).substr(0, kVipServiceBytesMax),
+              .process = static_cast<uint64_t>(getpid()),
+              .ttl_s = kVipReportTtlS} {}
+
+VipReporter::~VipReporter() {
+  if (report_.state.empty()) return;
+  report_.ttl_s.reset();
+  Send(kWithdrawalTimeout);
+}
+
+bool VipReporter::ReportHolding(Instant limit) {
+  if (report_.state == "holder" && BootNow() < repeat_at_) return false;
+  report_.state = "holder";
+  report_.problem.clear();
+  Send(std::clamp(limit - BootNow(), Duration::Millis(1), kVipReportTimeout));
+  return !notice_.shutdown.empty() && notice_.shutdown != report_.prepared_for;
+}
+
+void VipReporter::ReportRefusal(const absl::Status& refusal) {
+  const bool is_standby = ErrorCode(refusal) == codes::kLockHeld;
+  report_.state = is_standby ? "standby" : "fault";
+  report_.problem =
+      is_standby ? ""
+                 : EscapeToAscii(std::string(refusal.message())).substr(0, kVipProblemBytesMax);
+  Send(kVipReportTimeout);
+}
+
+void VipReporter::Send(Duration timeout) {
+  if (client_.socket_path() == app_socket_) return;
+  report_.prepared_for = notice_.shutdown;
+  const auto response =
+      ApiClient(client_.socket_path(), ToSeconds(timeout)).Call(api::kPostVipReport, report_);
+  repeat_at_ = BootNow() + kHolderReportInterval;
+  if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
+  if (response.ok()) {
+    notice_ = response->data;
+  } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
+    // An older sottod does not know the route, and cannot tell whether the voters can write.
+    notice_ = {.can_grant = ErrorCode(response.status()) == codes::kApiUnknownCall};
+  }
+}
+
+}  // namespace sotto::cli

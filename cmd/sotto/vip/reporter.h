@@ -1,0 +1,41 @@
+// Reports the state of `sotto vip` to sottod, and keeps sottod's latest notice.
+//
+// Threads: one. Ownership: it borrows the client. Errors: none; a failed report changes no address.
+#ifndef SOTTO_CMD_SOTTO_VIP_REPORTER_H_
+#define SOTTO_CMD_SOTTO_VIP_REPORTER_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/sotto/lock/candidate.h"
+
+namespace sotto::cli {
+
+class VipReporter {
+ public:
+  VipReporter(const ApiClient& client, const CandidateFlags& flags);
+  // Withdraws the report.
+  ~VipReporter();
+  VipReporter(const VipReporter&) = delete;
+  VipReporter& operator=(const VipReporter&) = delete;
+
+  // Each report tells sottod that the caller has acted on the previous notice.
+  // This one blocks until `limit` at most. It returns true if a shutdown has just been announced.
+  bool ReportHolding(Instant limit);
+  void ReportRefusal(const absl::Status& refusal);
+
+  const api::VipNotice& notice() const { return notice_; }
+
+ private:
+  void Send(Duration timeout);
+
+  const ApiClient& client_;
+  api::VipReport report_;
+  api::VipNotice notice_;
+  std::string app_socket_;  // it takes no reports
+  Instant repeat_at_;
+};
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_VIP_REPORTER_H_

@@ -1,0 +1,183 @@
+#include "cmd/sottod/leases/vip_monitor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/sottod/leases/lease_routes.h"
+#include "cmd/sottod/renders.pb.h"
+#include "gossip/base/error_codes.h"
+#include "gossip/base/escape.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/lease/lease_driver.h"
+#include "gossip/wire/lease_codec.h"
+
+namespace sotto {
+namespace {
+
+using renders::VipCandidate;
+
+// If several hosts restart together, another host's holder needs this node's vote for that long.
+constexpr std::chrono::seconds kShortestHandover{1};
+constexpr size_t kVipFaultsMax = 8;
+
+void AddVipCandidate(const std::string& member, const StateEntries& records, const std::string& key,
+                     api::VipStatus& status) {
+  const auto found = records.find(key);
+  VipCandidate candidate;
+  if (found == records.end() || !candidate.ParseFromString(found->second)) return;
+  if (candidate.state() == VipCandidate::HOLDER) {
+    // The records of two holders can overlap after a takeover. This node's own is added first.
+    if (status.holder.empty()) status.holder = member;
+  } else if (candidate.state() == VipCandidate::STANDBY) {
+    status.standbys.push_back(member);
+  } else if (status.faults.size() < kVipFaultsMax) {
+    status.faults.push_back(absl::StrCat(member, ": ", Escape(candidate.problem())));
+  }
+}
+
+// Candidate records and stream queries both came with 0.4.0.
+bool MayCompeteUnreported(const MemberInfo& member) {
+  const uint64_t capabilities = member.claims->capabilities;
+  return member.state == MemberState::kAlive && (capabilities & kCapabilityLeases) != 0 &&
+         (capabilities & kCapabilityStreamQueries) == 0;
+}
+
+}  // namespace
+
+absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) {
+  if (!lease::IsValidLeaseName(report.lock)) return api::BadRequest("\"lock\" is not a lock name");
+  if (report.state != "holder" && report.state != "standby" && report.state != "fault") {
+    return api::BadRequest("\"state\" must be holder, standby or fault");
+  }
+  SOTTO_RETURN_IF_ERROR(reports_.SetVip(report, Clock::now()));
+  PublishIfChanged(OwnRecords());
+  reported_.notify_all();
+  return api::VipNotice{.shutdown = Shutdown(),
+                        .can_grant = CanGrantLease(leases_),
+                        .has_successor = CanGrantLease(leases_, leases_.name()) &&
+                                         !StatusOf(report, {}).standbys.empty()};
+}
+
+std::vector<api::VipStatus> VipMonitor::List() {
+  const StateEntries records = OwnRecords();
+  PublishIfChanged(records);
+  std::vector<api::VipStatus> vips;
+  for (const auto& [lock, report] : reports_.Vips(Clock::now())) {
+    vips.push_back(StatusOf(report, records));
+  }
+  return vips;
+}
+
+api::VipStatus VipMonitor::StatusOf(const api::VipReport& report,
+                                    const StateEntries& own_records) const {
+  api::VipStatus status{report.lock, report.service};
+  AddVipCandidate(leases_.name(), own_records, report.lock, status);
+  const ClusterStateRef state = node_.State();
+  const std::string key = std::string(kVipKeyPrefix) + report.lock;
+  for (const StateDocument* document : state->Documents()) {
+    if (document->is_self || !document->visible) continue;
+    AddVipCandidate(document->member, *document->entries, key, status);
+  }
+  status.complete =
+      state->ready() && std::ranges::none_of(node_.View()->members, MayCompeteUnreported);
+  return status;
+}
+
+void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
+                          std::vector<HealthNote>* notes) const {
+  for (const api::VipStatus& vip : vips) {
+    std::string causes = vip.faults.empty() ? "" : " (" + absl::StrJoin(vip.faults, "; ") + ")";
+    if (!vip.complete) causes += ". Some members have not reported; releases before 0.4.0 never do";
+    const NoteLevel level = vip.complete ? NoteLevel::kYellow : NoteLevel::kNote;
+    if (vip.holder.empty()) {
+      notes->push_back(
+          {codes::kVipNoHolder, level,
+           absl::StrCat("no host reports holding the addresses of ", vip.lock, causes)});
+    } else if (vip.standbys.empty()) {
+      notes->push_back(
+          {codes::kVipNoStandby, node_.View()->members.size() > 1 ? level : NoteLevel::kNote,
+           absl::StrCat("no host is ready to take over ", vip.lock, " from ", vip.holder, causes)});
+    } else if (!vip.faults.empty()) {
+      notes->push_back({codes::kLockNotEligible, NoteLevel::kNote,
+                        absl::StrCat("some hosts cannot take over ", vip.lock, causes)});
+    }
+  }
+}
+
+StateEntries VipMonitor::OwnRecords() {
+  StateEntries records;
+  for (const auto& [lock, report] : reports_.Vips(Clock::now())) {
+    VipCandidate candidate;
+    if (report.state == "holder") {
+      candidate.set_state(VipCandidate::HOLDER);
+    } else if (!Shutdown().empty()) {
+      candidate.set_problem("sottod is shutting down");
+    } else if (report.state == "fault") {
+      candidate.set_problem(report.problem);
+    } else if (!CanGrantLease(leases_)) {
+      candidate.set_problem("no majority of the voters can store a grant");
+    } else {
+      candidate.set_state(VipCandidate::STANDBY);
+    }
+    records[lock] = candidate.SerializeAsString();
+  }
+  return records;
+}
+
+// The caller must not wait for the node. After a failure, the next report or List retries.
+void VipMonitor::PublishIfChanged(const StateEntries& records) {
+  if (const std::lock_guard lock(mutex_); records == published_) return;
+  if (is_publication_queued_.exchange(true)) return;
+  const bool is_posted = publisher_.Post([this] {
+    is_publication_queued_ = false;
+    StateEntries latest = OwnRecords();
+    if (!node_.UpdateState({.vip_candidates = latest}).ok()) {
+      // The document is full. An outdated record would promise a standby that does not exist.
+      latest.clear();
+      if (!node_.UpdateState({.vip_candidates = latest}).ok()) return;
+    }
+    const std::lock_guard lock(mutex_);
+    published_ = std::move(latest);
+  });
+  if (!is_posted) is_publication_queued_ = false;
+}
+
+std::string VipMonitor::Shutdown() {
+  const std::lock_guard lock(mutex_);
+  return shutdown_;
+}
+
+bool VipMonitor::TakesPartInHandover() {
+  const auto is_running = [](const auto& entry) { return entry.second.ttl_s.has_value(); };
+  if (std::ranges::any_of(reports_.Vips(Clock::now()), is_running)) return true;
+  if (leases_.health().list.Find(leases_.name()) == nullptr) return false;
+  const ClusterStateRef state = node_.State();
+  return std::ranges::any_of(state->Documents(), [](const StateDocument* document) {
+    return document->visible && !SelectStateKeys(*document->entries, kVipKeyPrefix).empty();
+  });
+}
+
+void VipMonitor::AwaitHandover(bool for_restart) {
+  if (!TakesPartInHandover()) return;
+  const Clock::time_point start = Clock::now();
+  std::unique_lock lock(mutex_);
+  shutdown_ = for_restart ? "restart" : "stop";
+  lock.unlock();
+  PublishIfChanged(OwnRecords());
+  lock.lock();
+  reported_.wait_until(lock, start + kShortestHandover, [this] { return !TakesPartInHandover(); });
+  reported_.wait_until(lock, start + kHandoverTimeout, [this] {
+    return std::ranges::all_of(reports_.Vips(Clock::now()), [this](const auto& entry) {
+      return !entry.second.ttl_s || entry.second.prepared_for == shutdown_;
+    });
+  });
+}
+
+void VipMonitor::CancelHandover() {
+  const std::lock_guard lock(mutex_);
+  shutdown_.clear();
+}
+
+}  // namespace sotto
