@@ -13,6 +13,7 @@ import sys
 import unittest
 
 from namespace_case import NamespaceCase, systems
+from local_cluster import call_api
 
 ROUNDS = 200
 SKEWS_S = (0, 0, 0, 0, 0.02, 0.3, 30)
@@ -56,6 +57,36 @@ class CronTest(NamespaceCase):
         self.assertIn("DAEMON_UNREACHABLE", self.on(2, *self.line(2, 0), code=4))
         self.system.cluster.kill(1)
         self.assertIn("LOCK_NO_MAJORITY", self.on(0, *self.line(0, 0), code=75))
+
+
+class SkippedRunTest(NamespaceCase):
+    def setUp(self):
+        self.start_system(systems.SottoLock)
+
+    def line(self, host, period, *command):
+        return self.system.sotto(host, "lock", "job", "--every", period, "--", *command)
+
+    def leases(self):
+        return self.system.cluster.data(1, "lock", "ls")["leases"]
+
+    def test_a_job_that_outlasts_its_period_is_reported(self):
+        self.system.spawn(0, self.line(0, "30s", "sleep", "600"), "contender")
+        self.expect(lambda: any(lease["age_s"] >= 15 for lease in self.leases()))
+        self.assertEqual(self.leases()[0]["ttl_s"], 12.5)
+        self.assertEqual(self.on(1, *self.line(1, "1h", "echo", "ran")), "")
+        self.assertIn("an earlier run", self.on(1, *self.line(1, "30s", "true"), code=75))
+
+    def test_a_lease_from_before_a_power_loss_is_reported_until_it_is_renewed(self):
+        cluster = self.system.cluster
+        lease = call_api(cluster.socket_path(0), "leases/acquire", {"name": "job", "ttl_s": 60})
+        for step in (cluster.kill, cluster.start):
+            for host in systems.HOSTS:
+                step(host)
+        cluster.wait_for_members()
+        line = self.line(1, "1h", "echo", "ran")
+        self.assertIn("before the voters restarted", self.on(1, *line, code=75))
+        call_api(cluster.socket_path(0), "leases/renew", {"handle": lease["handle"]})
+        self.assertEqual(self.on(1, *line), "")
 
 
 if __name__ == "__main__":

@@ -107,6 +107,9 @@ class LockTest(WaitingTest):
                             (["job", "--ttl", "1s", "--", "true"], 2),
                             (["job", "--grace", "6s", "--", "true"], 2),
                             (["job", "--if-held", "0", "--", "true"], 2),
+                            (["job", "--every", "29s", "--", "true"], 2),
+                            (["job", "--every", "1m", "--ttl", "35s", "--", "true"], 2),
+                            (["job", "--every", "1m", "--wait", "1s", "--", "true"], 2),
                             (["job", "--preempt-after", "1s", "--", "true"], 2),
                             (["a b", "--", "true"], 1), (["voters", "set", "a", "b"], 1),
                             (["voters", "reset", "a"], 2), (["missing", "--", "/missing"], 127)):

@@ -24,10 +24,15 @@ namespace sotto::cli {
 namespace {
 
 constexpr double kVoterChangeTimeoutS = 150;  // two waits for the longest TTL
+// The hold must outlast the 10 s for which another host can retry its request.
+constexpr double kShortestPeriodS = 30;
+constexpr double kScheduledHoldMaxS = 45;
+constexpr int kExitScheduledRunLost = 70;
 
 struct LockFlags {
-  LockedRun run{.candidate = {.ttl_s = kDefaultLeaseTtl.count()}};
+  LockedRun run{.exit_if_lost = -1};
   std::vector<std::string> stray_words;  // the command itself is in Context::command()
+  double period_s = 0;
   double hold_s = 0;
   double grace_s = 0;
   double wait_s = 0;
@@ -41,7 +46,27 @@ int LockUsage(Context& context, const std::string& message, const std::string& e
   return context.Fail(Complaint{kExitUsage, codes::kUsage, message, {}}.Add("do", example));
 }
 
+// Fills in the options that were not given. The TTL and the hold together are shorter than the
+// period, so the lease of a host that crashes during its hold ends before the next run.
+LockFlags WithLockDefaults(LockFlags flags) {
+  LockedRun& run = flags.run;
+  if (flags.period_s > 0) {
+    const double share_s = std::min(flags.period_s * 5 / 12, kScheduledHoldMaxS);
+    if (run.candidate.ttl_s == 0) run.candidate.ttl_s = share_s;
+    if (flags.hold_s == 0) flags.hold_s = share_s;
+    if (run.exit_if_held < 0) run.exit_if_held = 0;
+    if (run.exit_if_lost < 0) run.exit_if_lost = kExitScheduledRunLost;
+    run.earlier_run_age = api::LeaseDuration(std::max(flags.period_s / 2, flags.hold_s));
+    flags.no_wait = true;
+  }
+  if (run.candidate.ttl_s == 0) run.candidate.ttl_s = kDefaultLeaseTtl.count();
+  if (run.exit_if_lost < 0) run.exit_if_lost = kExitTryAgain;
+  return flags;
+}
+
 int RunLock(Context& context, const LockFlags& flags) {
+  const bool is_scheduled = flags.period_s > 0;
+  if (is_scheduled) context.flags().quiet = true;  // cron mails all output
   LockedRun run = flags.run;
   const Duration ttl = run.candidate.ttl();
   run.command = context.command();
@@ -52,6 +77,12 @@ int RunLock(Context& context, const LockFlags& flags) {
   const char* problem = run.candidate.Problem();
   if (run.candidate.name.empty() || run.command.empty() || !flags.stray_words.empty()) {
     problem = "\"sotto lock\" needs the name of a lock, then --, then a command";
+  } else if (is_scheduled && flags.period_s < kShortestPeriodS) {
+    problem = "--every must be at least 30s";
+  } else if (is_scheduled && run.candidate.ttl_s + flags.hold_s >= flags.period_s) {
+    problem = "--ttl and --hold-at-least together must be shorter than --every";
+  } else if (is_scheduled && flags.wait_s > 0) {
+    problem = "--every does not wait, so remove --wait or SOTTO_WAIT";
   } else if (ttl < lease::kTtlMin || ttl > lease::kTtlMax) {
     problem = "--ttl must be from 2s to 60s";
   } else if (run.grace > ttl / 2) {
@@ -229,8 +260,12 @@ void AddLock(Verb& root) {
           "exit code is 75. A majority of the voters must be reachable.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
       .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
+      .Example("sotto lock report --every 1h -- /usr/local/bin/report",
+               "In each host's crontab: run an hourly job on one of them")
       .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
+      .Seconds("--every", &flags->period_s,
+               "For a cron job with this period: run it on one host, and exit 0 on the others")
       .Seconds("--ttl", &flags->run.candidate.ttl_s,
                "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,
@@ -245,7 +280,7 @@ void AddLock(Verb& root) {
               "Exit with this code if the command had to be stopped (default: 75)")
       .Switch("--wait-for-children", &flags->run.waits_for_children,
               "Keep the lock until all of the command's processes have ended")
-      .Run([&context, flags] { return RunLock(context, *flags); });
+      .Run([&context, flags] { return RunLock(context, WithLockDefaults(*flags)); });
   flags->run.candidate.AddTo(lock);
   lock.Sub("ls", "List the locks and their holders")
       .Example("sotto lock ls", "Show which node holds each lock")

@@ -76,7 +76,8 @@ class LockHolder {
     const LockCandidate::Acquisition result = candidate_.Acquire(
         {.wait = run_.wait,
          .needed = kKillMargin + run_.grace + run_.candidate.ttl() / lease::kRenewalsPerTtl,
-         .confirms_holder = run_.exit_if_held >= 0});
+         .confirms_holder = run_.exit_if_held >= 0,
+         .earlier_run_age = run_.earlier_run_age});
     if (result.signal != 0) return kExitSignalBase + result.signal;
     if (result.status.ok()) return std::nullopt;
     if (result.is_held_elsewhere) return static_cast<int>(run_.exit_if_held);
