@@ -21,7 +21,7 @@
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/cluster_admin.h"
 #include "cmd/sottod/handlers/handler_runner.h"
-#include "cmd/sottod/services/render_reports.h"
+#include "cmd/sottod/services/process_reports.h"
 #include "cmd/sottod/services/service_summary.h"
 #include "cmd/sottod/services/state_access.h"
 #include "crypto/keyring.h"
@@ -43,6 +43,7 @@ struct DaemonSnapshot : AgentStatus {
   TopicStats topics;
   std::vector<HandlerStats> handlers;  // in the order of the configuration
   ServiceSummary services;             // its notes are also in lasting_notes
+  std::vector<api::VipStatus> vips;
   // How long the gone are shown.
   Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
@@ -63,6 +64,7 @@ struct EventParams {
 };
 
 class ServiceRegistry;
+class VipMonitor;
 
 // What the routes for state and services act on.
 struct StateAdmin {
@@ -71,7 +73,8 @@ struct StateAdmin {
   std::string self;  // this node's name
   StateAccess access;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
-  std::shared_ptr<RenderReports> renders;
+  std::shared_ptr<ProcessReports> reports;
+  VipMonitor* vips = nullptr;
 };
 
 class AdminBackend {
