@@ -5,9 +5,11 @@
 #include <boost/asio/post.hpp>
 #include <future>
 #include <mutex>
+#include <type_traits>
 #include <utility>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/log_queue.h"
 #include "gossip/node/loop_thread.h"
@@ -57,6 +59,10 @@ class Node::Impl {
       options.log = [log = log_](const LogRecord& record) { log->Write(record); };
     }
     SOTTO_ASSIGN_OR_RETURN(core_, NodeCore::Create(std::move(options), io, runner_));
+    auto view = std::make_shared<NodeView>(*views().View());
+    view->leader.clear();
+    view_in_child_ = std::move(view);
+    trust_in_child_ = core_->parts().trust.store();
     asio::post(context().executor(), [core = core_] { core->Begin(); });
     return absl::OkStatus();
   }
@@ -89,8 +95,17 @@ class Node::Impl {
   }
 
   // Does `work` now, in the calling thread: nothing else touches the node meanwhile.
+  // A forked child gets an error instead, or an empty value.
   template <typename Work>
   auto Run(Work work) -> decltype(work(std::declval<NodeParts&>())) {
+    using Result = decltype(work(core_->parts()));
+    if (fork_.InChild()) {
+      if constexpr (std::is_convertible_v<absl::Status, Result>) {
+        return fork_.Check();
+      } else {
+        return Result();
+      }
+    }
     const std::lock_guard turn(context().lock());
     return work(core_->parts());
   }
@@ -120,6 +135,9 @@ class Node::Impl {
   }
 
   // For the few calls that need no node lock.
+  const ForkGuard& fork() const { return fork_; }
+  const std::shared_ptr<const NodeView>& view_in_child() const { return view_in_child_; }
+  const TrustStoreRef& trust_in_child() const { return trust_in_child_; }
   const NodeContext& context() const { return core_->parts().context; }
   ViewPublisher& views() const { return core_->parts().views; }
   const StatePublisher& state() const { return core_->parts().state; }
@@ -137,6 +155,10 @@ class Node::Impl {
     return std::make_shared<CallbackRunner>(*io);
   }
 
+  const ForkGuard fork_;
+  // From the start, because a child cannot take the locks that guard the current values.
+  std::shared_ptr<const NodeView> view_in_child_;
+  TrustStoreRef trust_in_child_;
   asio::io_context* embedder_io_ = nullptr;
   std::optional<LoopThread> protocol_loop_;
   std::optional<LoopThread> callbacks_loop_;
@@ -151,6 +173,7 @@ std::shared_ptr<SharedCache> MakeSharedCache() { return std::make_shared<SharedC
 
 Node::Node() = default;
 Node::~Node() {
+  if (impl_ && impl_->fork().InChild()) NeverDestroy(std::exchange(impl_, nullptr));
   if (impl_) impl_->Stop();  // callbacks may use the node until this returns
 }
 
@@ -163,7 +186,9 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
   return node;
 }
 
-std::shared_ptr<const NodeView> Node::View() const { return impl_->views().View(); }
+std::shared_ptr<const NodeView> Node::View() const {
+  return impl_->fork().InChild() ? impl_->view_in_child() : impl_->views().View();
+}
 
 NodeStats Node::Stats() const {
   NodeStats stats = impl_->Run([](NodeParts& parts) { return parts.Stats(); });
@@ -179,9 +204,16 @@ class Node::Subscription::Impl {
  public:
   template <typename Source>
   explicit Impl(std::shared_ptr<Source> source) : close_([source] { source->Close(); }) {}
-  ~Impl() { close_(); }
+  ~Impl() {
+    if (fork_.InChild()) {
+      NeverDestroy(std::move(close_));
+    } else {
+      close_();
+    }
+  }
 
  private:
+  const ForkGuard fork_;
   std::function<void()> close_;
 };
 
@@ -190,21 +222,27 @@ Node::Subscription::~Subscription() = default;
 
 std::unique_ptr<Node::Subscription> Node::Watch(WatchCallback callback, WatchOptions options) {
   auto subscription = std::unique_ptr<Subscription>(new Subscription());
+  if (impl_->fork().InChild()) return subscription;
   subscription->impl_ = std::make_unique<Subscription::Impl>(impl_->Run(
       [&](NodeParts& parts) { return parts.views.Watch(std::move(callback), options); }));
   return subscription;
 }
 
-ClusterStateRef Node::State() const { return impl_->state().Snapshot(); }
+ClusterStateRef Node::State() const {
+  if (impl_->fork().InChild()) return std::make_shared<const ClusterState>();
+  return impl_->state().Snapshot();
+}
 
 std::unique_ptr<Node::Subscription> Node::WatchState(StateWatcher watcher) {
   auto subscription = std::unique_ptr<Subscription>(new Subscription());
+  if (impl_->fork().InChild()) return subscription;
   subscription->impl_ = std::make_unique<Subscription::Impl>(
       impl_->Run([&](NodeParts& parts) { return parts.state.Watch(std::move(watcher)); }));
   return subscription;
 }
 
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   return impl_->state_writer().Update(update);
 }
 
@@ -226,6 +264,7 @@ absl::StatusOr<int> Node::Join(const std::vector<std::string>& contacts,
 }
 
 KnockAnswer Node::Knock(std::string_view address) {
+  if (impl_->fork().InChild()) return KnockAnswer::kSilent;
   return impl_->Run([&](NodeParts& parts) { return parts.joiner.AddHint(address); });
 }
 
@@ -269,10 +308,12 @@ TlsMaterial Node::Tls() const {
 }
 
 TrustStoreRef Node::Trust() const {
+  if (impl_->fork().InChild()) return impl_->trust_in_child();
   return impl_->Run([](NodeParts& parts) { return parts.trust.store(); });
 }
 
 absl::Status Node::MergeRecord(std::string_view lines) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   const bool is_merged = impl_->Run([lines](NodeParts& parts) {
     parts.trust.MergeRecord(lines);
     return parts.trust.store()->record().Covers(lines);
@@ -364,6 +405,7 @@ absl::StatusOr<Duration> Node::Rtt(std::string_view a, std::string_view b) const
 }
 
 bool Node::IsResponsive(std::chrono::milliseconds timeout) {
+  if (impl_->fork().InChild()) return false;
   if (impl_->MustNotBlock()) return true;  // this thread is the loop
   const auto promise = std::make_shared<std::promise<void>>();
   std::future<void> future = promise->get_future();

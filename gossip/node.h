@@ -17,6 +17,7 @@
 // Ownership: the destructor stops at once and closes the sockets; it never tells the others. It
 // waits for a callback or a `persist_boot` that runs, unless it is called from that callback. With
 // an io_context of the embedder's, destroy the node before the io_context.
+// In a forked child, calls fail with NODE_NOT_READY or return no data, and destructors do nothing.
 // Errors: statuses with codes; nothing throws. What a callback throws is caught and counted. No
 // globals, no signal handlers, no output of its own.
 #ifndef SOTTO_GOSSIP_NODE_H_

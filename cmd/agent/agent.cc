@@ -26,7 +26,9 @@ LogSink SerializedLog(LogSink log) {
 }  // namespace
 
 Agent::Agent() : parts_(std::make_unique<AgentParts>()) {}
-Agent::~Agent() = default;
+Agent::~Agent() {
+  if (parts_->fork.InChild()) NeverDestroy(std::move(parts_));
+}
 
 absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
   const bool uses_tokens = options.tls.cert.empty();
@@ -56,11 +58,18 @@ Node& Agent::node() { return *parts_->node; }
 
 Leases& Agent::leases() { return parts_->leases->driver(); }
 
-bool Agent::is_evicted() const { return parts_->eviction_guard->is_evicted(); }
+bool Agent::is_evicted() const {
+  return !parts_->fork.InChild() && parts_->eviction_guard->is_evicted();
+}
 
-bool Agent::MayActOn(const Event& event) { return parts_->eviction_guard->MayRunHandlers(event); }
+bool Agent::MayActOn(const Event& event) {
+  return !parts_->fork.InChild() && parts_->eviction_guard->MayRunHandlers(event);
+}
 
 std::vector<HealthNote> Agent::Problems() const {
+  if (const absl::Status status = parts_->fork.Check(); !status.ok()) {
+    return {{codes::kNodeNotReady, NoteLevel::kRed, std::string(status.message())}};
+  }
   const std::lock_guard lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};
   AgentStatus status = parts_->admin.Status();
@@ -71,11 +80,13 @@ std::vector<HealthNote> Agent::Problems() const {
 AgentAdmin& Agent::admin() { return parts_->admin; }
 
 absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
+  SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   return admin().Invite(params);
 }
 
 absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
                                           std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   const std::shared_ptr<const NodeView> view = node().View();
   if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
       !parts_->roster().Get().Knows(name)) {
@@ -86,10 +97,12 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
 }
 
 absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   return RotateAndWait(admin().keys(), timeout);
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   parts_->hosts->BeginLeave();
   parts_->has_left = true;
   return node().Leave(timeout);

@@ -12,6 +12,7 @@
 // RotateKey or Leave, which block.
 // Ownership: the agent locks its state directory. The destructor waits for running callbacks, so
 // do not destroy the agent from one. The destructor does not announce a leave.
+// In a forked child, calls fail with NODE_NOT_READY, and the destructor does nothing.
 // Errors: statuses with codes; nothing throws.
 #ifndef SOTTO_CMD_AGENT_AGENT_H_
 #define SOTTO_CMD_AGENT_AGENT_H_
@@ -117,7 +118,7 @@ class Agent {
  private:
   Agent();
 
-  const std::unique_ptr<AgentParts> parts_;
+  std::unique_ptr<AgentParts> parts_;
 };
 
 }  // namespace sotto

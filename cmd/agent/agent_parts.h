@@ -37,6 +37,7 @@
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/agent/reconciler.h"
 #include "cmd/agent/state_loss.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/node.h"
 #include "store/files/node_state.h"
 
@@ -57,6 +58,7 @@ struct AgentParts {
   // The one list of the cluster's hosts. `hosts` keeps it up to date.
   Roster& roster() const { return keys->keeper()->reconciler().context().roster; }
 
+  const ForkGuard fork{};
   AgentAdmin admin{this};
   AgentConfig config;  // as started
   LogSink log;         // never null

@@ -22,7 +22,7 @@ constexpr CodeInfo kSaidPages[] = {
      "Shorten the payload, or send a reference to the data instead."},
     {"NODE_NOT_READY", "This node cannot send to the cluster right now.",
      "It has not announced itself yet, it is leaving or has left, or another process uses its "
-     "name.",
+     "name. A forked child gets this error from a node of its parent.",
      "Check `sotto status`. If the node has just started, retry after its \"announced\" event."},
     {"QUERY_INVALID", "The query's name, filter, timeout or relay count is invalid.",
      "Filters are name globs or tag=glob pairs of at most 512 bytes in total. The timeout is "

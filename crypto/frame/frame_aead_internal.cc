@@ -154,6 +154,7 @@ void AeadContext::Clear() {
 
 bool AeadContext::Seal(const Subkey& subkey, const FrameHeader& header, const BootId& receiver,
                        std::span<const uint8_t> plaintext, std::span<uint8_t> out) {
+  if (fork_.InChild()) return false;
   SOTTO_CHECK(cipher_ != nullptr && out.size() == plaintext.size() + kFrameOverheadBytes);
   SOTTO_CHECK(plaintext.size() <= std::numeric_limits<uint16_t>::max());
   WriteFrameHeader(header, out.first<kFrameHeaderBytes>());

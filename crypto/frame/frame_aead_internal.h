@@ -12,6 +12,7 @@
 #include "crypto/frame/frame_header.h"
 #include "crypto/keyring.h"
 #include "crypto/openssl_internal.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/member.h"
 
 namespace sotto::internal {
@@ -50,6 +51,7 @@ class AeadContext {
   void Clear();
 
   // Writes header, ciphertext and tag to `out`, whose size is theirs exactly.
+  // Every frame is encrypted here. It fails in a forked child, which would repeat nonces.
   bool Seal(const Subkey& subkey, const FrameHeader& header, const BootId& receiver,
             std::span<const uint8_t> plaintext, std::span<uint8_t> out);
   // Fills `out`, whose size is the plaintext's exactly; wipes it where the tag is wrong.
@@ -57,6 +59,7 @@ class AeadContext {
             std::span<const uint8_t> frame, std::span<uint8_t> out);
 
  private:
+  ForkGuard fork_;
   EvpCipherCtxPtr context_;
   const EVP_CIPHER* cipher_ = nullptr;  // null: unkeyed
 };

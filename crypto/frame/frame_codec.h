@@ -63,7 +63,7 @@ inline constexpr int64_t kHellosPerSecond = 100;
 BootId MakeBootId(std::string_view cluster, std::string_view name,
                   const std::array<uint8_t, 16>& nonce);
 
-// One life of one process: made at start, and again after a fork or a clock jump, which may mean a
+// One life of one process: made at start, and again after a clock jump, which may mean a
 // clone: two processes with one identity would repeat nonces.
 class ProcessIdentity {
  public:

@@ -109,11 +109,16 @@ class BusDriver::Handle final : public TopicSubscription {
          std::shared_ptr<TopicSubscriber> subscriber)
       : driver_(std::move(driver)), topic_(std::move(topic)), subscriber_(std::move(subscriber)) {}
   ~Handle() override {
+    if (fork_.InChild()) {
+      NeverDestroy(subscriber_);
+      return;
+    }
     if (const auto driver = driver_.lock()) driver->Unsubscribe(topic_, subscriber_);
     subscriber_->Close();
   }
 
   absl::StatusOr<TopicItems> Take(milliseconds timeout) override {
+    SOTTO_RETURN_IF_ERROR(fork_.Check());
     if (timeout.count() <= 0 || subscriber_->HasItems()) return subscriber_->Take({});
     return subscriber_->Take(MayBlock() ? std::min(timeout, kWaitMax) : milliseconds(0));
   }
@@ -124,6 +129,7 @@ class BusDriver::Handle final : public TopicSubscription {
     return driver && driver->MayBlock();
   }
 
+  const ForkGuard fork_;
   const std::weak_ptr<BusDriver> driver_;
   const std::string topic_;
   const std::shared_ptr<TopicSubscriber> subscriber_;
@@ -142,6 +148,7 @@ BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recur
 
 absl::Status BusDriver::PublishBatch(std::string_view topic,
                                      std::span<const std::string_view> payloads) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
   SOTTO_RETURN_IF_ERROR(CheckPayloads(payloads));
   const std::lock_guard lock(*lock_);
@@ -196,6 +203,7 @@ void BusDriver::DeliverOwn(std::string_view topic, std::span<const std::string_v
 }
 
 void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback) {
+  if (fork_.InChild()) return;
   const std::lock_guard lock(*lock_);
   if (is_stopped_ || !callback) return;
   waiters_[next_waiter_++] = {
@@ -205,6 +213,7 @@ void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback)
 }
 
 absl::Status BusDriver::Flush(milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
   const auto self = shared_from_this();
   std::unique_lock lock(*lock_);
   const auto is_flushed = [this, position = machine_.CurrentPosition()] {
@@ -251,6 +260,7 @@ bool BusDriver::Await(std::function<bool()> condition, Instant deadline) {
 absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::string_view topic,
                                                                         Callback callback,
                                                                         SubscribeOptions options) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
   const std::string name(topic);
   const auto subscriber =
@@ -352,6 +362,7 @@ void BusDriver::LimitUnreadBytes(const bus::Delivery& added) {
 }
 
 std::vector<std::string> BusDriver::Subscribers(std::string_view topic) {
+  if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   std::vector<std::string> names = machine_.Subscribers(topic);
   if (topics_.contains(topic)) names.push_back(name_);
@@ -361,6 +372,7 @@ std::vector<std::string> BusDriver::Subscribers(std::string_view topic) {
 }
 
 TopicStats BusDriver::Stats() {
+  if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   stats_.queued_bytes = machine_.QueuedBytes();
   return stats_;

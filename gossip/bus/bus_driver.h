@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/bus/topic_subscriber.h"
 #include "gossip/bus/topics.h"
 #include "gossip/node/node_callbacks.h"
@@ -124,6 +125,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   Instant Deadline(std::chrono::milliseconds timeout);
   bool MayBlock();
 
+  const ForkGuard fork_;  // the application's calls check it before they take the lock
   BusHost& host_;
   const std::string name_;
   const std::shared_ptr<std::recursive_mutex> lock_;

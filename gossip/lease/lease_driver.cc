@@ -116,6 +116,10 @@ class LeaseDriver::Handle final : public Lease {
       : driver_(std::move(driver)), standing_(std::move(standing)), operation_(operation) {}
 
   ~Handle() override {
+    if (driver_->fork_.InChild()) {
+      NeverDestroy(std::pair(driver_, standing_));
+      return;
+    }
     {
       const std::lock_guard lock(standing_->callback_mutex);
       standing_->options = {};
@@ -127,6 +131,7 @@ class LeaseDriver::Handle final : public Lease {
   }
 
   std::optional<uint64_t> Token() const override {
+    if (driver_->fork_.InChild()) return std::nullopt;
     const std::lock_guard lock(standing_->mutex);
     if (standing_->grant.token == 0) return std::nullopt;
     if (driver_->TimeUntil(standing_->grant.deadline) == Duration()) return std::nullopt;
@@ -134,11 +139,13 @@ class LeaseDriver::Handle final : public Lease {
   }
 
   std::chrono::nanoseconds Remaining() const override {
+    if (driver_->fork_.InChild()) return {};
     const std::lock_guard lock(standing_->mutex);
     return standing_->grant.token == 0 ? Duration() : driver_->TimeUntil(standing_->grant.deadline);
   }
 
   absl::Status LastFailure() const override {
+    SOTTO_RETURN_IF_ERROR(driver_->fork_.Check());
     const std::lock_guard lock(standing_->mutex);
     return standing_->failure;
   }
@@ -151,6 +158,7 @@ class LeaseDriver::Handle final : public Lease {
 
 absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view name,
                                                             LeaseOptions options) {
+  SOTTO_RETURN_IF_ERROR(fork_.Check());
   const Duration ttl = options.ttl;
   SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, ttl));
   auto standing = std::make_shared<StandingRequest>();
@@ -222,6 +230,10 @@ void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
 }
 
 void LeaseDriver::SetVoters(VoterChange change, std::function<void(absl::Status)> done) {
+  if (fork_.InChild()) {
+    if (done) done(fork_.Check());
+    return;
+  }
   ChangeVoters(std::move(change),
                [this, done = std::move(done)](const absl::Status& status, const lease::Result&) {
                  if (done) host_.post(std::bind_front(done, status));

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/time.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
@@ -91,6 +92,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
                         const absl::Status& status, const lease::Result& result);
   Duration TimeUntil(Instant deadline) const;
 
+  const ForkGuard fork_;  // a forked child holds no lease
   const Host host_;
   const std::string handle_key_;
   const std::unique_ptr<lease::Machine> machine_;  // only Step uses these two

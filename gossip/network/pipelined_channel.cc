@@ -132,6 +132,7 @@ absl::Status PipelinedChannel::Append(std::string_view plaintext) {
 }
 
 absl::Status PipelinedChannel::Flush() {
+  SOTTO_RETURN_IF_ERROR(channel_->fork_.Check());
   SOTTO_RETURN_IF_ERROR(Seal(gathered_));
   gathered_.clear();
   size_t written = 0;

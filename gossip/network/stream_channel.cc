@@ -82,6 +82,8 @@ StreamChannel::~StreamChannel() { Close(); }
 void StreamChannel::Close() {
   error_code ignored;
   timer_.cancel();
+  // A child's copy of the descriptor would keep the connection open.
+  if (!fork_.InChild()) stream_.lowest_layer().shutdown(tcp::socket::shutdown_send, ignored);
   stream_.lowest_layer().close(ignored);
 }
 
@@ -124,6 +126,7 @@ absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec)
 }
 
 awaitable<absl::Status> StreamChannel::Handshake(std::chrono::seconds timeout) {
+  if (fork_.InChild()) co_return fork_.Check();
   const auto self = shared_from_this();
   Arm(timeout);
   error_code ec;
@@ -142,6 +145,7 @@ awaitable<absl::Status> StreamChannel::ReadExactly(uint8_t* data, size_t size) {
 }
 
 awaitable<absl::Status> StreamChannel::WritePreamble(std::string bytes) {
+  if (fork_.InChild()) co_return fork_.Check();
   const auto self = shared_from_this();
   SOTTO_CHECK(bytes.size() <= kPreambleBytesMax);
   Arm(step_);
@@ -281,6 +285,7 @@ void StreamChannel::CancelWait() {
 }
 
 awaitable<void> StreamChannel::Shutdown() {
+  if (fork_.InChild()) co_return;
   const auto self = shared_from_this();
   Arm(std::chrono::seconds(1));
   error_code ignored;

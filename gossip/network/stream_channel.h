@@ -24,6 +24,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/tls_context.h"
+#include "gossip/base/fork_watch.h"
 
 namespace sotto {
 
@@ -89,6 +90,7 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   // Appends the plaintext to `out`.
   absl::Status OpenFrame(std::span<const uint8_t> frame, std::string& out);
 
+  const ForkGuard fork_;  // a forked child must not write TLS records
   const TlsContextRef tls_;
   const bool is_server_;
   const std::string expected_name_;

@@ -28,6 +28,7 @@ void CallbackRunner::PostCall(std::function<void()> callback) {
 }
 
 bool CallbackRunner::Run(const void* owner, const std::function<void()>& callback) {
+  if (fork_.InChild()) return false;
   {
     const std::lock_guard lock(mutex_);
     if (!post_) return false;

@@ -13,6 +13,8 @@
 #include <mutex>
 #include <thread>
 
+#include "gossip/base/fork_watch.h"
+
 namespace boost::asio {
 class io_context;
 }
@@ -42,6 +44,7 @@ class CallbackRunner : public std::enable_shared_from_this<CallbackRunner> {
   uint64_t exceptions() const { return exceptions_.load(std::memory_order_relaxed); }
 
  private:
+  const ForkGuard fork_;  // no callback runs in a forked child
   mutable std::mutex mutex_;
   std::condition_variable idle_;
   Poster post_;  // null after Stop: it must not outlive its io_context

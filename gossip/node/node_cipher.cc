@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
-#include "gossip/node/fork_watch.h"
 #include "gossip/node/node_context.h"
 
 namespace sotto {
@@ -21,8 +20,6 @@ NodeCipher::NodeCipher(NodeContext& context, Keyring keyring, ProcessIdentityRef
       keyring_(std::move(keyring)),
       identity_(std::move(identity)),
       codec_(identity_, &keyring_, [this](const BootId& boot_id) { return FindPeer(boot_id); }) {}
-
-void NodeCipher::Start() { process_ = ProcessNumber(); }
 
 const FramePeer* NodeCipher::FindPeer(const BootId& boot_id) {
   const StatementRef alive = context_.protocol().FindBoot(boot_id);
@@ -41,7 +38,6 @@ void NodeCipher::ReplaceKeyring(Keyring keyring) {
 }
 
 void NodeCipher::RenewIdentity(std::string_view why) {
-  process_ = ProcessNumber();
   absl::StatusOr<ProcessIdentityRef> identity =
       ProcessIdentity::Create(context_.cluster(), context_.name());
   if (!identity.ok()) {
@@ -63,9 +59,7 @@ bool NodeCipher::RenewIdentityIfUnsafe() {
     RenewIdentity("stream_sequences");
     return true;
   }
-  if (ProcessNumber() == process_) return false;
-  RenewIdentity("fork");
-  return true;
+  return false;
 }
 
 OpenedFrame NodeCipher::Open(Instant now, std::span<const uint8_t> datagram,
@@ -85,7 +79,6 @@ OpenedFrame NodeCipher::Open(Instant now, std::span<const uint8_t> datagram,
 absl::StatusOr<size_t> NodeCipher::Seal(const FramePeer& to, bool hello,
                                         std::span<const uint8_t> plaintext,
                                         std::span<uint8_t> out) {
-  if (ProcessNumber() != process_) RenewIdentity("fork");
   peers_.try_emplace(to.boot_id);  // so that ForgetUnknownPeers finds its sessions
   const Instant now = SteadyNow();
   return hello ? codec_.SealHello(now, to.boot_id, plaintext, out)

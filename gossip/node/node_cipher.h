@@ -1,6 +1,6 @@
 // The encryption state of a node: its keyring, its process identity and its frame codec.
 //
-// The identity is replaced after a fork or a clock jump, because two processes with one identity
+// The identity is replaced after a clock jump, because two processes with one identity
 // would repeat nonces.
 // Ownership: refers to the context. Threads: the node's strand. Errors: those of FrameCodec.
 #ifndef SOTTO_GOSSIP_NODE_NODE_CIPHER_H_
@@ -27,9 +27,6 @@ class NodeCipher {
  public:
   NodeCipher(NodeContext& context, Keyring keyring, ProcessIdentityRef identity);
 
-  // Binds the identity to the calling process.
-  void Start();
-
   const Keyring& keyring() const { return keyring_; }
   // Wipes the subkeys of the keys that `keyring` lacks.
   void ReplaceKeyring(Keyring keyring);
@@ -37,7 +34,7 @@ class NodeCipher {
   const ProcessIdentityRef& identity() const { return identity_; }
   // Takes a new boot id and has the protocol announce it. `why` goes to the log.
   void RenewIdentity(std::string_view why);
-  // Renews it after a fork, or if its stream sequences are used up. True if it did.
+  // Renews it if its stream sequences are used up. True if it did.
   bool RenewIdentityIfUnsafe();
 
   OpenedFrame Open(Instant now, std::span<const uint8_t> datagram, std::span<uint8_t> out);
@@ -75,7 +72,6 @@ class NodeCipher {
   FramePeer found_peer_;  // FindPeer returns a pointer to it
   StreamSequences stream_sequences_;
   uint64_t sequence_rounds_ = 0;  // how often StreamSequences::kPerLife have been used
-  uint64_t process_ = 0;          // the ProcessNumber() that identity_ belongs to
   uint64_t hellos_expected_ = 0;
   std::unordered_map<BootId, Peer, BootIdHash> peers_;
   Instant last_key_drop_;

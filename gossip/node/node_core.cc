@@ -74,7 +74,6 @@ absl::StatusOr<std::shared_ptr<NodeCore>> NodeCore::Create(NodeOptions options,
 
 void NodeCore::Begin() {
   if (context_.stopped()) return;  // the node was destroyed before its event loop ran
-  parts_->cipher.Start();
   clocks_ = ClockWatch(ClockReading::Now());
   // Stop() closes the transport, so the callback does not outlive this object.
   parts_->transport->Start([this](const Endpoint& from, std::span<const uint8_t> datagram) {

@@ -21,6 +21,8 @@
 #include <mutex>
 #include <utility>
 
+#include "gossip/base/fork_watch.h"
+
 namespace sotto {
 
 using Turn = std::shared_ptr<std::recursive_mutex>;
@@ -29,6 +31,7 @@ using Turn = std::shared_ptr<std::recursive_mutex>;
 struct TurnStrand {
   boost::asio::strand<boost::asio::io_context::executor_type> strand;
   Turn turn;
+  ForkGuard fork{};
 };
 
 // It counts no outstanding work: until a node stops, its sockets and timers keep the io_context
@@ -58,12 +61,15 @@ class TurnExecutor {
   template <typename Function>
   void execute(Function function) const {
     boost::asio::require(shared_->strand, Blocking())
-        .execute([turn = shared_->turn, function = std::move(function)]() mutable {
-          const std::lock_guard lock(*turn);
-          // Moved out, so that what it owns goes while the turn is held.
-          Function run(std::move(function));
-          std::move(run)();
-        });
+        .execute(
+            [turn = shared_->turn, fork = shared_->fork, function = std::move(function)]() mutable {
+              // A forked child may run the embedder's io_context.
+              if (fork.InChild()) return NeverDestroy(std::move(function));
+              const std::lock_guard lock(*turn);
+              // Moved out, so that what it owns goes while the turn is held.
+              Function run(std::move(function));
+              std::move(run)();
+            });
   }
 
   friend bool operator==(const TurnExecutor&, const TurnExecutor&) noexcept = default;

@@ -120,7 +120,7 @@ class Protocol {
   // nothing, and their datagrams are no longer opened, until they say something under another, at
   // any incarnation.
   void HandleUntrusted(Instant now, std::span<const Hash256> certificates);
-  // The process took a new boot id (fork, clock jump, clone) and tells by a new Alive.
+  // The process took a new boot id (clock jump, clone) and tells by a new Alive.
   void HandleRebooted(Instant now, const BootId& boot_id);
 
   // ---- state sync, both ends --------------------------------------------------------------------

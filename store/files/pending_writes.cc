@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/mutex.h"
 
 namespace sotto {
@@ -22,8 +23,8 @@ struct RunningWrites {
 
 // Never destroyed, because a thread can still write while the process exits.
 RunningWrites& AllRunningWrites() {
-  static auto* const all = new RunningWrites();
-  return *all;
+  static PerProcess<RunningWrites> all;
+  return all.Get();
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
@@ -77,8 +78,8 @@ absl::Status EditInventory(const StateDirectory& directory,
   };
   // Changes are rare, so most writers do not wait for each other.
   if (!changed()) return absl::OkStatus();
-  static std::mutex mutex;
-  const std::lock_guard lock(mutex);
+  static PerProcess<std::mutex> mutex;
+  const std::lock_guard lock(mutex.Get());
   const std::optional<Inventory> inventory = changed();
   return inventory ? WriteInventory(directory, *inventory) : absl::OkStatus();
 }

@@ -20,10 +20,12 @@
 
 #include "cmd/agent/agent_queries.h"
 #include "cmd/agent/hosts/known_hosts.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/in_child.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/wait.h"
@@ -408,6 +410,13 @@ TEST_F(EmbeddedAgent, HoldsALeaseThatOutlivesTheAgent) {
   std::unique_ptr<Lease> lease = agent_->leases().Request("job", options).value();
   ASSERT_TRUE(Eventually([&] { return *acquired != 0; }, Seconds(60))) << lease->LastFailure();
   const uint64_t first = *acquired;
+  EXPECT_TRUE(PassesInChild([&] {
+    EXPECT_EQ(lease->Token(), std::nullopt);
+    EXPECT_EQ(ErrorCode(agent_->leases().Request("job", {}).status()), "NODE_NOT_READY");
+    EXPECT_EQ(ErrorCode(agent_->Leave(Seconds(5))), "NODE_NOT_READY");
+    lease.reset();
+    agent_.reset();
+  }));
   EXPECT_EQ(lease->Token(), first);
   EXPECT_EQ(Sotto({"lock", "job", "--no-wait", "--", "true"}), 75) << output_;
 

@@ -11,7 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "crypto/frame/frame_codec.h"
 #include "tests/gossip/node_fixture.h"
+#include "tests/support/in_child.h"
 
 namespace sotto {
 namespace {
@@ -177,6 +179,50 @@ TEST_F(NodeTopicsTest, ASubscriptionOutlivesItsNode) {
       [&] { EXPECT_TRUE(absl::IsCancelled(subscription->Take(seconds(20)).status())); });
   a_.reset();
   reader.join();
+}
+
+TEST_F(NodeTopicsTest, AForkedChildCannotUseOrDisturbTheNode) {
+  const auto b = Start(Patient("b"));
+  Tally tally;
+  Subscribe(*b, tally);
+  Topics& topics = a_->topics();
+  auto watch = a_->Watch([](const WatchItem&) {});
+  Publish(100);
+  ASSERT_TRUE(topics.Flush(seconds(20)).ok());
+  EXPECT_TRUE(PassesInChild([&] {
+    for (const absl::Status& status :
+         {topics.Publish("t", "9", seconds(1)), topics.Flush(seconds(1)),
+          topics.Subscribe("t", nullptr).status(), tally.subscription->Take(seconds(1)).status(),
+          a_->Send("b", "x", seconds(1)), a_->SendDatagram("b", "x"), a_->SendEvent("e", "x"),
+          a_->Withdraw("id"), a_->SetTags({}), a_->Leave(seconds(1))}) {
+      EXPECT_EQ("NODE_NOT_READY", ErrorCode(status));
+    }
+    EXPECT_EQ("", a_->View()->leader);
+    watch.reset();
+    tally.subscription.reset();
+    a_.reset();
+  }));
+  Publish(100);
+  EXPECT_TRUE(Eventually([&] { return tally.next == published_; }));
+  EXPECT_EQ(0u, tally.gaps);
+}
+
+TEST_F(NodeTopicsTest, AForkedChildEncryptsOnlyWithItsOwnState) {
+  a_.reset();  // ThreadSanitizer allows no thread in the child of a process with threads
+  const auto sealer =
+      StreamSealer::Create(Options("a").keys.front(), {{1}}, {{2}}, StreamSequences().Next())
+          .value();
+  const std::vector<uint8_t> plaintext(8);
+  std::string frame;
+  EXPECT_TRUE(PassesInChild([&] {
+    EXPECT_FALSE(sealer->Seal(plaintext, frame).ok());
+    EXPECT_EQ("", frame);
+    a_ = Start(Patient("a"));
+    const auto b = Start(Patient("b"));
+    EXPECT_TRUE(Eventually([&] { return Alive(*a_) == 2; }));
+    a_.reset();
+  }));
+  EXPECT_TRUE(sealer->Seal(plaintext, frame).ok());
 }
 
 }  // namespace

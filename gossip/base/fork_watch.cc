@@ -1,10 +1,12 @@
-#include "gossip/node/fork_watch.h"
+#include "gossip/base/fork_watch.h"
 
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <new>
+
+#include "gossip/base/coded_error.h"
 
 namespace sotto {
 namespace {
@@ -35,6 +37,12 @@ uint64_t ProcessNumber() {
   uint64_t expected = 0;
   const uint64_t drawn = ++last_number;
   return wiped->compare_exchange_strong(expected, drawn) ? drawn : expected;
+}
+
+absl::Status ForkGuard::Error() {
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+                    "this process inherited the node through fork(), and only the parent can use "
+                    "it; start another node in this process");
 }
 
 }  // namespace sotto

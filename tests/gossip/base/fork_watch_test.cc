@@ -1,9 +1,10 @@
-#include "gossip/node/fork_watch.h"
+#include "gossip/base/fork_watch.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "gtest/gtest.h"
+#include "tests/support/in_child.h"
 
 namespace sotto {
 namespace {
@@ -31,6 +32,16 @@ TEST(ForkWatch, EachForkGetsANewProcessNumber) {
     EXPECT_EQ(WEXITSTATUS(status), 0);
   }
   EXPECT_EQ(ProcessNumber(), own);
+}
+
+TEST(ForkWatch, AChildGetsItsOwnPerProcessValue) {
+  static PerProcess<int> value;
+  value.Get() = 7;
+  EXPECT_TRUE(PassesInChild([] {
+    EXPECT_EQ(value.Get()++, 0);
+    EXPECT_EQ(value.Get(), 1);
+  }));
+  EXPECT_EQ(value.Get(), 7);
 }
 
 }  // namespace
