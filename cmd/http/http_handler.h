@@ -46,6 +46,8 @@ class HttpStream {
   enum class State { kOpen, kOver, kBroken };  // kOver: close when drained; kBroken: close now
   virtual State state() const = 0;
   virtual std::string_view content_type() const { return "text/event-stream"; }
+  // Whether HttpLimits::stream_deadline applies.
+  virtual bool has_write_deadline() const { return true; }
 };
 
 // A pending request. Call Answer() or Stream() exactly once. Dropping the call without a response

@@ -49,6 +49,10 @@ constexpr std::chrono::milliseconds kAcceptBackOff{100};
 constexpr std::chrono::milliseconds kIdleAfter{100};
 // If none is idle, a connection whose request has been incomplete this long may be closed.
 constexpr std::chrono::seconds kSlowAfter{1};
+// A burst of local clients waits in the listen queue, unless no slot becomes free for this long.
+constexpr std::chrono::seconds kRoomPatience{1};
+constexpr std::chrono::milliseconds kRoomCheckInterval{2};
+constexpr std::string_view kContinueHead = "HTTP/1.1 100 Continue\r\n\r\n";
 // Time for a client to read the last response, or for a rejected client to send its request.
 constexpr std::chrono::seconds kPartingTime{1};
 // With this many rejected connections open, the listener pauses between accepts.
@@ -151,6 +155,10 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   std::optional<std::chrono::steady_clock::time_point> UnfinishedSince() const {
     return unfinished_since_;
   }
+  bool has_answered() const { return has_answered_; }
+  // Call it after the server's thread has ended. It tells the client that its next request was not
+  // handled, so that the client can safely repeat it.
+  void RefuseAtStop();
   // Closes the connection to free its slot.
   void GiveWay() {
     door_->sessions.erase(this);
@@ -169,6 +177,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   void Read();
   void ReadRequest();
   void OnHeader(error_code error);
+  void ReadBody();
   void OnRead(error_code error);
   // Responds with an error without calling Handle(), then closes the connection.
   void Refuse(int http_status, std::string_view code, std::string_view message);
@@ -189,6 +198,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   bool keep_alive_ = false;
   bool is_head_ = false;  // the response is sent without its body
   bool is_watched_ = false;
+  bool has_answered_ = false;
   std::optional<std::chrono::steady_clock::time_point> waits_since_;  // for a request or EOF
   std::optional<std::chrono::steady_clock::time_point> unfinished_since_;
   std::optional<Busy> busy_;
@@ -247,6 +257,18 @@ void Session::OnHeader(error_code error) {
   parser_->body_limit(body_bytes_max_);
   // Beast reads only as much as the buffer holds already.
   if (length > kFirstReadBytes) buffer_.reserve(std::min<size_t>(length, kLargeBodyReadBytes));
+  const auto& header = parser_->get();
+  if (header.version() < 11 || !beast::iequals(header[http::field::expect], "100-continue")) {
+    return ReadBody();
+  }
+  asio::async_write(stream_, asio::buffer(kContinueHead.data(), kContinueHead.size()),
+                    [self = shared_from_this()](error_code written, size_t) {
+                      if (written) return self->OnRead(written);
+                      self->ReadBody();
+                    });
+}
+
+void Session::ReadBody() {
   http::async_read(stream_, buffer_, *parser_,
                    [self = shared_from_this()](error_code read, size_t) { self->OnRead(read); });
 }
@@ -335,6 +357,7 @@ std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
 }
 
 void Session::Answer(const HttpResponse& reply) {
+  has_answered_ = true;
   door_->streams.erase(this);
   door_->waits.erase(this);
   const bool is_crowded =
@@ -353,6 +376,14 @@ void Session::Answer(const HttpResponse& reply) {
                       if (error || !keep_alive) return self->Close();
                       self->Read();
                     });
+}
+
+void Session::RefuseAtStop() {
+  if (!parser_ || (!waits_since_ && !unfinished_since_) || stream_.is_secure()) return;
+  const HttpResponse reply =
+      door_->handler->Refusal(503, codes::kApiBusy, "the server is stopping");
+  const std::string bytes = HeadOf(reply, false) + reply.body;
+  static_cast<void>(send(socket(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
 }
 
 // Drains the input first. Closing with unread input sends a reset, which can discard the response.
@@ -415,7 +446,7 @@ void Session::Pump() {
 
 void Session::WriteStream() {
   writing_ = true;
-  stream_.plain().expires_after(door_->limits.stream_deadline);
+  if (events_->has_write_deadline()) stream_.plain().expires_after(door_->limits.stream_deadline);
   asio::async_write(stream_, asio::buffer(out_),
                     [self = shared_from_this()](error_code error, size_t) {
                       self->writing_ = false;
@@ -466,6 +497,7 @@ class Listener {
   void Accept() {
     acceptor_.async_wait(asio::socket_base::wait_read, [this](error_code error) {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
+      if (!error && WaitsForRoom()) return AcceptAfter(kRoomCheckInterval);
       stream_protocol::socket socket(shared_->io);
       if (!error) {
         // SOCK_CLOEXEC keeps event handler processes from inheriting the socket.
@@ -474,18 +506,18 @@ class Listener {
       }
       if (error == asio::error::would_block) return Accept();  // the client has disconnected
       if (!error) {
-        const bool has_room =
-            door_->sessions.size() < door_->limits.connections_max + door_->waits.size() ||
-            MakeRoom();
+        const bool has_room = HasRoom() || MakeRoom();
         std::make_shared<Session>(shared_, door_, std::move(socket), has_room)->Begin();
         if (door_->turned_away < kTurnedAwayMax) return Accept();
       }
       // Out of descriptors: without a pause this would spin.
-      back_off_.expires_after(kAcceptBackOff);
-      back_off_.async_wait([this](error_code cancelled) {
-        if (!cancelled) Accept();
-      });
+      AcceptAfter(kAcceptBackOff);
     });
+  }
+
+  void RefuseAtStop() {
+    if (!is_local()) return;
+    for (Session* session : door_->sessions) session->RefuseAtStop();
   }
 
   void Close() {
@@ -500,6 +532,37 @@ class Listener {
     socklen_t size = sizeof address;
     const int result = getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size);
     return result == 0 ? address.ss_family : AF_UNIX;
+  }
+
+  bool is_local() const { return protocol_.family() == AF_UNIX; }
+  bool HasRoom() const {
+    return door_->sessions.size() < door_->limits.connections_max + door_->waits.size();
+  }
+
+  void AcceptAfter(std::chrono::milliseconds pause) {
+    back_off_.expires_after(pause);
+    back_off_.async_wait([this](error_code cancelled) {
+      if (!cancelled) Accept();
+    });
+  }
+
+  // A client may open all of its connections before it sends the first request. So at first, only a
+  // connection that has had a response is closed as idle.
+  bool WaitsForRoom() {
+    if (!is_local()) return false;
+    if (!HasRoom()) {
+      Session* const idle = Oldest(kIdleAfter, [](Session& session) {
+        return session.has_answered() ? session.IdleSince() : std::nullopt;
+      });
+      if (idle != nullptr) idle->GiveWay();
+    }
+    if (HasRoom()) {
+      full_since_.reset();
+      return false;
+    }
+    const auto now = std::chrono::steady_clock::now();
+    if (!full_since_) full_since_ = now;
+    return now - *full_since_ < kRoomPatience;
   }
 
   // Closes the longest idle connection, or else the one with the oldest incomplete request. Returns
@@ -532,6 +595,7 @@ class Listener {
   const stream_protocol protocol_;
   asio::basic_socket_acceptor<stream_protocol> acceptor_;
   asio::steady_timer back_off_;
+  std::optional<std::chrono::steady_clock::time_point> full_since_;
 };
 
 }  // namespace
@@ -582,7 +646,9 @@ class HttpServer::Impl {
     shared_.idle.wait_for(lock, grace, [this] { return shared_.busy == 0; });
     lock.unlock();
     shared_.io.stop();
-    if (thread_.joinable()) thread_.join();
+    if (!thread_.joinable()) return;
+    thread_.join();
+    for (Listener& listener : listeners_) listener.RefuseAtStop();
   }
 
   std::shared_ptr<HttpLoop> loop() const { return loop_; }

@@ -30,6 +30,7 @@ using TlsContextSource = std::function<std::shared_ptr<boost::asio::ssl::context
 // The limits of one listener.
 struct HttpLimits {
   // At this limit, a new connection replaces an idle or slow one, or else gets API_BUSY.
+  // On a Unix socket it first waits, unless no connection has ended for a second.
   size_t connections_max = 64;
   size_t streams_max = 32;  // part of connections_max; the rest stays free for requests
   uint64_t body_bytes_max = 64 * 1024;

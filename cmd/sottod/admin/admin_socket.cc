@@ -27,7 +27,7 @@
 namespace sotto {
 namespace {
 
-constexpr int kBacklog = 64;
+constexpr int kBacklog = SOMAXCONN;
 
 absl::Status Failed(std::string_view code, std::string_view what, const std::string& path,
                     int error) {
