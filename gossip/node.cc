@@ -27,6 +27,7 @@ namespace {
 
 // What a call waits beyond its timeout for the loop to say that it has passed.
 constexpr std::chrono::seconds kLoopGrace{1};
+constexpr std::chrono::milliseconds kWaitCheckInterval{250};
 
 // What the destructor gives the log sink for the records that still wait.
 constexpr std::chrono::seconds kLogGrace{1};
@@ -111,8 +112,10 @@ class Node::Impl {
   }
 
   // Begins `work`, which calls back once, and waits for it; `begun` where nobody may wait.
+  // An error from `check` ends the wait early.
   template <typename Result, typename Work>
-  Result Wait(std::chrono::milliseconds timeout, Result begun, Work work) {
+  Result Wait(std::chrono::milliseconds timeout, Result begun, Work work,
+              const std::function<absl::Status()>& check = nullptr) {
     const auto promise = std::make_shared<std::promise<Result>>();
     std::future<Result> future = promise->get_future();
     const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
@@ -122,7 +125,12 @@ class Node::Impl {
     });
     if (!state.ok()) return state;
     if (MustNotBlock()) return begun;
-    if (future.wait_for(timeout + kLoopGrace) == std::future_status::ready) return future.get();
+    for (std::chrono::milliseconds left = timeout + kLoopGrace; left.count() > 0;) {
+      const auto wait = check ? std::min(left, kWaitCheckInterval) : left;
+      if (future.wait_for(wait) == std::future_status::ready) return future.get();
+      if (check) SOTTO_RETURN_IF_ERROR(check());
+      left -= wait;
+    }
     return CodedError(
         absl::StatusCode::kDeadlineExceeded, codes::kNodeUnresponsive,
         "the call timed out because no thread of this program runs the node's event loop "
@@ -142,6 +150,7 @@ class Node::Impl {
   ViewPublisher& views() const { return core_->parts().views; }
   const StatePublisher& state() const { return core_->parts().state; }
   Topics& topics() const { return core_->parts().bus.driver(); }
+  const MessageInbox& inbox() const { return core_->parts().bus.inbox(); }
   StateWriter& state_writer() const { return core_->parts().state_writer; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
 
@@ -275,13 +284,24 @@ void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeParts& parts, auto done) {
-    parts.commands.Leave(timeout, std::move(done));
+    const Instant deadline = SteadyNow() + timeout;
+    parts.bus.driver().BeginLeave(
+        timeout / 2, [&parts, deadline, done](const absl::Status& status) {
+          if (!status.ok()) return done(status);
+          parts.commands.Leave(std::chrono::milliseconds((deadline - SteadyNow()).millis()), done);
+        });
   });
 }
 
+void Node::SetEvicted(bool is_evicted) {
+  impl_->Run([&](NodeParts& parts) { parts.bus.driver().SetEvicted(is_evicted); });
+}
+
 absl::Status Node::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
-  return impl_->Run(
-      [&](NodeParts& parts) { return parts.events.SendEvent(name, payload, coalesce); });
+  return impl_->Run([&](NodeParts& parts) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(parts.bus.driver().CheckNotEvicted());
+    return parts.events.SendEvent(name, payload, coalesce);
+  });
 }
 
 absl::StatusOr<QueryId> Node::Query(QueryParams params, QueryReplyCallback on_reply,
@@ -355,13 +375,27 @@ void Node::SeekKeys(std::string_view member) {
 
 absl::Status Node::Send(std::string_view member, std::string_view payload,
                         std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  // The receiver's callback may be sending to this node, and both would wait for each other.
+  if (impl_->inbox().InCallback()) {
+    return SendAsync(member, std::string(payload), timeout, nullptr);
+  }
   timeout = Bounded(timeout);
+  // Other callbacks keep their result, unless they block a message in the same way.
+  const auto check_deadlock = [runner = impl_->context().runner(), &inbox = impl_->inbox(),
+                               member] {
+    if (!runner->InCallback() || !inbox.HasWaiting()) return absl::OkStatus();
+    return SendStatus(bus::Outcome::kUnconfirmed, std::string(member),
+                      "Send stopped waiting, because its callback blocks incoming messages. The "
+                      "message stays queued; use SendAsync in callbacks");
+  };
   absl::Status queued;
+  const auto send = [&](NodeParts& parts, auto done) {
+    queued = parts.messaging.Send(member, std::string(payload), timeout, done);
+    if (!queued.ok()) done(queued);
+  };
   const absl::Status outcome =
-      impl_->Wait(timeout, absl::OkStatus(), [&](NodeParts& parts, auto done) {
-        queued = parts.messaging.Send(member, std::string(payload), timeout, done);
-        if (!queued.ok()) done(queued);
-      });
+      impl_->Wait(timeout, absl::OkStatus(), send, std::cref(check_deadlock));
   return queued.ok() ? outcome : queued;
 }
 

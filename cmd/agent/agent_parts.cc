@@ -150,6 +150,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.env->SetNode(parts.node.get());
   parts.leases->SetNode(parts.node.get());
+  parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));
   return absl::OkStatus();
 }
 

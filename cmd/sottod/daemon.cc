@@ -536,7 +536,6 @@ void Daemon::BeginLeave() {
   NotifyStopping();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
-    FlushTopics(agent_->node());
     const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {
       log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});

@@ -12,7 +12,6 @@
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
-#include "cmd/sottod/topics/topic_routes.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -136,7 +135,6 @@ absl::StatusOr<int> NodeBackend::Join(const std::vector<std::string>& contacts,
 }
 
 absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
-  FlushTopics(node_);
   SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, admin_.LeaveForGood(timeout));
   hooks_.on_left();
   return is_confirmed;

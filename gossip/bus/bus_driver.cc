@@ -20,10 +20,17 @@ using std::chrono::milliseconds;
 // Calls that follow each other more closely than this are a burst.
 constexpr Duration kBurstGap = Duration::Micros(10);
 constexpr milliseconds kSendTimeoutMax = std::chrono::seconds(30);
+constexpr milliseconds kFirstPublishWaitMax = std::chrono::seconds(1);
+constexpr size_t kNotifiedNamesMax = 4;
 // A longer wait could overflow a clock.
 constexpr milliseconds kWaitMax = std::chrono::hours(365 * 24);
 
 absl::Status NodeStopped() { return absl::CancelledError("the node has stopped"); }
+
+absl::Status NodeHasLeft() {
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+                    "this node is leaving or has left the cluster, so it cannot use topics");
+}
 
 absl::Status CheckPublishLimit(const char* subject, size_t count, const char* unit, size_t limit) {
   if (count <= limit) return absl::OkStatus();
@@ -142,7 +149,9 @@ BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recur
       lock_(std::move(lock)),
       runner_(std::move(runner)),
       machine_(limits),
-      unread_bytes_max_(limits.subscriber_bytes) {}
+      unread_bytes_max_(limits.subscriber_bytes) {
+  machine_.SetJoinState(bus::JoinState::kSearching);
+}
 
 // ---- publishing ---------------------------------------------------------------------------------
 
@@ -153,10 +162,8 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   SOTTO_RETURN_IF_ERROR(CheckPayloads(payloads));
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
-  if (has_left_) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
-                      "the message was not published: this node has left the cluster");
-  }
+  if (!membership_.ok()) return membership_;
+  if (is_leaving_) return NodeHasLeft();
   if (payloads.empty()) return absl::OkStatus();
   if (const std::string* member = Machine().FindBlocker(topic)) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
@@ -173,6 +180,14 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
 absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload,
                                 milliseconds timeout) {
   absl::Status status = PublishBatch(topic, {&payload, 1});
+  if (status.ok() && !has_awaited_start_ && timeout.count() > 0) {
+    // Once the subscribers know this process, they get a gap even if it exits right away.
+    const auto self = shared_from_this();
+    if (runner_->InCallback()) return status;
+    Await([this] { return !machine_.AwaitsSubscriptions(); },
+          Deadline(std::min(timeout, kFirstPublishWaitMax)));
+    has_awaited_start_ = true;
+  }
   if (!absl::IsResourceExhausted(status)) return status;
   const auto self = shared_from_this();
   const Instant end = Deadline(timeout);
@@ -212,18 +227,34 @@ void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback)
   StepLater();
 }
 
+std::function<bool()> BusDriver::FlushCondition() {
+  // The start phase adds its backlog to the queues, so the position is taken after it.
+  const auto position = std::make_shared<std::optional<bus::Machine::Position>>();
+  if (!machine_.AwaitsSubscriptions()) *position = machine_.CurrentPosition();
+  return [this, position] {
+    if (!*position && !machine_.AwaitsSubscriptions()) *position = machine_.CurrentPosition();
+    return *position && machine_.IsAcknowledged(**position);
+  };
+}
+
 absl::Status BusDriver::Flush(milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const auto self = shared_from_this();
   std::unique_lock lock(*lock_);
-  const auto is_flushed = [this, position = machine_.CurrentPosition()] {
-    return machine_.IsAcknowledged(position);
-  };
+  const std::function<bool()> is_flushed = FlushCondition();
   lock.unlock();
   Await(is_flushed, Deadline(timeout));
   lock.lock();
   if (is_stopped_) return NodeStopped();
+  // To an evicted node, the subscribers look dead.
+  if (!has_left_) SOTTO_RETURN_IF_ERROR(membership_);
   if (is_flushed()) return absl::OkStatus();
+  if (machine_.AwaitsSubscriptions()) {
+    return CodedError(
+        absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+        "the published messages may not have arrived: this node has not reached all members since "
+        "it started; check its seed addresses and TCP on the gossip port");
+  }
   return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
                     "a subscribing member has not acknowledged the published messages in time");
 }
@@ -267,6 +298,7 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
       std::make_shared<TopicSubscriber>(runner_, std::move(callback), std::move(options));
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
+  SOTTO_RETURN_IF_ERROR(membership_);
   const bool is_new = !topics_.contains(name);
   if (is_new && topics_.size() >= kTopicsMax) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kTopicsExhausted,
@@ -302,12 +334,14 @@ void BusDriver::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delive
 }
 
 void BusDriver::PushReady(const std::string& topic, TopicSubscriber& subscriber) {
+  if (!membership_.ok()) return;
   for (const bus::DeliveryRef& gap : machine_.GapsBeforeReady(topic)) Push(subscriber, gap);
   Push(subscriber, std::make_shared<const bus::Delivery>());
 }
 
 void BusDriver::Perform(const bus::DeliverTopic& action) {
   const bus::Delivery& delivery = *action.delivery;
+  if (!membership_.ok() && (delivery.batch || delivery.gap)) return;
   if (delivery.batch) stats_.received += delivery.batch->sizes.size();
   auto [it, end] = topics_.equal_range(action.topic);
   if (action.topic.empty()) {
@@ -326,6 +360,20 @@ void BusDriver::Perform(const bus::DeliverTopic& action) {
     }
     LimitUnreadBytes(delivery);
   }
+}
+
+void BusDriver::ReportGap(const std::string& from, GapReason reason) {
+  Perform(bus::DeliverTopic{
+      {}, std::make_shared<const bus::Delivery>(bus::Delivery{from, nullptr, reason})});
+}
+
+void BusDriver::Perform(const bus::NotifyUnreachable& action) {
+  if (!membership_.ok()) return;
+  QueryRequest query{.name = std::string(kTopicGapQueryName), .acks = false};
+  query.filter.names = action.members;
+  // A long list might not fit a packet. Without one, all members get the gap.
+  if (action.members.size() > kNotifiedNamesMax) query.filter = {};
+  host_.Gossip(query);
 }
 
 size_t BusDriver::MeasureUnreadBytes() const {
@@ -415,17 +463,101 @@ void BusDriver::FinishMessage(const bus::Ticket& ticket, bus::Outcome outcome) {
   StepSoon();
 }
 
-// ---- the host's inputs --------------------------------------------------------------------------
+// ---- life cycle ---------------------------------------------------------------------------------
 
-void BusDriver::OnMembersChanged() {
+void BusDriver::UpdateJoinState() {
+  if (is_state_ready_ && machine_.join_state() == bus::JoinState::kJoined) return;
+  const Protocol& protocol = host_.Membership();
+  bus::JoinState state = bus::JoinState::kSearching;
+  if (!host_.ExpectsMembers() && protocol.own_alive()) {
+    state = is_state_ready_ ? bus::JoinState::kJoined : bus::JoinState::kAlone;
+  } else if (is_state_ready_ && protocol.Members(true).size() > 1) {
+    state = bus::JoinState::kJoined;
+  }
+  machine_.At(host_.Now()).SetJoinState(state);
+}
+
+void BusDriver::UpdateMembership() {
+  if (is_stopped_) return;
+  absl::Status status;
+  if (is_evicted_) {
+    status =
+        CodedError(absl::StatusCode::kUnavailable, codes::kEvicted,
+                   "this node has been evicted, so it cannot exchange messages with the cluster");
+  } else if (has_name_conflict_) {
+    status = CodedError(absl::StatusCode::kUnavailable, codes::kNameConflict,
+                        "another process uses this node's name, so this one cannot use topics");
+  } else if (has_left_) {
+    status = NodeHasLeft();
+  }
+  if (status == membership_) return;
+  if (!status.ok()) ReportGap({}, GapReason::kNotMember);
+  membership_ = status;
+  for (const auto& [topic, local] : topics_) {
+    for (const auto& subscriber : local.subscribers) {
+      subscriber->SetMembership(status);
+      if (local.is_ready) PushReady(topic, *subscriber);
+    }
+  }
+  if (status.ok()) ReportGap({}, GapReason::kOverflow);
+}
+
+void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status)> done) {
   const std::lock_guard lock(*lock_);
-  are_members_stale_ = true;
-  if (boot_id_ && !is_stopped_) StepLater();
+  if (is_stopped_) return done(NodeStopped());
+  is_leaving_ = true;
+  std::function<bool()> is_flushed = FlushCondition();
+  if (!membership_.ok() || timeout.count() <= 0 || is_flushed()) return done(absl::OkStatus());
+  waiters_[next_waiter_++] = {
+      std::move(is_flushed),
+      [this, done = std::move(done)] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); },
+      true, Deadline(std::min<milliseconds>(timeout, kDrainTimeout))};
+  StepLater();
 }
 
 void BusDriver::OnLeft() {
   const std::lock_guard lock(*lock_);
   has_left_ = true;
+  UpdateMembership();
+}
+
+void BusDriver::SetEvicted(bool is_evicted) {
+  const std::lock_guard lock(*lock_);
+  is_evicted_ = is_evicted;
+  UpdateMembership();
+}
+
+absl::Status BusDriver::CheckNotEvicted() {
+  const std::lock_guard lock(*lock_);
+  return is_evicted_ ? membership_ : absl::OkStatus();
+}
+
+// ---- the host's inputs --------------------------------------------------------------------------
+
+void BusDriver::OnMembersChanged() {
+  if (is_stopped_) return;
+  are_members_stale_ = true;
+  UpdateJoinState();
+  if (boot_id_) StepLater();
+}
+
+void BusDriver::OnEvent(const Event& event) {
+  const std::lock_guard lock(*lock_);
+  OnMembersChanged();
+  if (is_stopped_ || event.kind != EventKind::kNameConflict) return;
+  has_name_conflict_ = host_.Membership().standing().name_conflict;
+  UpdateMembership();
+}
+
+void BusDriver::OnStateReady(bool is_ready) {
+  const std::lock_guard lock(*lock_);
+  if (std::exchange(is_state_ready_, is_ready) != is_ready) OnMembersChanged();
+}
+
+void BusDriver::OnQuery(const ReceivedQuery& query) {
+  const std::lock_guard lock(*lock_);
+  if (query.name != kTopicGapQueryName || query.from == name_) return;
+  ReportGap(query.from, GapReason::kSenderUnreachable);
 }
 
 std::optional<bus::Machine::Accepted> BusDriver::Accept(const std::string& name,
@@ -533,12 +665,13 @@ void BusDriver::Step() {
   if (is_stepping_) return StepLater();
   is_stepping_ = true;
   is_step_due_ = false;
-  const Instant next = Machine().Step();
+  Instant next = Machine().Step();
   PerformActions();
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();
-  std::erase_if(waiters_, [](const auto& entry) {
-    const bool is_met = entry.second.condition();
+  std::erase_if(waiters_, [&](const auto& entry) {
+    const bool is_met = entry.second.condition() || now_ >= entry.second.deadline;
+    if (!is_met) next = std::min(next, entry.second.deadline);
     if (is_met) entry.second.then();
     return is_met;
   });

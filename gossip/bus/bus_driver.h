@@ -5,6 +5,7 @@
 #ifndef SOTTO_GOSSIP_BUS_BUS_DRIVER_H_
 #define SOTTO_GOSSIP_BUS_BUS_DRIVER_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -27,6 +28,9 @@
 
 namespace sotto {
 
+// How long a node that leaves or restarts waits for its published messages to be acknowledged.
+inline constexpr std::chrono::seconds kDrainTimeout{2};
+
 // The clock, the member list and the streams of a node.
 class BusHost {
  public:
@@ -38,6 +42,10 @@ class BusHost {
   // Calls BusDriver::Step() at `time` or earlier, but not from within this call.
   virtual void WakeAt(Instant time) = 0;
   virtual bool MayBlock() = 0;
+  // Whether the node was given other members to join or to wait for.
+  virtual bool ExpectsMembers() = 0;
+  // Sends a query, best effort, and ignores the answers.
+  virtual void Gossip(const QueryRequest& query) = 0;
 
   virtual void Dial(const bus::DialStream& dial) = 0;
   virtual void Close(bus::StreamId stream) = 0;
@@ -70,14 +78,21 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   TopicStats Stats() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
+  absl::Status CheckNotEvicted();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
   absl::Status Send(const MemberInfo& to, std::string payload, std::chrono::milliseconds timeout,
                     std::function<void(absl::Status)> done);
 
   // The host's inputs; see bus::Machine.
-  void OnMembersChanged();
+  void OnEvent(const Event& event);
+  void OnStateReady(bool is_ready);
+  void OnQuery(const ReceivedQuery& query);
+  // Refuses publishers from now on, and flushes for up to `timeout` or kDrainTimeout. Then it calls
+  // `done` under the node lock, with an error only if the node has stopped.
+  void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   void OnLeft();
+  void SetEvicted(bool is_evicted);
   std::optional<bus::Machine::Accepted> Accept(const std::string& name, const BootId& boot_id,
                                                uint64_t session);
   void OnOpened(bus::StreamId stream, uint64_t session);
@@ -98,11 +113,19 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
     std::function<bool()> condition;
     std::function<void()> then;
     bool runs_at_stop = false;
+    Instant deadline = Instant::Never();  // when `then` runs even without the condition
   };
 
   // The machine with the current time and member list.
   bus::Machine& Machine();
   void RefreshMembers();
+  void OnMembersChanged();
+  void UpdateJoinState();
+  // Tells the subscriptions if this node has stopped being a member, or is one again.
+  void UpdateMembership();
+  void ReportGap(const std::string& from, GapReason reason);
+  // Holds once everything that was published before this call is acknowledged.
+  std::function<bool()> FlushCondition();
   // Steps at once after a pause, and later during a burst, so that the burst forms batches.
   void StepSoon();
   void StepLater();
@@ -113,6 +136,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void Perform(const bus::DeliverMessage& action) { host_.Deliver(action); }
   void Perform(const bus::DeliverTopic& action);
   void Perform(const bus::SendFinished& action);
+  void Perform(const bus::NotifyUnreachable& action);
   void Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery);
   void PushReady(const std::string& topic, TopicSubscriber& subscriber);
   void DeliverOwn(std::string_view topic, std::span<const std::string_view> payloads);
@@ -140,7 +164,13 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   bool are_members_stale_ = true;
   bool is_stepping_ = false;
   bool is_step_due_ = false;
+  bool is_state_ready_ = false;
+  bool is_leaving_ = false;
   bool has_left_ = false;
+  bool is_evicted_ = false;
+  bool has_name_conflict_ = false;
+  absl::Status membership_;  // why this node is no longer a member, or OK
+  std::atomic<bool> has_awaited_start_{false};
   bool is_stopped_ = false;
   std::map<std::string, LocalTopic, std::less<>> topics_;
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/base/coded_error.h"
+
 namespace sotto {
 namespace {
 
@@ -79,6 +81,14 @@ void TopicSubscriber::Cancel() {
   if (options_.on_available) options_.on_available();
 }
 
+void TopicSubscriber::SetMembership(const absl::Status& status) {
+  std::unique_lock lock(mutex_);
+  membership_ = status;
+  lock.unlock();
+  filled_.notify_all();
+  if (options_.on_available) options_.on_available();
+}
+
 bool TopicSubscriber::HasItems() {
   const std::lock_guard lock(mutex_);
   return !queue_.empty();
@@ -87,9 +97,14 @@ bool TopicSubscriber::HasItems() {
 absl::StatusOr<TopicItems> TopicSubscriber::Take(std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
   if (timeout.count() > 0) {
-    filled_.wait_for(lock, timeout, [this] { return !queue_.empty() || is_closed_; });
+    filled_.wait_for(lock, timeout,
+                     [this] { return !queue_.empty() || is_closed_ || !membership_.ok(); });
   }
   if (queue_.empty() && is_closed_) return absl::CancelledError("the node has stopped");
+  if (queue_.empty() && !membership_.ok()) {
+    return CodedError(absl::StatusCode::kCancelled, ErrorCode(membership_),
+                      std::string(membership_.message()));
+  }
   std::vector<bus::DeliveryRef> deliveries = queue_.Take(kTakeBytes);
   lock.unlock();
   return ItemsOf(std::move(deliveries));
@@ -100,6 +115,13 @@ void TopicSubscriber::ScheduleCallbacks() {
   runner_->Post([self = shared_from_this()] { self->RunCallbacks(); });
 }
 
+void TopicSubscriber::ReportFailedCallback() {
+  runner_->Run(this, [this] {
+    if (!is_closed_) callback_({.kind = TopicItem::kGap, .reason = GapReason::kCallbackFailed});
+    owes_gap_ = false;
+  });
+}
+
 void TopicSubscriber::RunCallbacks() {
   is_scheduled_ = false;
   if (taken_.items.empty()) taken_ = Take({}).value_or(TopicItems());
@@ -107,10 +129,14 @@ void TopicSubscriber::RunCallbacks() {
   const auto has_next = [&] { return next_item_ < end && !is_closed_; };
   // The runner catches an exception. The items behind it are still delivered.
   while (has_next()) {
+    bool has_thrown = true;
     const bool has_run = runner_->Run(this, [&] {
       while (has_next()) callback_(taken_.items[next_item_++]);
+      has_thrown = false;
     });
     if (!has_run) return;
+    owes_gap_ |= has_thrown;
+    if (owes_gap_) ReportFailedCallback();
   }
   if (next_item_ == taken_.items.size()) {
     taken_ = {};

@@ -32,6 +32,8 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
   bool Overflow();
   // The node has stopped.
   void Cancel();
+  // While `status` is an error, Take() fails once the queue is empty.
+  void SetMembership(const absl::Status& status);
 
   bool HasItems();
   absl::StatusOr<TopicItems> Take(std::chrono::milliseconds timeout);
@@ -41,6 +43,7 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
  private:
   void ScheduleCallbacks();
   void RunCallbacks();
+  void ReportFailedCallback();
 
   const std::shared_ptr<CallbackRunner> runner_;
   const SubscribeOptions options_;
@@ -48,11 +51,13 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
   Topics::Callback callback_;
   TopicItems taken_;  // for the callback, which has had the items before `next_item_`
   size_t next_item_ = 0;
+  bool owes_gap_ = false;  // the callback has thrown, and has not accepted a gap since
   std::atomic<bool> is_closed_{false};
   std::atomic<bool> is_scheduled_{false};
   std::mutex mutex_;
   std::condition_variable filled_;
   bus::SubscriberQueue queue_;
+  absl::Status membership_;
 };
 
 }  // namespace sotto

@@ -2,13 +2,14 @@
 //
 //   auto subscription = node->topics().Subscribe("cache", [&](const sotto::TopicItem& item) {
 //     if (item.kind == sotto::TopicItem::kMessage) cache.Erase(item.payload);
-//     if (item.kind == sotto::TopicItem::kGap) cache.Clear();
+//     else cache.Clear();  // kGap or kReady
 //   });
 //   absl::Status sent = node->topics().Publish("cache", "user/17", std::chrono::seconds(5));
 //
 // From the return of Subscribe() on, a subscription gets each sender's messages in order and once,
-// or a gap notice in place of those that it missed. There is no order between senders. A message
-// goes directly to each member that subscribes, this one included. Nothing is stored on disk.
+// or a gap notice in place of those that it missed. There is no order between senders, or between
+// subscriptions. A message goes directly to each member that subscribes, this one included. Nothing
+// is stored on disk.
 //
 // Ownership: it belongs to the node. A subscription may outlive the node.
 // Threads: any. A call with a timeout does not wait on a thread that runs the node's io_context, or
@@ -40,6 +41,7 @@ struct TopicItem {
     kGap,
     // Comes once, when every reachable member knows of the subscription, or after a second. A
     // message that is published earlier may be replaced by a gap (GapReason::kLateSubscription).
+    // It comes again if the members accept an evicted node again.
     kReady,
   };
   Kind kind = kMessage;
@@ -60,8 +62,9 @@ struct SubscribeOptions {
   size_t queue_bytes_max = size_t{32} << 20;
   bool include_own = true;  // also the messages that this node publishes
   // For Take() in an event loop. It is called when an item enters the empty queue, and when the
-  // node stops. Call Take() until it returns no items. It may be called before Subscribe() returns.
-  // It runs under the node's lock, so it must not block, throw, or call the node or a subscription.
+  // node stops or its membership ends. Call Take() until it returns no items. It may be called
+  // before Subscribe() returns. It runs under the node's lock, so it must not block, throw, or call
+  // the node or a subscription.
   std::function<void()> on_available{};
 };
 
@@ -71,7 +74,8 @@ class TopicSubscription {
  public:
   virtual ~TopicSubscription() = default;
   // The next items, about 256 KiB at most. It waits up to `timeout` for the first, and returns none
-  // if that passes. CANCELLED: the node has stopped and the queue is empty.
+  // if that passes. CANCELLED: the queue is empty, and the node has stopped or is no longer a
+  // member. In the second case the code is NODE_NOT_READY, EVICTED or NAME_CONFLICT.
   virtual absl::StatusOr<TopicItems> Take(std::chrono::milliseconds timeout) = 0;
 };
 
@@ -97,23 +101,28 @@ class Topics {
   //   RESOURCE_EXHAUSTED MESSAGES_EXHAUSTED: 8 MiB are queued for a subscribing member; see
   //     WhenRoom(). A member that acknowledges nothing for 500 ms stops counting, and gets a gap.
   //   INVALID_ARGUMENT TOPIC_INVALID, MESSAGE_TOO_LARGE (see the limits in topic.h)
-  //   FAILED_PRECONDITION NODE_NOT_READY: the node has left. CANCELLED: it has stopped.
+  //   FAILED_PRECONDITION NODE_NOT_READY: Leave() was called. CANCELLED: the node has stopped.
+  //   UNAVAILABLE EVICTED, NAME_CONFLICT
   virtual absl::Status PublishBatch(std::string_view topic,
                                     std::span<const std::string_view> payloads) = 0;
-  // The same for one message. It waits up to `timeout` for room.
+  // The same for one message. It waits up to `timeout` for room. The first call after a start also
+  // waits up to a second of that for the members' subscriptions.
   virtual absl::Status Publish(std::string_view topic, std::string_view payload,
                                std::chrono::milliseconds timeout) = 0;
   // Runs `callback` once, as a callback of the node, when the topic has room, which may be now.
   // Another publisher can take the room first. It is not called after the node has stopped.
   virtual void WhenRoom(std::string_view topic, std::function<void()> callback) = 0;
   // Waits until each living subscribing member has acknowledged what was published before the
-  // call, as messages or as a gap. Call it before Leave(). DEADLINE_EXCEEDED MESSAGE_TIMEOUT.
+  // call, as messages or as a gap. A node that has just started first waits to learn who
+  // subscribes. DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT.
   virtual absl::Status Flush(std::chrono::milliseconds timeout) = 0;
 
   // With a null `callback`, read the items with Take(). Otherwise `callback` gets each item as a
   // callback of the node. A node's callbacks run one at a time, so use Take() for slow work.
+  // If `callback` throws, it gets a gap next.
   //   INVALID_ARGUMENT TOPIC_INVALID
   //   RESOURCE_EXHAUSTED TOPICS_EXHAUSTED: this node subscribes to kTopicsMax other topics
+  //   NODE_NOT_READY, EVICTED, NAME_CONFLICT: this node is no longer a member
   virtual absl::StatusOr<std::unique_ptr<TopicSubscription>> Subscribe(
       std::string_view topic, Callback callback, SubscribeOptions options = {}) = 0;
 

@@ -62,9 +62,9 @@ void CallbackRunner::Stop() {
   AwaitIdle(nullptr);
 }
 
-bool CallbackRunner::InCallback() const {
+bool CallbackRunner::InCallback(const void* owner) const {
   const std::lock_guard lock(mutex_);
-  return running_ && runner_ == std::this_thread::get_id();
+  return running_ && runner_ == std::this_thread::get_id() && (owner == nullptr || owner == owner_);
 }
 
 }  // namespace sotto

@@ -40,7 +40,8 @@ class CallbackRunner : public std::enable_shared_from_this<CallbackRunner> {
   // Waits for the callback that runs, too, unless this is it.
   void Stop();
 
-  bool InCallback() const;
+  // Whether this thread runs a callback of `owner` (null: any callback).
+  bool InCallback(const void* owner = nullptr) const;
   uint64_t exceptions() const { return exceptions_.load(std::memory_order_relaxed); }
 
  private:

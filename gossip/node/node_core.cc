@@ -32,14 +32,17 @@ struct ActionRouter {
   void operator()(const SendStreamPing& action) const { parts.dialer.Perform(action); }
   void operator()(const EmitEvent& action) const {
     parts.views.Enqueue(action.event);
-    parts.bus.driver().OnMembersChanged();
+    parts.bus.driver().OnEvent(action.event);
   }
   void operator()(const MeasuredRtt& action) const { parts.rtt.Perform(action); }
   void operator()(const PingAnswered& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverDatagram& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverLeaseDatagram& action) const { parts.messaging.Perform(action); }
   void operator()(const DeliverUserEvent& action) const { parts.views.Enqueue(action.event); }
-  void operator()(const DeliverQuery& action) const { parts.responder.Perform(action); }
+  void operator()(const DeliverQuery& action) const {
+    parts.bus.driver().OnQuery(action.query);
+    parts.responder.Perform(action);
+  }
   void operator()(const QueryReplied& action) const { parts.events.Perform(action); }
   void operator()(const QueryEnded& action) const { parts.events.Perform(action); }
   void operator()(const LeaveFinished& action) const {
@@ -47,7 +50,10 @@ struct ActionRouter {
     parts.commands.Perform(action);
   }
   void operator()(const StateChanged& action) const { parts.state.Perform(action); }
-  void operator()(const StateReady& action) const { parts.state.Perform(action); }
+  void operator()(const StateReady& action) const {
+    parts.bus.driver().OnStateReady(action.ready);
+    parts.state.Perform(action);
+  }
 
   NodeParts& parts;
 };

@@ -120,7 +120,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       sessions{context, cipher, keys, trust},
       dialer(sessions, *transport),
       syncs(sessions, dialer, joiner, transport->bound(), signer.advertised()),
-      bus(sessions, dialer, options, resources.lock),
+      bus(sessions, dialer, joiner, events, options, resources.lock),
       listener(sessions, bus, query_streams, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
       messaging(sessions, dialer, bus, options) {}

@@ -21,6 +21,7 @@ std::optional<std::string> QueryResponder::AnswerOf(const ReceivedQuery& query) 
   if (query.name == kKeysQueryName) return keys_.AnswerQuery(query);
   if (query.name == kEvictedQueryName) return trust_.AnswerRecordQuery(query);
   if (query.name == kAgentQueryName) return AnswerAgentQuery(query);
+  if (query.name == kTopicGapQueryName) return std::string();
   if (IsShellQuery(query.name)) return trust_.AnswerCertificateQuery(query);
   if (!views_.HasQueryHandler()) return std::string();
   views_.Enqueue(query);

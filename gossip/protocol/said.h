@@ -49,9 +49,12 @@ inline constexpr std::string_view kEvictedAnswer = "out";
 inline constexpr std::string_view kRecordUnwritableAnswer = "unwritable";
 // Answered by NodeOptions::on_agent_query.
 inline constexpr std::string_view kAgentQueryName = "_sotto/agent";
+// The sender's topic messages do not reach the members that it asks. The answer is empty.
+inline constexpr std::string_view kTopicGapQueryName = "_sotto/topic-gap";
 constexpr bool IsShellQuery(std::string_view name) {
   return name == kKeysQueryName || name == kCertificateDueQueryName ||
-         name == kCertificateQueryName || name == kEvictedQueryName || name == kAgentQueryName;
+         name == kCertificateQueryName || name == kEvictedQueryName || name == kAgentQueryName ||
+         name == kTopicGapQueryName;
 }
 
 // ---- contents of statements ---------------------------------------------------------------------

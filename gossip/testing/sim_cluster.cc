@@ -60,6 +60,7 @@ class SimCluster::Impl {
       if (const auto* lease = std::get_if<DeliverLeaseDatagram>(&action)) {
         leases_.Receive(node, *lease);
       }
+      if (const auto* asked = std::get_if<DeliverQuery>(&action)) bus_.OnQuery(node, asked->query);
       const auto* said = std::get_if<DeliverUserEvent>(&action);
       if (!said) return;
       Say(world_.name(node) + " hears event " + said->event.name + " of " + said->event.from);
@@ -70,6 +71,7 @@ class SimCluster::Impl {
       const auto* changed = std::get_if<StateChanged>(&action);
       if (changed) changes[changed->document.member] = changed->document;
       ChangeState(node, changes);
+      bus_.OnStateChanged(node);
     });
   }
 
@@ -218,7 +220,7 @@ class SimCluster::Impl {
     Say(world_.name(node) + " hears: " + event.member + " " + std::string(ToString(event.kind)) +
         by);
     Put(node, event);
-    bus_.OnMembersChanged(node);
+    bus_.OnEvent(node, event);
   }
 
   void Put(uint32_t node, WatchBody body) {
@@ -315,8 +317,12 @@ void SimCluster::Restart(uint32_t node) {
 void SimCluster::Leave(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("leave " + Name(node));
-  impl_->world().Leave(node);
-  if (running(node)) impl_->bus().At(node).OnLeft();
+  if (!running(node)) return;
+  impl_->bus().At(node).BeginLeave(kDrainTimeout, [this, node](const absl::Status& status) {
+    if (!status.ok()) return;
+    impl_->world().Leave(node);
+    impl_->bus().At(node).OnLeft();
+  });
 }
 
 void SimCluster::Pause(uint32_t node) {

@@ -67,6 +67,15 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
   const Protocol& Membership() override { return world_.core(node_); }
   BootId OwnBootId() override { return boot_id_; }
   bool MayBlock() override { return false; }
+  bool ExpectsMembers() override {
+    for (uint32_t other = 0; other < world_.size(); ++other) {
+      if (other != node_ && world_.running(other)) return true;
+    }
+    return false;
+  }
+  void Gossip(const QueryRequest& query) override {
+    Post({}, [this, query] { world_.Query(node_, query); });
+  }
 
   void WakeAt(Instant time) override {
     time = std::max(time, Now());
@@ -212,14 +221,23 @@ SimBus::~SimBus() {
 void SimBus::Start(uint32_t node) {
   Stop(node);
   processes_[node] = std::make_shared<Process>(*this, node);
+  OnStateChanged(node);
 }
 
 void SimBus::Stop(uint32_t node) {
   if (processes_[node]) processes_[node]->Stop();
 }
 
-void SimBus::OnMembersChanged(uint32_t node) {
-  if (processes_[node]) At(node).OnMembersChanged();
+void SimBus::OnEvent(uint32_t node, const Event& event) {
+  if (processes_[node]) At(node).OnEvent(event);
+}
+
+void SimBus::OnStateChanged(uint32_t node) {
+  if (processes_[node]) At(node).OnStateReady(world_.is_state_ready(node));
+}
+
+void SimBus::OnQuery(uint32_t node, const ReceivedQuery& query) {
+  if (processes_[node]) At(node).OnQuery(query);
 }
 
 void SimBus::BreakStreams(uint32_t node) {

@@ -25,7 +25,9 @@ class SimBus {
   // The node's process has started, or has ended.
   void Start(uint32_t node);
   void Stop(uint32_t node);
-  void OnMembersChanged(uint32_t node);
+  void OnEvent(uint32_t node, const Event& event);
+  void OnStateChanged(uint32_t node);
+  void OnQuery(uint32_t node, const ReceivedQuery& query);
   void BreakStreams(uint32_t node);
   void SetMessageCallback(uint32_t node, MessageCallback callback);
   BusDriver& At(uint32_t node);

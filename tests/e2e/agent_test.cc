@@ -165,8 +165,10 @@ TEST_F(EmbeddedAgent, JoinsRotatesRenewsRestartsAndIsEvicted) {
   death.kind = EventKind::kDied;
   death.member = lab_->name(0);
   EXPECT_FALSE(agent_->MayActOn(death));
+  EXPECT_EQ(ErrorCode(agent_->node().topics().Publish("t", "x", {})), "EVICTED");
   SOTTO_ASSERT_OK(Restart(token));
   EXPECT_TRUE(agent_->is_evicted());
+  EXPECT_EQ(ErrorCode(agent_->node().topics().Subscribe("t", nullptr).status()), "EVICTED");
 
   SOTTO_ASSERT_OK(Restart(Invite({{"name", "app"}})));
   EXPECT_TRUE(BecomesMember()) << Views();

@@ -35,6 +35,8 @@ void Feed(const std::vector<Frame>& frames) {
   const std::string_view payload = "payload";
   Instant now;
   Machine machine({.queue_bytes = 1'024, .batch_bytes = 16, .write_bytes = 512});
+  machine.SetJoinState(JoinState::kSearching);
+  machine.SetJoinState(JoinState::kJoined);
   machine.SetMembers({peer});
   machine.Subscribe("t");
   const StreamId inbound = machine.Accept(peer.name, peer.boot_id, 1).value().stream;

@@ -1,5 +1,5 @@
-// Random runs of topics and messages with partitions, restarts, pauses and slow readers.
-// SIM_SEEDS is the number of runs, and SIM_SEED the first seed.
+// Random runs of topics and messages with partitions, restarts, pauses, slow readers and publishers
+// that end for good. SIM_SEEDS is the number of runs, and SIM_SEED the first seed.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -45,8 +45,11 @@ struct Reader {
   size_t topic = 0;
   bool is_slow = false;
   int ready_notices = 0;
+  size_t messages = 0;
   std::unique_ptr<TopicSubscription> subscription;
   std::array<Received, kChaosNodesMax> from{};
+  // The sender's last process did not look alive here when it ended, so no gap can follow.
+  std::array<bool, kChaosNodesMax> was_unseen{};
 };
 
 struct SentMessage {
@@ -80,6 +83,7 @@ class ChaosRun {
       cluster_.RunFor(std::chrono::microseconds(rng_.Below(is_long ? 7'000'000 : 3'000)));
     }
     Settle();
+    if (!is_calm_) RunJob();
     return violation_.empty() ? violation_ : violation_ + "\n" + cluster_.Report();
   }
 
@@ -93,7 +97,7 @@ class ChaosRun {
   void Act() {
     const uint64_t dice = rng_.Below(100);
     if (dice < 50) {
-      Publish();
+      Publish(AnyNode());
     } else if (dice < 65) {
       Send();
     } else if (dice < 75) {
@@ -136,7 +140,18 @@ class ChaosRun {
     }
   }
 
+  bool SeesAlive(uint32_t observer, uint32_t node) const {
+    const auto view = cluster_.View(observer);
+    const BootId boot_id = cluster_.View(node)->boot_id;
+    return std::ranges::any_of(view->members, [&](const MemberInfo& member) {
+      return member.claims->boot_id == boot_id && IsLiving(member.state);
+    });
+  }
+
   void EndProcess(uint32_t node) {
+    for (const auto& reader : readers_) {
+      if (cluster_.running(node)) reader->was_unseen[node] = !SeesAlive(reader->node, node);
+    }
     paused_.erase(node);
     std::erase_if(readers_, [node](const auto& reader) { return reader->node == node; });
     for (SentMessage& message : sent_) message.may_be_pending |= message.sender == node;
@@ -146,7 +161,7 @@ class ChaosRun {
     cluster_.Heal();
     for (const uint32_t node : std::exchange(paused_, {})) cluster_.Resume(node);
     for (uint32_t node = 0; node < cluster_.size(); ++node) {
-      if (!cluster_.running(node)) cluster_.Restart(node);
+      if (!cluster_.running(node) && node != ended_) cluster_.Restart(node);
     }
   }
 
@@ -166,8 +181,7 @@ class ChaosRun {
     readers_.push_back(std::move(reader));
   }
 
-  void Publish() {
-    const uint32_t node = AnyNode();
+  void Publish(uint32_t node) {
     if (!IsActive(node)) return;
     for (uint64_t left = rng_.Chance(1, 4) ? 150 : 1 + rng_.Below(3); left > 0; --left) {
       const size_t topic = rng_.Chance(1, 8) ? 1 : 0;
@@ -198,6 +212,7 @@ class ChaosRun {
         continue;
       }
       ++coverage_["published and received"];
+      ++reader.messages;
       const size_t number = std::stoul(std::string(item.payload));
       Check(item.payload == absl::StrCat(number, " ", reader.topic, " ", node), "a wrong payload");
       Check(number >= received.last, "a duplicate or a reordering");
@@ -240,6 +255,12 @@ class ChaosRun {
   }
 
   void Settle() {
+    if (!is_calm_ && rng_.Chance(1, 2)) {
+      const uint32_t node = ended_.emplace(cluster_.size() - 1);
+      Publish(node);
+      EndProcess(node);
+      if (cluster_.running(node)) cluster_.Crash(node);
+    }
     Repair();
     Check(cluster_.RunUntil([this] { return cluster_.Agreed(); }, 5min),
           "the cluster did not heal");
@@ -248,6 +269,7 @@ class ChaosRun {
       Drain(*reader);
       Check(reader->ready_notices == 1, "a subscription was not ready exactly once");
       for (uint32_t node = 0; node < cluster_.size(); ++node) {
+        if (node == ended_ && reader->was_unseen[node]) continue;
         const Received& received = reader->from[node];
         Check(std::max({received.first, received.last, received.covered}) ==
                   published_[node][reader->topic],
@@ -255,9 +277,38 @@ class ChaosRun {
       }
     }
     for (uint32_t node = 0; node < cluster_.size(); ++node) {
-      Check(cluster_.topics(node).Stats().queued_bytes == 0, "a queue did not drain");
+      Check(node == ended_ || cluster_.topics(node).Stats().queued_bytes == 0,
+            "a queue did not drain");
     }
     for (const SentMessage& message : sent_) CheckResult(message);
+  }
+
+  // On a healthy network, a process starts, publishes, flushes or leaves, and ends for good. A gap
+  // is not enough here: every message must arrive.
+  void RunJob() {
+    const uint32_t node = cluster_.size() - 1;
+    EndProcess(node);
+    std::erase_if(readers_, [](const auto& reader) { return reader->is_slow; });
+    for (const auto& reader : readers_) reader->messages = 0;
+    const auto before = published_[node];
+    cluster_.Restart(node);
+    for (uint64_t left = 1 + rng_.Below(3); left > 0; --left) {
+      cluster_.RunFor(std::chrono::microseconds(rng_.Below(2) * rng_.Below(8'000)));
+      Publish(node);
+    }
+    const bool leaves = rng_.Chance(1, 2);
+    if (leaves) cluster_.Leave(node);
+    const auto is_done = [&] {
+      return leaves ? cluster_.View(node)->standing.left : cluster_.topics(node).Flush(0ms).ok();
+    };
+    Check(cluster_.RunUntil(is_done, 5s), "a job did not finish");
+    cluster_.Crash(node);
+    cluster_.RunFor(100ms);
+    for (const auto& reader : readers_) {
+      ++coverage_[leaves ? "a job left" : "a job flushed"];
+      Check(reader->messages == published_[node][reader->topic] - before[reader->topic],
+            "a job's messages were lost");
+    }
   }
 
   void CheckResult(const SentMessage& message) {
@@ -274,6 +325,7 @@ class ChaosRun {
   testing::SimCluster cluster_;
   Coverage& coverage_;
   std::set<uint32_t> paused_;
+  std::optional<uint32_t> ended_;  // for good
   std::vector<std::unique_ptr<Reader>> readers_;
   std::array<std::array<size_t, kChaosTopics.size()>, kChaosNodesMax> published_{};
   std::deque<SentMessage> sent_;
@@ -288,9 +340,10 @@ TEST(BusSimulationTest, NothingIsReorderedRepeatedOrLostSilently) {
     ASSERT_EQ(ChaosRun(seed, coverage).Run(), "") << "SIM_SEED=" << seed;
   }
   if (seeds.count < 100) return;
-  for (const char* outcome : {"published and received", "back-pressure", "overflow", "sender_gone",
-                              "sender_restarted", "late_subscription", "slow_subscriber", "OK",
-                              "MEMBER_UNREACHABLE", "MESSAGE_UNCONFIRMED"}) {
+  for (const char* outcome :
+       {"published and received", "back-pressure", "overflow", "sender_gone", "sender_restarted",
+        "late_subscription", "slow_subscriber", "sender_unreachable", "a job left", "a job flushed",
+        "OK", "MEMBER_UNREACHABLE", "MESSAGE_UNCONFIRMED"}) {
     EXPECT_GT(coverage[outcome], 0u) << outcome;
   }
 }

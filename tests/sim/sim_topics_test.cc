@@ -76,6 +76,7 @@ TEST_F(SimTopicsTest, AMessageGoesOnlyToSubscribers) {
 }
 
 TEST_F(SimTopicsTest, OnlyAMessageThatRacesWithTheSubscriptionIsAGap) {
+  cluster_.RunFor(30s);  // a starting node would deliver the message
   ASSERT_TRUE(Publish(0, "long before").ok());
   cluster_.RunFor(1s);
   const auto subscription = cluster_.topics(1).Subscribe("t", nullptr).value();
@@ -86,11 +87,14 @@ TEST_F(SimTopicsTest, OnlyAMessageThatRacesWithTheSubscriptionIsAGap) {
   EXPECT_EQ(Lines{"n2:late_subscription"}, lines);
 }
 
-TEST_F(SimTopicsTest, AShortCutIsBridged) {
+TEST_F(SimTopicsTest, ACutLinkIsReportedAndThenBridged) {
   const auto subscription = Subscribe(1);
   cluster_.Partition({{0}, {1}});
   ASSERT_TRUE(Publish(0, "x").ok());
-  cluster_.RunFor(20s);
+  for (const auto wait : {8s, 12s}) {
+    cluster_.RunFor(wait);
+    EXPECT_EQ(Lines{"n0:sender_unreachable"}, Read(*subscription));
+  }
   ASSERT_TRUE(Publish(0, "y").ok());
   cluster_.Heal();
   cluster_.RunFor(6s);
@@ -234,6 +238,10 @@ TEST_F(SimTopicsTest, ACallbackMayThrowOrEndItsSubscription) {
   Lines seen;
   std::unique_ptr<TopicSubscription> subscription;
   const auto callback = [&](const TopicItem& item) {
+    if (item.kind == TopicItem::kGap) {
+      seen.emplace_back(ToString(item.reason));
+      throw std::runtime_error("again");
+    }
     if (item.kind != TopicItem::kMessage) return;
     seen.emplace_back(item.payload);
     if (item.payload == "throw") throw std::runtime_error("callback");
@@ -243,7 +251,7 @@ TEST_F(SimTopicsTest, ACallbackMayThrowOrEndItsSubscription) {
   const std::vector<std::string_view> payloads = {"throw", "end", "unseen"};
   ASSERT_TRUE(cluster_.topics(0).PublishBatch("t", payloads).ok());
   cluster_.RunFor(100ms);
-  EXPECT_EQ((Lines{"throw", "end"}), seen);
+  EXPECT_EQ((Lines{"throw", "callback_failed", "end"}), seen);
 }
 
 TEST_F(SimTopicsTest, InputPastALimitIsRefused) {
@@ -265,6 +273,67 @@ TEST_F(SimTopicsTest, InputPastALimitIsRefused) {
   EXPECT_TRUE(topics.Subscribe("0", nullptr).ok());
   cluster_.Leave(0);
   EXPECT_EQ("NODE_NOT_READY", ErrorCode(Publish(0, "x")));
+}
+
+TEST_F(SimTopicsTest, ASubscriptionThatDoesNotArriveCausesFurtherGaps) {
+  cluster_.Partition({{0}, {1}});
+  const auto subscription = cluster_.topics(1).Subscribe("t", nullptr).value();
+  cluster_.RunFor(6s);
+  EXPECT_EQ((Lines{"n0:late_subscription", "ready", "n0:sender_unreachable"}), Read(*subscription));
+}
+
+TEST_F(SimTopicsTest, AStartingNodeThatReachesNobodyCannotFlush) {
+  cluster_.Partition({{0}, {1, 2}});
+  cluster_.Restart(0);
+  EXPECT_GT(Fill(), 10u);
+  cluster_.RunFor(4s);
+  EXPECT_TRUE(Publish(0, "the wait for room is bounded").ok());
+  cluster_.RunFor(60s);
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
+}
+
+TEST_F(SimTopicsTest, ALeaveDeliversWhatWasAcceptedAndEndsTheSubscriptions) {
+  const auto own = Subscribe(0, {.include_own = false});
+  const auto remote = Subscribe(1);
+  const size_t count = Fill();
+  cluster_.Leave(0);
+  EXPECT_EQ("NODE_NOT_READY", ErrorCode(Publish(0, "late")));
+  cluster_.RunFor(3s);
+  const Lines lines = Read(*remote);
+  EXPECT_EQ(count + 1, lines.size());
+  EXPECT_EQ("n0:sender_gone", lines.back());
+  EXPECT_EQ(Lines{":not_member"}, Read(*own));
+  EXPECT_TRUE(absl::IsCancelled(own->Take(0ms).status()));
+  EXPECT_EQ("NODE_NOT_READY", ErrorCode(cluster_.topics(0).Subscribe("t", nullptr).status()));
+}
+
+TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {
+  Lines events;
+  cluster_.OnEvent(1, [&](const WatchItem& item) {
+    if (const auto* event = std::get_if<UserEvent>(&item.body)) events.push_back(event->name);
+  });
+  const auto visible_entries = [&] {
+    const ClusterStateRef state = cluster_.State(1);
+    size_t count = 0;
+    for (const StateDocument* document : state->Documents()) {
+      if (document->visible && document->entries) count += document->entries->size();
+    }
+    return count;
+  };
+  cluster_.Restart(2);
+  ASSERT_TRUE(cluster_.UpdateState(2, {.set = {{"key", "value"}}}).ok());
+  ASSERT_TRUE(cluster_.Offer(2, {.name = "web", .port = 80}).ok());
+  while (!cluster_.SendEvent(2, "first", "")) cluster_.RunFor(100us);
+  cluster_.RunFor(3s);
+  EXPECT_EQ(2u, visible_entries());
+  ASSERT_TRUE(cluster_.SendEvent(2, "last", ""));
+  cluster_.Leave(2);
+  EXPECT_FALSE(cluster_.SendEvent(2, "late", ""));
+  ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.View(2)->standing.left; }, 5s));
+  cluster_.Crash(2);
+  cluster_.RunFor(3s);
+  EXPECT_EQ((Lines{"first", "last"}), events);
+  EXPECT_EQ(0u, visible_entries());
 }
 
 }  // namespace

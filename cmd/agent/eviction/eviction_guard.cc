@@ -86,6 +86,12 @@ void EvictionGuard::GuardDatabase(KeyHost* keys) {
   if (!DatabaseRefusal().ok()) ApplyToDatabase();
 }
 
+void EvictionGuard::SetListener(std::function<void(bool)> listener) {
+  const MutexLock lock(mutex_);
+  listener_ = std::move(listener);
+  listener_(self_.is_evicted());
+}
+
 void EvictionGuard::ApplyToDatabase() {
   if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
     keys_->database()->Resume();
@@ -108,6 +114,7 @@ void EvictionGuard::Update() {
   self_.Update(*env_.View(), refusals, trust->evictions(), env_.UnixMs());
   if (is_readmitted || DatabaseRefusal().ok() != had_database) ApplyToDatabase();
   if (self_.is_evicted() == was_evicted) return;
+  if (listener_) listener_(self_.is_evicted());
   if (was_evicted) {
     env_.Log({LogLevel::kInfo, "node_accepted_again", {}});
     return;

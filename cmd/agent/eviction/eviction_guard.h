@@ -35,6 +35,8 @@ class EvictionGuard final : public Reconciler {
   absl::Status CheckMayUseDatabase() const;
   // Suspends the database whenever that check fails. Call it before the node starts.
   void GuardDatabase(KeyHost* keys);
+  // Calls `listener` with is_evicted(), now and after each change. It must not call this object.
+  void SetListener(std::function<void(bool)> listener);
 
   // Decides now whether this node is evicted. Call it every few seconds, even while a step hangs.
   void Update();
@@ -73,6 +75,7 @@ class EvictionGuard final : public Reconciler {
   mutable Mutex mutex_;  // never held while something blocks
   SelfEviction self_ ABSL_GUARDED_BY(mutex_);
   KeyHost* keys_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  std::function<void(bool)> listener_ ABSL_GUARDED_BY(mutex_);
   absl::Status store_status_ ABSL_GUARDED_BY(mutex_);
   absl::Status token_status_ ABSL_GUARDED_BY(mutex_);
   std::string reconciled_inputs_ ABSL_GUARDED_BY(mutex_);  // at the last success

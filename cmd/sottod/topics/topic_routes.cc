@@ -10,13 +10,15 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/bus/bus_driver.h"
 #include "gossip/bus/topics.h"
 
 namespace sotto {
 namespace {
 
 constexpr size_t kSubscribersMax = 64;
-constexpr size_t kWaitingPublishersMax = 64;
+constexpr size_t kWaitingPublishersMax = 256;
+constexpr size_t kWaitingPublishBytesMax = size_t{128} << 20;
 
 api::TopicFrame FrameOf(const TopicItem& item) {
   using Kind = api::TopicFrame::Kind;
@@ -25,15 +27,12 @@ api::TopicFrame FrameOf(const TopicItem& item) {
   return {Kind::kReady, "", ""};
 }
 
-// It ends when the node loses access, so that the client reconnects and learns the reason.
+// It ends when the node's membership does, so that the client reconnects and learns the reason.
 class SubscriberStream final : public HttpStream {
  public:
   // Counts itself in `count`.
-  SubscriberStream(std::unique_ptr<TopicSubscription> subscription, StateAccess access,
-                   std::shared_ptr<size_t> count)
-      : subscription_(std::move(subscription)),
-        access_(std::move(access)),
-        count_(std::move(count)) {
+  SubscriberStream(std::unique_ptr<TopicSubscription> subscription, std::shared_ptr<size_t> count)
+      : subscription_(std::move(subscription)), count_(std::move(count)) {
     ++*count_;
   }
   ~SubscriberStream() override { --*count_; }
@@ -41,11 +40,9 @@ class SubscriberStream final : public HttpStream {
   std::string Take() override {
     constexpr size_t kHeaderBytes = 32;  // without the sender
     const absl::StatusOr<TopicItems> taken = subscription_->Take(std::chrono::milliseconds(0));
+    // The server looks at state() again after it has written this comment.
+    if (!taken.ok()) return std::exchange(is_stopped_, true) ? "" : ": ended\n";
     std::string out;
-    if (!taken.ok()) {
-      is_stopped_ = true;
-      return out;
-    }
     size_t bytes = 0;
     for (const TopicItem& item : taken->items) {
       bytes += kHeaderBytes + item.from.size() + item.payload.size();
@@ -54,14 +51,13 @@ class SubscriberStream final : public HttpStream {
     for (const TopicItem& item : taken->items) api::AppendFrame(FrameOf(item), &out);
     return out;
   }
-  State state() const override {
-    return is_stopped_ || !access_().ok() ? State::kBroken : State::kOpen;
-  }
+  State state() const override { return is_stopped_ ? State::kOver : State::kOpen; }
   std::string_view content_type() const override { return "application/octet-stream"; }
+  // The subscription's queue is bounded, and a reader that falls behind gets a gap.
+  bool has_write_deadline() const override { return false; }
 
  private:
   const std::unique_ptr<TopicSubscription> subscription_;
-  const StateAccess access_;
   const std::shared_ptr<size_t> count_;
   bool is_stopped_ = false;
 };
@@ -70,6 +66,12 @@ absl::StatusOr<std::vector<std::string_view>> PayloadsOf(std::string_view body, 
   if (is_batch) return api::ParseBatch(body);
   SOTTO_RETURN_IF_ERROR(api::CheckMessageSize(body.size()));
   return std::vector<std::string_view>{body};
+}
+
+// A sottod that leaves is about to exit. Clients of every release retry after API_BUSY.
+HttpResponse TopicProblem(const absl::Status& status) {
+  if (ErrorCode(status) != codes::kNodeNotReady) return Problem(status);
+  return Problem(503, codes::kApiBusy, "sottod is stopping; the request had no effect");
 }
 
 bool HasClientGone(HttpCall& call) {
@@ -81,14 +83,13 @@ bool HasClientGone(HttpCall& call) {
 
 void FlushTopics(Node& node) {
   // A subscriber that is not reached in time gets a gap.
-  node.topics().Flush(std::chrono::seconds(1)).IgnoreError();
+  node.topics().Flush(kDrainTimeout).IgnoreError();
 }
 
 void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,
                           std::shared_ptr<HttpCall> call) {
   api::PublishRequest parameters;
   absl::Status status = api::ParseRequest(request.target, "", &parameters);
-  if (status.ok()) status = state.access();
   if (!status.ok()) return call->Answer(Problem(status));
   const auto publication = std::make_shared<Publication>();
   publication->topic = std::move(parameters.name);
@@ -98,6 +99,12 @@ void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,
   publication->payloads = *std::move(payloads);
   publication->call = std::move(call);
   TryPublish(state, publication);
+}
+
+bool TopicRoutes::HasRoomToWait(const Publication& publication) const {
+  size_t bytes = publication.body.size();
+  for (const auto& waiter : waiting_) bytes += waiter->body.size();
+  return waiting_.size() < kWaitingPublishersMax && bytes <= kWaitingPublishBytesMax;
 }
 
 void TopicRoutes::TryPublish(const StateAdmin& state,
@@ -111,8 +118,8 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
     return call.Answer({.body = Respond(api::kPostTopic, {state.self, UnixMillis()}, published),
                         .close_if_crowded = true});
   }
-  if (ErrorCode(status) != codes::kMessagesExhausted) return call.Answer(Problem(status));
-  if (waiting_.size() >= kWaitingPublishersMax || !call.ReserveWait(SIZE_MAX)) {
+  if (ErrorCode(status) != codes::kMessagesExhausted) return call.Answer(TopicProblem(status));
+  if (!HasRoomToWait(*publication) || !call.ReserveWait(SIZE_MAX)) {
     HttpResponse busy = Problem(503, codes::kApiBusy, "too many publishers are waiting for room");
     busy.close = true;
     return call.Answer(busy);
@@ -126,8 +133,6 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
     if (HasClientGone(*waiter->call)) {
       return waiter->call->Answer(Problem(503, codes::kApiBusy, "the client has disconnected"));
     }
-    const absl::Status access = state.access();
-    if (!access.ok()) return waiter->call->Answer(Problem(access));
     TryPublish(state, waiter);
   };
   topics.WhenRoom(publication->topic, [loop = loop_, retry] { loop->Post(retry); });
@@ -137,7 +142,6 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
                             const std::shared_ptr<HttpCall>& call) {
   api::SubscribeRequest parameters;
   absl::Status status = api::ParseRequest(request.target, "", &parameters);
-  if (status.ok()) status = state.access();
   if (!status.ok()) return call->Answer(Problem(status));
   if (*subscribers_ >= kSubscribersMax || !call->ReserveWait(SIZE_MAX)) {
     return call->Answer(Problem(503, codes::kApiBusy, "too many subscriptions are open"));
@@ -147,9 +151,8 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
   };
   auto subscription = state.node->topics().Subscribe(
       parameters.name, nullptr, {.on_available = [loop = loop_, pump] { loop->Post(pump); }});
-  if (!subscription.ok()) return call->Answer(Problem(subscription.status()));
-  call->Stream(
-      std::make_shared<SubscriberStream>(*std::move(subscription), state.access, subscribers_));
+  if (!subscription.ok()) return call->Answer(TopicProblem(subscription.status()));
+  call->Stream(std::make_shared<SubscriberStream>(*std::move(subscription), subscribers_));
 }
 
 void TopicRoutes::Stop() {

@@ -20,7 +20,7 @@
 
 namespace sotto {
 
-// Gives the published messages up to a second to reach their subscribers before the node stops.
+// Gives the published messages time to reach their subscribers before a restart.
 void FlushTopics(Node& node);
 
 class TopicRoutes {
@@ -44,6 +44,7 @@ class TopicRoutes {
   };
 
   void TryPublish(const StateAdmin& state, const std::shared_ptr<Publication>& publication);
+  bool HasRoomToWait(const Publication& publication) const;
 
   const std::shared_ptr<HttpLoop> loop_;
   std::list<std::shared_ptr<Publication>> waiting_;

@@ -1,5 +1,6 @@
 #include "gossip/node/stream/bus_streams.h"
 
+#include <algorithm>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/post.hpp>
 #include <chrono>
@@ -11,6 +12,8 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/pipelined_channel.h"
+#include "gossip/node/app_events.h"
+#include "gossip/node/joiner.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/wire/bus_codec.h"
 
@@ -30,11 +33,15 @@ std::vector<KeyId> KeyIdsIn(const Keyring& ring) {
 
 }  // namespace
 
-BusStreams::BusStreams(const SessionParts& sessions, const Dialer& dialer,
-                       const NodeOptions& options, std::shared_ptr<std::recursive_mutex> lock)
+BusStreams::BusStreams(const SessionParts& sessions, const Dialer& dialer, const Joiner& joiner,
+                       AppEvents& events, const NodeOptions& options,
+                       std::shared_ptr<std::recursive_mutex> lock)
     : sessions_(sessions),
       context_(sessions.context),
       dialer_(dialer),
+      joiner_(joiner),
+      events_(events),
+      has_expected_members_(!options.expected_members.empty()),
       embedder_io_(options.io),
       inbox_(context_.runner(), options.on_message),
       driver_(std::make_shared<BusDriver>(static_cast<BusHost&>(*this), options.name,
@@ -69,6 +76,15 @@ void BusStreams::WakeAt(Instant time) {
 
 bool BusStreams::MayBlock() {
   return embedder_io_ == nullptr || !embedder_io_->get_executor().running_in_this_thread();
+}
+
+bool BusStreams::ExpectsMembers() {
+  return has_expected_members_ || !std::ranges::all_of(joiner_.contacts(), &ContactInfo::is_self);
+}
+
+void BusStreams::Gossip(const QueryRequest& query) {
+  events_.Query({.name = query.name, .filter = query.filter, .acks = query.acks}, nullptr, nullptr)
+      .IgnoreError();
 }
 
 // ---- opening and closing ------------------------------------------------------------------------

@@ -24,12 +24,15 @@
 
 namespace sotto {
 
+class AppEvents;
 class Conversation;
+class Joiner;
 class PipelinedChannel;
 
 class BusStreams final : private BusHost {
  public:
-  BusStreams(const SessionParts& sessions, const Dialer& dialer, const NodeOptions& options,
+  BusStreams(const SessionParts& sessions, const Dialer& dialer, const Joiner& joiner,
+             AppEvents& events, const NodeOptions& options,
              std::shared_ptr<std::recursive_mutex> lock);
 
   BusDriver& driver() const { return *driver_; }
@@ -58,6 +61,8 @@ class BusStreams final : private BusHost {
   BootId OwnBootId() override { return sessions_.cipher.identity()->boot_id(); }
   void WakeAt(Instant time) override;
   bool MayBlock() override;
+  bool ExpectsMembers() override;
+  void Gossip(const QueryRequest& query) override;
   void Dial(const bus::DialStream& dial) override;
   void Close(bus::StreamId id) override;
   bool CanWrite(bus::StreamId id) override;
@@ -74,6 +79,9 @@ class BusStreams final : private BusHost {
   const SessionParts& sessions_;
   NodeContext& context_;
   const Dialer& dialer_;
+  const Joiner& joiner_;
+  AppEvents& events_;
+  const bool has_expected_members_;
   boost::asio::io_context* const embedder_io_;
   MessageInbox inbox_;
   const std::shared_ptr<BusDriver> driver_;

@@ -33,6 +33,13 @@ MessageInbox::MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback call
       callback_(callback ? std::make_shared<const Callback>(std::move(callback)) : nullptr),
       counts_(std::make_shared<Counts>()) {}
 
+bool MessageInbox::HasWaiting() const {
+  const std::lock_guard lock(counts_->mutex);
+  return counts_->all.waiting > 0;
+}
+
+bool MessageInbox::InCallback() const { return callback_ && runner_->InCallback(callback_.get()); }
+
 MessageInbox::Place MessageInbox::Admit(const std::string& from, size_t bytes) {
   const std::lock_guard lock(counts_->mutex);
   const auto known = counts_->by_sender.find(from);
@@ -101,7 +108,7 @@ void MessageInbox::Post(ReceivedMessage message, Place place,
                  place = std::move(place), done = std::move(done), expiry]() mutable {
     bus::Outcome outcome = bus::Outcome::kBusy;
     if (std::chrono::steady_clock::now() < expiry) {
-      runner->Run(nullptr, [&] {
+      runner->Run(callback.get(), [&] {
         outcome = bus::Outcome::kFailed;  // if the callback throws
         (*callback)(message);
         outcome = bus::Outcome::kDelivered;
@@ -124,9 +131,10 @@ asio::awaitable<std::optional<AppReceipt::Verdict>> MessageInbox::Deliver(
     asio::any_io_executor executor, ReceivedMessage message, Place place) {
   const auto delivery = std::make_shared<Delivery>(executor);
   delivery->timer.expires_after(kCallbackTimeout);
-  runner_->PostCall([weak = std::weak_ptr<Delivery>(delivery), callback = callback_,
-                     message = std::move(message),
-                     place = std::move(place)] { Call(weak, *callback, message); });
+  runner_->Post([runner = runner_, weak = std::weak_ptr<Delivery>(delivery), callback = callback_,
+                 message = std::move(message), place = std::move(place)] {
+    runner->Run(callback.get(), [&] { Call(weak, *callback, message); });
+  });
   boost::system::error_code ec;
   deliveries_.insert(delivery);
   if (!delivery->verdict) {

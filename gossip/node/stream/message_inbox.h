@@ -39,6 +39,9 @@ class MessageInbox {
   MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback callback);
 
   bool is_open() const { return callback_ != nullptr; }
+  // Whether any sender waits for the callback, and whether this thread runs it. Any thread.
+  bool HasWaiting() const;
+  bool InCallback() const;
   // Null: there is no room.
   Place Admit(const std::string& from, size_t bytes);
   // Hands the message to the application, and returns when it has taken it. Nothing: it was called

@@ -15,6 +15,9 @@ constexpr Duration kRetryMax = Duration::Seconds(2);
 // A stream that has work and gets no answer is replaced.
 constexpr Duration kSilenceTimeout = Duration::Seconds(10);
 constexpr Duration kUnreachableAfter = Duration::Seconds(5);
+constexpr Duration kUnreachableNoticeEvery = Duration::Seconds(10);
+// Release 0.3.0 does not say whether it subscribes. Its Interest gets this long to arrive.
+constexpr Duration kOldReleaseWait = Duration::Seconds(1);
 // The dialing node closes an idle stream. This timeout is for one that has vanished.
 constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
@@ -32,6 +35,7 @@ Peer& Machine::AddPeer(const std::string& name, const BootId& boot_id) {
   peer.boot_id = boot_id;
   peer.session = next_id_++;
   peer.must_see_session = removed_subscribers_.erase(boot_id) > 0 || has_forgotten_subscribers_;
+  peer.is_interest_known = peer.must_see_session;  // it must not get the backlog twice
   peer.in.quiet_since = now_;
   Activate(peer);
   return peer;
@@ -87,6 +91,9 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     if (replaced.contains(peer.name) || (peer.status == Peer::kUnlisted && member.has_restarted)) {
       ReportGap(peer, GapReason::kSenderRestarted);
     }
+    // A member that this node took for dead may have published until it left.
+    if (peer.status == Peer::kGone && member.has_left && !peer.has_left)
+      ReportGap(peer, GapReason::kSenderGone);
     peer.has_left = member.has_left;
     has_reconnected |= member.is_living && (was_alone || peer.status == Peer::kGone);
     SetStatus(peer, member.is_living ? Peer::kLiving : Peer::kGone);
@@ -201,15 +208,41 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
 
 void Machine::Receive(Peer& peer, Interest interest) {
   peer.in.ack_at = now_;
-  publisher_.OnInterest(now_, peer, std::move(interest));
+  const bool is_first = !std::exchange(peer.is_interest_known, true);
+  const TopicLog* backlog = is_first && peer.takes_messages() ? start_.backlog() : nullptr;
+  publisher_.OnInterest(now_, peer, std::move(interest), backlog);
+}
+
+bool Machine::IsAwaited(const Peer& peer) const {
+  return start_.is_asking() && peer.status == Peer::kLiving && !peer.is_interest_known &&
+         now_ < peer.awaited_until;
+}
+
+bool Machine::AwaitsSubscriptions() const {
+  if (!start_.is_asking()) return false;
+  return join_state() == JoinState::kSearching ||
+         std::ranges::any_of(peers_, [this](const auto& entry) { return IsAwaited(entry.second); });
+}
+
+Instant Machine::StepStart() {
+  if (!start_.is_asking()) return Instant::Never();
+  Instant next = start_.Step(now_, AwaitsSubscriptions());
+  for (const auto& [boot_id, peer] : peers_) {
+    if (IsAwaited(peer)) next = std::min(next, peer.awaited_until);
+  }
+  return next;
 }
 
 const std::string* Machine::FindBlocker(std::string_view topic) const {
+  if (start_.IsFull(now_) && AwaitsSubscriptions()) return &unknown_subscribers_;
   const Peer* peer = publisher_.FindBlocker(now_, topic);
   return peer != nullptr ? &peer->name : nullptr;
 }
 
 void Machine::Publish(std::string_view topic, std::span<const std::string_view> payloads) {
+  if (start_.OnPublish(now_, topic, payloads)) {
+    for (auto& [boot_id, peer] : peers_) Activate(peer);
+  }
   for (Peer* peer : publisher_.Publish(now_, topic, payloads)) {
     if (peer->takes_messages()) Activate(*peer);
   }
@@ -220,6 +253,10 @@ void Machine::Receive(Peer& peer, Ack ack) {
   const uint64_t interest = std::min(ack.interest, subscriptions_.version());
   if (out.log.Acknowledge(now_, ack.next) || interest > out.interest_acknowledged) out.failures = 0;
   out.interest_acknowledged = std::max(out.interest_acknowledged, interest);
+  if (!IsAwaited(peer)) return;
+  peer.has_answered = true;
+  peer.is_interest_known = !ack.subscribes.value_or(true);
+  if (!ack.subscribes) peer.awaited_until = std::min(peer.awaited_until, now_ + kOldReleaseWait);
 }
 
 std::vector<std::string> Machine::Subscribers(std::string_view topic) const {
@@ -391,6 +428,7 @@ void Machine::EndStream(Peer& peer, StreamId stream) {
   out.stream = 0;
   out.has_carried_data = false;
   out.interest_written = 0;
+  out.has_asked = false;
   out.log.Rewind();
   out.sends.Rewind();
 }
@@ -424,12 +462,21 @@ bool Machine::NeedsInterest(const Peer& peer) const {
          (peer.out.was_interest_written || !subscriptions_.empty());
 }
 
+bool Machine::MustAsk(const Peer& peer) const { return IsAwaited(peer) && !peer.has_answered; }
+
+// The question of the start phase is an Interest, because every release acknowledges one at once.
+bool Machine::HasUnwrittenInterest(const Peer& peer) const {
+  return (NeedsInterest(peer) && peer.out.interest_written < subscriptions_.version()) ||
+         (MustAsk(peer) && !peer.out.has_asked);
+}
+
 bool Machine::HasTopicWork(const Peer& peer) const {
   return !peer.out.log.empty() || NeedsInterest(peer) || peer.must_see_session;
 }
 
 bool Machine::HasWork(const Peer& peer) const {
-  return peer.status == Peer::kLiving && (HasTopicWork(peer) || peer.out.sends.size() > 0);
+  return peer.status == Peer::kLiving &&
+         (HasTopicWork(peer) || peer.out.sends.size() > 0 || MustAsk(peer));
 }
 
 Instant Machine::StepOutbound(Peer& peer) {
@@ -447,9 +494,7 @@ Instant Machine::StepOutbound(Peer& peer) {
     const Duration idle_timeout = is_kept ? kIdleTimeout : Duration();
     const Instant closes_at = out.quiet_since + (has_work ? kSilenceTimeout : idle_timeout);
     if (closes_at > now_) {
-      const bool has_interest =
-          NeedsInterest(peer) && out.interest_written < subscriptions_.version();
-      if (has_interest || out.log.has_unwritten() || out.sends.CanPull()) {
+      if (HasUnwrittenInterest(peer) || out.log.has_unwritten() || out.sends.CanPull()) {
         writable_.push_back(out.stream);
       }
       return std::min(next, closes_at);
@@ -490,21 +535,36 @@ Instant Machine::StepUnlisted(Peer& peer) {
   return Instant::Never();
 }
 
+// The notices repeat, because a cache fills again while the fault lasts.
+Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
+  Outbound& out = peer.out;
+  if (!out.is_busy || !HasTopicWork(peer)) return Instant::Never();
+  const Instant due = std::max(out.unanswered_since + kUnreachableAfter, out.next_notice_at);
+  if (now_ < due) return due;
+  if (NeedsInterest(peer)) ReportGap(peer, GapReason::kSenderUnreachable);
+  if (!out.log.empty() || peer.must_see_session) notice->members.push_back(peer.name);
+  out.next_notice_at = now_ + kUnreachableNoticeEvery;
+  return out.next_notice_at;
+}
+
 Instant Machine::Step() {
   writable_.clear();
-  Instant next = StepReady();
+  Instant next = std::min(StepReady(), StepStart());
+  NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;
     if (peer.status == Peer::kUnlisted) next = std::min(next, StepUnlisted(peer));
     const Instant inbound = StepInbound(peer);
     const Instant wake = std::min(inbound, StepOutbound(peer));
-    next = std::min(next, wake);
+    next = std::min({next, wake, StepUnreachable(peer, &notice)});
     if (peer.status == Peer::kUnlisted && inbound == Instant::Never()) {
+      if (peer.has_missed) ReportGap(peer, GapReason::kSenderGone);
       RemovePeer(peer);
     } else if (wake == Instant::Never() && peer.out.stream == 0 && !HasWork(peer)) {
       active_.erase(peer.session);
     }
   }
+  if (!notice.members.empty()) actions_.emplace_back(std::move(notice));
   return next;
 }
 
@@ -517,13 +577,14 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
     }
     in.unwritten_receipts.clear();
     if (std::exchange(in.ack_at, Instant::Never()) != Instant::Never()) {
-      frames->emplace_back(Ack{in.next_batch, in.interest.version});
+      frames->emplace_back(Ack{in.next_batch, in.interest.version, !subscriptions_.empty()});
       in.unacknowledged_bytes = 0;
     }
     return false;
   }
   Outbound& out = peer->out;
-  if (NeedsInterest(*peer) && out.interest_written < subscriptions_.version()) {
+  if (HasUnwrittenInterest(*peer)) {
+    out.has_asked = MustAsk(*peer);
     frames->emplace_back(subscriptions_.AsInterest());
     out.interest_written = subscriptions_.version();
     out.was_interest_written = true;

@@ -25,6 +25,7 @@
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/peer.h"
 #include "gossip/protocol/bus/publisher.h"
+#include "gossip/protocol/bus/start_phase.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/bus/subscriptions.h"
 
@@ -73,7 +74,12 @@ struct SendFinished {
   std::string member;
   std::string why;  // for kUnreachable and kUnconfirmed
 };
-using Action = std::variant<DialStream, CloseStream, DeliverTopic, DeliverMessage, SendFinished>;
+// Tell these members by gossip that this node's messages do not reach them.
+struct NotifyUnreachable {
+  std::vector<std::string> members;
+};
+using Action = std::variant<DialStream, CloseStream, DeliverTopic, DeliverMessage, SendFinished,
+                            NotifyUnreachable>;
 
 class Machine {
  public:
@@ -84,7 +90,7 @@ class Machine {
   // For each session, the sequence that its next batch would get.
   using Position = std::map<uint64_t, uint64_t>;
 
-  explicit Machine(const Limits& limits) : limits_(limits), publisher_(limits) {}
+  explicit Machine(const Limits& limits) : limits_(limits), publisher_(limits), start_(limits) {}
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
 
@@ -96,6 +102,10 @@ class Machine {
   void SetMembers(const std::vector<Member>& members);
   // This node has a new boot id, so the others take it for a new process. Call SetMembers next.
   void ForgetPeers();
+  JoinState join_state() const { return start_.join_state(); }
+  void SetJoinState(JoinState state) { start_.SetJoinState(now_, state); }
+  // Whether published messages may have subscribers that this node does not know yet.
+  bool AwaitsSubscriptions() const;
 
   // Call them for the first and the last subscription to a topic.
   void Subscribe(const std::string& topic);
@@ -144,11 +154,16 @@ class Machine {
   void FailOutbound(Peer& peer);
   void Finish(const Peer& peer, const std::vector<Receipt>& receipts, const std::string& why);
   bool NeedsInterest(const Peer& peer) const;
+  bool IsAwaited(const Peer& peer) const;
+  bool MustAsk(const Peer& peer) const;
+  bool HasUnwrittenInterest(const Peer& peer) const;
   bool HasTopicWork(const Peer& peer) const;
   bool HasWork(const Peer& peer) const;
   Instant StepOutbound(Peer& peer);
   Instant StepInbound(Peer& peer);
   Instant StepUnlisted(Peer& peer);
+  Instant StepUnreachable(Peer& peer, NotifyUnreachable* notice);
+  Instant StepStart();
 
   void ReportGap(const Peer& peer, GapReason reason, std::string topic = {});
   Instant StepReady();
@@ -172,6 +187,8 @@ class Machine {
 
   Subscriptions subscriptions_;
   Publisher publisher_;
+  StartPhase start_;
+  const std::string unknown_subscribers_ = "the members that this node has not reached yet";
   std::vector<Action> actions_;
   std::vector<StreamId> writable_;
 };

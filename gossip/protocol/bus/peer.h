@@ -31,6 +31,7 @@ struct Outbound {
   Instant unanswered_since;       // the same, but a new stream does not reset it
   int failures = 0;               // streams that ended since the last progress
   Instant retry_at;
+  Instant next_notice_at;  // the earliest time for another notice that the peer is unreachable
 
   TopicLog log;
   SendQueue sends;
@@ -38,6 +39,7 @@ struct Outbound {
   uint64_t interest_written = 0;  // on the current stream
   uint64_t interest_acknowledged = 0;
   bool was_interest_written = false;
+  bool has_asked = false;  // the start phase's question is on the current stream
 };
 
 // The stream that the peer dials.
@@ -73,6 +75,10 @@ struct Peer {
   // An earlier Peer had its subscriptions. It repeats them when it sees the new session.
   bool must_see_session = false;
   bool has_missed = false;  // its batches were discarded while it was not living
+  // For the start phase.
+  bool has_answered = false;
+  bool is_interest_known = false;
+  Instant awaited_until = Instant::Never();
   std::set<std::string, std::less<>> heard_topics;  // of the current subscriptions
   Outbound out;
   Inbound in;

@@ -25,8 +25,12 @@ void Publisher::SetInterest(Peer& peer, Interest interest) {
   peer.in.interest = std::move(interest);
 }
 
-void Publisher::OnInterest(Instant now, Peer& peer, Interest interest) {
+void Publisher::OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog) {
   if (interest.version <= peer.in.interest.version) return;
+  if (backlog != nullptr) {
+    peer.out.log.AppendFrom(now, *backlog, interest);
+    return SetInterest(peer, std::move(interest));
+  }
   for (const std::string& topic : interest.topics) {
     // A topic that this node already serves has lost nothing.
     if (peer.in.interest.topics.contains(topic)) continue;

@@ -25,8 +25,9 @@ class Publisher {
  public:
   explicit Publisher(const Limits& limits) : limits_(limits) {}
 
-  // Also tells the peer when each of its new topics was last published to.
-  void OnInterest(Instant now, Peer& peer, Interest interest);
+  // Also tells the peer when each of its new topics was last published to. With a `backlog`, the
+  // peer gets those messages instead.
+  void OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog);
   void Forget(Peer& peer) { SetInterest(peer, {}); }
 
   std::span<Peer* const> Subscribers(std::string_view topic) const;

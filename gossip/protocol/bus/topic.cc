@@ -27,6 +27,12 @@ std::string_view ToString(GapReason reason) {
       return "late_subscription";
     case GapReason::kSlowSubscriber:
       return "slow_subscriber";
+    case GapReason::kSenderUnreachable:
+      return "sender_unreachable";
+    case GapReason::kCallbackFailed:
+      return "callback_failed";
+    case GapReason::kNotMember:
+      return "not_member";
   }
   return "unknown";
 }

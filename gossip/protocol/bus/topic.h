@@ -22,14 +22,17 @@ bool IsValidTopic(std::string_view topic);
 
 // A gap means that messages may be missing. It can also come when none is.
 enum class GapReason : uint8_t {
-  kOverflow,          // the sender dropped messages while it could not reach this node
-  kSenderGone,        // the sender died or left; nothing more comes until it returns
-  kSenderRestarted,   // the sender's last messages before the restart may be lost
-  kLateSubscription,  // the sender published before it knew of the subscription
-  kSlowSubscriber,    // this subscription's queue overflowed
+  kOverflow,           // the sender dropped messages while it could not reach this node
+  kSenderGone,         // the sender died or left; nothing more comes until it returns
+  kSenderRestarted,    // the sender's last messages before the restart may be lost
+  kLateSubscription,   // the sender published before it knew of the subscription
+  kSlowSubscriber,     // this subscription's queue overflowed
+  kSenderUnreachable,  // the sender is alive, but topic traffic between it and this node is stuck
+  kCallbackFailed,     // this subscription's callback threw an exception
+  kNotMember,          // this node has left, was evicted or lost its name; nothing more comes
 };
 
-// "overflow", "sender_gone", "sender_restarted", "late_subscription", "slow_subscriber".
+// The name in snake case, such as "sender_gone".
 std::string_view ToString(GapReason reason);
 
 }  // namespace sotto

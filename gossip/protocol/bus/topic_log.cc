@@ -48,6 +48,12 @@ void TopicLog::Append(Instant now, std::string_view topic, std::string_view payl
   bytes_ += batch->cost();
 }
 
+void TopicLog::AppendFrom(Instant now, const TopicLog& other, const Interest& interest) {
+  for (const auto& batch : other.batches_) {
+    if (interest.topics.contains(batch->topic)) Add(now, *batch);
+  }
+}
+
 void TopicLog::AppendLastPublished(Instant now, std::string_view topic, Duration age) {
   Add(now, {.topic = std::string(topic), .last_published = age});
 }

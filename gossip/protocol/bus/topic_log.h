@@ -21,6 +21,8 @@ namespace sotto::bus {
 class TopicLog {
  public:
   void Append(Instant now, std::string_view topic, std::string_view payload, size_t batch_bytes);
+  // Appends those messages of `other` that `interest` subscribes to.
+  void AppendFrom(Instant now, const TopicLog& other, const Interest& interest);
   void AppendLastPublished(Instant now, std::string_view topic, Duration age);
   // Drops the oldest batches until at most `bytes_max` or a single batch is left.
   void Trim(size_t bytes_max);

@@ -225,5 +225,76 @@ TEST_F(NodeTopicsTest, AForkedChildEncryptsOnlyWithItsOwnState) {
   EXPECT_TRUE(sealer->Seal(plaintext, frame).ok());
 }
 
+TEST_F(NodeTopicsTest, AJobPublishesRightAfterItsStart) {
+  Tally tally;
+  tally.subscription =
+      a_->topics().Subscribe("t", [&](const TopicItem& item) { tally.Take(item); }).value();
+  NodeOptions options = Options("job");
+  options.join = {Address(*a_)};
+  auto job = Start(std::move(options));
+  ASSERT_TRUE(job->topics().Publish("t", "0", {}).ok());
+  EXPECT_TRUE(job->topics().Flush(seconds(20)).ok());
+  job.reset();
+  EXPECT_TRUE(Eventually([&] { return tally.next == 1; }));
+}
+
+TEST_F(NodeTopicsTest, AnEvictedNodeRefusesCallsUntilItIsAcceptedAgain) {
+  Topics& topics = a_->topics();
+  const auto subscription = topics.Subscribe("t", nullptr).value();
+  ASSERT_EQ(TopicItem::kReady, subscription->Take(seconds(20)).value().items.at(0).kind);
+  a_->SetEvicted(true);
+  EXPECT_EQ(GapReason::kNotMember, subscription->Take({}).value().items.at(0).reason);
+  for (const absl::Status& status :
+       {subscription->Take(seconds(20)).status(), topics.Publish("t", "x", {}), topics.Flush({}),
+        a_->SendEvent("e", "")}) {
+    EXPECT_EQ("EVICTED", ErrorCode(status));
+  }
+  a_->SetEvicted(false);
+  EXPECT_EQ(TopicItem::kGap, subscription->Take({}).value().items.back().kind);
+  EXPECT_TRUE(topics.Publish("t", "x", {}).ok());
+  EXPECT_EQ("x", subscription->Take({}).value().items.at(0).payload);
+}
+
+TEST_F(NodeTopicsTest, RepliesThatCrossInCallbacksDoNotWaitForEachOther) {
+  std::atomic<int> requests{0}, replies{0};
+  std::vector<std::unique_ptr<Node>> nodes(2);
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    NodeOptions options = Patient(i == 0 ? "b" : "c");
+    options.on_message = [&, i](const ReceivedMessage& message) {
+      if (message.payload == "reply") return static_cast<void>(++replies);
+      ++requests;
+      EXPECT_TRUE(Eventually([&] { return requests == 2; }));
+      EXPECT_TRUE(nodes[i]->Send(message.from, "reply", seconds(20)).ok());
+    };
+    nodes[i] = Start(std::move(options));
+  }
+  ASSERT_TRUE(Eventually([&] { return Alive(*nodes[0]) == 3 && Alive(*nodes[1]) == 3; }));
+  EXPECT_TRUE(nodes[0]->SendAsync("c", "request", seconds(20), nullptr).ok());
+  EXPECT_TRUE(nodes[1]->SendAsync("b", "request", seconds(20), nullptr).ok());
+  EXPECT_TRUE(Eventually([&] { return replies == 2; }));
+}
+
+TEST_F(NodeTopicsTest, AnotherCallbackGetsTheResultOfSendUnlessItBlocksAMessage) {
+  std::atomic<int> entered{0}, finished{0}, delivered{0};
+  std::vector<std::unique_ptr<Node>> nodes;
+  for (const char* name : {"b", "c"}) {
+    NodeOptions options = Patient(name);
+    options.on_message = [&](const ReceivedMessage&) { ++delivered; };
+    nodes.push_back(Start(std::move(options)));
+  }
+  ASSERT_TRUE(Eventually([&] { return Alive(*nodes[0]) == 3 && Alive(*nodes[1]) == 3; }));
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    nodes[i]->topics().WhenRoom("t", [&, i] {
+      EXPECT_EQ("MESSAGE_REFUSED", ErrorCode(nodes[i]->Send("a", "x", seconds(20))));
+      ++entered;
+      EXPECT_TRUE(Eventually([&] { return entered == 2; }));
+      const absl::Status status = nodes[i]->Send(i == 0 ? "c" : "b", "x", seconds(20));
+      EXPECT_TRUE(status.ok() || ErrorCode(status) == "MESSAGE_UNCONFIRMED") << status;
+      ++finished;
+    });
+  }
+  EXPECT_TRUE(Eventually([&] { return finished == 2 && delivered == 2; }));
+}
+
 }  // namespace
 }  // namespace sotto

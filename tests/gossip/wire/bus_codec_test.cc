@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -82,6 +83,14 @@ TEST(BusCodecTest, AnUnknownKindIsSkipped) {
       DecodeFrames(std::string("\0\0\0\2\0\0\0\1\x78\1x", 11) + BytesOf(Ack{5, 6}), &frames).ok());
   ASSERT_EQ(1u, frames.size());
   EXPECT_EQ(5u, std::get<Ack>(frames[0]).next);
+}
+
+TEST(BusCodecTest, AnAckMayLeaveOpenWhetherItsSenderSubscribes) {
+  for (const auto subscribes : std::vector<std::optional<bool>>{std::nullopt, false, true}) {
+    std::vector<Frame> frames;
+    ASSERT_TRUE(DecodeFrames(BytesOf(Frame(Ack{1, 0, subscribes})), &frames).ok());
+    EXPECT_EQ(subscribes, std::get<Ack>(frames.at(0)).subscribes);
+  }
 }
 
 }  // namespace

@@ -182,5 +182,20 @@ TEST_F(BusMachineTest, AMemberIsUnreachableUntilItAnswersOrDies) {
   EXPECT_EQ(Names{"n2"}, machine_.UnreachableMembers());
 }
 
+TEST_F(BusMachineTest, AStartingPublisherGivesAnOlderReleaseASecondToSubscribe) {
+  machine_.SetJoinState(JoinState::kSearching);
+  Fill("t");
+  machine_.SetJoinState(JoinState::kJoined);
+  machine_.SetMembers({Living(1), Living(2)});
+  for (const DialStream& dial : Step<DialStream>()) {
+    machine_.OnOpened(dial.stream, 1);
+    machine_.OnFrame(dial.stream, Ack{1, 0});
+  }
+  AddSubscriber(Living(1), "t");
+  EXPECT_GE(machine_.QueuedBytes(), 4'096u);
+  EXPECT_TRUE(machine_.AwaitsSubscriptions());
+  EXPECT_FALSE(machine_.At(Instant() + Duration::Seconds(1)).AwaitsSubscriptions());
+}
+
 }  // namespace
 }  // namespace sotto::bus

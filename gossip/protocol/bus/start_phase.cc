@@ -1,0 +1,59 @@
+#include "gossip/protocol/bus/start_phase.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto::bus {
+namespace {
+
+// From the join. By then, a subscriber that cannot reach this node has reported a gap itself.
+constexpr Duration kStartPhaseMax = Duration::Seconds(10);
+// Both count from the first message.
+constexpr Duration kBacklogBlocksFor = Duration::Seconds(3);
+constexpr Duration kBacklogKeptFor = Duration::Seconds(15);
+
+}  // namespace
+
+void StartPhase::SetJoinState(Instant now, JoinState state) {
+  if (std::exchange(join_state_, state) == state) return;
+  ends_at_ = state == JoinState::kJoined ? now + kStartPhaseMax : Instant::Never();
+}
+
+bool StartPhase::IsFull(Instant now) const {
+  return backlog_ && backlog_->bytes() >= limits_.queue_bytes &&
+         now < backlog_->waiting_since() + kBacklogBlocksFor;
+}
+
+bool StartPhase::OnPublish(Instant now, std::string_view topic,
+                           std::span<const std::string_view> payloads) {
+  if (now >= ends_at_) {
+    End();
+    return false;
+  }
+  if (backlog_ && backlog_->bytes() >= limits_.queue_bytes) backlog_.reset();
+  if (backlog_) {
+    for (const std::string_view payload : payloads) {
+      backlog_->Append(now, topic, payload, limits_.batch_bytes);
+    }
+  }
+  return !std::exchange(is_asking_, true);
+}
+
+Instant StartPhase::Step(Instant now, bool awaits_members) {
+  if (now >= ends_at_ || (join_state_ == JoinState::kJoined && !awaits_members)) {
+    End();
+    return Instant::Never();
+  }
+  if (backlog_ && now >= backlog_->waiting_since() + kBacklogKeptFor) backlog_.reset();
+  if (!backlog_) return ends_at_;
+  const Duration wait = IsFull(now) ? kBacklogBlocksFor : kBacklogKeptFor;
+  return std::min(ends_at_, backlog_->waiting_since() + wait);
+}
+
+void StartPhase::End() {
+  ends_at_ = Instant();
+  is_asking_ = false;
+  backlog_.reset();
+}
+
+}  // namespace sotto::bus
