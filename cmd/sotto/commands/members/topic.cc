@@ -75,8 +75,8 @@ absl::StatusOr<std::string> ReadAvailableInput(std::istream& in) {
 
 class TopicPublisher {
  public:
-  TopicPublisher(const ApiClient& client, std::string topic)
-      : client_(client), topic_(std::move(topic)) {}
+  TopicPublisher(Context& context, const ApiClient& client, std::string topic)
+      : context_(context), client_(client), topic_(std::move(topic)) {}
 
   absl::Status PublishOne(std::string_view message) {
     SOTTO_RETURN_IF_ERROR(Add(message));
@@ -84,10 +84,16 @@ class TopicPublisher {
   }
 
   absl::Status PublishLines(std::istream& in) {
+    // An empty batch checks that sottod runs. The first line may come only during a restart.
+    SOTTO_RETURN_IF_ERROR(Send());
+    survives_restarts_ = true;
     std::string line;
     while (true) {
       SOTTO_ASSIGN_OR_RETURN(const std::string bytes, ReadAvailableInput(in));
-      if (bytes.empty()) return line.empty() ? Send() : PublishOne(line);
+      if (bytes.empty()) {
+        if (!line.empty()) SOTTO_RETURN_IF_ERROR(PublishOne(line));
+        return unconfirmed_;
+      }
       std::string_view rest = bytes;
       for (size_t end = 0; (end = rest.find('\n')) != std::string_view::npos;) {
         SOTTO_RETURN_IF_ERROR(Add(line.append(rest.substr(0, end))));
@@ -108,17 +114,42 @@ class TopicPublisher {
     return absl::OkStatus();
   }
 
+  // Repeats the request only if sottod has not received it.
+  absl::StatusOr<api::Response<api::Published>> Post(const std::string& batch) const {
+    const std::chrono::duration<double> patience(context_.TimeoutOr(FollowOptions::kAwaySeconds));
+    const auto deadline = std::chrono::steady_clock::now() + patience;
+    while (true) {
+      auto response = client_.Publish({topic_, /*batch=*/true}, batch);
+      // The socket's directory gets its group only while sottod starts.
+      const std::string code = ErrorCode(response.status());
+      const bool is_away = code == codes::kDaemonUnreachable || code == codes::kDaemonForbidden;
+      if (!survives_restarts_ || !is_away || std::chrono::steady_clock::now() >= deadline) {
+        return response;
+      }
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+  }
+
   absl::Status Send() {
-    SOTTO_ASSIGN_OR_RETURN(const auto response,
-                           client_.Publish({topic_, /*batch=*/true}, std::exchange(batch_, {})));
-    total_ = {total_.published + response.data.published, response.data.subscribers};
+    const auto response = Post(std::exchange(batch_, {}));
+    if (survives_restarts_ && ErrorCode(response.status()) == codes::kDaemonGone) {
+      context_.err()
+          << "warning: sottod exited before it confirmed some messages; they may be lost\n";
+      unconfirmed_ = response.status();
+      return absl::OkStatus();
+    }
+    SOTTO_RETURN_IF_ERROR(response.status());
+    total_ = {total_.published + response->data.published, response->data.subscribers};
     return absl::OkStatus();
   }
 
+  Context& context_;
   const ApiClient& client_;
   const std::string topic_;
   std::string batch_;
   api::Published total_;
+  bool survives_restarts_ = false;
+  absl::Status unconfirmed_;
 };
 
 absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublisher& publisher) {
@@ -142,7 +173,7 @@ int RunTopicPublish(Context& context, const TopicFlags& flags) {
   absl::StatusOr<ApiClient> client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kPublishTimeoutS));
-  TopicPublisher publisher(*client, flags.name);
+  TopicPublisher publisher(context, *client, flags.name);
   const absl::Status status = ExplainMissingTopics(PublishInput(context, flags, publisher));
   const api::Published& total = publisher.total();
   const std::string messages = Plural(total.published, "message");
@@ -265,6 +296,8 @@ void AddTopic(Verb& root) {
       .Example("sotto topic subscribe cache", "Print the messages of the topic cache")
       .Example("sotto topic publish cache user/17", "Publish one message");
   verb.Sub("publish", "Publish a message, or each line of standard input")
+      .Details(
+          "While it reads lines, it waits up to 30 s (or --timeout) for a sottod that restarts.")
       .Word("TOPIC", &flags->name, true, "Name of the topic, such as cache or app/sessions")
       .Word("MESSAGE", &flags->message, false, "The message (default: each line of standard input)")
       .Text("--file", &flags->file, "FILE",
