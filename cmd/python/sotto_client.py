@@ -8,9 +8,10 @@
         print(event["member"], event["event"])          # gw-3 suspected
 
 Responses are the dictionaries of docs/reference/api.md. The types below list the main keys.
-A Client keeps no connection open between calls and is safe to share between threads.
+A Client is safe to share between threads and across fork(). It keeps its publishing connections.
 """
 
+import atexit
 import base64
 import contextlib
 import grp
@@ -21,7 +22,7 @@ import socket
 import threading
 import time
 import urllib.parse
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 
 SILENCE_S = 35.0  # read timeout of a stream; sottod sends a comment every 15 s
@@ -31,6 +32,7 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "API_BUSY", "DAEMON_TIMEOUT", "DAEMON_GONE")
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
+_QUEUED_BATCHES_MAX = 16
 
 
 class Member(TypedDict):
@@ -109,22 +111,56 @@ class _Piece(NamedTuple):
     data: Any
 
 
-def _error_of(answer: http.client.HTTPResponse) -> SottoError:
-    problem = json.load(answer)
+def _error_of(body: bytes) -> SottoError:
+    problem = json.loads(body)
     return SottoError(problem["code"], problem["detail"], problem["title"], problem["fix"] or "")
+
+
+def _not_accepted() -> SottoError:
+    return SottoError("API_BUSY", "sottod did not accept the connection",
+                      "too many clients are connected", "retry")
+
+
+class _Interrupt:
+    """Lets one thread end another thread's read."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._lock = threading.RLock()
+        self._socket: socket.socket | None = None
+        self._pid = os.getpid()
+
+    def watch(self, connected: socket.socket | None) -> None:
+        """Replaces the socket that set() shuts down."""
+        with self._lock:
+            if self._socket is not None:
+                self._socket.close()
+            self._socket = None if connected is None else connected.dup()
+            self._pid = os.getpid()
+            if self.is_set and connected is not None:
+                raise ConnectionAbortedError("the subscription was closed")
+
+    def set(self) -> None:
+        """Ends the current read. A forked child leaves its parent's connection open."""
+        with self._lock, contextlib.suppress(OSError):
+            self.is_set = True
+            if self._socket is not None and self._pid == os.getpid():
+                self._socket.shutdown(socket.SHUT_RDWR)
 
 
 class _Connection(http.client.HTTPConnection):
     """HTTP over a Unix socket."""
 
-    def __init__(self, path: str, timeout: float) -> None:
+    def __init__(self, path: str, timeout: float, interrupt: _Interrupt | None) -> None:
         super().__init__("sotto", timeout=timeout)
-        self._path = path
+        self._path, self._interrupt = path, interrupt
 
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._path)
+        if self._interrupt is not None:
+            self._interrupt.watch(self.sock)
 
     def send_when_accepted(self, method: str, path: str, body: Any) -> http.client.HTTPResponse:
         """Returns a successful response. Retries until the timeout while sottod is too busy.
@@ -141,22 +177,213 @@ class _Connection(http.client.HTTPConnection):
                 self.request(method, path, data, headers)
             except (BlockingIOError, BrokenPipeError, ConnectionResetError):
                 # The connection queue is full, or sottod closed a connection that was still idle.
-                error = SottoError("API_BUSY", "sottod did not accept the connection",
-                                   "too many clients are connected", "retry")
+                error = _not_accepted()
                 # sottod refuses a body that is too large before it has read it.
                 with contextlib.suppress(OSError, http.client.HTTPException):
                     if (refusal := self.getresponse()).status == 413:
-                        error = _error_of(refusal)
+                        error = _error_of(refusal.read())
             else:
                 answer = self.getresponse()
                 if answer.status == 200:
                     return answer
-                error = _error_of(answer)
+                error = _error_of(answer.read())
             if error.code != "API_BUSY" or time.monotonic() + pause > deadline:
                 raise error
             self.close()
             time.sleep(pause)
             pause = min(pause * 2, 0.25)
+
+
+class _PublishConnections:
+    """Posts on kept connections. http.client would take most of the time of a small publish."""
+
+    def __init__(self) -> None:
+        self._idle: list[tuple[int, socket.socket]] = []  # with the process that opened each
+
+    def __del__(self) -> None:
+        for _, connection in self._idle:
+            connection.close()
+
+    def __reduce__(self) -> tuple[type, tuple[()]]:
+        return type(self), ()
+
+    def post(self, path: str, target: str, body: bytes, timeout: float) -> None:
+        """Repeats the request until the timeout, but only if sottod has not acted on it."""
+        request = b"POST %b HTTP/1.1\r\nHost: sotto\r\nContent-Length: %d\r\n\r\n%b" % (
+            target.encode(), len(body), body)
+        deadline, pause = time.monotonic() + timeout, 0.0
+        while error := self._post_once(path, request, timeout):
+            if error.code != "API_BUSY" or time.monotonic() + pause > deadline:
+                raise error
+            time.sleep(pause)
+            pause = min(pause * 2 + 0.001, 0.25)
+
+    def _take_idle(self) -> socket.socket | None:
+        with contextlib.suppress(IndexError):
+            while True:
+                pid, connection = self._idle.pop()
+                if pid == os.getpid():
+                    return connection
+                connection.close()
+        return None
+
+    def _post_once(self, path: str, request: bytes, timeout: float) -> SottoError | None:
+        idle = self._take_idle()
+        connection, is_kept = idle or socket.socket(socket.AF_UNIX), False
+        try:
+            if idle is None:
+                connection.settimeout(timeout)
+                connection.connect(path)
+            try:
+                connection.sendall(request)
+                is_sent = True
+            except BrokenPipeError:  # sottod may have refused the request before its end
+                is_sent = False
+            if not (response := _read_response(connection)):
+                if is_sent:
+                    raise ConnectionAbortedError("sottod did not confirm the messages")
+                return _not_accepted()
+            head, body = response
+            if not head.startswith(b"http/1.1 200"):
+                return _error_of(body)
+            is_kept = b"connection: close" not in head
+            return None
+        except (BlockingIOError, ConnectionResetError):
+            # The connection queue is full, or sottod closed the connection with the request unread.
+            return _not_accepted()
+        finally:
+            if is_kept:
+                self._idle.append((os.getpid(), connection))
+            else:
+                connection.close()
+
+
+class Publisher:
+    """Queues the messages of one topic, and a thread sends them in order and in batches.
+
+    Use Client.publisher() to get one. If a batch fails, the queued messages are dropped, and the
+    next call raises the error. Threads can share a publisher. A forked child needs its own.
+    """
+
+    def __init__(self, post: Callable[[bytes], None], patience: float) -> None:
+        self._post, self._patience = post, patience
+        self._pid = os.getpid()
+        self._lock = threading.Lock()
+        self._changed = threading.Condition(self._lock)
+        self._batches: list[bytearray] = []
+        self._started = self._finished = 0  # counts of batches
+        self._error: SottoError | None = None
+        self._is_closed = False
+        threading.Thread(target=self._send_batches, daemon=True).start()
+        atexit.register(self.close)
+
+    def __enter__(self) -> "Publisher":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def publish(self, payload: str | bytes) -> None:
+        """Queues a message of up to 1 MiB. It waits only while the queue is full."""
+        data = payload.encode() if isinstance(payload, str) else payload
+        if len(data) > _MESSAGE_BYTES_MAX:
+            raise _too_large(data)
+        if os.getpid() != self._pid:
+            raise ValueError("this publisher belongs to the parent process")
+        with self._lock:
+            batches = self._batches
+            if not batches or len(batches[-1]) >= _BATCH_BYTES or self._is_closed:
+                self._start_batch()
+            batches[-1] += b"%d\n%b\n" % (len(data), data)
+
+    def flush(self) -> None:
+        """Waits until sottod has accepted the messages that were queued before the call."""
+        if os.getpid() != self._pid:
+            return
+        with self._lock:
+            started = self._started
+            self._changed.wait_for(lambda: self._finished >= started)
+            self._raise_error()
+
+    def close(self) -> None:
+        """Flushes the queue and ends the thread. This also happens when Python exits normally."""
+        if os.getpid() != self._pid:
+            return
+        atexit.unregister(self.close)
+        with self._lock:
+            self._is_closed = True
+            self._changed.notify_all()
+        self.flush()
+
+    def _raise_error(self) -> None:
+        error, self._error = self._error, None
+        if error is not None:
+            raise error
+
+    def _start_batch(self) -> None:
+        self._changed.wait_for(lambda: len(self._batches) < _QUEUED_BATCHES_MAX)
+        if self._is_closed:
+            raise ValueError("this publisher is closed")
+        self._raise_error()
+        self._batches.append(bytearray())
+        self._started += 1
+        self._changed.notify_all()
+
+    def _send_batches(self) -> None:
+        while True:
+            with self._lock:
+                self._changed.wait_for(lambda: self._batches or self._is_closed)
+                if not self._batches:
+                    return
+                batch = bytes(self._batches.pop(0))
+            error = self._send(batch)
+            with self._lock:
+                if error is not None:
+                    self._error = error
+                    self._batches.clear()
+                self._finished = self._started - len(self._batches)
+                self._changed.notify_all()
+
+    def _send(self, batch: bytes) -> SottoError | None:
+        deadline = time.monotonic() + self._patience
+        while True:
+            try:
+                self._post(batch)
+                return None
+            except SottoError as error:
+                if error.code != "DAEMON_UNREACHABLE" or time.monotonic() >= deadline:
+                    return error
+            time.sleep(0.1)
+
+
+class Subscription(Iterator[TopicItem]):
+    """The iterator that Client.subscribe() returns."""
+
+    def __init__(self, items: Generator[TopicItem, None, None], interrupt: _Interrupt) -> None:
+        self._items, self._interrupt = items, interrupt
+
+    def __next__(self) -> TopicItem:
+        try:
+            item = next(self._items)
+            if not self._interrupt.is_set:
+                return item
+        except (SottoError, ValueError):
+            if not self._interrupt.is_set:
+                raise
+        self.close()
+        raise StopIteration
+
+    def __enter__(self) -> "Subscription":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Ends the iteration. Any thread can call it."""
+        self._interrupt.set()
+        with contextlib.suppress(ValueError):  # another thread runs the generator, and closes it
+            self._items.close()
 
 
 class Lease:
@@ -220,6 +447,7 @@ class Client:
 
     def __init__(self, path: str | os.PathLike[str] | None = None, timeout: float = 5.0) -> None:
         self._given_path, self._timeout = path, timeout
+        self._connections = _PublishConnections()
 
     @property
     def _path(self) -> str:
@@ -307,22 +535,36 @@ class Client:
         if isinstance(payloads, (str, bytes)):
             raise TypeError("publish_all() takes several messages; use publish() for one")
         for batch in _batches(payloads):
-            with self._open("POST", _topic_path(topic) + "?batch=1", batch,
-                            max(self._timeout, SILENCE_S)) as answer:
-                answer.read()
+            self._post_batch(_topic_path(topic), batch)
 
-    def subscribe(self, topic: str, patience: float = 30.0) -> Iterator[TopicItem]:
+    def publisher(self, topic: str, patience: float = 30.0) -> Publisher:
+        """Returns a publisher that batches by itself. It waits `patience` seconds for a restart."""
+        path = _topic_path(topic)
+        self._post_batch(path, b"")  # checks the name and the socket
+        return Publisher(lambda batch: self._post_batch(path, batch), patience)
+
+    def _post_batch(self, path: str, batch: bytes) -> None:
+        timeout = max(self._timeout, SILENCE_S)
+        with self._explain_errors(timeout):
+            self._connections.post(self._path, path + "?batch=1", batch, timeout)
+
+    def subscribe(self, topic: str, patience: float = 30.0) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones.
 
         The subscription starts with the first next(), and ends when the iterator is closed. If
         sottod restarts, it yields the gap "disconnected", and tries to reconnect for `patience`
         seconds. Then it yields the gap "reconnected", and "ready" again.
         """
+        interrupt = _Interrupt()
+        return Subscription(self._follow_topic(topic, patience, interrupt), interrupt)
+
+    def _follow_topic(self, topic: str, patience: float,
+                      interrupt: _Interrupt) -> Generator[TopicItem, None, None]:
         lost: float | None = None
-        while True:
+        while not interrupt.is_set:
             is_open = False
             try:
-                with self._open("GET", _topic_path(topic), None, SILENCE_S) as answer:
+                with self._open("GET", _topic_path(topic), None, SILENCE_S, interrupt) as answer:
                     is_open = True
                     if lost is not None:
                         yield TopicItem("gap", reason="reconnected")
@@ -496,11 +738,21 @@ class Client:
                     fields = {}
 
     @contextlib.contextmanager
-    def _open(self, method: str, path: str, body: Any,
-              timeout: float) -> Iterator[http.client.HTTPResponse]:
-        connection = _Connection(self._path, timeout)
+    def _open(self, method: str, path: str, body: Any, timeout: float,
+              interrupt: _Interrupt | None = None) -> Iterator[http.client.HTTPResponse]:
+        connection = _Connection(self._path, timeout, interrupt)
         try:
-            yield connection.send_when_accepted(method, path, body)
+            with self._explain_errors(timeout):
+                yield connection.send_when_accepted(method, path, body)
+        finally:
+            connection.close()
+            if interrupt is not None:
+                interrupt.watch(None)
+
+    @contextlib.contextmanager
+    def _explain_errors(self, timeout: float) -> Iterator[None]:
+        try:
+            yield
         except PermissionError as error:
             # systemd creates the directory for sottod's own group, and sottod then changes that.
             if self._path == _DEFAULT_SOCKETS[1] and _is_in_app_group():
@@ -525,8 +777,6 @@ class Client:
         except (ValueError, KeyError) as error:
             raise SottoError("API_BAD_ANSWER", f"invalid API response from {self._path}: {error}",
                              "another program is listening on the socket", "ss -xlp") from error
-        finally:
-            connection.close()
 
 
 def _is_in_app_group() -> bool:
@@ -558,13 +808,29 @@ def _topic_path(topic: str) -> str:
     return f"/v1/topics/{urllib.parse.quote(topic, safe='')}"
 
 
+def _read_response(connection: socket.socket) -> tuple[bytes, bytes] | None:
+    """Returns the head in lower case and the body, or None if the connection ends first."""
+    received = b""
+    while chunk := connection.recv(8192):
+        received += chunk
+        head, separator, body = received.partition(b"\r\n\r\n")
+        head = head.lower()
+        if separator and len(body) >= int(head.partition(b"content-length:")[2].split(b"\r")[0]):
+            return head, body
+    return None
+
+
+def _too_large(data: bytes) -> SottoError:
+    return SottoError("MESSAGE_TOO_LARGE", f"a message has {len(data)} bytes",
+                      "the limit is 1 MiB", "split the message, or send a reference")
+
+
 def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
     batch = bytearray()
     for payload in payloads:
         data = payload.encode() if isinstance(payload, str) else payload
         if len(data) > _MESSAGE_BYTES_MAX:
-            raise SottoError("MESSAGE_TOO_LARGE", f"a message has {len(data)} bytes",
-                             "the limit is 1 MiB", "split the message, or send a reference")
+            raise _too_large(data)
         batch += b"%d\n%b\n" % (len(data), data)
         if len(batch) >= _BATCH_BYTES:
             yield bytes(batch)

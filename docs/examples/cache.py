@@ -62,6 +62,7 @@ class Cache:
                         if item.kind == "message":
                             self._values.pop(item.payload.decode(errors="replace"), None)
                         elif item.kind == "ready":
+                            self._values.clear()
                             self._is_subscribed = True
                         else:  # a gap: any key may have changed
                             self._values.clear()

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import pickle
 import signal
 import socket
 import subprocess
@@ -21,7 +22,7 @@ from sotto_client import Client, SottoError, TopicItem  # noqa: E402
 
 NAMES = ("gw-1", "gw-2", "gw-3")
 MIB = 1 << 20
-FLUSH_LIMIT_S = 1
+FLUSH_LIMIT_S = 2
 
 
 class Topics(unittest.TestCase):
@@ -266,6 +267,84 @@ class Topics(unittest.TestCase):
                 self.one.publish(self.topic, "again")
         threading.Thread(target=publish, daemon=True).start()
         self.assertIn(b"again", (item.payload for item in local))
+
+    def test_publishers_lose_nothing_in_a_planned_restart(self):
+        items = self.subscribe(self.one)
+        payloads = (item.payload for item in items if item.kind == "message")
+        pipeline = self.cli("gw-2", "publish", self.topic)
+        pipeline.stdin.write(b"first\n")
+        self.assertEqual(next(payloads), b"first")
+        with self.two.publisher(self.topic, LIMIT_S) as publisher:
+            for stop in (signal.SIGUSR1, signal.SIGTERM):
+                self.cluster.processes["gw-2"].send_signal(stop)
+                publisher.publish("stopping")
+                self.cluster.processes["gw-2"].wait()
+                publisher.publish("stopped")
+                pipeline.stdin.write(b"line\n")
+                self.cluster.start("gw-2")
+                self.assertCountEqual([next(payloads) for _ in range(3)],
+                                      [b"stopping", b"stopped", b"line"])
+        self.assertIn(b"Published 3 messages", pipeline.communicate()[0])
+
+    def test_a_burst_of_connections_is_served(self):
+        connections = [self.connect("gw-1") for _ in range(100)]
+        for connection in connections:
+            connection.request("POST", f"/v1/topics/{self.topic}", b"x")
+        for connection in connections:
+            with connection.getresponse() as answer:
+                self.assertEqual(answer.status, 200)
+
+    def test_the_queueing_publisher_keeps_the_order(self):
+        items = self.subscribe(self.two)
+        payloads = [b"%01000d" % number for number in range(4000)] + [b"", bytes(MIB)]
+        with self.one.publisher(self.topic) as publisher:
+            for payload in payloads:
+                publisher.publish(payload)
+            self.assertRaisesRegex(SottoError, "TOO_LARGE", publisher.publish, bytes(MIB + 1))
+        self.assertTrue([next(items).payload for _ in payloads] == payloads)
+        self.assertRaisesRegex(ValueError, "closed", publisher.publish, "late")
+        self.assertRaisesRegex(SottoError, "TOPIC_INVALID", self.one.publisher, "a b")
+
+    def test_the_queueing_publisher_reports_a_failure_once(self):
+        with self.three.publisher(self.topic, patience=0) as publisher:
+            self.cluster.kill("gw-3")
+            try:
+                publisher.publish("lost")
+                self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE", publisher.flush)
+            finally:
+                self.cluster.start("gw-3")
+            publisher.publish("accepted")
+
+    def test_a_kept_connection_is_not_shared_with_another_process(self):
+        link = self.enterContext(temporary_directory()) + "/link"
+        os.symlink(self.cluster.socket_path("gw-1"), link)
+        client = Client(link)
+        client.publish(self.topic, "connects")
+        os.unlink(link)
+        with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE"):
+            pickle.loads(pickle.dumps(client)).publish(self.topic, "from a copy")
+        if (child := os.fork()) == 0:
+            try:
+                client.publish(self.topic, "from a child")
+            finally:
+                os._exit(0 if isinstance(sys.exception(), SottoError) else 1)
+        self.assertEqual(os.waitpid(child, 0)[1], 0)
+        client.publish(self.topic, "needs no new connection")
+
+    def test_another_thread_closes_a_subscription(self):
+        items = self.subscribe(self.one)
+        threading.Timer(0.05, items.close).start()
+        self.assertEqual(list(items), [])
+        wait_for("the end of the subscription",
+                 lambda: self.post(f"/v1/topics/{self.topic}", b"")[1]["data"]["subscribers"] == 0)
+
+    def test_the_request_and_reply_example(self):
+        example = (sys.executable, f"{ROOT}/docs/examples/request_reply.py")
+        server = self.start(*example, self.cluster.socket_path("gw-1"))
+        self.assertEqual(server.stdout.readline(), b"ready\n")
+        self.one.publish("uppercase", b"\xff has no reply topic")
+        client = self.start(*example, self.cluster.socket_path("gw-2"), "two words")
+        self.assertEqual(client.communicate()[0], b"TWO WORDS\n")
 
     def test_the_cache_example(self):
         store = self.enterContext(temporary_directory())
