@@ -5,9 +5,11 @@
 #include <boost/asio/post.hpp>
 #include <future>
 #include <mutex>
+#include <type_traits>
 #include <utility>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/log_queue.h"
 #include "gossip/node/loop_thread.h"
@@ -25,6 +27,7 @@ namespace {
 
 // What a call waits beyond its timeout for the loop to say that it has passed.
 constexpr std::chrono::seconds kLoopGrace{1};
+constexpr std::chrono::milliseconds kWaitCheckInterval{250};
 
 // What the destructor gives the log sink for the records that still wait.
 constexpr std::chrono::seconds kLogGrace{1};
@@ -57,6 +60,10 @@ class Node::Impl {
       options.log = [log = log_](const LogRecord& record) { log->Write(record); };
     }
     SOTTO_ASSIGN_OR_RETURN(core_, NodeCore::Create(std::move(options), io, runner_));
+    auto view = std::make_shared<NodeView>(*views().View());
+    view->leader.clear();
+    view_in_child_ = std::move(view);
+    trust_in_child_ = core_->parts().trust.store();
     asio::post(context().executor(), [core = core_] { core->Begin(); });
     return absl::OkStatus();
   }
@@ -89,15 +96,26 @@ class Node::Impl {
   }
 
   // Does `work` now, in the calling thread: nothing else touches the node meanwhile.
+  // A forked child gets an error instead, or an empty value.
   template <typename Work>
   auto Run(Work work) -> decltype(work(std::declval<NodeParts&>())) {
+    using Result = decltype(work(core_->parts()));
+    if (fork_.InChild()) {
+      if constexpr (std::is_convertible_v<absl::Status, Result>) {
+        return fork_.Check();
+      } else {
+        return Result();
+      }
+    }
     const std::lock_guard turn(context().lock());
     return work(core_->parts());
   }
 
   // Begins `work`, which calls back once, and waits for it; `begun` where nobody may wait.
+  // An error from `check` ends the wait early.
   template <typename Result, typename Work>
-  Result Wait(std::chrono::milliseconds timeout, Result begun, Work work) {
+  Result Wait(std::chrono::milliseconds timeout, Result begun, Work work,
+              const std::function<absl::Status()>& check = nullptr) {
     const auto promise = std::make_shared<std::promise<Result>>();
     std::future<Result> future = promise->get_future();
     const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
@@ -107,7 +125,12 @@ class Node::Impl {
     });
     if (!state.ok()) return state;
     if (MustNotBlock()) return begun;
-    if (future.wait_for(timeout + kLoopGrace) == std::future_status::ready) return future.get();
+    for (std::chrono::milliseconds left = timeout + kLoopGrace; left.count() > 0;) {
+      const auto wait = check ? std::min(left, kWaitCheckInterval) : left;
+      if (future.wait_for(wait) == std::future_status::ready) return future.get();
+      if (check) SOTTO_RETURN_IF_ERROR(check());
+      left -= wait;
+    }
     return CodedError(
         absl::StatusCode::kDeadlineExceeded, codes::kNodeUnresponsive,
         "the call timed out because no thread of this program runs the node's event loop "
@@ -120,10 +143,14 @@ class Node::Impl {
   }
 
   // For the few calls that need no node lock.
+  const ForkGuard& fork() const { return fork_; }
+  const std::shared_ptr<const NodeView>& view_in_child() const { return view_in_child_; }
+  const TrustStoreRef& trust_in_child() const { return trust_in_child_; }
   const NodeContext& context() const { return core_->parts().context; }
   ViewPublisher& views() const { return core_->parts().views; }
   const StatePublisher& state() const { return core_->parts().state; }
   Topics& topics() const { return core_->parts().bus.driver(); }
+  const MessageInbox& inbox() const { return core_->parts().bus.inbox(); }
   StateWriter& state_writer() const { return core_->parts().state_writer; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
 
@@ -137,6 +164,10 @@ class Node::Impl {
     return std::make_shared<CallbackRunner>(*io);
   }
 
+  const ForkGuard fork_;
+  // From the start, because a child cannot take the locks that guard the current values.
+  std::shared_ptr<const NodeView> view_in_child_;
+  TrustStoreRef trust_in_child_;
   asio::io_context* embedder_io_ = nullptr;
   std::optional<LoopThread> protocol_loop_;
   std::optional<LoopThread> callbacks_loop_;
@@ -151,6 +182,7 @@ std::shared_ptr<SharedCache> MakeSharedCache() { return std::make_shared<SharedC
 
 Node::Node() = default;
 Node::~Node() {
+  if (impl_ && impl_->fork().InChild()) NeverDestroy(std::exchange(impl_, nullptr));
   if (impl_) impl_->Stop();  // callbacks may use the node until this returns
 }
 
@@ -163,7 +195,9 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
   return node;
 }
 
-std::shared_ptr<const NodeView> Node::View() const { return impl_->views().View(); }
+std::shared_ptr<const NodeView> Node::View() const {
+  return impl_->fork().InChild() ? impl_->view_in_child() : impl_->views().View();
+}
 
 NodeStats Node::Stats() const {
   NodeStats stats = impl_->Run([](NodeParts& parts) { return parts.Stats(); });
@@ -179,9 +213,16 @@ class Node::Subscription::Impl {
  public:
   template <typename Source>
   explicit Impl(std::shared_ptr<Source> source) : close_([source] { source->Close(); }) {}
-  ~Impl() { close_(); }
+  ~Impl() {
+    if (fork_.InChild()) {
+      NeverDestroy(std::move(close_));
+    } else {
+      close_();
+    }
+  }
 
  private:
+  const ForkGuard fork_;
   std::function<void()> close_;
 };
 
@@ -190,15 +231,20 @@ Node::Subscription::~Subscription() = default;
 
 std::unique_ptr<Node::Subscription> Node::Watch(WatchCallback callback, WatchOptions options) {
   auto subscription = std::unique_ptr<Subscription>(new Subscription());
+  if (impl_->fork().InChild()) return subscription;
   subscription->impl_ = std::make_unique<Subscription::Impl>(impl_->Run(
       [&](NodeParts& parts) { return parts.views.Watch(std::move(callback), options); }));
   return subscription;
 }
 
-ClusterStateRef Node::State() const { return impl_->state().Snapshot(); }
+ClusterStateRef Node::State() const {
+  if (impl_->fork().InChild()) return std::make_shared<const ClusterState>();
+  return impl_->state().Snapshot();
+}
 
 std::unique_ptr<Node::Subscription> Node::WatchState(StateWatcher watcher) {
   auto subscription = std::unique_ptr<Subscription>(new Subscription());
+  if (impl_->fork().InChild()) return subscription;
   subscription->impl_ = std::make_unique<Subscription::Impl>(
       impl_->Run([&](NodeParts& parts) { return parts.state.Watch(std::move(watcher)); }));
   return subscription;
@@ -209,6 +255,7 @@ void Node::SetStale(StaleSet stale) {
 }
 
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   return impl_->state_writer().Update(update);
 }
 
@@ -230,6 +277,7 @@ absl::StatusOr<int> Node::Join(const std::vector<std::string>& contacts,
 }
 
 KnockAnswer Node::Knock(std::string_view address) {
+  if (impl_->fork().InChild()) return KnockAnswer::kSilent;
   return impl_->Run([&](NodeParts& parts) { return parts.joiner.AddHint(address); });
 }
 
@@ -240,13 +288,24 @@ void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
   return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeParts& parts, auto done) {
-    parts.commands.Leave(timeout, std::move(done));
+    const Instant deadline = SteadyNow() + timeout;
+    parts.bus.driver().BeginLeave(
+        timeout / 2, [&parts, deadline, done](const absl::Status& status) {
+          if (!status.ok()) return done(status);
+          parts.commands.Leave(std::chrono::milliseconds((deadline - SteadyNow()).millis()), done);
+        });
   });
 }
 
+void Node::SetEvicted(bool is_evicted) {
+  impl_->Run([&](NodeParts& parts) { parts.bus.driver().SetEvicted(is_evicted); });
+}
+
 absl::Status Node::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
-  return impl_->Run(
-      [&](NodeParts& parts) { return parts.events.SendEvent(name, payload, coalesce); });
+  return impl_->Run([&](NodeParts& parts) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(parts.bus.driver().CheckNotEvicted());
+    return parts.events.SendEvent(name, payload, coalesce);
+  });
 }
 
 absl::StatusOr<QueryId> Node::Query(QueryParams params, QueryReplyCallback on_reply,
@@ -273,10 +332,12 @@ TlsMaterial Node::Tls() const {
 }
 
 TrustStoreRef Node::Trust() const {
+  if (impl_->fork().InChild()) return impl_->trust_in_child();
   return impl_->Run([](NodeParts& parts) { return parts.trust.store(); });
 }
 
 absl::Status Node::MergeRecord(std::string_view lines) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   const bool is_merged = impl_->Run([lines](NodeParts& parts) {
     parts.trust.MergeRecord(lines);
     return parts.trust.store()->record().Covers(lines);
@@ -318,13 +379,27 @@ void Node::SeekKeys(std::string_view member) {
 
 absl::Status Node::Send(std::string_view member, std::string_view payload,
                         std::chrono::milliseconds timeout) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  // The receiver's callback may be sending to this node, and both would wait for each other.
+  if (impl_->inbox().InCallback()) {
+    return SendAsync(member, std::string(payload), timeout, nullptr);
+  }
   timeout = Bounded(timeout);
+  // Other callbacks keep their result, unless they block a message in the same way.
+  const auto check_deadlock = [runner = impl_->context().runner(), &inbox = impl_->inbox(),
+                               member] {
+    if (!runner->InCallback() || !inbox.HasWaiting()) return absl::OkStatus();
+    return SendStatus(bus::Outcome::kUnconfirmed, std::string(member),
+                      "Send stopped waiting, because its callback blocks incoming messages. The "
+                      "message stays queued; use SendAsync in callbacks");
+  };
   absl::Status queued;
+  const auto send = [&](NodeParts& parts, auto done) {
+    queued = parts.messaging.Send(member, std::string(payload), timeout, done);
+    if (!queued.ok()) done(queued);
+  };
   const absl::Status outcome =
-      impl_->Wait(timeout, absl::OkStatus(), [&](NodeParts& parts, auto done) {
-        queued = parts.messaging.Send(member, std::string(payload), timeout, done);
-        if (!queued.ok()) done(queued);
-      });
+      impl_->Wait(timeout, absl::OkStatus(), send, std::cref(check_deadlock));
   return queued.ok() ? outcome : queued;
 }
 
@@ -368,6 +443,7 @@ absl::StatusOr<Duration> Node::Rtt(std::string_view a, std::string_view b) const
 }
 
 bool Node::IsResponsive(std::chrono::milliseconds timeout) {
+  if (impl_->fork().InChild()) return false;
   if (impl_->MustNotBlock()) return true;  // this thread is the loop
   const auto promise = std::make_shared<std::promise<void>>();
   std::future<void> future = promise->get_future();

@@ -172,6 +172,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
+  parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));
   return absl::OkStatus();
 }
 

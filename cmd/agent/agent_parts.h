@@ -39,6 +39,7 @@
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/agent/reconciler.h"
 #include "cmd/agent/state_loss.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/node.h"
 #include "store/files/kek_source.h"
 #include "store/files/node_state.h"
@@ -81,6 +82,7 @@ struct AgentParts {
   // The one list of the cluster's hosts. `hosts` keeps it up to date.
   Roster& roster() const { return *host_roster; }
 
+  const ForkGuard fork{};
   AgentAdmin admin{this};
   AgentConfig config;  // as started
   LogSink log;         // never null

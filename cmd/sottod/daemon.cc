@@ -550,7 +550,6 @@ void Daemon::BeginLeave() {
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
     backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
-    FlushTopics(agent_->node());
     const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {
       log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});

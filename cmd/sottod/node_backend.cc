@@ -13,7 +13,6 @@
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
-#include "cmd/sottod/topics/topic_routes.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -147,7 +146,6 @@ absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
   timeout = std::max(timeout / 4, std::chrono::ceil<std::chrono::milliseconds>(
                                       deadline - std::chrono::steady_clock::now()));
   absl::Cleanup resume = [this] { vips_.CancelHandover(); };
-  FlushTopics(node_);
   SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, admin_.LeaveForGood(timeout));
   std::move(resume).Cancel();
   hooks_.on_left();

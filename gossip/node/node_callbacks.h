@@ -13,6 +13,8 @@
 #include <mutex>
 #include <thread>
 
+#include "gossip/base/fork_watch.h"
+
 namespace boost::asio {
 class io_context;
 }
@@ -38,10 +40,12 @@ class CallbackRunner : public std::enable_shared_from_this<CallbackRunner> {
   // Waits for the callback that runs, too, unless this is it.
   void Stop();
 
-  bool InCallback() const;
+  // Whether this thread runs a callback of `owner` (null: any callback).
+  bool InCallback(const void* owner = nullptr) const;
   uint64_t exceptions() const { return exceptions_.load(std::memory_order_relaxed); }
 
  private:
+  const ForkGuard fork_;  // no callback runs in a forked child
   mutable std::mutex mutex_;
   std::condition_variable idle_;
   Poster post_;  // null after Stop: it must not outlive its io_context

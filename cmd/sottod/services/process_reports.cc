@@ -7,6 +7,7 @@
 #include "cmd/sottod/renders.pb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
@@ -104,7 +105,7 @@ absl::Status ProcessReports::CheckRoom(AppUser user) const {
     if (key.user.has_value() == user.has_value()) ++of_level;
   }
   if (of_level < kFilesMax && (!user || of_user < kFilesPerUserMax)) return absl::OkStatus();
-  return CodedError(
+  return AdvisedError(
       absl::StatusCode::kResourceExhausted, codes::kApiTooLarge,
       absl::StrCat("sottod monitors at most ", kFilesMax, " processes per socket and ",
                    kFilesPerUserMax,

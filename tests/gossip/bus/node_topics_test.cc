@@ -11,7 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "crypto/frame/frame_codec.h"
 #include "tests/gossip/node_fixture.h"
+#include "tests/support/in_child.h"
 
 namespace sotto {
 namespace {
@@ -177,6 +179,121 @@ TEST_F(NodeTopicsTest, ASubscriptionOutlivesItsNode) {
       [&] { EXPECT_TRUE(absl::IsCancelled(subscription->Take(seconds(20)).status())); });
   a_.reset();
   reader.join();
+}
+
+TEST_F(NodeTopicsTest, AForkedChildCannotUseOrDisturbTheNode) {
+  const auto b = Start(Patient("b"));
+  Tally tally;
+  Subscribe(*b, tally);
+  Topics& topics = a_->topics();
+  auto watch = a_->Watch([](const WatchItem&) {});
+  Publish(100);
+  ASSERT_TRUE(topics.Flush(seconds(20)).ok());
+  EXPECT_TRUE(PassesInChild([&] {
+    for (const absl::Status& status :
+         {topics.Publish("t", "9", seconds(1)), topics.Flush(seconds(1)),
+          topics.Subscribe("t", nullptr).status(), tally.subscription->Take(seconds(1)).status(),
+          a_->Send("b", "x", seconds(1)), a_->SendDatagram("b", "x"), a_->SendEvent("e", "x"),
+          a_->Withdraw("id"), a_->SetTags({}), a_->Leave(seconds(1))}) {
+      EXPECT_EQ("NODE_NOT_READY", ErrorCode(status));
+    }
+    EXPECT_EQ("", a_->View()->leader);
+    watch.reset();
+    tally.subscription.reset();
+    a_.reset();
+  }));
+  Publish(100);
+  EXPECT_TRUE(Eventually([&] { return tally.next == published_; }));
+  EXPECT_EQ(0u, tally.gaps);
+}
+
+TEST_F(NodeTopicsTest, AForkedChildEncryptsOnlyWithItsOwnState) {
+  a_.reset();  // ThreadSanitizer allows no thread in the child of a process with threads
+  const auto sealer =
+      StreamSealer::Create(Options("a").keys.front(), {{1}}, {{2}}, StreamSequences().Next())
+          .value();
+  const std::vector<uint8_t> plaintext(8);
+  std::string frame;
+  EXPECT_TRUE(PassesInChild([&] {
+    EXPECT_FALSE(sealer->Seal(plaintext, frame).ok());
+    EXPECT_EQ("", frame);
+    a_ = Start(Patient("a"));
+    const auto b = Start(Patient("b"));
+    EXPECT_TRUE(Eventually([&] { return Alive(*a_) == 2; }));
+    a_.reset();
+  }));
+  EXPECT_TRUE(sealer->Seal(plaintext, frame).ok());
+}
+
+TEST_F(NodeTopicsTest, AJobPublishesRightAfterItsStart) {
+  Tally tally;
+  tally.subscription =
+      a_->topics().Subscribe("t", [&](const TopicItem& item) { tally.Take(item); }).value();
+  NodeOptions options = Options("job");
+  options.join = {Address(*a_)};
+  auto job = Start(std::move(options));
+  ASSERT_TRUE(job->topics().Publish("t", "0", {}).ok());
+  EXPECT_TRUE(job->topics().Flush(seconds(20)).ok());
+  job.reset();
+  EXPECT_TRUE(Eventually([&] { return tally.next == 1; }));
+}
+
+TEST_F(NodeTopicsTest, AnEvictedNodeRefusesCallsUntilItIsAcceptedAgain) {
+  Topics& topics = a_->topics();
+  const auto subscription = topics.Subscribe("t", nullptr).value();
+  ASSERT_EQ(TopicItem::kReady, subscription->Take(seconds(20)).value().items.at(0).kind);
+  a_->SetEvicted(true);
+  EXPECT_EQ(GapReason::kNotMember, subscription->Take({}).value().items.at(0).reason);
+  for (const absl::Status& status :
+       {subscription->Take(seconds(20)).status(), topics.Publish("t", "x", {}), topics.Flush({}),
+        a_->SendEvent("e", "")}) {
+    EXPECT_EQ("EVICTED", ErrorCode(status));
+  }
+  a_->SetEvicted(false);
+  EXPECT_EQ(TopicItem::kGap, subscription->Take({}).value().items.back().kind);
+  EXPECT_TRUE(topics.Publish("t", "x", {}).ok());
+  EXPECT_EQ("x", subscription->Take({}).value().items.at(0).payload);
+}
+
+TEST_F(NodeTopicsTest, RepliesThatCrossInCallbacksDoNotWaitForEachOther) {
+  std::atomic<int> requests{0}, replies{0};
+  std::vector<std::unique_ptr<Node>> nodes(2);
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    NodeOptions options = Patient(i == 0 ? "b" : "c");
+    options.on_message = [&, i](const ReceivedMessage& message) {
+      if (message.payload == "reply") return static_cast<void>(++replies);
+      ++requests;
+      EXPECT_TRUE(Eventually([&] { return requests == 2; }));
+      EXPECT_TRUE(nodes[i]->Send(message.from, "reply", seconds(20)).ok());
+    };
+    nodes[i] = Start(std::move(options));
+  }
+  ASSERT_TRUE(Eventually([&] { return Alive(*nodes[0]) == 3 && Alive(*nodes[1]) == 3; }));
+  EXPECT_TRUE(nodes[0]->SendAsync("c", "request", seconds(20), nullptr).ok());
+  EXPECT_TRUE(nodes[1]->SendAsync("b", "request", seconds(20), nullptr).ok());
+  EXPECT_TRUE(Eventually([&] { return replies == 2; }));
+}
+
+TEST_F(NodeTopicsTest, AnotherCallbackGetsTheResultOfSendUnlessItBlocksAMessage) {
+  std::atomic<int> entered{0}, finished{0}, delivered{0};
+  std::vector<std::unique_ptr<Node>> nodes;
+  for (const char* name : {"b", "c"}) {
+    NodeOptions options = Patient(name);
+    options.on_message = [&](const ReceivedMessage&) { ++delivered; };
+    nodes.push_back(Start(std::move(options)));
+  }
+  ASSERT_TRUE(Eventually([&] { return Alive(*nodes[0]) == 3 && Alive(*nodes[1]) == 3; }));
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    nodes[i]->topics().WhenRoom("t", [&, i] {
+      EXPECT_EQ("MESSAGE_REFUSED", ErrorCode(nodes[i]->Send("a", "x", seconds(20))));
+      ++entered;
+      EXPECT_TRUE(Eventually([&] { return entered == 2; }));
+      const absl::Status status = nodes[i]->Send(i == 0 ? "c" : "b", "x", seconds(20));
+      EXPECT_TRUE(status.ok() || ErrorCode(status) == "MESSAGE_UNCONFIRMED") << status;
+      ++finished;
+    });
+  }
+  EXPECT_TRUE(Eventually([&] { return finished == 2 && delivered == 2; }));
 }
 
 }  // namespace

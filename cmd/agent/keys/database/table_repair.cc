@@ -236,8 +236,8 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.known = RememberedKeys(context_);
-  params.above = std::max(
-      {context_.keyring->ring().newest(), context_.keyring->generation_seen(), LostGeneration(rows)});
+  params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
+                           LostGeneration(rows)});
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

@@ -148,6 +148,15 @@ TEST_F(DiscoveryKeeperTest, ADatabaseThatRefusesIsToldAndGotOver) {
   EXPECT_TRUE(Eventually([&] { return keeper->Report().ok() && Rows().size() == 1; }));
 }
 
+TEST_F(DiscoveryKeeperTest, NoTableIsCreatedInAnEmptiedDatabase) {
+  for (const std::string table : {"Systems", "SottoSchema", "ClusterDiscovery"})
+    Run("DROP TABLE " + table);
+  auto a = Start(Options("a"));
+  const auto keeper = Keep(*a, "a");
+  ASSERT_TRUE(Eventually([&] { return !keeper->Report().ok(); }));
+  EXPECT_THAT(ReadSchemaVersion(*database_, Soon()), IsOkAndHolds(0));
+}
+
 TEST_F(DiscoveryKeeperTest, JunkCostsAFewDialsAndTheTrueOneIsFound) {
   auto a = Start(Options("a"));
   auto b = Start(Options("b"));

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/keys/key_cache_keeper.h"
+#include "cmd/agent/keys/keyring/key_cache_keeper.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/crc32.h"
