@@ -157,12 +157,11 @@ class Operators:
         self._claim(machine, "keys rotate --now", Machine.held_keys, forbidden=machine.held_keys())
 
     def issuer_add(self, machine: Machine, preferred: Machine) -> None:
-        def role(member: Machine) -> set[str]:
-            ca = member.api("ca")
-            return {"issuer" if ca["has_key"] else "member"} if ca else set()
+        def ca_key(member: Machine) -> set[str]:
+            return {row["ca_key"] for row in member.api("certs/members") if row["self"]}
 
         if issuer := self.issuer(preferred, besides=machine):
-            self._claim(issuer, f"issuer add {machine.name}", role, required={"issuer"},
+            self._claim(issuer, f"issuer add {machine.name}", ca_key, required={"yes"},
                         only_on=machine)
 
     def ca_rotate(self, preferred: Machine, *_: Machine) -> None:
