@@ -81,7 +81,7 @@ class Versions(unittest.TestCase):
 
     def test_the_sbom_has_every_library_with_its_source_package(self):
         components = json.loads(bundled.sbom(machine.native(), "1.0"))["components"]
-        urls = {one["name"]: one["purl"] for one in components}
+        urls = {one["name"]: one["purl"] for one in components if one["type"] == "library"}
         self.assertEqual(set(urls), {one.package for one in bundled.IN_IMAGE})
         self.assertRegex(urls["libssl-dev"], r"^pkg:deb/debian/libssl-dev@3.*&upstream=openssl$")
 
