@@ -57,7 +57,8 @@ jobs:
       fail-fast: false
       matrix:
         part: [asan, tsan, fuzz, simulation, leases, includes, optimised, packages, autoscaling,
-               portable, kubernetes, embedding, toolchains, debian13, consul]
+               portable, kubernetes, embedding, toolchains, debian13, consul, robustness,
+               databases]
     steps:
       - *install-git
       - *checkout

@@ -14,7 +14,6 @@ namespace sotto {
 namespace {
 
 constexpr int64_t kNow = 1'800'000'000;
-constexpr int64_t kDayS = 86'400;
 constexpr SigningKeyKind kKinds[] = {SigningKeyKind::kP256, SigningKeyKind::kEd25519};
 
 class CertificateRequestTest : public ::testing::Test {

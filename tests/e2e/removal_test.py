@@ -49,7 +49,7 @@ class Removal(unittest.TestCase):
     def test_revoking_all_tokens_stays_unfinished_while_an_issuer_is_down(self):
         self.cluster.run("a", "issuer", "add", "x", "--yes")
         for group in ("web", "db", "cache", "batch"):
-            self.cluster.invite("a", "--group", group)
+            self.cluster.invite("a", "--group", group, "--valid", "1d")
         self.cluster.stop("x")
         revoke = ("a", "invite", "--revoke-all", "--yes")
         self.assertEqual([self.cluster.attempt(*revoke).returncode for _ in range(2)], [3, 3])
