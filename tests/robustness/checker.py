@@ -7,7 +7,7 @@ of its machines was in that state. The exemption expires that many seconds after
 import collections
 import itertools
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
 from history import (EVERY_MACHINE, AddressProbe, Claim, Command, EvictionConfirmed, Exit, Frame,
@@ -245,30 +245,54 @@ def healthy_backends_are_served(history: History) -> Iterator[Violation]:
             yield Violation([lookup.machine], lookup.at, lookup.until, f"does not serve {backend}")
 
 
-def quorum_windows(history: History) -> Iterator[tuple[float, float, set[str]]]:
-    """Yields the times in which most voters were connected, with all connected machines.
+class Votes:
+    """Derives from the test's own actions which machines must have a vote.
 
-    After a failed voter change, this must hold for both lists. A wiped voter counts again after
-    the next change.
+    A wiped or replaced voter must have its vote again after one window in which all voters were
+    connected, and most had a vote.
     """
-    majority, wiped = _majorities(history, _LOCK_EXEMPTIONS), _Exempt(history, {State.WIPED: 0})
-    changes, length = history.all(VoterChange), _LONGEST_OUTAGE_S * history.patience
-    end = max((lookup.at for lookup in history.all(Lookup)), default=0)
-    for at in range(int(end - length)):
-        until, connected = at + length, majority(at, at + length)
-        settled = [change.at for change in changes if change.succeeded and change.until < at]
-        if settled and all(
-            sum(not wiped.covers(voter, change.at, until) for voter in change.voters & connected)
-            > len(change.voters) / 2
-            for change in changes if change.until >= max(settled) and change.at < until
-        ):
-            yield at, until, connected
+
+    def __init__(self, history: History) -> None:
+        # The times in which most votes were connected, each with all connected machines.
+        self.windows: list[tuple[float, float, set[str]]] = []
+        self._changes = history.all(VoterChange)
+        self._wiped = _Exempt(history, {State.WIPED: 0})
+        self._restorations: list[tuple[float, float, set[str]]] = []
+        self._names = {message.machine: message.name for message in history.all(Published)}
+        majority = _majorities(history, _LOCK_EXEMPTIONS)
+        length = _LONGEST_OUTAGE_S * history.patience
+        end = max((lookup.at for lookup in history.all(Lookup)), default=0)
+        for at in range(int(end - length)):
+            until, connected = at + length, majority(at, at + length)
+            lists = self.possible_lists(at, until)
+            if lists and all(self.has_majority(change, at, connected) for change in lists):
+                self.windows.append((at, until, connected))
+                if all(self.names(change.voters) <= self.names(connected) for change in lists):
+                    self._restorations.append((at, until, connected))
+
+    def names(self, machines: Set[str]) -> set[str]:
+        return {self._names.get(machine, machine) for machine in machines}
+
+    def possible_lists(self, at: float, until: float) -> list[VoterChange]:
+        """The last successful change, and later ones. A failed command can still take effect."""
+        settled = [change.at for change in self._changes if change.succeeded and change.until < at]
+        return [change for change in self._changes
+                if settled and change.until >= max(settled) and change.at < until]
+
+    def has_majority(self, change: VoterChange, at: float, among: Set[str]) -> bool:
+        has_vote_since = dict.fromkeys(change.voters, change.at)
+        for start, end, machines in self._restorations:
+            if change.at <= start and end <= at:
+                has_vote_since.update(dict.fromkeys(machines, start))
+        voting = {machine for machine, since in has_vote_since.items()
+                  if machine in among and not self._wiped.covers(machine, since, at)}
+        return len(self.names(voting) & self.names(change.voters)) > len(change.voters) / 2
 
 
 @invariant(_LOCK_EXEMPTIONS)
 def locks_are_granted(history: History) -> Iterator[Violation]:
     leases = history.all(Lease)
-    for at, until, connected in quorum_windows(history):
+    for at, until, connected in Votes(history).windows:
         granted = {lease.lock for lease in leases if at <= lease.at <= until}
         for lock in (connected | {"job"}) - granted:
             yield Violation([EVERY_MACHINE], at, until,
@@ -278,7 +302,7 @@ def locks_are_granted(history: History) -> Iterator[Violation]:
 @invariant(_LOCK_EXEMPTIONS)
 def the_address_answers(history: History) -> Iterator[Violation]:
     probes = history.all(AddressProbe)
-    for at, until, _ in quorum_windows(history):
+    for at, until, _ in Votes(history).windows:
         if {probe.answered for probe in probes if at <= probe.at <= until} == {False}:
             yield Violation([EVERY_MACHINE], at, until, f"no answer for {until - at:g} s")
 
@@ -329,3 +353,18 @@ def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
         if not any(command.at < step.at and command.words.startswith(_CAUSES[step.kind])
                    for command in history.all(Command, set_up_at)):
             yield Violation.of(step, f'needed the step "{step.kind}", which no command explains')
+
+
+@invariant({})
+def voters_need_a_command_only_after_a_lasting_loss(history: History) -> Iterator[Violation]:
+    """A new list needs a voter that is gone for good. A reset needs the loss of most votes."""
+    members = {view.machine for view in history.all(Snapshot)}
+    for step in history.all(ManualStep):
+        votes = Votes(history)
+        lists = votes.possible_lists(step.at, step.at)
+        if step.kind == "set the voters" and all(
+                votes.names(change.voters) <= votes.names(members) for change in lists):
+            yield Violation.of(step, "needed a voter change, although no voter is gone")
+        if step.kind == "reset the voters" and all(
+                votes.has_majority(change, step.at, members) for change in lists):
+            yield Violation.of(step, "needed a voter reset, although most voters have a vote")

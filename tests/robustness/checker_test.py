@@ -48,6 +48,11 @@ def change(kind, machine, seconds=0, /, **fields):
     return plant
 
 
+def restored(machine, at):
+    return [Command(machine, at, at, "restore FILE", 0), Period(machine, at, State.WIPED, at),
+            Period(machine, at, State.DOWN, at)]
+
+
 def reported(*plants):
     records = correct_history()
     for plant in plants:
@@ -88,7 +93,10 @@ FAULTS = {
             fresh_messages={"h3"}, fresh_state={"h3"}, key="old", has_next_key=True,
             evicted_with_key={"h5"}, cas={"ca", "next"}, got_lock=False, address_answers=False,
         ).items()],
-    checker.faults_alone_need_no_person: [add(ManualStep("h0", NOW, "reset the voters"))],
+    checker.faults_alone_need_no_person: [add(ManualStep("h0", NOW, "rejoin"))],
+    checker.voters_need_a_command_only_after_a_lasting_loss: [
+        add(*restored("h2", 60), ManualStep("h0", NOW, "set the voters")),
+        add(*restored("h2", 10), *restored("h4", 60), ManualStep("h0", NOW, "reset the voters"))],
 }
 
 
@@ -115,6 +123,10 @@ class CheckerTest(unittest.TestCase):
 
     def test_a_gap_excuses_a_lost_message(self):
         self.assertEqual(reported(change(Frame, "h0", kind="gap")), set())
+
+    def test_the_loss_of_most_votes_explains_a_reset(self):
+        self.assertEqual(reported(add(*restored("h2", 10), *restored("h4", 11),
+                                      ManualStep("h0", NOW, "reset the voters"))), set())
 
     def test_locks_need_only_a_majority_of_the_voters(self):
         down, wiped = add(Period("h0", 50, State.DOWN)), add(Period("h2", 60, State.WIPED, 61))

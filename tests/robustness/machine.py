@@ -67,6 +67,10 @@ class Machine:
         config = [] if "--dir" in words else ["--config", self._cluster.config(self.id)]
         return [*self.host.prefix, program, *config, "--yes", *words.split()]
 
+    def new_flags(self, flags: str) -> str:
+        """Omits flags that 0.3.0 lacks, if the machine runs it."""
+        return "" if self.is_in(State.OLD_RELEASE) else flags
+
     def attempt(self, words: str, interrupt_s: float = 0) -> subprocess.CompletedProcess[str]:
         """Runs a sotto command with JSON output. Only `interrupt_s` excuses one that hangs."""
         argv, start = self.command_line(f"-o json {words}"), self._history.now()

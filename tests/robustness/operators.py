@@ -121,14 +121,15 @@ class Operators:
         machine.edit_config("accept_plain_update", "false")
         machine.run("reload")
 
-    def _admit(self, machine: Machine, preferred: Machine) -> bool:
+    def _admit(self, machine: Machine, preferred: Machine, flags: str = "") -> bool:
         issuer = self.issuer(preferred, besides=machine)
         if not issuer or (invitation := issuer.attempt(f"invite {machine.name}")).returncode != 0:
             return False
         token = json.loads(invitation.stdout)["data"]["token"]
         words = f"join {token} {self._set_up_flags(machine)} {self._timeout}"
         # The command retries for 20 s. The operator interrupts it on a new machine.
-        done = machine.attempt(words, interrupt_s=0 if machine.set_up_command else 4)
+        done = machine.attempt(f"{words} {machine.new_flags(flags)}",
+                               interrupt_s=0 if machine.set_up_command else 4)
         if has_joined := done.returncode == 0:
             machine.set_up_command = words
         return has_joined
@@ -223,7 +224,8 @@ class Operators:
     def evict(self, machine: Machine, preferred: Machine) -> None:
         """Evicts and replaces a host. The evicted daemon keeps running until the next eviction.
 
-        The replacement takes the same name if `preferred` has an odd position.
+        The replacement takes the same name if `preferred` has an odd position. From position 3
+        on, the eviction is urgent, and may stop the locks.
         """
         deployment = self._deployment
         if not (self.join(preferred) and len(deployment.machines) < MAX_MACHINES
@@ -231,7 +233,9 @@ class Operators:
             return
         earlier, keys = deployment.evicted(), machine.held_keys()
         machine.enter(State.EVICTED)
-        witnesses = self._claim(issuer, f"evict {machine.name}", Machine.active_key, forbidden=keys)
+        consent = issuer.new_flags("--yes-stop-locks") if preferred in self._members[3:] else ""
+        witnesses = self._claim(issuer, f"evict {machine.name} {consent}", Machine.active_key,
+                                forbidden=keys)
         if not witnesses and machine.name not in issuer.api("evictions").get("members", []):
             machine.leave(State.EVICTED)
             return
@@ -290,11 +294,11 @@ class Operators:
         if self._can_wipe(machine):
             self.rejoin_with_token(machine, preferred)
 
-    def rejoin_with_token(self, machine: Machine, preferred: Machine) -> None:
+    def rejoin_with_token(self, machine: Machine, preferred: Machine, flags: str = "") -> None:
         with self._editor:
             machine.stop(signal.SIGTERM)
             machine.enter(State.RETURNING)
-            if self._admit(machine, preferred):
+            if self._admit(machine, preferred, f"--rejoin {flags}"):
                 self._history.end(self._history.begin(machine.id, State.WIPED))
                 machine.backup.unlink(missing_ok=True)  # its certificate is now revoked
             machine.start()

@@ -101,7 +101,8 @@ class Recovery:
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
         is_apart = best.name not in view.alive and machine.is_in(State.RETURNING)
         if is_apart and (view.cas != best.cas() or not machine.held_keys() & best.held_keys()):
-            yield "rejoin", machine, partial(self._operators.rejoin_with_token, machine, best)
+            yield "rejoin", machine, partial(self._operators.rejoin_with_token, machine, best,
+                                             "--yes-stop-locks")
         if view.answers and not machine.seed_nodes() & best.alive().keys() - {machine.endpoint}:
             if "CONTACTS_UNREACHED" in view.findings:
                 yield "update the seed nodes", machine, partial(self._update_seeds, machine)

@@ -4,7 +4,7 @@ import pathlib
 import unittest
 
 from local_cluster import BUILT, Programs, skip_without_root, temporary_directory
-from schedule import Schedule
+from schedule import HOSTS, Schedule
 from side_by_side import load_tests  # noqa: F401
 from trial import Trial
 
@@ -51,6 +51,13 @@ class ReplayTest(unittest.TestCase):
     def test_an_eviction_after_a_database_restore(self):
         verdict = self.replay("postgres kek rotate:1:0:0 db_restore:0:1:1 evict:3:0:0")
         self.assertEqual(verdict.manual_steps["remove database access"], 1)
+
+    def test_restarts_with_a_wrong_clock_or_a_lost_disk_need_no_manual_step(self):
+        verdict = self.replay("postgres clock_behind:1:4:0 restart:1:0:2 heal:0:1:0 kill:3:0:0.5 "
+                              "restart:3:2:2 restore:2:0:0")
+        self.assertEqual(verdict.manual_steps, {})
+        for host in range(HOSTS):  # the key has never changed
+            self.assertNotIn("KEY_TROUBLE", (self.directory / f"logs/h{host}.log").read_text())
 
     def test_faulty_programs_are_reported(self):
         for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):

@@ -120,7 +120,7 @@ def _judge(history: History, logs: pathlib.Path) -> Verdict:
         dict(collections.Counter(step.kind for step in history.all(ManualStep))),
         f"{history.now():.0f} s, {sum(os.times()[:4]):.0f} CPU s, "
         f"{len(history.all(Lease))} leases, {len(history.all(Published))} messages, "
-        f"{len(list(checker.quorum_windows(history)))} availability windows")
+        f"{len(checker.Votes(history).windows)} availability windows")
 
 
 def _main(trial: Trial) -> None:
