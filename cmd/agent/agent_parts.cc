@@ -116,6 +116,7 @@ void MakeAdmissions(AgentParts& parts) {
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {
+    if (parts.leases == nullptr) return std::map<std::string, std::string>();
     return parts.leases->VoterStatesFor(name, ask);
   };
   parts.admissions =

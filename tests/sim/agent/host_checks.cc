@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/member_health.h"
 #include "crypto/pki/removal.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/key_checks.h"
