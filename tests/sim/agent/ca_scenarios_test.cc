@@ -150,8 +150,8 @@ TEST(CaSim, AddingAnIssuerThatIsDownSucceedsAndShowsInHealth) {
   SimNode& node = *cluster.NodeOf("gw-0");
   cluster.Crash(cluster.hosts[1]);
   cluster.Wait(10'000);
-  const auto [is_done, reason] = node.agent().issuers->Add("gw-1").value();
-  EXPECT_TRUE(is_done) << reason;
+  const IssuerOutcome added = node.agent().issuers->Add("gw-1").value();
+  EXPECT_TRUE(added.is_done) << added.waiting_for;
   EXPECT_NE(CaHealthOf(node).find("ISSUER_PENDING"), std::string::npos);
 }
 
@@ -177,8 +177,8 @@ TEST(CaSim, OverlappingCommandsAllRestoreADeletedKey) {
     for (const char* const issuer : {"gw-0", "gw-1", "gw-0", "gw-1"}) {
       SimNode* const node = cluster.NodeOf(issuer);
       node->Spawn(cluster.Between(0, 1'000), [&, node] {
-        const auto [is_done, reason] = node->agent().issuers->Add("gw-2").value();
-        EXPECT_TRUE(is_done) << "SIM_SEED=" << seed << ": " << reason;
+        const IssuerOutcome added = node->agent().issuers->Add("gw-2").value();
+        EXPECT_TRUE(added.is_done) << "SIM_SEED=" << seed << ": " << added.waiting_for;
         EXPECT_TRUE(cluster.HasKey(cluster.hosts[2])) << "SIM_SEED=" << seed;
         ++finished;
       });
@@ -235,8 +235,8 @@ TEST(CaSim, AddingAnIssuerWhoseWithdrawalWasMissedSendsTheKeyAtOnce) {
   // The sender sees the host again before their records have been synced.
   sender.SeeAlive(host);
   ASSERT_EQ(StateOf(entry, sender.Trust()->record()), IssuerState::kActive);
-  const auto [is_done, reason] = sender.agent().issuers->Add(host.name).value();
-  EXPECT_TRUE(is_done) << reason;
+  const IssuerOutcome added = sender.agent().issuers->Add(host.name).value();
+  EXPECT_TRUE(added.is_done) << added.waiting_for;
   EXPECT_TRUE(cluster.HasKey(host));
 }
 
