@@ -114,7 +114,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
                         {kDiscoveryType, std::string_view(cluster_), host, number, number, now_ms,
                          std::string_view(id_)}));
     is_new = refreshed.changed == 0;
-    if (is_new && was_registered_) {
+    if (is_new) {
       SOTTO_ASSIGN_OR_RETURN(const bool awaits_load, IsSystemsEmpty(transaction));
       is_new = !awaits_load;
     }
@@ -128,7 +128,6 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
         .status();
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
-  was_registered_ = true;
   return is_new;
 }
 

@@ -11,7 +11,6 @@
 #ifndef SOTTO_STORE_DISCOVERY_H_
 #define SOTTO_STORE_DISCOVERY_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -64,7 +63,7 @@ class DiscoveryTable {
   const std::string& id() const { return id_; }
 
   // Writes this node's row, or refreshes it; true where it was not there.
-  // A lost row is not written again while Systems is empty (data_load.h).
+  // No row is added while Systems is empty (data_load.h).
   absl::StatusOr<bool> Register(std::string_view host, uint16_t port, SqlTime deadline);
   // The living rows of this cluster.
   absl::StatusOr<DiscoveryRows> Read(SqlTime deadline);
@@ -78,7 +77,6 @@ class DiscoveryTable {
   const std::string cluster_;
   const std::string id_;
   const Clock clock_;
-  std::atomic<bool> was_registered_ = false;
 };
 
 // "ab3kq…": the Id of a node's row.

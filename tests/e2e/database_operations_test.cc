@@ -157,6 +157,22 @@ TEST_P(DatabaseOperations, ALostDatabaseOfAnotherProgramIsRepairedOnlyOnRequest)
   EXPECT_EQ(ActiveId(), key) << last_;
 }
 
+TEST_P(DatabaseOperations, ANodeThatStartedFromItsCacheWaitsForADataLoad) {
+  Sql("CREATE TABLE Posts (Id BIGINT PRIMARY KEY)");
+  ASSERT_NO_FATAL_FAILURE(StartCluster(1, "500ms", "when_down = \"cached-plain\"\n"));
+  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  lab_->Kill(0);
+  LoseDatabase();
+  server_->Stop();
+  ASSERT_TRUE(lab_->Start(0).ok());
+  ASSERT_TRUE(AwaitCode(0, "\"DB_REFUSED\"")) << lab_->LogOf(0);
+  server_->Start();
+  ASSERT_TRUE(AwaitCode(0, "\"DB_TABLE_MISSING\"")) << StoreCode(0);
+  EXPECT_EQ(
+      Sql("SELECT COUNT(*) FROM information_schema.tables WHERE LOWER(table_name) = 'clusterkeys'"),
+      "0");
+}
+
 TEST_P(DatabaseOperations, APlainCacheAllowsAStartDuringAnOutage) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(2, "500ms", "when_down = \"cached-plain\"\n"));
   ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;

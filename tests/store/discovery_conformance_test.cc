@@ -46,6 +46,7 @@ class DiscoveryConformance : public testing::Test {
     base_ = OpenBase(database_);
     ASSERT_TRUE(EnsureSchema(*base_, Soon()).ok());
     session_ = Store().Session(database_);
+    session_->Run("INSERT INTO Systems VALUES ('Version', '9')");
   }
 
   DiscoveryTable Table(const std::string& node, const std::string& cluster = "edge") {
@@ -108,6 +109,7 @@ TEST_F(DiscoveryConformance, ALostRowIsWrittenAnew) {
   DiscoveryTable table = Table("gw-1");
   EXPECT_THAT(table.Register("10.0.3.11", 7950, Soon()), IsOkAndHolds(true));
   session_->Run("DELETE FROM ClusterDiscovery");
+  session_->Run("DELETE FROM Systems");
   EXPECT_THAT(table.Register("10.0.3.11", 7950, Soon()), IsOkAndHolds(false));
   EXPECT_EQ(Count(), "0") << "a data load may follow while Systems is empty";
   session_->Run("INSERT INTO Systems VALUES ('Version', '9')");
@@ -236,6 +238,7 @@ TEST_F(DiscoveryConformance, ManyRegisterAtOnce) {
 TEST_F(DiscoveryConformance, MattermostsOwnTableServes) {
   const std::string database = NewStore();
   const auto session = Store().Session(database);
+  session->Run("INSERT INTO Systems VALUES ('Version', '9')");
   session->Run(
       Store().dialect() == SqlDialect::kMysql
           ? "CREATE TABLE ClusterDiscovery (Id varchar(26) NOT NULL, Type varchar(64) DEFAULT "

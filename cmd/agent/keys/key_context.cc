@@ -7,6 +7,7 @@
 #include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
 
@@ -62,8 +63,17 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyContext::Table() {
     const std::lock_guard lock(mutex_);
     if (table_ != nullptr) return table_;
   }
-  absl::StatusOr<std::shared_ptr<KeyTable>> table =
-      OpenKeyTable(database, options.cluster, [this] { return env.UnixMs(); });
+  const KeyTable::Clock clock = [this] { return env.UnixMs(); };
+  // After a start from the key cache, the database can return empty, just before a data load.
+  if (ledger.has_other_program()) {
+    const absl::Status loaded = CheckDataLoaded(*database);
+    const std::string code = ErrorCode(loaded);
+    if (code == codes::kKeyMissing || code == codes::kDbTableMissing) {
+      return std::make_shared<KeyTable>(database, options.cluster, clock);
+    }
+    SOTTO_RETURN_IF_ERROR(loaded);
+  }
+  absl::StatusOr<std::shared_ptr<KeyTable>> table = OpenKeyTable(database, options.cluster, clock);
   const std::lock_guard lock(mutex_);
   if (table.ok()) table_ = *table;
   return table;
