@@ -152,15 +152,18 @@ absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
   return is_confirmed;
 }
 
-absl::StatusOr<std::vector<Tag>> NodeBackend::ChangeTags(const std::vector<Tag>& set,
-                                                         const std::vector<std::string>& unset,
-                                                         bool persist) {
+absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,
+                                                    const std::vector<std::string>& unset,
+                                                    bool persist) {
   std::lock_guard change(change_mutex_);
-  std::vector<Tag> tags = WithTagChanges(Tags(), set, unset);
+  const std::vector<Tag> before = Tags();
+  const std::vector<Tag> stored_before = stored_tags_.TagsAtStart();
+  const std::vector<Tag> tags = WithTagChanges(before, set, unset);
   // ApplyTags reports invalid tags.
   if (persist && AreValidTags(tags)) SOTTO_RETURN_IF_ERROR(stored_tags_.Change(set, unset));
   SOTTO_RETURN_IF_ERROR(ApplyTags(tags));
-  return tags;
+  return TagsOutcome{tags, !std::ranges::is_permutation(tags, before) ||
+                               stored_tags_.TagsAtStart() != stored_before};
 }
 
 absl::StatusOr<ReloadSummary> NodeBackend::Reload() {

@@ -47,9 +47,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                            std::chrono::milliseconds timeout) override;
   absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) override;
-  absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                              const std::vector<std::string>& unset,
-                                              bool persist) override;
+  absl::StatusOr<TagsOutcome> ChangeTags(const std::vector<Tag>& set,
+                                         const std::vector<std::string>& unset,
+                                         bool persist) override;
   absl::StatusOr<ReloadSummary> Reload() override;
   absl::Status SendEvent(const EventParams& params) override;
   absl::Status Query(const QueryParams& params, QueryReplyCallback on_reply,

@@ -77,6 +77,11 @@ struct StateAdmin {
   VipMonitor* vips = nullptr;
 };
 
+struct TagsOutcome {
+  std::vector<Tag> tags;
+  bool is_changed = false;  // the current tags, or those for the next start
+};
+
 class AdminBackend {
  public:
   virtual ~AdminBackend() = default;
@@ -92,9 +97,9 @@ class AdminBackend {
   // True if the goodbye was heard. The daemon ends once the answer is out.
   virtual absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) = 0;
   // The tags as they now are; keys of `unset` go first.
-  virtual absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                                      const std::vector<std::string>& unset,
-                                                      bool persist) = 0;
+  virtual absl::StatusOr<TagsOutcome> ChangeTags(const std::vector<Tag>& set,
+                                                 const std::vector<std::string>& unset,
+                                                 bool persist) = 0;
   virtual absl::StatusOr<ReloadSummary> Reload() = 0;
 
   // Says something to every member. The codes of Node::SendEvent.

@@ -106,9 +106,12 @@ Answer GetTags(const Call& call, const api::EmptyRequest&) {
 
 Answer PostTags(const Call& call, const api::TagsRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(
-      const std::vector<Tag> tags,
+      const TagsOutcome outcome,
       call.backend.ChangeTags(TagsFrom(request.set), request.unset, request.persist));
-  return TagsJson(CurrentObserver(call.backend), tags);
+  // The keys in `data` are the tags, so `changed` goes into the envelope.
+  std::string response = TagsJson(CurrentObserver(call.backend), outcome.tags);
+  return response.insert(response.rfind('}'),
+                         outcome.is_changed ? R"(,"changed":true)" : R"(,"changed":false)");
 }
 
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {

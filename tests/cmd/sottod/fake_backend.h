@@ -347,16 +347,15 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
     return EvictOutcome{{"gw-1"}, {"gw-3"}, 1, {"encryption.kek"}};
   }
 
-  absl::StatusOr<std::vector<Tag>> ChangeTags(const std::vector<Tag>& set,
-                                              const std::vector<std::string>& unset,
-                                              bool) override {
+  absl::StatusOr<TagsOutcome> ChangeTags(const std::vector<Tag>& set,
+                                         const std::vector<std::string>& unset, bool) override {
     std::lock_guard lock(mutex_);
     for (const std::string& key : unset) {
       std::erase_if(tags_, [&](const Tag& tag) { return tag.key == key; });
     }
     tags_.insert(tags_.end(), set.begin(), set.end());
     std::sort(tags_.begin(), tags_.end());
-    return tags_;
+    return TagsOutcome{tags_, /*is_changed=*/true};
   }
 
   absl::StatusOr<ReloadSummary> Reload() override {

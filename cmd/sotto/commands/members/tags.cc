@@ -36,11 +36,7 @@ int ListTags(Context& context) {
 int ChangeTags(Context& context, const api::TagsRequest& body) {
   const auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const auto before = client->Call(api::kGetTags);
-  auto envelope = client->Call(api::kPostTags, body);
-  // The keys in `data` are the tags, so this field goes into the envelope.
-  if (envelope.ok())
-    envelope->json.as_object()["changed"] = !before.ok() || before->data != envelope->data;
+  const auto envelope = client->Call(api::kPostTags, body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const int exit = PrintTags(context, *envelope);
   if (!body.persist) {
