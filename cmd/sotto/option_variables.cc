@@ -15,7 +15,8 @@ struct CommandVariables {
 };
 
 // A variable is named after its option, so it applies to every command that lists that option.
-// Add an option only if scripts do not already set its variable for another purpose. Never remove one.
+// Add an option only if scripts do not already set its variable for another purpose.
+// Never remove one.
 constexpr CommandVariables kCommandVariables[] = {
     {"sotto", "target config timeout output no-headers color progress yes quiet"},
     {"sotto backup", "dir"},

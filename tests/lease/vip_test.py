@@ -143,8 +143,10 @@ class VipTest(NamespaceCase):
         self.expect_holders(0)
         self.compete(1, "--ttl", "9s")
         for host, how in ((0, signal.SIGUSR1), (1, signal.SIGTERM)):
-            self.expect(lambda: call_api(self.system.cluster.socket_path(host), "vips")[0][
-                "standbys"] and "LOCK_VOTER_DOWN" not in self.findings(host))
+            socket = self.system.cluster.socket_path(host)
+            other = self.system.cluster.name(1 - host)
+            self.expect(lambda: [vip["standbys"] for vip in call_api(socket, "vips")] == [[other]])
+            self.expect(lambda: "LOCK_VOTER_DOWN" not in self.findings(host))
             self.system.cluster.stop(host, how)
             self.expect_holders(1 - host)
             self.expect_log(host, "Handing the addresses over")

@@ -20,7 +20,7 @@ class LeaseDriver;
 bool IsLeaseRoute(const api::Route* route);
 
 // Whether a majority of the voters can store a new grant, as this node last heard from them.
-// Renewals need no write, so they can succeed while this is false. `without` names a voter to ignore.
+// Renewals need no write, so they can succeed while this is false. The voter `without` is ignored.
 bool CanGrantLease(const LeaseDriver& leases, std::string_view without = {});
 
 // Gets the response's JSON text. It is called at most once, on any thread, and must not block.

@@ -3,7 +3,8 @@
 // advice: only the lease decides who holds an address.
 //
 // Threads: any. Only AwaitHandover and the destructor block.
-// Ownership: it borrows the node, the leases and the reports. Errors: API_BAD_REQUEST, API_TOO_LARGE.
+// Ownership: it borrows the node, the leases and the reports.
+// Errors: API_BAD_REQUEST, API_TOO_LARGE.
 #ifndef SOTTO_CMD_SOTTOD_LEASES_VIP_MONITOR_H_
 #define SOTTO_CMD_SOTTOD_LEASES_VIP_MONITOR_H_
 
