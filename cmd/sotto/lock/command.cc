@@ -270,16 +270,14 @@ void AddLock(Verb& root) {
           "exit code is 75. A majority of the voters must be reachable.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
       .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
-      .Example("sotto lock report --every 1h -- /usr/local/bin/report",
-               "In each host's crontab: run an hourly job on one of them")
       .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")
       .Words("COMMAND", &flags->stray_words, 0, 0, "The command and its arguments, after --")
       .Seconds("--every", &flags->period_s,
-               "For a cron job with this period: run it on one host, and exit 0 on the others")
+               "The period of a cron job: one host runs it, and the others exit 0")
       .Seconds("--ttl", &flags->run.candidate.ttl_s,
                "Takeover time after a failure, 2s to 60s (default: 10s)")
       .Seconds("--grace", &flags->grace_s,
-               "Time from SIGTERM to SIGKILL if the lock is lost (default: a fifth of the TTL)")
+               "Time from SIGTERM to SIGKILL if the lock is lost (default: TTL/5)")
       .Seconds("--wait", &flags->wait_s, "Give up after this time (default: wait without a limit)")
       .Switch("--no-wait", &flags->no_wait, "Give up at once if the lock is held")
       .Seconds("--hold-at-least", &flags->hold_s,
