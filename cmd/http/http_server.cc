@@ -155,7 +155,6 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   std::optional<std::chrono::steady_clock::time_point> UnfinishedSince() const {
     return unfinished_since_;
   }
-  bool has_answered() const { return has_answered_; }
   // Call it after the server's thread has ended. It tells the client that its next request was not
   // handled, so that the client can safely repeat it.
   void RefuseAtStop();
@@ -198,7 +197,6 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   bool keep_alive_ = false;
   bool is_head_ = false;  // the response is sent without its body
   bool is_watched_ = false;
-  bool has_answered_ = false;
   std::optional<std::chrono::steady_clock::time_point> waits_since_;  // for a request or EOF
   std::optional<std::chrono::steady_clock::time_point> unfinished_since_;
   std::optional<Busy> busy_;
@@ -357,7 +355,6 @@ std::string HeadOf(const HttpResponse& reply, bool keep_alive) {
 }
 
 void Session::Answer(const HttpResponse& reply) {
-  has_answered_ = true;
   door_->streams.erase(this);
   door_->waits.erase(this);
   const bool is_crowded =
@@ -546,17 +543,10 @@ class Listener {
     });
   }
 
-  // A client may open all of its connections before it sends the first request. So at first, only a
-  // connection that has had a response is closed as idle.
+  // A client may open all of its connections before it writes to any of them. Closing an idle one
+  // at once would fail a request of that burst.
   bool WaitsForRoom() {
-    if (!is_local()) return false;
-    if (!HasRoom()) {
-      Session* const idle = Oldest(kIdleAfter, [](Session& session) {
-        return session.has_answered() ? session.IdleSince() : std::nullopt;
-      });
-      if (idle != nullptr) idle->GiveWay();
-    }
-    if (HasRoom()) {
+    if (!is_local() || HasRoom()) {
       full_since_.reset();
       return false;
     }
