@@ -32,7 +32,6 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "API_BUSY", "DAEMON_TIMEOUT", "DAEMON_GONE")
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
-_QUEUED_BATCHES_MAX = 16
 
 
 class Member(TypedDict):
@@ -268,14 +267,16 @@ class Publisher:
     def __init__(self, post: Callable[[bytes], None], patience: float) -> None:
         self._post, self._patience = post, patience
         self._pid = os.getpid()
-        self._lock = threading.Lock()
-        self._changed = threading.Condition(self._lock)
-        self._batches: list[bytearray] = []
-        self._started = self._finished = 0  # counts of batches
+        self._changed = threading.Condition()
+        self._queue: list[bytes] = []
+        self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
+        self._is_sending = False  # the thread will look at the queue again, and nothing has failed
+        self._taken = self._finished = 0  # counts of messages
         self._error: SottoError | None = None
-        self._is_closed = False
+        self._is_closed = self._has_ended = False
         threading.Thread(target=self._send_batches, daemon=True).start()
         atexit.register(self.close)
+        _OPEN_PUBLISHERS.add(self)
 
     def __enter__(self) -> "Publisher":
         return self
@@ -285,24 +286,25 @@ class Publisher:
 
     def publish(self, payload: str | bytes) -> None:
         """Queues a message of up to 1 MiB. It waits only while the queue is full."""
-        data = payload.encode() if isinstance(payload, str) else payload
-        if len(data) > _MESSAGE_BYTES_MAX:
-            raise _too_large(data)
-        if os.getpid() != self._pid:
-            raise ValueError("this publisher belongs to the parent process")
-        with self._lock:
-            batches = self._batches
-            if not batches or len(batches[-1]) >= _BATCH_BYTES or self._is_closed:
-                self._start_batch()
-            batches[-1] += b"%d\n%b\n" % (len(data), data)
+        # The formatting copies a buffer that the caller may reuse.
+        payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
+        self._room -= len(payload) + 16
+        if self._room < 0 or not self._is_sending:
+            self._wait_for_room(payload)
+        self._queue.append(payload)
+        if not self._is_sending:
+            with self._changed:
+                self._check_open()
+                self._is_sending = self._error is None and bool(self._queue)
+                self._changed.notify_all()
 
     def flush(self) -> None:
         """Waits until sottod has accepted the messages that were queued before the call."""
         if os.getpid() != self._pid:
             return
-        with self._lock:
-            started = self._started
-            self._changed.wait_for(lambda: self._finished >= started)
+        with self._changed:
+            queued = self._taken + len(self._queue)
+            self._changed.wait_for(lambda: self._finished >= queued or self._has_ended)
             self._raise_error()
 
     def close(self) -> None:
@@ -310,8 +312,9 @@ class Publisher:
         if os.getpid() != self._pid:
             return
         atexit.unregister(self.close)
-        with self._lock:
-            self._is_closed = True
+        _OPEN_PUBLISHERS.discard(self)
+        with self._changed:
+            self._is_closed, self._is_sending = True, False
             self._changed.notify_all()
         self.flush()
 
@@ -320,28 +323,39 @@ class Publisher:
         if error is not None:
             raise error
 
-    def _start_batch(self) -> None:
-        self._changed.wait_for(lambda: len(self._batches) < _QUEUED_BATCHES_MAX)
-        if self._is_closed:
-            raise ValueError("this publisher is closed")
-        self._raise_error()
-        self._batches.append(bytearray())
-        self._started += 1
-        self._changed.notify_all()
+    def _check_open(self) -> None:
+        if self._is_closed or os.getpid() != self._pid:
+            raise ValueError("this publisher is closed, or belongs to the parent process")
+
+    def _wait_for_room(self, payload: bytes) -> None:
+        if len(payload) > _MESSAGE_BYTES_MAX:
+            raise _too_large(payload)
+        self._check_open()
+        with self._changed:
+            self._changed.wait_for(lambda: self._room >= 0 or not self._queue or self._is_closed)
+            self._raise_error()
+
+    def _take(self) -> list[bytes]:
+        taken = self._queue[:]
+        del self._queue[:len(taken)]
+        self._taken += len(taken)
+        self._room = _MESSAGE_BYTES_MAX
+        return taken
 
     def _send_batches(self) -> None:
-        while True:
-            with self._lock:
-                self._changed.wait_for(lambda: self._batches or self._is_closed)
-                if not self._batches:
-                    return
-                batch = bytes(self._batches.pop(0))
-            error = self._send(batch)
-            with self._lock:
+        while not self._has_ended:
+            with self._changed:
+                self._is_sending = False
+                self._changed.wait_for(lambda: self._queue or self._is_closed)
+                self._is_sending = self._error is None and not self._is_closed
+                payloads = self._take()
+                self._changed.notify_all()
+            error = next(filter(None, map(self._send, _batches(payloads))), None)
+            with self._changed:
                 if error is not None:
-                    self._error = error
-                    self._batches.clear()
-                self._finished = self._started - len(self._batches)
+                    self._error, self._is_sending = error, False
+                    self._take()
+                self._finished, self._has_ended = self._taken, not payloads
                 self._changed.notify_all()
 
     def _send(self, batch: bytes) -> SottoError | None:
@@ -354,6 +368,15 @@ class Publisher:
                 if error.code != "DAEMON_UNREACHABLE" or time.monotonic() >= deadline:
                     return error
             time.sleep(0.1)
+
+
+def _disable_inherited_publishers() -> None:
+    for publisher in _OPEN_PUBLISHERS:
+        publisher._is_sending = False  # pylint: disable=protected-access
+
+
+_OPEN_PUBLISHERS: set[Publisher] = set()
+os.register_at_fork(after_in_child=_disable_inherited_publishers)
 
 
 class Subscription(Iterator[TopicItem]):
