@@ -145,6 +145,7 @@ TEST_F(SimTopicsTest, TheEndOfAPartitionIsAGapForEverySender) {
 }
 
 TEST_F(SimTopicsTest, ABusyCallbackLetsOtherCallbacksRun) {
+  cluster_.RunFor(30s);  // the batch would fill the small backlog of a starting node
   size_t busy = 0;
   size_t busy_before_other = 0;
   Topics& topics = cluster_.topics(0);

@@ -234,7 +234,12 @@ Instant Machine::StepStart() {
 }
 
 const std::string* Machine::FindBlocker(std::string_view topic) const {
-  if (start_.IsFull(now_) && AwaitsSubscriptions()) return &unknown_subscribers_;
+  if (start_.IsFull(now_) && AwaitsSubscriptions()) {
+    if (peers_.empty()) return &unknown_subscribers_;
+    for (const auto& [boot_id, peer] : peers_) {
+      if (IsAwaited(peer)) return &peer.name;
+    }
+  }
   const Peer* peer = publisher_.FindBlocker(now_, topic);
   return peer != nullptr ? &peer->name : nullptr;
 }
