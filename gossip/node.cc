@@ -287,13 +287,14 @@ void Node::CheckRevocation(const std::string& member, const std::vector<Endpoint
 
 absl::Status Node::Leave(std::chrono::milliseconds timeout) {
   timeout = Bounded(timeout);
-  return impl_->Wait(timeout, absl::OkStatus(), [timeout](NodeParts& parts, auto done) {
+  // A caller that cannot wait may stop its loop next, so the announcement must not be delayed.
+  const auto drain = impl_->MustNotBlock() ? std::chrono::milliseconds(0) : timeout / 2;
+  return impl_->Wait(timeout, absl::OkStatus(), [timeout, drain](NodeParts& parts, auto done) {
     const Instant deadline = SteadyNow() + timeout;
-    parts.bus.driver().BeginLeave(
-        timeout / 2, [&parts, deadline, done](const absl::Status& status) {
-          if (!status.ok()) return done(status);
-          parts.commands.Leave(std::chrono::milliseconds((deadline - SteadyNow()).millis()), done);
-        });
+    parts.bus.driver().BeginLeave(drain, [&parts, deadline, done](const absl::Status& status) {
+      if (!status.ok()) return done(status);
+      parts.commands.Leave(std::chrono::milliseconds((deadline - SteadyNow()).millis()), done);
+    });
   });
 }
 

@@ -234,7 +234,7 @@ class _PublishConnections:
                 connection.settimeout(timeout)
                 connection.connect(path)
             try:
-                connection.sendall(request)
+                connection.sendall(request, socket.MSG_NOSIGNAL)
                 is_sent = True
             except BrokenPipeError:  # sottod may have refused the request before its end
                 is_sent = False

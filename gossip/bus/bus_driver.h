@@ -28,7 +28,7 @@
 
 namespace sotto {
 
-// How long a node that leaves or restarts waits for its published messages to be acknowledged.
+// How long a node that leaves waits for its published messages to be acknowledged.
 inline constexpr std::chrono::seconds kDrainTimeout{2};
 
 // The clock, the member list and the streams of a node.

@@ -22,7 +22,7 @@ from sotto_client import Client, SottoError, TopicItem  # noqa: E402
 
 NAMES = ("gw-1", "gw-2", "gw-3")
 MIB = 1 << 20
-FLUSH_LIMIT_S = 2
+FLUSH_LIMIT_S = 1
 
 
 class Topics(unittest.TestCase):

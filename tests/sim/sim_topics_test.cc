@@ -337,5 +337,15 @@ TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {
   EXPECT_EQ(0u, visible_entries());
 }
 
+TEST_F(SimTopicsTest, FlushFailsWhileALivingMemberHasNotToldItsSubscriptions) {
+  cluster_.Partition({{0}, {1}});
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.RunFor(20s);
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
+  cluster_.Heal();
+  cluster_.RunFor(6s);
+  EXPECT_TRUE(cluster_.topics(0).Flush(0ms).ok());
+}
+
 }  // namespace
 }  // namespace sotto

@@ -10,7 +10,6 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "gossip/bus/bus_driver.h"
 #include "gossip/bus/topics.h"
 
 namespace sotto {
@@ -82,8 +81,8 @@ bool HasClientGone(HttpCall& call) {
 }  // namespace
 
 void FlushTopics(Node& node) {
-  // A subscriber that is not reached in time gets a gap.
-  node.topics().Flush(kDrainTimeout).IgnoreError();
+  // A subscriber that is not reached in time gets a gap. A longer wait would delay lock renewals.
+  node.topics().Flush(std::chrono::seconds(1)).IgnoreError();
 }
 
 void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,

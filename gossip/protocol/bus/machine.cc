@@ -548,7 +548,10 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
   if (now_ < due) return due;
   if (NeedsInterest(peer)) ReportGap(peer, GapReason::kSenderUnreachable);
   if (!out.log.empty() || peer.must_see_session) notice->members.push_back(peer.name);
-  out.next_notice_at = now_ + kUnreachableNoticeEvery;
+  // All peers repeat at the same moments, so that one query serves them.
+  const int64_t period = kUnreachableNoticeEvery.nanos();
+  out.next_notice_at =
+      Instant::FromNanos(((now_ + kUnreachableAfter).nanos() / period + 1) * period);
   return out.next_notice_at;
 }
 

@@ -1,12 +1,11 @@
 #include "gossip/protocol/bus/start_phase.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace sotto::bus {
 namespace {
 
-// From the join. By then, a subscriber that cannot reach this node has reported a gap itself.
+// From the join. A first publish after this time needs no start phase.
 constexpr Duration kStartPhaseMax = Duration::Seconds(10);
 // Both count from the first message.
 constexpr Duration kBacklogBlocksFor = Duration::Seconds(3);
@@ -26,8 +25,8 @@ bool StartPhase::IsFull(Instant now) const {
 
 bool StartPhase::OnPublish(Instant now, std::string_view topic,
                            std::span<const std::string_view> payloads) {
-  if (now >= ends_at_) {
-    End();
+  if (!is_asking_ && now >= ends_at_) {
+    backlog_.reset();
     return false;
   }
   if (backlog_ && backlog_->bytes() >= limits_.queue_bytes) backlog_.reset();
@@ -40,14 +39,14 @@ bool StartPhase::OnPublish(Instant now, std::string_view topic,
 }
 
 Instant StartPhase::Step(Instant now, bool awaits_members) {
-  if (now >= ends_at_ || (join_state_ == JoinState::kJoined && !awaits_members)) {
+  if (join_state_ == JoinState::kJoined && !awaits_members) {
     End();
     return Instant::Never();
   }
   if (backlog_ && now >= backlog_->waiting_since() + kBacklogKeptFor) backlog_.reset();
-  if (!backlog_) return ends_at_;
+  if (!backlog_) return Instant::Never();
   const Duration wait = IsFull(now) ? kBacklogBlocksFor : kBacklogKeptFor;
-  return std::min(ends_at_, backlog_->waiting_since() + wait);
+  return backlog_->waiting_since() + wait;
 }
 
 void StartPhase::End() {
