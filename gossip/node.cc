@@ -5,6 +5,7 @@
 #include <boost/asio/post.hpp>
 #include <future>
 #include <mutex>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -27,7 +28,9 @@ namespace {
 
 // What a call waits beyond its timeout for the loop to say that it has passed.
 constexpr std::chrono::seconds kLoopGrace{1};
-constexpr std::chrono::milliseconds kWaitCheckInterval{250};
+constexpr std::chrono::milliseconds kWaitCheckInterval{2};
+// How long Send waits in a callback other than on_message before it suspects a deadlock.
+constexpr Duration kCallbackSendPatience = Duration::Millis(250);
 
 // What the destructor gives the log sink for the records that still wait.
 constexpr std::chrono::seconds kLogGrace{1};
@@ -112,10 +115,10 @@ class Node::Impl {
   }
 
   // Begins `work`, which calls back once, and waits for it; `begun` where nobody may wait.
-  // An error from `check` ends the wait early.
+  // A result from `check` ends the wait early.
   template <typename Result, typename Work>
   Result Wait(std::chrono::milliseconds timeout, Result begun, Work work,
-              const std::function<absl::Status()>& check = nullptr) {
+              const std::function<std::optional<absl::Status>()>& check = nullptr) {
     const auto promise = std::make_shared<std::promise<Result>>();
     std::future<Result> future = promise->get_future();
     const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
@@ -126,9 +129,9 @@ class Node::Impl {
     if (!state.ok()) return state;
     if (MustNotBlock()) return begun;
     for (std::chrono::milliseconds left = timeout + kLoopGrace; left.count() > 0;) {
+      if (const auto early = check ? check() : std::nullopt) return *early;
       const auto wait = check ? std::min(left, kWaitCheckInterval) : left;
       if (future.wait_for(wait) == std::future_status::ready) return future.get();
-      if (check) SOTTO_RETURN_IF_ERROR(check());
       left -= wait;
     }
     return CodedError(
@@ -381,26 +384,26 @@ void Node::SeekKeys(std::string_view member) {
 absl::Status Node::Send(std::string_view member, std::string_view payload,
                         std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
-  // The receiver's callback may be sending to this node, and both would wait for each other.
-  if (impl_->inbox().InCallback()) {
-    return SendAsync(member, std::string(payload), timeout, nullptr);
-  }
   timeout = Bounded(timeout);
-  // Other callbacks keep their result, unless they block a message in the same way.
-  const auto check_deadlock = [runner = impl_->context().runner(), &inbox = impl_->inbox(),
-                               member] {
-    if (!runner->InCallback() || !inbox.HasWaiting()) return absl::OkStatus();
-    return SendStatus(bus::Outcome::kUnconfirmed, std::string(member),
-                      "Send stopped waiting, because its callback blocks incoming messages. The "
-                      "message stays queued; use SendAsync in callbacks");
-  };
+  // The receiver's callback may be sending to this node, and both would wait for each other.
+  std::function<std::optional<absl::Status>()> check_deadlock;
+  if (impl_->context().runner()->InCallback()) {
+    check_deadlock = [&inbox = impl_->inbox(), member,
+                      start = SteadyNow()]() -> std::optional<absl::Status> {
+      if (!inbox.HasWaiting()) return std::nullopt;
+      if (inbox.InCallback()) return absl::OkStatus();
+      if (SteadyNow() - start < kCallbackSendPatience) return std::nullopt;
+      return SendStatus(bus::Outcome::kUnconfirmed, std::string(member),
+                        "Send stopped waiting, because its callback blocks incoming messages. The "
+                        "message stays queued; use SendAsync in callbacks");
+    };
+  }
   absl::Status queued;
   const auto send = [&](NodeParts& parts, auto done) {
     queued = parts.messaging.Send(member, std::string(payload), timeout, done);
     if (!queued.ok()) done(queued);
   };
-  const absl::Status outcome =
-      impl_->Wait(timeout, absl::OkStatus(), send, std::cref(check_deadlock));
+  const absl::Status outcome = impl_->Wait(timeout, absl::OkStatus(), send, check_deadlock);
   return queued.ok() ? outcome : queued;
 }
 

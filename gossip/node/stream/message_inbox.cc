@@ -34,8 +34,9 @@ MessageInbox::MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback call
       counts_(std::make_shared<Counts>()) {}
 
 bool MessageInbox::HasWaiting() const {
+  const size_t own = InCallback() ? 1 : 0;
   const std::lock_guard lock(counts_->mutex);
-  return counts_->all.waiting > 0;
+  return counts_->all.waiting > own;
 }
 
 bool MessageInbox::InCallback() const { return callback_ && runner_->InCallback(callback_.get()); }

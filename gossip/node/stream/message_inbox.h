@@ -39,7 +39,7 @@ class MessageInbox {
   MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback callback);
 
   bool is_open() const { return callback_ != nullptr; }
-  // Whether any sender waits for the callback, and whether this thread runs it. Any thread.
+  // Whether a message waits, besides one that this thread is handling. Both run on any thread.
   bool HasWaiting() const;
   bool InCallback() const;
   // Null: there is no room.
