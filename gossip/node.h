@@ -331,7 +331,7 @@ class Node {
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
-  // It first flushes the topics, for half of `timeout` and at most 2 s.
+  // It first flushes the topics, for half of `timeout` and at most 2 s, if it can wait.
   absl::Status Leave(std::chrono::milliseconds timeout);
   // For Agent: while it is set, topics and SendEvent fail with EVICTED.
   void SetEvicted(bool is_evicted);
@@ -383,8 +383,8 @@ class Node {
   // Says something to one member, over TLS, and waits until its application has taken it. Payload
   // up to 1 MiB; those to one member arrive in order. At most once, also across a
   // reconnect. Begun only: OK if the message was queued; use SendAsync() to learn the outcome.
-  // Takes 30 s at most, whatever `timeout`. In on_message it only queues the message. In another
-  // callback it returns MESSAGE_UNCONFIRMED if, after 250 ms, it blocks an incoming message.
+  // Takes 30 s at most, whatever `timeout`. It stops waiting if its callback blocks an incoming
+  // message: on_message gets OK (queued), and other callbacks MESSAGE_UNCONFIRMED after 250 ms.
   //   surely not delivered: MEMBER_UNKNOWN, MEMBER_IS_SELF, MESSAGE_TOO_LARGE, MEMBER_UNREACHABLE,
   //     MEMBER_BUSY, MESSAGE_REFUSED (it has no on_message), MESSAGES_EXHAUSTED (too many wait
   //     here)
