@@ -145,6 +145,7 @@ TEST_F(SimTopicsTest, TheEndOfAPartitionIsAGapForEverySender) {
 }
 
 TEST_F(SimTopicsTest, ABusyCallbackLetsOtherCallbacksRun) {
+  cluster_.RunFor(30s);  // the batch would fill the small backlog of a starting node
   size_t busy = 0;
   size_t busy_before_other = 0;
   Topics& topics = cluster_.topics(0);
@@ -334,6 +335,16 @@ TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {
   cluster_.RunFor(3s);
   EXPECT_EQ((Lines{"first", "last"}), events);
   EXPECT_EQ(0u, visible_entries());
+}
+
+TEST_F(SimTopicsTest, FlushFailsWhileALivingMemberHasNotToldItsSubscriptions) {
+  cluster_.Partition({{0}, {1}});
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.RunFor(20s);
+  EXPECT_EQ("MESSAGE_TIMEOUT", ErrorCode(cluster_.topics(0).Flush(0ms)));
+  cluster_.Heal();
+  cluster_.RunFor(6s);
+  EXPECT_TRUE(cluster_.topics(0).Flush(0ms).ok());
 }
 
 }  // namespace

@@ -234,7 +234,12 @@ Instant Machine::StepStart() {
 }
 
 const std::string* Machine::FindBlocker(std::string_view topic) const {
-  if (start_.IsFull(now_) && AwaitsSubscriptions()) return &unknown_subscribers_;
+  if (start_.IsFull(now_) && AwaitsSubscriptions()) {
+    if (peers_.empty()) return &unknown_subscribers_;
+    for (const auto& [boot_id, peer] : peers_) {
+      if (IsAwaited(peer)) return &peer.name;
+    }
+  }
   const Peer* peer = publisher_.FindBlocker(now_, topic);
   return peer != nullptr ? &peer->name : nullptr;
 }
@@ -543,7 +548,10 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
   if (now_ < due) return due;
   if (NeedsInterest(peer)) ReportGap(peer, GapReason::kSenderUnreachable);
   if (!out.log.empty() || peer.must_see_session) notice->members.push_back(peer.name);
-  out.next_notice_at = now_ + kUnreachableNoticeEvery;
+  // All peers repeat at the same moments, so that one query serves them.
+  const int64_t period = kUnreachableNoticeEvery.nanos();
+  out.next_notice_at =
+      Instant::FromNanos(((now_ + kUnreachableAfter).nanos() / period + 1) * period);
   return out.next_notice_at;
 }
 
