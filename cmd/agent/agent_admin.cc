@@ -201,7 +201,12 @@ absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
 absl::StatusOr<RevokeAllOutcome> AgentAdmin::EndInvitations() {
   RevokeAllOutcome outcome;
   SOTTO_ASSIGN_OR_RETURN(outcome.tokens, parts_.tokens->RevokeAll());
-  SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, parts_.tokens->ConfirmRevocations());
+  const absl::StatusOr<UnconfirmedIssuers> issuers = parts_.tokens->ConfirmRevocations();
+  if (!issuers.ok()) {
+    return WithContext(issuers.status(),
+                       "this host has revoked the tokens, but cannot ask the other issuers");
+  }
+  outcome.unconfirmed = *issuers;
   return outcome;
 }
 

@@ -115,8 +115,7 @@ constexpr CodeInfo kKeysPages[] = {
      "The certificate is signed by a private CA or has expired, this host's clock is wrong, or "
      "another host is answering at that address.",
      "Check the clock. Add the server's CA certificate to store.url: sslrootcert=/path for "
-     "PostgreSQL, or "
-     "ssl-ca=/path for MySQL."},
+     "PostgreSQL, or ssl-ca=/path for MySQL."},
     {"DB_TLS_WRONG_NAME",
      "The database server's certificate does not match the host name in store.url.",
      "store.url uses an alias or IP address that the certificate does not list, or another host "

@@ -9,8 +9,9 @@ namespace sotto {
 class DecryptionHistory {
  public:
   void OnSuccess() { is_failing_ = false; }
-  void OnFailure(Instant now) {
-    if (!is_failing_) first_failure_ = now;
+  // A long silence ends a series of failures. Peers probe in turn, so one period is not long.
+  void OnFailure(Duration period, Instant now) {
+    if (!is_failing_ || now - last_failure_ > period * 3) first_failure_ = now;
     is_failing_ = true;
     last_failure_ = now;
   }

@@ -13,6 +13,10 @@ namespace {
 // Frames that are addressed to the previous boot id can be decrypted for this long.
 constexpr Duration kPreviousIdentityGrace = Duration::Seconds(10);
 
+Duration KeyTroublePeriod(const NodeContext& context) {
+  return context.options().probe_interval * 2;
+}
+
 }  // namespace
 
 NodeCipher::NodeCipher(NodeContext& context, Keyring keyring, ProcessIdentityRef identity)
@@ -68,7 +72,7 @@ OpenedFrame NodeCipher::Open(Instant now, std::span<const uint8_t> datagram,
   const bool is_key_drop =
       frame.drop == DropReason::kUnknownKey || frame.drop == DropReason::kBadTag;
   if (is_key_drop && frame.known_boot) {
-    peers_[frame.boot_id].OnFailure(now);
+    peers_[frame.boot_id].OnFailure(KeyTroublePeriod(context_), now);
     last_key_drop_ = now;
   }
   return frame;
@@ -89,7 +93,7 @@ void NodeCipher::ExpectHello() {
 }
 
 bool NodeCipher::HasKeyMismatch(Instant now) const {
-  const Duration recent = context_.options().probe_interval * 2;
+  const Duration recent = KeyTroublePeriod(context_);
   if (now - last_key_drop_ >= recent) return false;
   size_t others = 0;
   size_t unreadable = 0;

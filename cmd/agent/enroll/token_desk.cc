@@ -177,7 +177,8 @@ absl::StatusOr<UnconfirmedIssuers> TokenDesk::ConfirmRevocations() {
   const TrustStoreRef trust = env_.Trust();
   std::string lines;
   for (const TokenInfo& token : tokens) {
-    if (token.state == "revoked") lines += trust->record().LineOf(kGroupTokenKind, token.id);
+    if (token.state != "revoked" || token.expires_unix_s <= env_.UnixS()) continue;
+    lines += trust->record().LineOf(kGroupTokenKind, token.id);
   }
   return lines.empty() ? UnconfirmedIssuers() : ConfirmRecord(env_, lines);
 }

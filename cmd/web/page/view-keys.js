@@ -59,7 +59,7 @@ function rotationSteps(keys) {
   return h("ol.steps", {}, counted("Installed", holds), counted("Active", uses),
     step("Old keys removed on this node", !old.length, muted(old.length ?
       [nameList(old.map((key) => key.id), 2), " still accepted",
-        until && ` until ${dateTime(until)}`] : "Other members may still accept old keys")));
+        until && ` until ${dateTime(until)}`] : "This node accepts no other key")));
 }
 
 function rotationCard(keys) {

@@ -386,14 +386,16 @@ TEST(DecryptionHistory, OnlyAnUnbrokenSeriesOfFailuresCounts) {
   const auto at = [](int seconds) { return Instant() + Duration::Seconds(seconds); };
   const Duration period = Duration::Seconds(2);
   DecryptionHistory peer;
-  peer.OnFailure(at(100));
+  peer.OnFailure(period, at(100));
   EXPECT_FALSE(peer.HasFailedFor(period, at(101))) << "the first frame after a restart";
-  peer.OnFailure(at(102));
+  peer.OnFailure(period, at(102));
   EXPECT_TRUE(peer.HasFailedFor(period, at(102)));
   EXPECT_FALSE(peer.HasFailedFor(period, at(104))) << "the peer is silent";
-  peer.OnSuccess();
-  peer.OnFailure(at(200));
+  peer.OnFailure(period, at(200));
   EXPECT_FALSE(peer.HasFailedFor(period, at(201))) << "the first frame after a partition";
+  peer.OnSuccess();
+  peer.OnFailure(period, at(202));
+  EXPECT_FALSE(peer.HasFailedFor(period, at(202))) << "valid frames also arrive";
 }
 
 TEST(RecordWriter, AHungWriteCountsAsFailedUntilItEnds) {

@@ -154,11 +154,14 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
   return ExitOfRevocation(context, envelope->data.unconfirmed, exit);
 }
 
-// A daemon up to 0.3.0 confirms one token at a time. If it cannot list tokens, it has no groups.
+// A daemon up to 0.3.0 confirms one token at a time. Releases before 0.2.0 have no groups.
 absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& client) {
   const auto tokens = client.Call(api::kGetTokens);
+  const std::string code = ErrorCode(tokens.status());
+  if (code == codes::kApiUnknownCall || code == codes::kNoIssuer) return api::Strings();
+  if (!tokens.ok()) return tokens.status();
   std::set<std::string> issuers;
-  for (const api::Token& row : tokens.ok() ? tokens->data : std::vector<api::Token>()) {
+  for (const api::Token& row : tokens->data) {
     if (row.state != "revoked" || row.group.empty()) continue;
     const auto envelope = client.Call(api::kPostTokenRevoke, {.id = row.id});
     if (!envelope.ok()) return envelope.status();
