@@ -209,7 +209,8 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
 void Machine::Receive(Peer& peer, Interest interest) {
   peer.in.ack_at = now_;
   const bool is_first = !std::exchange(peer.is_interest_known, true);
-  const TopicLog* backlog = is_first && peer.takes_messages() ? start_.backlog() : nullptr;
+  const TopicLog* backlog =
+      is_first && peer.takes_messages() ? start_.TakeBacklogFor(now_, peer.name) : nullptr;
   publisher_.OnInterest(now_, peer, std::move(interest), backlog);
 }
 

@@ -18,6 +18,11 @@ void StartPhase::SetJoinState(Instant now, JoinState state) {
   ends_at_ = state == JoinState::kJoined ? now + kStartPhaseMax : Instant::Never();
 }
 
+const TopicLog* StartPhase::TakeBacklogFor(Instant now, const std::string& member) {
+  if (!is_asking_ && now >= ends_at_) End();
+  return backlog_ && receivers_.insert(member).second ? &*backlog_ : nullptr;
+}
+
 bool StartPhase::IsFull(Instant now) const {
   return backlog_ && backlog_->bytes() >= limits_.queue_bytes &&
          now < backlog_->waiting_since() + kBacklogBlocksFor;
@@ -52,6 +57,7 @@ Instant StartPhase::Step(Instant now, bool awaits_members) {
 void StartPhase::End() {
   ends_at_ = Instant();
   is_asking_ = false;
+  receivers_.clear();
   backlog_.reset();
 }
 

@@ -7,7 +7,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
+#include <string>
 #include <string_view>
 
 #include "gossip/base/time.h"
@@ -32,7 +34,8 @@ class StartPhase {
   // Whether something was published in this phase. A node that does not publish asks nobody.
   bool is_asking() const { return is_asking_; }
   // Everything that this process has published, or null once any of it was dropped.
-  const TopicLog* backlog() const { return backlog_ ? &*backlog_ : nullptr; }
+  // Each name gets it once, because a clock jump gives a running subscriber a new boot id.
+  const TopicLog* TakeBacklogFor(Instant now, const std::string& member);
   // Whether publishers should wait, because another message would drop the backlog.
   bool IsFull(Instant now) const;
 
@@ -49,6 +52,7 @@ class StartPhase {
   Instant ends_at_;
   bool is_asking_ = false;
   std::optional<TopicLog> backlog_ = TopicLog();
+  std::set<std::string> receivers_;  // of the backlog
 };
 
 }  // namespace sotto::bus

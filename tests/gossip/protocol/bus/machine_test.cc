@@ -197,5 +197,18 @@ TEST_F(BusMachineTest, AStartingPublisherGivesAnOlderReleaseASecondToSubscribe) 
   EXPECT_FALSE(machine_.At(Instant() + Duration::Seconds(1)).AwaitsSubscriptions());
 }
 
+TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
+  machine_.SetJoinState(JoinState::kSearching);
+  Fill("t");
+  machine_.SetMembers({Living(1)});
+  AddSubscriber(Living(1), "t");
+  ASSERT_GE(machine_.QueuedBytes(), 4'096u);
+  Member renewed = Living(1);
+  renewed.boot_id = Living(2).boot_id;
+  machine_.SetMembers({renewed});
+  AddSubscriber(renewed, "t");
+  EXPECT_LT(machine_.QueuedBytes(), 1'024u);
+}
+
 }  // namespace
 }  // namespace sotto::bus
