@@ -21,7 +21,7 @@ bool HasClusterFault(const World& world) {
       if (other.node && other.is_honest() && !other.node->Refuses(host)) return true;
     }
   }
-  return !world.broken_link.empty();
+  return false;
 }
 
 // A node writes its roster within a few seconds, and retries a failed write within five.
@@ -59,7 +59,8 @@ void UpdateExemptions(World& world) {
   bool has_fault = false;
   for (Host& host : world.hosts) {
     NoteStoredPeers(world, host);
-    if (host.is_gone || (!has_cluster_fault && !HasHostFault(host))) continue;
+    const bool has_own_fault = HasHostFault(host) || world.broken_link.contains(host.index);
+    if (host.is_gone || (!has_cluster_fault && !has_own_fault)) continue;
     host.disturbed_ms = world.now_ms;
     has_fault |= host.is_honest();
   }

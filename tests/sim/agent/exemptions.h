@@ -1,6 +1,6 @@
 // When a host is exempt from an invariant. Each invariant names the exemptions that apply to it.
 //
-//   disturbed   The host has a fault, or the cluster has a network fault or an accepted liar.
+//   disturbed   The host has a fault or a broken link, or there is a partition or an accepted liar.
 //               It expires kGraceMs after the fault.
 //   lost state  The host's files were restored or damaged, or it joined through such a host.
 //   lock-out    The operator agreed to lock the host out. Or keys were destroyed while the host was

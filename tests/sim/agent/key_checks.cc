@@ -63,7 +63,8 @@ void CheckFreshKeys(SimNode& node) {
   }
 }
 
-// The entries of a retired CA lapse, but its evictions do not.
+// The entries of a retired CA lapse, but its evictions do not. Only `ca rotate --compromised`
+// changes the configured CAs, and it voids the evictions too.
 bool HasLostRecord(const SimNode& node, const Confirmed& confirmed) {
   if (confirmed.cas != node.configured_cas()) return false;
   if (!confirmed.evictions.empty() && !node.record().Covers(confirmed.evictions)) return true;
@@ -149,13 +150,14 @@ void CheckAfterStep(SimNode& node) {
 }
 
 void CheckNewRecord(SimNode& node) {
-  for (const std::string& name : node.record().evictions().Names()) {
-    const Host* const named = node.world().Find(name);
-    if (named != nullptr && !named->is_evicted && !node.world().requested_names.contains(name)) {
+  for (const Host& other : node.world().hosts) {
+    const auto explains = [&](const Host& one) {
+      return one.name == other.name && (one.is_evicted || one.may_be_replaced);
+    };
+    if (node.record().evictions().UntilMs(other.name) >= other.admitted_ms &&
+        std::ranges::none_of(node.world().hosts, explains)) {
       return node.world().Fail("eviction: " + node.host().name + " accepted a forged record");
     }
-  }
-  for (const Host& other : node.world().hosts) {
     if (!MustReplaceKeysOf(node, other)) continue;
     const auto [held, is_new] = node.host().held_at_eviction.try_emplace(other.index);
     if (!is_new) continue;

@@ -58,11 +58,13 @@ constexpr const char* kExpectedEvents[] = {"evict",
                                            "key_deleted",
                                            "blocker_named",
                                            "crash_in_step",
+                                           "link_broken",
                                            "query_relayed",
+                                           "named_join",
                                            "exemptions_expired"};
 
 TEST(AgentSim, KeepsEveryInvariant) {
-  const SeedRange seeds = SeedsFromEnvironment(100);
+  const SeedRange seeds = SeedsFromEnvironment(200);
   std::map<std::string, uint64_t> counts;
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     const SimResult run = RunSeed(seed);

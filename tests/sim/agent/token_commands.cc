@@ -47,7 +47,7 @@ auto RunOn(World& world, Host& host, const std::string& kind, const std::string&
 
 absl::StatusOr<invite::JoinAnswer> Request(World& world, Host& issuer, const Token& token,
                                            const std::string& name, size_t key) {
-  world.requested_names.insert(name);
+  for (Host& former : world.hosts) former.may_be_replaced |= former.name == name;
   invite::JoinRequest request;
   request.set_version(kEnrollVersion);
   request.set_secret(std::string(token.value.secret.begin(), token.value.secret.end()));
@@ -67,6 +67,7 @@ absl::StatusOr<invite::JoinAnswer> Request(World& world, Host& issuer, const Tok
     if (answer.ok() || !issuer.node || issuer.node->Refuses(former) ||
         ErrorCode(answer.status()) == "NODE_NOT_READY")
       Remove(world, former);
+    former.may_be_replaced = former.is_gone;
   }
   return answer;
 }
@@ -118,6 +119,7 @@ Host* JoinAs(World& world, Host& issuer, Token& token, const std::string& name) 
   host.key = key;
   host.admitted_by[issuer.index] = issuer.state_losses;
   host.tokens = {&token};
+  if (!token.params.name.empty()) world.Count("named_join");
   StartHost(world, host);
   return &host;
 }

@@ -102,8 +102,9 @@ struct Host {
   int side = 0;  // of a partition
   uint32_t boots = 0;
   bool is_evicted = false;
-  bool keeps_access = false;  // to the shared database, although it is evicted
-  int failed_starts = 0;      // in a row, because the shared table was behind
+  bool may_be_replaced = false;  // a join request for its name is running, or may have revoked it
+  bool keeps_access = false;     // to the shared database, although it is evicted
+  int failed_starts = 0;         // in a row, because the shared table was behind
   bool accepts_rollback = false;
   bool is_gone = false;           // it never returns
   bool is_losing_power = false;   // it stops when its disk accepts no more writes
@@ -197,8 +198,7 @@ struct World {
   std::map<std::pair<Hash256, std::string>, bool> verdicts;
 
   std::deque<Token> tokens;
-  size_t keys_used = 0;                   // as Host::key
-  std::set<std::string> requested_names;  // a join request may have revoked their certificates
+  size_t keys_used = 0;  // as Host::key
   std::deque<Host> hosts;
   std::map<KeyId, Key> keys;  // every key that was ever in a ring
   std::set<std::string> nonces;
