@@ -171,6 +171,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
+  // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
   parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));

@@ -28,7 +28,7 @@ constexpr Duration kAskAgain = Duration::Millis(900);
 constexpr Duration kAnswersWithin = Duration::Seconds(12);
 constexpr std::chrono::seconds kProbeWithin{1};
 constexpr Duration kRowsWithin = Duration::Seconds(3);
-// As long a refusal is told of in the status.
+// The status reports a refusal for this long.
 constexpr int64_t kMismatchMs = 600'000;
 
 std::string KekText(const std::string& value) {
@@ -84,7 +84,7 @@ void KeyOperations::Ask(KeyTable* table, bool is_news, Instant deadline) {
   if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
 }
 
-// ---- what there is ------------------------------------------------------------------------------
+// ---- the overview -------------------------------------------------------------------------------
 
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   const Instant deadline = env_.Now() + kAnswersWithin;
@@ -156,7 +156,7 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
     out->unconfirmed = keys_.cleanup().Unconfirmed(rows);
 }
 
-// What will be in the way of the next rotation is told before it is due.
+// Reports what would block the next rotation, even before it is due.
 void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
                                  KeyOverview* out) const {
   const absl::Status own_table = CheckOwnTable(rows);
@@ -215,7 +215,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
   }
 }
 
-// Who has another store has no row here, so its last word is kept while it is away.
+// A member with another database has no row here, so its last answer is kept while it is down.
 KeyAnswers KeyOperations::Heard(const NodeView& view) {
   const KeyAnswers answers = keys_.survey().Answers();
   const std::lock_guard lock(heard_mutex_);
@@ -360,7 +360,7 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
                                               std::vector<std::string>* must) const {
   std::vector<std::string> lacking;
   for (const LivingMember& member : living) {
-    // Who has just said that it holds the key needs no row that says so.
+    // A member that has just confirmed the key needs no row that says so.
     if (absl::c_linear_search(order.skip, member.name) ||
         member.held.value_or(0) >= order.generation)
       continue;
@@ -378,7 +378,7 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
   ActivateOrder order = asked;
-  // Two were made at once, each in a store of its own: the newer one is everybody's.
+  // If two databases got a key at the same time, the newer key wins.
   if (const KeyRow* next = rows.next(); next != nullptr && context_.has_separate_stores) {
     order.generation = std::max(order.generation, next->generation);
   }
@@ -499,7 +499,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
       AwaitMemberRows(env_, *table, keys_.survey());
     }
   }
-  // Whoever has another store says by the key's id what it holds.
+  // A member with another database reports its keys by id.
   Ask(table.get(), /*is_news=*/false, deadline);
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
   std::vector<KeyCheck> checks;
@@ -528,7 +528,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
       CheckSystemsRow(rows, table->cluster(), context_.keyring->policy()));
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
-  // Hosts with a file each are made so.
+  // SQLite files are separate by design.
   if (table->database().dialect() != SqlDialect::kSqlite) {
     add("every live member shares this store", CheckShared(rows, living));
   }

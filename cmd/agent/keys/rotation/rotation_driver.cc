@@ -188,7 +188,7 @@ std::string RotationDriver::WhyReplace(const KeyRows& rows) const {
   if (verdict != KeyMark::kNone) return "the key has leaked";
   if (!context_.has_separate_stores) return {};
   // Nobody follows a key that an earlier one outranks. That happens after a loss of `known-keys`,
-  // and when a manual key gets its number after another key was stored above it.
+  // and when members have numbered a manual key before this node did.
   const KeyLineage lineage = context_.keyring->lineage();
   const KeyLineage::Rank rank = lineage.RankOf(newest);
   const auto outranks = [&](const KeyRow& key) {

@@ -34,9 +34,9 @@ ClusterKeyRef MakeKey(uint64_t generation, size_t size = 32) {
   return *ClusterKey::Create(SecretBytes(bytes), kCluster, generation);
 }
 
-class KeyAgentTest : public testing::Test {
+class LocalKeyringTest : public testing::Test {
  protected:
-  KeyAgentTest() { policy_.keks = *KekRing::Create(MakeKek(3), {}); }
+  LocalKeyringTest() { policy_.keks = *KekRing::Create(MakeKek(3), {}); }
 
   KeyRow Row(const ClusterKeyRef& key, KeyState state) const {
     KeyRow row;
@@ -74,7 +74,7 @@ class KeyAgentTest : public testing::Test {
   KeyPolicy policy_;
 };
 
-TEST_F(KeyAgentTest, FollowsARotation) {
+TEST_F(LocalKeyringTest, FollowsARotation) {
   LocalKeyring agent = Agent();
   TableRead look = agent.Judge(Rows({{1, KeyState::kActive}}));
   SOTTO_EXPECT_OK(look.status);
@@ -94,7 +94,7 @@ TEST_F(KeyAgentTest, FollowsARotation) {
   EXPECT_THAT(agent.Take(*WrapKey(*MakeKey(1), *MakeKek(3))), HasCode("KEY_RETURNS"));
 }
 
-TEST_F(KeyAgentTest, TakesKeysOfAllThreeLengths) {
+TEST_F(LocalKeyringTest, TakesKeysOfAllThreeLengths) {
   LocalKeyring agent = Agent();
   KeyRows rows;
   rows.row = "ClusterEncryptionKey";
@@ -105,7 +105,7 @@ TEST_F(KeyAgentTest, TakesKeysOfAllThreeLengths) {
   EXPECT_EQ(Shape(agent), "3 2* 1");
 }
 
-TEST_F(KeyAgentTest, AnOldBackupTakesNoNodeBack) {
+TEST_F(LocalKeyringTest, AnOldBackupTakesNoNodeBack) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}}));
   const TableRead look = agent.Judge(Rows({{1, KeyState::kActive}}));
@@ -124,7 +124,7 @@ TEST_F(KeyAgentTest, AnOldBackupTakesNoNodeBack) {
   EXPECT_EQ(Shape(restarted), "1*");
 }
 
-TEST_F(KeyAgentTest, ARemovedKeyNeverReturns) {
+TEST_F(LocalKeyringTest, ARemovedKeyNeverReturns) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   // Whoever writes the database puts the old value back, from an old copy.
@@ -145,7 +145,7 @@ TEST_F(KeyAgentTest, ARemovedKeyNeverReturns) {
   EXPECT_EQ(Shape(agent), "2*");
 }
 
-TEST_F(KeyAgentTest, ARemovedKeyDoesNotReturnAfterARestart) {
+TEST_F(LocalKeyringTest, ARemovedKeyDoesNotReturnAfterARestart) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   EXPECT_EQ(agent.removed(), (std::map<uint64_t, KeyId>{{1, MakeKey(1)->id()}}));
@@ -160,7 +160,7 @@ TEST_F(KeyAgentTest, ARemovedKeyDoesNotReturnAfterARestart) {
 }
 
 // Whoever writes the table names the ACTIVE key in a REMOVED row of his own.
-TEST_F(KeyAgentTest, AForgedRemovalTakesNoKeyInUse) {
+TEST_F(LocalKeyringTest, AForgedRemovalTakesNoKeyInUse) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}}));
   for (const uint64_t generation : {uint64_t{1}, uint64_t{999}}) {
@@ -175,7 +175,7 @@ TEST_F(KeyAgentTest, AForgedRemovalTakesNoKeyInUse) {
 }
 
 // Junk neither fills the memory nor displaces what is in it.
-TEST_F(KeyAgentTest, JunkRemovalsAreNoMemory) {
+TEST_F(LocalKeyringTest, JunkRemovalsAreNoMemory) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   for (int round = 0; round < 3; ++round) {
@@ -193,7 +193,7 @@ TEST_F(KeyAgentTest, JunkRemovalsAreNoMemory) {
 }
 
 // A row that nobody can open, or a key that waits, does not hide that the ACTIVE one is an old one.
-TEST_F(KeyAgentTest, NothingHidesThatTheActiveKeyIsOlder) {
+TEST_F(LocalKeyringTest, NothingHidesThatTheActiveKeyIsOlder) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{4, KeyState::kRetired}, {5, KeyState::kActive}}));
   KeyPolicy remembers = policy_;
@@ -217,7 +217,7 @@ TEST_F(KeyAgentTest, NothingHidesThatTheActiveKeyIsOlder) {
 }
 
 // A member whose frames came first made this node seal with a PREPARED key: that is no rollback.
-TEST_F(KeyAgentTest, ATableThatIsAMomentBehindIsNoOldBackup) {
+TEST_F(LocalKeyringTest, ATableThatIsAMomentBehindIsNoOldBackup) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}}));
   EXPECT_TRUE(agent.UseNewer(MakeKey(2)->id()));
@@ -231,7 +231,7 @@ TEST_F(KeyAgentTest, ATableThatIsAMomentBehindIsNoOldBackup) {
 }
 
 // An insider wraps a key of his own and offers it: what the store does not know does not last.
-TEST_F(KeyAgentTest, AnInventedKeyDoesNotOutliveItsInventor) {
+TEST_F(LocalKeyringTest, AnInventedKeyDoesNotOutliveItsInventor) {
   const auto table = [this] { return Rows({{4, KeyState::kRetired}, {5, KeyState::kActive}}); };
   LocalKeyring agent = Agent();
   agent.Judge(table());
@@ -254,7 +254,7 @@ TEST_F(KeyAgentTest, AnInventedKeyDoesNotOutliveItsInventor) {
 }
 
 // With the database away, members' keys are all there is; back again, it has the last word.
-TEST_F(KeyAgentTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
+TEST_F(LocalKeyringTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{5, KeyState::kActive}}));
   agent.NoteTrouble(CodedError(absl::StatusCode::kUnavailable, "DB_REFUSED", "away"));
@@ -278,7 +278,7 @@ TEST_F(KeyAgentTest, WithoutADatabaseMembersAreFollowedUntilItIsBack) {
 }
 
 // A store that has moved knows less than the members do.
-TEST_F(KeyAgentTest, AStoreThatHasMovedIsToldAndMembersAreFollowed) {
+TEST_F(LocalKeyringTest, AStoreThatHasMovedIsToldAndMembersAreFollowed) {
   LocalKeyring agent = Agent();
   const auto moved = [this] {
     KeyRows rows = Rows({{5, KeyState::kActive}});
@@ -293,7 +293,7 @@ TEST_F(KeyAgentTest, AStoreThatHasMovedIsToldAndMembersAreFollowed) {
 }
 
 // The first key of a cluster is wrapped as generation 1; leaked, it is put back into Systems.
-TEST_F(KeyAgentTest, ARemovedKeyInSystemsIsNotTakenForNewWithoutItsRow) {
+TEST_F(LocalKeyringTest, ARemovedKeyInSystemsIsNotTakenForNewWithoutItsRow) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRemoved}, {2, KeyState::kActive}}));
   KeyRows rows = Rows({{2, KeyState::kActive}});
@@ -304,7 +304,7 @@ TEST_F(KeyAgentTest, ARemovedKeyInSystemsIsNotTakenForNewWithoutItsRow) {
 }
 
 // A ring that is too full is not pretended.
-TEST_F(KeyAgentTest, WhatDoesNotFitChangesNothing) {
+TEST_F(LocalKeyringTest, WhatDoesNotFitChangesNothing) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   std::vector<std::pair<uint64_t, KeyState>> keys = {{1, KeyState::kActive}};
@@ -317,7 +317,7 @@ TEST_F(KeyAgentTest, WhatDoesNotFitChangesNothing) {
 }
 
 // A damaged value of the ACTIVE key is told, and the Systems row has it a second time.
-TEST_F(KeyAgentTest, TheMirrorServesWhereTheTablesValueIsDamaged) {
+TEST_F(LocalKeyringTest, TheMirrorServesWhereTheTablesValueIsDamaged) {
   KeyRows rows = Rows({{1, KeyState::kActive}});
   rows.keys[0].value = "zzz";
   LocalKeyring agent = Agent();
@@ -327,7 +327,7 @@ TEST_F(KeyAgentTest, TheMirrorServesWhereTheTablesValueIsDamaged) {
   EXPECT_EQ(Shape(agent), "1*");
 }
 
-TEST_F(KeyAgentTest, WhatIsWrongWithTheTableLeavesTheRing) {
+TEST_F(LocalKeyringTest, WhatIsWrongWithTheTableLeavesTheRing) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   const auto expect = [&](KeyRows rows, const char* code) {
@@ -358,7 +358,7 @@ TEST_F(KeyAgentTest, WhatIsWrongWithTheTableLeavesTheRing) {
   expect(std::move(gone), "KEY_MISSING");
 }
 
-TEST_F(KeyAgentTest, OneRowThatDoesNotOpenKeepsNoOtherAway) {
+TEST_F(LocalKeyringTest, OneRowThatDoesNotOpenKeepsNoOtherAway) {
   LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}, {3, KeyState::kPrepared}});
   rows.keys[2].value = *WrapKey(*MakeKey(3), *MakeKek(9));
@@ -368,7 +368,7 @@ TEST_F(KeyAgentTest, OneRowThatDoesNotOpenKeepsNoOtherAway) {
   EXPECT_EQ(agent.Ack(kNow).trouble, "KEK_MISSING");
 }
 
-TEST_F(KeyAgentTest, TwoKeysOfOneIdAreRefused) {
+TEST_F(LocalKeyringTest, TwoKeysOfOneIdAreRefused) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}}));
   KeyRows rows = Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}});
@@ -377,7 +377,7 @@ TEST_F(KeyAgentTest, TwoKeysOfOneIdAreRefused) {
   EXPECT_EQ(Shape(agent), "1*");
 }
 
-TEST_F(KeyAgentTest, SeesARawUpdate) {
+TEST_F(LocalKeyringTest, SeesARawUpdate) {
   LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kActive}});
   rows.value = *KeyRowText(*MakeKey(2), policy_);
@@ -395,7 +395,7 @@ TEST_F(KeyAgentTest, SeesARawUpdate) {
   EXPECT_FALSE(agent.Judge(std::move(rows)).external) << "known already";
 }
 
-TEST_F(KeyAgentTest, HandsOverOnlyWhatIsWrappedAndNotOlder) {
+TEST_F(LocalKeyringTest, HandsOverOnlyWhatIsWrappedAndNotOlder) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kActive}, {3, KeyState::kPrepared}}));
   EXPECT_THAT(agent.Offer(MakeKey(1)->id()), IsEmpty());
@@ -409,7 +409,7 @@ TEST_F(KeyAgentTest, HandsOverOnlyWhatIsWrappedAndNotOlder) {
   EXPECT_THAT(plain.Offer(MakeKey(1)->id()), IsEmpty()) << "a plain key never passes";
 }
 
-TEST_F(KeyAgentTest, TakesFromAMemberWhatIsNewer) {
+TEST_F(LocalKeyringTest, TakesFromAMemberWhatIsNewer) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{2, KeyState::kActive}}));
   EXPECT_THAT(agent.Take(*KeyRowText(*MakeKey(3), KeyPolicy())), HasCode("KEY_PLAIN_REFUSED"));
@@ -424,7 +424,7 @@ TEST_F(KeyAgentTest, TakesFromAMemberWhatIsNewer) {
   EXPECT_EQ(Shape(agent), "3 2*");
 }
 
-TEST_F(KeyAgentTest, ARingThatIsFullLosesTheOldestRetiredOne) {
+TEST_F(LocalKeyringTest, ARingThatIsFullLosesTheOldestRetiredOne) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kRetired}, {2, KeyState::kRetired}, {3, KeyState::kActive}}));
   uint64_t generation = 3;
@@ -438,7 +438,7 @@ TEST_F(KeyAgentTest, ARingThatIsFullLosesTheOldestRetiredOne) {
   EXPECT_EQ(agent.ring().keys.size(), Keyring::kKeysMax);
 }
 
-TEST_F(KeyAgentTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
+TEST_F(LocalKeyringTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
   LocalKeyring agent = Agent();
   agent.Judge(Rows({{1, KeyState::kActive}, {2, KeyState::kPrepared}}));
   EXPECT_FALSE(agent.UseNewer(MakeKey(9)->id()));
@@ -451,7 +451,7 @@ TEST_F(KeyAgentTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
   EXPECT_EQ(agent.generation_seen(), 2u);
 }
 
-TEST_F(KeyAgentTest, WritesItsRowWhenItSaysSomethingElse) {
+TEST_F(LocalKeyringTest, WritesItsRowWhenItSaysSomethingElse) {
   LocalKeyring agent = Agent();
   KeyRows rows = Rows({{1, KeyState::kActive}});
   agent.Judge(Rows({{1, KeyState::kActive}}));
