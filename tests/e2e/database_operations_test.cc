@@ -175,7 +175,7 @@ TEST_P(DatabaseOperations, ANodeThatStartedFromItsCacheWaitsForADataLoad) {
 
 TEST_P(DatabaseOperations, APlainCacheAllowsAStartDuringAnOutage) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(2, "500ms", "when_down = \"cached-plain\"\n"));
-  ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
+  ASSERT_EQ(Sotto(0, {"keys", "rotate", "--now"}), 0) << last_;
   ASSERT_TRUE(Eventually([&] { return IsSettled(All()); }, Seconds(60))) << Keys();
   lab_->Kill(1);
   const std::string cache = lab_->File(1, "state/key.cache");
