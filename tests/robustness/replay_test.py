@@ -59,6 +59,9 @@ class ReplayTest(unittest.TestCase):
         for host in range(HOSTS):  # the key has never changed
             self.assertNotIn("KEY_TROUBLE", (self.directory / f"logs/h{host}.log").read_text())
 
+    def test_a_clock_jump_repeats_no_message_of_a_starting_sender(self):
+        self.replay("no_tcp:2:0:0 restart:0:1:4 clock_ahead:1:2:4")
+
     def test_faulty_programs_are_reported(self):
         for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):
             (self.directory / name).write_text(script)
