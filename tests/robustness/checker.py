@@ -293,10 +293,10 @@ class Votes:
 def locks_are_granted(history: History) -> Iterator[Violation]:
     leases = history.all(Lease)
     for at, until, connected in Votes(history).windows:
-        granted = {lease.lock for lease in leases if at <= lease.at <= until}
-        for lock in (connected | {"job"}) - granted:
+        held = {lease.lock for lease in leases if lease.at <= until and at <= lease.until}
+        for lock in (connected | {"job"}) - held:
             yield Violation([EVERY_MACHINE], at, until,
-                            f"the lock {lock} was not granted for {until - at:g} s")
+                            f"the lock {lock} had no holder for {until - at:g} s")
 
 
 @invariant(_LOCK_EXEMPTIONS)
