@@ -112,6 +112,19 @@ TEST_F(DoctorTest, ReportsProblemsWithAdvice) {
   EXPECT_TRUE(Has(none.err, "ports, mtu")) << none.err;
 }
 
+TEST(Doctor, ShowsEveryWarningOfTheNode) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/status",
+                R"({"schema":"sotto.status/1","data":{"health":"critical","notes":[
+      {"code":"ISOLATED","level":"red","text":"a"},
+      {"code":"STATE_UNWRITABLE","level":"yellow","text":"b"}]}})");
+  const RunResult result = RunSotto(
+      {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "sottod"});
+  EXPECT_EQ(result.exit, 1);
+  EXPECT_TRUE(Has(result.out, "ISOLATED: a; STATE_UNWRITABLE: b")) << result.out;
+}
+
 TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {
   const TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -148,14 +148,17 @@ class Doctor {
                  "Check the host of each dead member. For details: sotto members show " +
                      ShellQuote(dead.front())};
     }
+    std::string problems;
     for (const api::Note& note : data.notes) {
-      const std::string& level = note.level;
-      if (level == "note") continue;
-      return {
-          level == "red" ? Level::kFailure : Level::kWarning,
-          note.code + ": " + note.text + (dead.empty() ? "" : " (dead: " + JoinWords(dead) + ")"),
-          "sotto explain " + note.code};
+      if (note.level == "note") continue;
+      if (problems.empty()) {  // the worst comes first
+        finding = {note.level == "red" ? Level::kFailure : Level::kWarning, "",
+                   "sotto explain " + note.code};
+      }
+      problems += (problems.empty() ? "" : "; ") + note.code + ": " + note.text;
     }
+    if (problems.empty()) return finding;
+    finding.text = problems + (dead.empty() ? "" : " (dead: " + JoinWords(dead) + ")");
     return finding;
   }
 
