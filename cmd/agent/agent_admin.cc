@@ -199,15 +199,7 @@ absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
 }
 
 absl::StatusOr<RevokeAllOutcome> AgentAdmin::EndInvitations() {
-  RevokeAllOutcome outcome;
-  SOTTO_ASSIGN_OR_RETURN(outcome.tokens, parts_.tokens->RevokeAll());
-  const absl::StatusOr<UnconfirmedIssuers> issuers = parts_.tokens->ConfirmRevocations();
-  if (!issuers.ok()) {
-    return WithContext(issuers.status(),
-                       "this host has revoked the tokens, but cannot ask the other issuers");
-  }
-  outcome.unconfirmed = *issuers;
-  return outcome;
+  return parts_.tokens->RevokeAllAndConfirm();
 }
 
 absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.tokens->List(); }

@@ -58,6 +58,22 @@ class Removal(unittest.TestCase):
         self.cluster.start("x")
         wait_for("x confirms", lambda: self.cluster.attempt(*revoke).returncode == 0)
 
+    def test_only_an_issuer_can_revoke_all_tokens(self):
+        self.assertIn("NO_ISSUER", self.cluster.attempt("x", "invite", "--revoke-all").stderr)
+
+    def test_revoking_all_tokens_waits_for_one_that_only_a_stopped_issuer_knows(self):
+        self.cluster.run("a", "issuer", "add", "x", "--yes")
+        self.cluster.stop("a")
+        self.cluster.invite("x", "--group", "web", "--valid", "1d")
+        self.cluster.stop("x")
+        self.cluster.start("a")
+        revoke = ("a", "invite", "--revoke-all")
+        self.assertEqual(self.cluster.attempt(*revoke).returncode, 3)
+        self.cluster.start("x")
+        wait_for("x confirms", lambda: self.cluster.attempt(*revoke).returncode == 0)
+        tokens = self.cluster.data("x", "invite", "--list")
+        self.assertEqual([token["state"] for token in tokens], ["revoked"])
+
     def test_a_host_with_a_named_token_keeps_its_keys_until_it_is_forgotten(self):
         self.assert_a_newcomer_keeps_the_keys_for_x()
         self.cluster.run("new", "forget", "x", "--yes")

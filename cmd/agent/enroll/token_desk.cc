@@ -28,6 +28,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kIssuersConfirmWithin{1'500};
 constexpr std::chrono::milliseconds kRecordFetchPause{500};
+constexpr int kRevocationRoundsMax = 2;
 
 absl::Status InvalidToken(const std::string& message) {
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid, message);
@@ -172,15 +173,19 @@ absl::StatusOr<size_t> TokenDesk::RevokeAll() {
   return ended;
 }
 
-absl::StatusOr<UnconfirmedIssuers> TokenDesk::ConfirmRevocations() {
-  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, invitations_.List(env_.UnixS()));
-  const TrustStoreRef trust = env_.Trust();
-  std::string lines;
-  for (const TokenInfo& token : tokens) {
-    if (token.state != "revoked" || token.expires_unix_s <= env_.UnixS()) continue;
-    lines += trust->record().LineOf(kGroupTokenKind, token.id);
+absl::StatusOr<RevokeAllOutcome> TokenDesk::RevokeAllAndConfirm() {
+  RevokeAllOutcome outcome;
+  SOTTO_ASSIGN_OR_RETURN(outcome.tokens, RevokeAll());
+  SOTTO_RETURN_IF_ERROR(Issuer::Require(state_dir_, env_.Tls().ca_pem).status());
+  // Another issuer may have group tokens that this node lacks. Comparing the records fetches them.
+  for (int round = 0; round < kRevocationRoundsMax; ++round) {
+    SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, ConfirmRecord(env_, ""));
+    SOTTO_ASSIGN_OR_RETURN(const size_t fetched, RevokeAll());
+    if (fetched == 0) return outcome;
+    outcome.tokens += fetched;
   }
-  return lines.empty() ? UnconfirmedIssuers() : ConfirmRecord(env_, lines);
+  SOTTO_ASSIGN_OR_RETURN(outcome.unconfirmed, ConfirmRecord(env_, ""));
+  return outcome;
 }
 
 absl::Status TokenDesk::Reconcile() {

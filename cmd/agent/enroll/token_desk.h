@@ -38,8 +38,8 @@ class TokenDesk {
   absl::StatusOr<UnconfirmedIssuers> Revoke(const std::string& id);
   // Revokes every unexpired token that List shows, and returns their number.
   absl::StatusOr<size_t> RevokeAll();
-  // Asks the issuers about all revoked group tokens, including those of earlier commands.
-  absl::StatusOr<UnconfirmedIssuers> ConfirmRevocations();
+  // Also asks whether every issuer has the same record, and so no other group token. NO_ISSUER.
+  absl::StatusOr<RevokeAllOutcome> RevokeAllAndConfirm();
   // Applies the record to the tokens, and adds to the record what it lacks.
   absl::Status Reconcile();
   // Changes whenever Reconcile could give another result.

@@ -158,7 +158,7 @@ int Revoke(Context& context, const ApiClient& client, const std::string& text) {
 absl::StatusOr<std::vector<std::string>> ConfirmEachGroupToken(const ApiClient& client) {
   const auto tokens = client.Call(api::kGetTokens);
   const std::string code = ErrorCode(tokens.status());
-  if (code == codes::kApiUnknownCall || code == codes::kNoIssuer) return api::Strings();
+  if (code == codes::kApiUnknownCall) return api::Strings();
   if (!tokens.ok()) return tokens.status();
   std::set<std::string> issuers;
   for (const api::Token& row : tokens->data) {
