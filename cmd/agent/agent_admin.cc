@@ -265,10 +265,7 @@ AgentStatus AgentAdmin::Status() const {
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
-  const KeyContext& context = parts_.keys->context();
-  std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : context.keyring->removed()) former_keys.insert(id);
-  if (std::optional<HealthNote> lockout = FindLockout(*status, former_keys);
+  if (std::optional<HealthNote> lockout = FindLockout(*status, FormerKeys(parts_.keys->context()));
       lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));
   }

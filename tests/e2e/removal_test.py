@@ -58,6 +58,17 @@ class Removal(unittest.TestCase):
         self.cluster.start("x")
         wait_for("x confirms", lambda: self.cluster.attempt(*revoke).returncode == 0)
 
+    def test_a_host_that_is_locked_out_cannot_rotate_the_key(self):
+        self.cluster.stop("x")
+        self.cluster.run("a", "keys", "rotate", "--now", "--yes-lock-out", "x", "--yes")
+        later = self.cluster.run("a", "keys", "rotate", with_stderr=True)
+        self.cluster.start("x")
+        wait_for("x notices", lambda: "LOCKED_OUT" in self.cluster.attempt("x", "check").stdout)
+        rotation = self.cluster.attempt("x", "keys", "rotate")
+        self.assertNotEqual(rotation.returncode, 0)
+        self.assertIn("LOCKED_OUT", rotation.stderr)
+        self.assertIn("unless it was locked out earlier", later)
+
     def test_a_host_with_a_named_token_keeps_its_keys_until_it_is_forgotten(self):
         self.assert_a_newcomer_keeps_the_keys_for_x()
         self.cluster.run("new", "forget", "x", "--yes")

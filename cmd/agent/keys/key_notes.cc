@@ -44,4 +44,10 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
   return notes;
 }
 
+std::set<KeyId> FormerKeys(const KeyContext& context) {
+  std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
+  for (const auto& [generation, id] : context.keyring->removed()) former_keys.insert(id);
+  return former_keys;
+}
+
 }  // namespace sotto

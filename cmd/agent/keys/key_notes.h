@@ -2,6 +2,7 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
 
+#include <set>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -14,6 +15,9 @@ namespace sotto {
 // What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
 std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
                                  const NodeView& view, std::vector<Unmet>* unmet);
+
+// The keys that this node has removed or destroyed, for FindLockout.
+std::set<KeyId> FormerKeys(const KeyContext& context);
 
 }  // namespace sotto
 

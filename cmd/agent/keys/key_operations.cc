@@ -10,8 +10,11 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/agent_status.h"
+#include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
+#include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -45,6 +48,18 @@ void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
     if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
     if (!env.Sleep(std::chrono::milliseconds(100))) return;
   }
+}
+
+// No member would get a key from a node that is locked out. As in health, an issuer never counts as
+// locked out, because the other hosts can rejoin through it.
+absl::Status CheckNotLockedOut(const KeyContext& context) {
+  AgentStatus status;
+  status.unix_ms = context.env.UnixMs();
+  status.view = context.env.View();
+  status.refusals = context.env.Refusals();
+  const std::optional<HealthNote> lockout = FindLockout(status, FormerKeys(context));
+  if (!lockout || MayHaveCaKey(context.roster.options().state_dir)) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
 }
 
 absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
@@ -317,6 +332,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(context_));
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());

@@ -372,6 +372,7 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
       if (absent.contains(name)) down.push_back(std::move(name));
     }
     std::vector<std::string> behind = reports.waits_for;
+    std::erase(behind, context_.options.node);  // its own key is fresh
     std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
     unmet.push_back(KeysStillNeeded(down, behind));
   } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {

@@ -62,7 +62,8 @@ std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
   if (record.is_leak_recorded && record.kek.empty()) {
     return "gets the new key only if it returns before the old keys are destroyed";
   }
-  return "gets the new key from any member when it returns";
+  if (!record.kek.empty()) return "gets the new key from any member when it returns";
+  return "gets the new key when it returns, unless it was locked out earlier";
 }
 
 // A page's sentence, in the middle of another.
@@ -262,9 +263,10 @@ Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrde
                  "destroying the old keys would lock out " + JoinNames(security.needing),
                  {}};
     complaint.Add("state", state + "The members still accept the leaked keys");
-    complaint.Add("do", (order.skip.empty() ? "start " : "start or repair ") +
-                            JoinNames(security.needing) +
-                            ". The members then destroy the old keys automatically");
+    complaint.Add(
+        "do", (order.skip.empty() ? "start " : "start or repair ") + JoinNames(security.needing) +
+                  ". The members then destroy the old keys automatically. A host that was "
+                  "locked out earlier must rejoin with a token instead");
     return complaint.Add("do", "or run " + CommandText(forced) +
                                    ". A host that is locked out may have to rejoin with a token");
   }

@@ -133,6 +133,23 @@ TEST(LateKeys, TwoSidesThatLockedEachOtherOutMergeAndThenRest) {
   });
 }
 
+TEST(LateKeys, ALeakThatWaitsForAStoppedHostNamesNoOtherMember) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.node = nullptr;
+    Wait(world, 10);
+    RotateNowOn(world, a, {});
+    Wait(world, 8);
+    for (int second = 0; second < 20; ++second) {
+      Wait(world, 1);
+      for (const Host* host : {&a, &b, &c}) {
+        const std::vector<Unmet> unmet = host->node->reconciler()->Report().unmet;
+        ASSERT_EQ(unmet.size(), 1U);
+        EXPECT_EQ(unmet[0].members, std::vector<std::string>{d.name});
+      }
+    }
+  });
+}
+
 TEST(LateKeys, TheOrderAndTheConsentSurviveARestart) {
   Play({kOwn, kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     d.node = nullptr;

@@ -14,6 +14,8 @@ namespace {
 
 // Frames under the old key that are still in flight arrive within this time.
 constexpr int64_t kInFlightWaitMs = 500;
+// A node that keeps asking the members does so at least this often.
+constexpr int64_t kRecentQueryMs = 5'000;
 
 }  // namespace
 
@@ -181,6 +183,8 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   if (!query.waits_for.empty()) {
     // A host that is down may stay down for long, so most members leave the asking to a few.
     const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
+    // Without recent answers, the list also has members that already use the new key.
+    if (survey_.SinceLastAsk() > kRecentQueryMs) query.waits_for.clear();
     if (is_due) AskPaced(context_, survey_, query, lasted_ms);
     return;
   }
