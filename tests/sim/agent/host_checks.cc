@@ -20,14 +20,27 @@ bool Remembers(const Witnesses& witnesses, const Host& issuer) {
   return found != witnesses.end() && found->second == issuer.state_losses;
 }
 
-// The hosts that `sotto members` shows as dead, except those with a revoked certificate.
+// It judges the newest host of that name in the node's member table.
+bool IsPermanentAndUnrevoked(const SimNode& node, const std::string& name) {
+  bool result = false;
+  for (const auto& [index, member] : node.members()) {
+    const Host& other = node.world().hosts[index];
+    if (other.name == name) result = other.ephemeral_s == 0 && !node.Refuses(other);
+  }
+  return result;
+}
+
+// The hosts that `sotto members` shows as dead. It leaves out revoked hosts, and ephemeral hosts
+// whose CA was retired.
 std::set<std::string> DeadAt(const Host& host, bool with_ephemeral) {
   const AgentParts& agent = AgentOf(host);
   std::set<std::string> dead;
   for (const MemberInfo& member : agent.hosts->Dead()) dead.insert(member.name);
   const std::shared_ptr<const NodeView> view = agent.env->View();
   for (const MemberInfo& member : view->members) {
-    if (member.state != MemberState::kDead || member.claims->addresses.empty()) continue;
+    if (member.state != MemberState::kDead) continue;
+    if (member.claims->addresses.empty() && !IsPermanentAndUnrevoked(*host.node, member.name))
+      continue;
     if (with_ephemeral || agent.env->EphemeralDelays()[member.name] == 0) dead.insert(member.name);
   }
   return dead;
