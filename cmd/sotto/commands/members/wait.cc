@@ -53,7 +53,8 @@ struct Standing {
 bool KeyAgreed(const api::Status& data, const api::KeyStatus& keys) {
   for (const api::Note& note : data.notes) {
     const std::string& code = note.code;
-    if (code == codes::kKeyTrouble || code == codes::kKeyBehind || code == codes::kKeyMismatch)
+    if (code == codes::kKeyTrouble || code == codes::kKeyBehind || code == codes::kKeyMismatch ||
+        code == codes::kLockedOut)
       return false;
   }
   return keys.key_agreed;
