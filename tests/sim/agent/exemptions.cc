@@ -73,6 +73,13 @@ bool HasExemptHost(const World& world) {
   });
 }
 
+void ExcuseAbsentEphemeralHosts(SimNode& node) {
+  if (!MayHaveCaKey(node.host().directory)) return;
+  for (Host& other : node.world().hosts) {
+    if (other.ephemeral_s > 0 && !node.SeesAlive(other)) other.may_be_locked_out = true;
+  }
+}
+
 void ExcuseUnknownHosts(SimNode& node) {
   World& world = node.world();
   for (Host& other : world.hosts) {

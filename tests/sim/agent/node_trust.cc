@@ -88,6 +88,9 @@ absl::Status SimNode::Load(std::string ca_pem, const CertificateRef& own,
   in_use_ = {"", ToPem(*own), "", ""};
   for (const CertificateRef& one : trust_->authorities()) in_use_.ca_pem += ToPem(*one);
   in_use_.evicted = record().Text();
+  if (former && next->authorities().size() < former->authorities().size()) {
+    ExcuseAbsentEphemeralHosts(*this);
+  }
   DropUntrusted();
   if (former == nullptr || former->record().Digest() == record().Digest()) return absl::OkStatus();
   world_.Note("record_learned", absl::StrCat(host_.name, " ", record().evictions().size()));
