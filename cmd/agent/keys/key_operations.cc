@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/agent_status.h"
-#include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
 #include "cmd/agent/keys/key_notes.h"
