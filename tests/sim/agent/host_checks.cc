@@ -126,7 +126,7 @@ void CheckHealth(World& world) {
     const std::string trouble = host.node ? FindTrouble(world, host) : "";
     if (trouble.empty()) continue;
     world.Count("trouble_checked");
-    // That finding lasts until the CA is replaced, and must not stand in for another one.
+    // That finding lasts until the CA is replaced, and must not hide a missing one.
     const std::string health = HealthOf(host);
     if (!health.empty() && health != "EVICTED_ISSUER") continue;
     world.Fail(absl::StrCat("health: ", host.name, " is HEALTHY, but ", trouble));

@@ -1,4 +1,4 @@
-// A simulated thread: a function with a stack of its own, which runs until it has to wait.
+// A simulated thread: a function with its own stack, which runs until it has to wait.
 //
 // The linker redirects pthread_mutex_lock here, so a task also waits for a mutex that another
 // task holds. Threads: none. Ownership: a task must finish before it is destroyed.

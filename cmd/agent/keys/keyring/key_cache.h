@@ -4,7 +4,7 @@
 // One small text file, key.cache, replaced whole: a head in clear (cluster, node, KEK id), the
 // sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK,
 // bound to cluster, node and KEK id; it holds when it was written, and each key with its generation
-// and state, wrapped once more as it would stand in a row. Without a KEK, it is written only
+// and state, encrypted again as in a database row. Without a KEK, it is written only
 // if the operator chooses "cached-plain".
 // Threads: no state; calls block on the disk.  Errors: a file that is damaged, foreign or too old
 // is told by its code and used for nothing; it is never a reason to end.
