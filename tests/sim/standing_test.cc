@@ -97,6 +97,19 @@ TEST_P(MuteTest, SaysSoWithinTenSecondsAndNobodyElseDoes) {
 
 INSTANTIATE_TEST_SUITE_P(Sizes, MuteTest, ::testing::Values(3, 4, 6, 50, 200));
 
+// The others may declare it dead, and stop sending to it, before its first census.
+TEST(Standing, AnUnheardNodeReportsIsolationWithinTenSeconds) {
+  for (uint64_t seed = 1; seed <= 120; ++seed) {
+    World world({.scenario = "standing_test", .seed = seed, .nodes = 6});
+    world.StartAll();
+    ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
+    world.RunFor(Duration::Seconds(6));
+    for (uint32_t i = 1; i < 6; ++i) world.network().CutOneWay(0, i);
+    EXPECT_TRUE(world.RunUntil([&] { return world.core(0).standing().isolated; }, kBound))
+        << "seed " << seed;
+  }
+}
+
 // Where only streams pass, each probe is answered by one, and the node is not alone.
 TEST(Standing, WhoIsReachedByStreamsAloneIsNeitherIsolatedNorFew) {
   World world({.scenario = "standing_test", .seed = 1, .nodes = 6});

@@ -98,8 +98,11 @@ void MinorityDetector::OnTimer() {
   const auto heard = std::ranges::count_if(asked, is_heard);
   const auto ephemeral =
       std::ranges::count_if(std::span(asked).subspan(census_.voters()), is_heard);
+  // The members stop sending once they declare this node dead, which can precede the census.
+  const Instant unanswered_from =
+      std::min(census_.began(), hearing_.answered() + ctx_.options.probe_interval * 3 / 2);
   const Census::Heard since = {.members = static_cast<size_t>(heard),
-                               .anybody = hearing_.heard() >= census_.began(),
+                               .anybody = hearing_.heard() >= unanswered_from,
                                .answers = hearing_.answered() >= census_.began(),
                                .ephemeral = static_cast<size_t>(ephemeral)};
   if (!census_.EndRound(ctx_.now, since, members_.CountVoters().known)) return PingSample();
