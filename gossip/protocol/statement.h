@@ -58,6 +58,8 @@ inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
 inline constexpr uint64_t kCapabilityStreamQueries = 8;
+// The member enforces the rules of limited groups.
+inline constexpr uint64_t kCapabilityGroupRules = 64;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
