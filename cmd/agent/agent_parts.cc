@@ -170,7 +170,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   lease_options.roster = &parts.roster();
   lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
-  options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
+  options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
@@ -283,6 +283,9 @@ absl::Status AgentParts::Connect() {
     runner.Wake(hosts.get());
     return answer;
   });
+  queries->RegisterForLimited(
+      KnownHosts::kTopic,
+      [this](const std::string&, const std::string& body) { return hosts->Report(body); });
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }

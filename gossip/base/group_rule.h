@@ -43,6 +43,7 @@ class GroupRule {
 
   // The canonical text: sorted, and without duplicates.
   std::string Text() const;
+  // Every check of a limit ends here.
   bool Allows(Permission permission, std::string_view name) const;
 
   friend bool operator==(const GroupRule&, const GroupRule&) = default;
@@ -71,7 +72,14 @@ class GroupRules {
 
   // Null if the members of `group` are not limited.
   const GroupRule* RuleOf(const MemberGroup& group) const;
-  // Whether a member of `group` may do this. Every check of a limit calls this function.
+  std::optional<GroupRule> CopyRuleOf(const MemberGroup& group) const {
+    const GroupRule* rule = RuleOf(group);
+    return rule != nullptr ? std::optional(*rule) : std::nullopt;
+  }
+  // Whether the group has a rule that this node has not received yet.
+  bool IsPending(const MemberGroup& group) const { return RuleOf(group) == &nothing_; }
+  bool empty() const { return rules_.empty(); }
+  // Whether a member of `group` may do this.
   bool Allows(const MemberGroup& group, Permission permission, std::string_view name = {}) const {
     const GroupRule* rule = group.name.empty() ? nullptr : RuleOf(group);
     return rule == nullptr || rule->Allows(permission, name);

@@ -7,10 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/node.h"
 #include "gossip/node/member_errors.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/wire/lease_codec.h"
 
@@ -54,7 +56,8 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
     const bool is_down = has_left || member.state == MemberState::kDead;
     peers.push_back(
         {member.name, has_left,
-         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name))});
+         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
+         IsLimitedMember(*view, member)});
   }
   for (const std::string& name : unlisted) {
     if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
@@ -91,6 +94,8 @@ absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
 }
 
 absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
+  SOTTO_RETURN_IF_ERROR(
+      CheckGroupRule(view.rules, view.group, Permission::kAdminister, "change the lock voters"));
   const size_t count = change.voters.size();
   if (count % 2 == 0 || count > lease::kVotersMax) {
     return InvalidLock(absl::StrCat("name 1, 3 or 5 voters, not ", count));
@@ -109,6 +114,9 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
   for (const std::string& name : change.voters) {
     const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
     if (member == view.members.end()) return MemberUnknownError(name);
+    if (IsLimitedMember(view, *member)) {
+      return InvalidLock(name + " cannot vote, because its group is limited. Name another host");
+    }
     if (!MaySupportLeases(*member)) {
       return InvalidLock(name +
                          " cannot vote, because its version of sotto has no locks. Upgrade it");
@@ -182,6 +190,7 @@ absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view nam
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const Duration ttl = options.ttl;
   SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, ttl));
+  SOTTO_RETURN_IF_ERROR(CheckMayHold(name));
   auto standing = std::make_shared<StandingRequest>();
   standing->options = std::move(options);
   const uint64_t operation = Begin(
@@ -214,6 +223,13 @@ Duration LeaseDriver::TimeUntil(Instant deadline) const {
   return is_stopped_ ? Duration() : std::max(Duration(), deadline - host_.now());
 }
 
+absl::Status LeaseDriver::CheckMayHold(std::string_view name) const {
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_) return absl::OkStatus();
+  const std::shared_ptr<const NodeView> view = host_.view();
+  return CheckGroupRule(view->rules, view->group, Permission::kLock, name);
+}
+
 // ---- single operations --------------------------------------------------------------------------
 
 void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority,
@@ -221,6 +237,7 @@ void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, 
   Begin({name, std::move(done)}, [this, name, ttl, wait, priority](uint64_t number) {
     const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
+    SOTTO_RETURN_IF_ERROR(CheckMayHold(name));
     machine_->holder().Acquire(number, name, whole_ttl, wait, priority);
     return absl::OkStatus();
   });
@@ -229,6 +246,7 @@ void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, 
 void LeaseDriver::Renew(const lease::Grant& grant, Done done) {
   Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
+    SOTTO_RETURN_IF_ERROR(CheckMayHold(grant.name));
     machine_->holder().Renew(number, grant);
     return absl::OkStatus();
   });
@@ -301,10 +319,14 @@ void LeaseDriver::Enqueue(std::function<void()> input, bool may_drop) {
   host_.wake();
 }
 
-void LeaseDriver::Receive(const std::string& from, const std::string& payload) {
+void LeaseDriver::Receive(const std::string& from, const std::string& payload,
+                          std::optional<GroupRule> rule) {
   Enqueue(
-      [this, from, payload] {
-        if (const auto message = lease::DecodeMessage(payload)) machine_->OnMessage(from, *message);
+      [this, from, payload, rule = std::move(rule)] {
+        const auto message = lease::DecodeMessage(payload);
+        if (!message) return;
+        if (rule) return machine_->OnLimitedMessage(from, *message, *rule);
+        machine_->OnMessage(from, *message);
       },
       /*may_drop=*/true);
 }
@@ -318,6 +340,8 @@ Instant LeaseDriver::Step() {
   if (is_stopped_) return Instant::Never();
   const std::vector<std::function<void()>> inputs = std::exchange(inputs_, {});
   lock.unlock();
+  const std::shared_ptr<const NodeView> view = host_.view();
+  machine_->set_own_rule(view->rules.CopyRuleOf(view->group));
   // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
   machine_->At(host_.now());
   machine_->set_evicted(host_.is_evicted && host_.is_evicted());
@@ -332,7 +356,12 @@ Instant LeaseDriver::Step() {
     result.is_cut_off = !machine_->list().exists() && !HasReachedCluster(*host_.view());
     const auto found = operations_.find(result.operation);
     if (found == operations_.end()) continue;
-    found->second.done(LeaseStatusOf(result, found->second.name), result);
+    const std::string& name = found->second.name;
+    // A request that a new rule forbids gets no replies.
+    const bool is_unanswered = result.outcome == lease::Outcome::kNoMajority && !name.empty();
+    absl::Status status = is_unanswered ? CheckMayHold(name) : absl::OkStatus();
+    status.Update(LeaseStatusOf(result, name));
+    found->second.done(status, result);
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/base/group_rule.h"
 #include "gossip/base/time.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
@@ -35,11 +37,11 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   struct Host {
     std::string name;
     uint64_t seed = 0;
-    // These two are called from any thread, and must not call the driver.
+    // These three are called from any thread, and must not call the driver.
     std::function<Instant()> now;
     std::function<void()> wake;  // have Step called soon
-    // These are called from Step.
     std::function<std::shared_ptr<const NodeView>()> view;
+    // These are called from Step.
     std::function<void(const std::string& member, std::string payload)> send;
     std::function<void(const lease::StoredState&)> store;  // answer with OnStored
     std::function<void(std::function<void()>)> post;       // runs an application's callback later
@@ -63,7 +65,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   LeaseDriver(Host host, lease::StoredState state);
   ~LeaseDriver() override;
 
-  void Receive(const std::string& from, const std::string& payload);
+  // `rule` is set if the sender is limited.
+  void Receive(const std::string& from, const std::string& payload, std::optional<GroupRule> rule);
   void OnStored(bool ok);
   // Returns when to call it again.
   Instant Step();
@@ -97,6 +100,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void OnStandingResult(const std::shared_ptr<StandingRequest>& standing,
                         const absl::Status& status, const lease::Result& result);
   Duration TimeUntil(Instant deadline) const;
+  absl::Status CheckMayHold(std::string_view name) const;
 
   const ForkGuard fork_;  // a forked child holds no lease
   const Host host_;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -76,7 +77,10 @@ TrustManager::TrustManager(NodeContext& context, StatementSigner& signer, KeyExc
       material_(options.tls),
       store_(loaded.trust),
       tls_(loaded.context),
-      generation_(kFirstTrustGeneration) {}
+      generation_(kFirstTrustGeneration) {
+  context_.protocol().SetGroupRules(GroupRulesOf(store_->record()),
+                                    MemberGroupOf(signer_.certificate()));
+}
 
 // ---- certificates -------------------------------------------------------------------------------
 
@@ -155,9 +159,19 @@ void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
   signer_.CacheCertificate();
   CloseUntrustedStreams();
   protocol.HandleUntrusted(SteadyNow(), untrusted);
+  UpdateGroupRules();
   if (is_renewed) protocol.Reannounce(SteadyNow(), signer_.advertised());
   context_.RunActions();
   views_.Publish();
+}
+
+void TrustManager::UpdateGroupRules() {
+  Protocol& protocol = context_.protocol();
+  GroupRules rules = GroupRulesOf(store_->record());
+  MemberGroup group = MemberGroupOf(signer_.certificate());
+  if (rules == protocol.rules() && group == protocol.own_group()) return;
+  protocol.SetGroupRules(std::move(rules), std::move(group));
+  on_rules_();
 }
 
 std::string TrustManager::AnswerCertificateQuery(const ReceivedQuery& query) {

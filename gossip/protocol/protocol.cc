@@ -222,6 +222,27 @@ std::optional<StateExchange> Protocol::ContinueStateExchange(Instant now, const 
   return router_->At(now).state.Continue(from, answer);
 }
 
+// ---- limited groups -----------------------------------------------------------------------------
+
+void Protocol::SetGroupRules(GroupRules rules, MemberGroup own_group) {
+  ProtocolContext& ctx = router_->ctx;
+  ctx.rules = std::move(rules);
+  ctx.group = std::move(own_group);
+  router_->local.AddCapability(kCapabilityGroupRules);
+  router_->state.own().SetRule(ctx.rules.CopyRuleOf(ctx.group));
+  router_->state.OnRulesChanged();
+}
+
+const GroupRules& Protocol::rules() const { return router_->ctx.rules; }
+
+const MemberGroup& Protocol::own_group() const { return router_->ctx.group; }
+
+std::optional<GroupRule> Protocol::RuleOf(std::string_view member) const {
+  const MemberEntry* entry = router_->members.FindOther(member);
+  if (!entry || !entry->alive) return GroupRule();
+  return rules().CopyRuleOf(entry->alive->group);
+}
+
 // ---- commands -----------------------------------------------------------------------------------
 
 void Protocol::AddContact(Instant now, ContactId contact) {

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/base/group_rule.h"
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/said.h"
@@ -114,6 +115,7 @@ struct Statement {
   std::shared_ptr<const Said> said = nullptr;  // present exactly for the said kinds
   std::string bytes;  // exactly what was signed, with its signature; opaque to the core
   std::shared_ptr<const StateHead> state = nullptr;  // present exactly for kState
+  MemberGroup group{};                               // from the signer's certificate; never sent
 };
 using StatementRef = std::shared_ptr<const Statement>;
 

@@ -149,6 +149,8 @@ class SimCluster::Impl {
     view->members = core.Members(true);
     view->leader = LeaderOf(view->members);
     view->standing = core.standing();
+    view->rules = core.rules();
+    view->group = core.own_group();
     view->incarnation = core.incarnation();
     view->set_hash = core.set_hash();
     view->boot_id = world_.boot_id(node);
@@ -428,6 +430,19 @@ void SimCluster::BreakStreams(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("break the streams of " + Name(node));
   impl_->bus().BreakStreams(node);
+}
+
+// ---- limited groups -----------------------------------------------------------------------------
+
+void SimCluster::SetGroup(uint32_t node, MemberGroup group) {
+  SOTTO_CHECK(!running(node));
+  impl_->world().SetGroup(node, std::move(group));
+}
+
+void SimCluster::SetRules(uint32_t node, const GroupRules& rules) {
+  impl_->Say(Name(node) + " receives group rules");
+  impl_->world().SetRules(node, rules);
+  if (running(node)) impl_->bus().At(node).OnRulesChanged();
 }
 
 // ---- the network --------------------------------------------------------------------------------

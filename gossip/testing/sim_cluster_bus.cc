@@ -122,6 +122,13 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
          });
   }
 
+  std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) override {
+    for (uint32_t other = 0; other < world_.size(); ++other) {
+      if (world_.boot_id(other) == boot_id) return world_.group(other);
+    }
+    return std::nullopt;
+  }
+
   void Deliver(const bus::DeliverMessage& message) override {
     runner_->PostCall([this, message] {
       const MessageCallback callback = owner_.on_message_[node_];  // it may set another

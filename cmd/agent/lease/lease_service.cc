@@ -106,6 +106,10 @@ LeaseService::LeaseService(Options options)
   driver_ = std::make_shared<LeaseDriver>(std::move(host), std::move(state));
 }
 
+void LeaseService::Receive(const std::string& from, const std::string& payload) {
+  driver_->Receive(from, payload, node_->RuleOf(from));
+}
+
 void LeaseService::Begin() {
   if (runs_at_start_) Wake();
 }

@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/pipelined_channel.h"
@@ -231,6 +232,14 @@ absl::StatusOr<size_t> BusStreams::OnInput(bus::StreamId id, std::string_view by
   }
   frames_.clear();
   return consumed;
+}
+
+std::optional<MemberGroup> BusStreams::GroupOfDialer(const BootId& boot_id) {
+  for (const auto& [id, stream] : streams_) {
+    if (stream.talk == nullptr || stream.talk->peer().boot_id != boot_id) continue;
+    return MemberGroupOf(*stream.talk->channel().peer().certificate);
+  }
+  return std::nullopt;
 }
 
 void BusStreams::Deliver(const bus::DeliverMessage& message) {

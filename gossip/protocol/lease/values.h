@@ -194,6 +194,7 @@ struct Peer {
   std::string name;
   bool has_left = false;
   bool is_forgotten = false;  // by `sotto forget` or an eviction
+  bool is_limited = false;    // its copy of the voter list does not count
 };
 
 struct VoterStatus {

@@ -84,6 +84,17 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
 }
 
+void Voter::OnLimitedRequest(const std::string& from, Message request) {
+  // All locks share the token floor, so one huge token could exhaust the tokens of all.
+  constexpr uint64_t kTokenStepMax = uint64_t{1} << 20;
+  const bool records_grant = (request.kind == Kind::kAcquire || request.kind == Kind::kRenew) &&
+                             request.rank == list().rank;
+  if (records_grant && request.token > HighestOfAll() + kTokenStepMax) return;
+  const StoredGrant* grant = FindLive(request.name);
+  if (grant != nullptr && grant->holder == request.holder && grant->member != from) return;
+  OnRequest(from, request);
+}
+
 // kSilent: the two hosts have different lists, and must exchange them first.
 Verdict Voter::Decide(const std::string& from, const Message& request, Message* reply) {
   const bool is_same_list = request.rank == list().rank;

@@ -44,6 +44,8 @@ class Voter {
   void Adopt(const VoterList& list);
   void SendList(const std::string& to) { ctx_.Send(to, {.kind = Kind::kList, .list = list()}); }
   void OnRequest(const std::string& from, const Message& request);
+  // For a request that the sender's rule allows. It ignores one that could harm other locks.
+  void OnLimitedRequest(const std::string& from, Message request);
   void OnTime();
   Instant NextWake() const;
 
