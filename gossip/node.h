@@ -215,6 +215,8 @@ struct NodeView {
   absl::Status record_status;         // of the last attempt to store the cluster record
   // Living members that have not answered this node's topic traffic for 5 s, sorted.
   std::vector<std::string> unreachable_for_topics;
+  // Living members whose release cannot serve this node's prefix subscriptions, sorted.
+  std::vector<std::string> too_old_for_prefixes;
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.

@@ -51,8 +51,12 @@ absl::Status CheckPayloads(std::span<const std::string_view> payloads) {
 }
 
 bus::Member BusMemberOf(const MemberInfo& member) {
-  return {member.name, member.claims->boot_id, IsLiving(member.state),
-          member.incarnation.boot_number() > 1, member.state == MemberState::kLeft};
+  return {member.name,
+          member.claims->boot_id,
+          IsLiving(member.state),
+          member.incarnation.boot_number() > 1,
+          member.state == MemberState::kLeft,
+          (member.claims->capabilities & kCapabilityTopicPrefixes) != 0};
 }
 
 }  // namespace
@@ -199,21 +203,18 @@ absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload
 }
 
 void BusDriver::DeliverOwn(std::string_view topic, std::span<const std::string_view> payloads) {
-  const auto it = topics_.find(topic);
-  if (it == topics_.end()) return;
   bus::DeliveryRef delivery;
-  for (const auto& subscriber : it->second.subscribers) {
-    if (!subscriber->includes_own()) continue;
-    if (!delivery) {
-      const auto batch = std::make_shared<bus::Batch>();
-      for (const std::string_view payload : payloads) {
-        batch->sizes.push_back(static_cast<uint32_t>(payload.size()));
-        batch->data.append(payload);
+  index_.ForEachMatch(topics_, topic, [&](const std::string&, const LocalTopic& local) {
+    for (const auto& subscriber : local.subscribers) {
+      if (!subscriber->includes_own()) continue;
+      if (!delivery) {
+        const auto batch = std::make_shared<bus::Batch>(bus::Batch{.topic = std::string(topic)});
+        for (const std::string_view payload : payloads) batch->Add(topic, payload);
+        delivery = std::make_shared<const bus::Delivery>(bus::Delivery{name_, batch});
       }
-      delivery = std::make_shared<const bus::Delivery>(bus::Delivery{name_, batch});
+      Push(*subscriber, delivery);
     }
-    Push(*subscriber, delivery);
-  }
+  });
   if (delivery) LimitUnreadBytes(*delivery);
 }
 
@@ -293,7 +294,7 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
                                                                         SubscribeOptions options) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
-  const std::string name(topic);
+  const std::string name = options.prefix ? bus::PrefixPattern(topic) : std::string(topic);
   const auto subscriber =
       std::make_shared<TopicSubscriber>(runner_, std::move(callback), std::move(options));
   const std::lock_guard lock(*lock_);
@@ -306,7 +307,10 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
                                    " topics, which is the limit; end a subscription first"));
   }
   Step();  // earlier changes of the member list are no gap for this subscription
-  if (is_new) Machine().Subscribe(name);
+  if (is_new) {
+    Machine().Subscribe(name);
+    index_.Add(name);
+  }
   LocalTopic& local = topics_[name];
   local.subscribers.push_back(subscriber);
   ++stats_.subscriptions;
@@ -324,6 +328,7 @@ void BusDriver::Unsubscribe(const std::string& topic,
   std::erase(it->second.subscribers, subscriber);
   if (!it->second.subscribers.empty()) return;
   topics_.erase(it);
+  index_.Remove(topic);
   Machine().Unsubscribe(topic);
   StepLater();
 }
@@ -342,7 +347,6 @@ void BusDriver::PushReady(const std::string& topic, TopicSubscriber& subscriber)
 void BusDriver::Perform(const bus::DeliverTopic& action) {
   const bus::Delivery& delivery = *action.delivery;
   if (!membership_.ok() && (delivery.batch || delivery.gap)) return;
-  if (delivery.batch) stats_.received += delivery.batch->sizes.size();
   auto [it, end] = topics_.equal_range(action.topic);
   if (action.topic.empty()) {
     it = topics_.begin();
@@ -413,7 +417,7 @@ std::vector<std::string> BusDriver::Subscribers(std::string_view topic) {
   if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   std::vector<std::string> names = machine_.Subscribers(topic);
-  if (topics_.contains(topic)) names.push_back(name_);
+  index_.ForEachMatch(topics_, topic, [&](const auto&, const auto&) { names.push_back(name_); });
   std::ranges::sort(names);
   names.erase(std::unique(names.begin(), names.end()), names.end());
   return names;
@@ -423,6 +427,7 @@ TopicStats BusDriver::Stats() {
   if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   stats_.queued_bytes = machine_.QueuedBytes();
+  stats_.received = machine_.received();
   return stats_;
 }
 
@@ -430,6 +435,12 @@ std::vector<std::string> BusDriver::UnreachableMembers() {
   const std::lock_guard lock(*lock_);
   if (is_stopped_ || has_left_) return {};
   return machine_.At(host_.Now()).UnreachableMembers();
+}
+
+std::vector<std::string> BusDriver::TooOldMembers() {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_ || has_left_) return {};
+  return machine_.TooOldMembers();
 }
 
 // ---- messages -----------------------------------------------------------------------------------

@@ -78,6 +78,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   TopicStats Stats() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
+  std::vector<std::string> TooOldMembers();
   absl::Status CheckNotEvicted();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
@@ -172,7 +173,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   absl::Status membership_;  // why this node is no longer a member, or OK
   std::atomic<bool> has_awaited_start_{false};
   bool is_stopped_ = false;
-  std::map<std::string, LocalTopic, std::less<>> topics_;
+  std::map<std::string, LocalTopic, std::less<>> topics_;  // by pattern
+  bus::PatternIndex index_;
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;
   std::map<uint64_t, Waiter> waiters_;
   uint64_t next_waiter_ = 0;

@@ -48,6 +48,7 @@ struct TopicItem {
   std::string_view from{};     // the sender; empty for kReady and for a gap of all senders
   std::string_view payload{};  // of a message
   GapReason reason = GapReason::kOverflow;  // of a gap
+  std::string_view topic{};                 // of a message
 };
 
 struct TopicItems {
@@ -66,6 +67,9 @@ struct SubscribeOptions {
   // before Subscribe() returns. It runs under the node's lock, so it must not block, throw, or call
   // the node or a subscription.
   std::function<void()> on_available{};
+  // Subscribes to every topic that starts with the given name. Each sender's order holds across
+  // these topics, and a gap applies to all of them. The prefix counts as one topic in kTopicsMax.
+  bool prefix = false;
 };
 
 // Destroy it to unsubscribe, on any thread. No callback follows. The destructor waits for a running

@@ -247,7 +247,9 @@ uint64_t Protocol::PingMember(Instant now, std::string_view member) {
   return router_->At(now).detector.prober().PingForApplication(member, kPingsMax);
 }
 
-void Protocol::EnableBus() { router_->local.AddCapability(kCapabilityBus); }
+void Protocol::EnableBus() {
+  router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
+}
 
 void Protocol::EnableLeases() { router_->local.AddCapability(kCapabilityLeases); }
 

@@ -58,6 +58,7 @@ inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
 inline constexpr uint64_t kCapabilityStreamQueries = 8;
+inline constexpr uint64_t kCapabilityTopicPrefixes = 32;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {

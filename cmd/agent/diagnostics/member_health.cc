@@ -210,6 +210,17 @@ void AddFlapping(const AgentStatus& s, Notes& notes) {
   }
 }
 
+void AddTopicPrefixes(const NodeView& view, Notes& notes) {
+  const std::vector<std::string>& names = view.too_old_for_prefixes;
+  if (names.empty()) return;
+  Add(notes, NoteLevel::kYellow, codes::kVersionMismatch,
+      absl::StrCat("prefix subscriptions on this node get no messages from ",
+                   absl::StrJoin(names, ", "),
+                   ", because they need sotto 0.4.0 or later there. Upgrade, or subscribe to each "
+                   "topic by name"),
+      names);
+}
+
 void AddTopicDelivery(const NodeView& view, Notes& notes) {
   std::vector<std::string> names;
   for (const MemberInfo& member : view.members) {
@@ -351,6 +362,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddAwaited(status, notes);
   AddFlapping(status, notes);
   AddTopicDelivery(*status.view, notes);
+  AddTopicPrefixes(*status.view, notes);
   AddStore(status, notes);
   AddCertificates(status, notes);
   AddRefusals(status, notes);

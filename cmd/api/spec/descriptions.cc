@@ -173,6 +173,7 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<Published>, "published", "The number of messages that the node has queued."},
     {TypeOf<Published>, "subscribers", "The number of members that subscribe to the topic."},
     {TypeOf<SubscribeRequest>, "name", "The topic."},
+    {TypeOf<SubscribeRequest>, "prefix", "Whether to get every topic that starts with the name."},
 };
 
 }  // namespace

@@ -23,6 +23,18 @@ constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
 constexpr Duration kAckDelay = Duration::Millis(10);
 constexpr size_t kOutcomesKept = 8 * kWindowMessages;
+constexpr Duration kTooOldGapEvery = Duration::Seconds(10);
+
+// The batch without the messages of topics that the peer may not use.
+BatchRef PermittedPart(const Peer& peer, BatchRef batch) {
+  if (!peer.may_use_topic || batch->sizes.empty()) return batch;
+  if (!batch->topic.empty() && peer.MayUse(batch->topic)) return batch;
+  Batch part{.sequence = batch->sequence, .interest = batch->interest};
+  batch->ForEach([&](std::string_view topic, std::string_view payload) {
+    if (peer.MayUse(topic)) part.Add(topic, payload);
+  });
+  return std::make_shared<const Batch>(std::move(part));
+}
 
 }  // namespace
 
@@ -85,8 +97,15 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     if (!is_listed && peer.status == Peer::kLiving) ReportGap(peer, GapReason::kSenderGone);
     RemovePeer(peer);
   }
+  const std::set<std::string> reported = std::exchange(without_prefixes_, {});
   for (const Member& member : members) {
     Peer& peer = AddPeer(member.name, member.boot_id);
+    peer.may_use_topic = member.may_use_topic;
+    peer.serves_prefixes = member.serves_prefixes;
+    if (member.is_living && !member.serves_prefixes) {
+      without_prefixes_.insert(member.name);
+      if (!reported.contains(member.name)) next_too_old_gap_ = now_;
+    }
     // The earlier process may have published even if this node never saw it.
     if (replaced.contains(peer.name) || (peer.status == Peer::kUnlisted && member.has_restarted)) {
       ReportGap(peer, GapReason::kSenderRestarted);
@@ -131,6 +150,8 @@ bool Machine::NoteSession(Peer& peer, uint64_t session) {
 // ---- subscribing --------------------------------------------------------------------------------
 
 void Machine::Subscribe(const std::string& topic) {
+  // GapsBeforeReady() has the first gap.
+  if (!subscriptions_.has_prefixes()) next_too_old_gap_ = now_ + kTooOldGapEvery;
   subscriptions_.Add(now_, topic);
   for (auto& [boot_id, peer] : peers_) Activate(peer);
 }
@@ -156,6 +177,27 @@ Instant Machine::StepReady() {
   return subscriptions_.ready_deadline();
 }
 
+// The gaps repeat, because this node cannot know when such a member publishes.
+Instant Machine::StepTooOld() {
+  if (without_prefixes_.empty() || !subscriptions_.has_prefixes()) return Instant::Never();
+  if (now_ < next_too_old_gap_) return next_too_old_gap_;
+  const Interest interest = subscriptions_.AsInterest();
+  for (const std::string& name : without_prefixes_) {
+    const auto gap =
+        std::make_shared<const Delivery>(Delivery{name, nullptr, GapReason::kSenderTooOld});
+    for (const std::string& pattern : interest.topics) {
+      if (IsPrefixPattern(pattern)) actions_.emplace_back(DeliverTopic{pattern, gap});
+    }
+  }
+  next_too_old_gap_ = now_ + kTooOldGapEvery;
+  return next_too_old_gap_;
+}
+
+std::vector<std::string> Machine::TooOldMembers() const {
+  if (!subscriptions_.has_prefixes()) return {};
+  return {without_prefixes_.begin(), without_prefixes_.end()};
+}
+
 std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) const {
   std::vector<DeliveryRef> gaps;
   const uint64_t version = subscriptions_.VersionOf(topic);
@@ -163,8 +205,11 @@ std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) cons
     const bool is_dead = peer.status == Peer::kGone && !peer.has_left;
     const bool is_unaware =
         peer.status == Peer::kLiving && peer.out.interest_acknowledged < version;
-    if (!is_dead && !is_unaware) continue;
-    const GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
+    const bool is_too_old =
+        peer.status == Peer::kLiving && !peer.serves_prefixes && IsPrefixPattern(topic);
+    if (!is_dead && !is_unaware && !is_too_old) continue;
+    GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
+    if (is_too_old) reason = GapReason::kSenderTooOld;
     gaps.push_back(std::make_shared<const Delivery>(Delivery{peer.name, nullptr, reason}));
   }
   return gaps;
@@ -190,18 +235,31 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
     return;
   }
   if (has_hole) ReportGap(peer, GapReason::kOverflow);
-  std::string topic = batch->topic;
-  if (!subscriptions_.contains(topic)) return;
-  if (const std::optional<Duration> age = batch->last_published) {
+  const std::string& topic = batch->topic;
+  if (const auto age = batch->last_published; age && subscriptions_.contains(topic)) {
     // Messages that were in flight for an earlier subscription can also precede a loss.
     if (subscriptions_.MayPrecede(topic, now_, *age) || peer.heard_topics.contains(topic)) {
       ReportGap(peer, GapReason::kLateSubscription, topic);
     }
   }
+  Deliver(peer, PermittedPart(peer, std::move(batch)));
+}
+
+void Machine::Deliver(Peer& peer, const BatchRef& batch) {
   if (batch->sizes.empty()) return;
-  peer.heard_topics.insert(topic);
-  actions_.emplace_back(DeliverTopic{
-      std::move(topic), std::make_shared<const Delivery>(Delivery{peer.name, std::move(batch)})});
+  Subscriptions::Routed routed = subscriptions_.Route(batch);
+  received_ += routed.messages;
+  for (auto& [pattern, part] : routed.parts) {
+    // The sender chose these messages for other subscriptions, and may have left out some between.
+    if (IsPrefixPattern(pattern) && batch->interest < subscriptions_.VersionOf(pattern)) {
+      if (peer.serves_prefixes) ReportGap(peer, GapReason::kLateSubscription, pattern);
+      continue;
+    }
+    peer.heard_topics.insert(pattern);
+    actions_.emplace_back(
+        DeliverTopic{std::move(pattern),
+                     std::make_shared<const Delivery>(Delivery{peer.name, std::move(part)})});
+  }
 }
 
 // ---- publishing ---------------------------------------------------------------------------------
@@ -558,7 +616,7 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 
 Instant Machine::Step() {
   writable_.clear();
-  Instant next = std::min(StepReady(), StepStart());
+  Instant next = std::min({StepReady(), StepStart(), StepTooOld()});
   NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;
@@ -600,7 +658,12 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   }
   out.has_carried_data |= out.sends.CanPull() || out.log.has_unwritten();
   out.sends.Pull(frames);
+  const size_t first_batch = frames->size();
   out.log.Pull(limits_.write_bytes, frames);
+  // The log can be older than the peer's rule.
+  for (Frame& frame : std::span(*frames).subspan(first_batch)) {
+    frame = PermittedPart(*peer, std::get<BatchRef>(std::move(frame)));
+  }
   out.log.MeasurePace(now_, limits_.queue_bytes);
   return out.log.has_unwritten();
 }
