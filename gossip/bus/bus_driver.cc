@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/state/error_text_internal.h"
@@ -88,9 +89,10 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
     case bus::Outcome::kDelivered:
       break;
     case bus::Outcome::kRefused:
-      return CodedError(
-          StatusCode::kFailedPrecondition, codes::kMessageRefused,
-          member + " does not accept messages: it was started without an on_message callback");
+      return CodedError(StatusCode::kFailedPrecondition, codes::kMessageRefused,
+                        member +
+                            " does not accept messages: it was started without an on_message "
+                            "callback, or the rule of this host's group forbids them");
     case bus::Outcome::kBusy:
       return CodedError(StatusCode::kUnavailable, codes::kMemberBusy,
                         member + " has a full message queue; the message was not delivered");
@@ -169,7 +171,9 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   if (!membership_.ok()) return membership_;
   if (is_leaving_) return NodeHasLeft();
   if (payloads.empty()) return absl::OkStatus();
-  if (const std::string* member = Machine().FindBlocker(topic)) {
+  Machine();
+  if (own_rule_ && !own_rule_->Allows(Permission::kTopic, topic)) return CheckOwnRule(topic);
+  if (const std::string* member = machine_.FindBlocker(topic)) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
                       absl::StrCat("the message was not published: the queue for ", *member,
                                    " is full; retry when it has room"));
@@ -300,6 +304,7 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   SOTTO_RETURN_IF_ERROR(membership_);
+  SOTTO_RETURN_IF_ERROR(CheckOwnRule(name));
   const bool is_new = !topics_.contains(name);
   if (is_new && topics_.size() >= kTopicsMax) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kTopicsExhausted,
@@ -339,7 +344,7 @@ void BusDriver::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delive
 }
 
 void BusDriver::PushReady(const std::string& topic, TopicSubscriber& subscriber) {
-  if (!membership_.ok()) return;
+  if (!membership_.ok() || !topics_.at(topic).permission.ok()) return;
   for (const bus::DeliveryRef& gap : machine_.GapsBeforeReady(topic)) Push(subscriber, gap);
   Push(subscriber, std::make_shared<const bus::Delivery>());
 }
@@ -355,6 +360,7 @@ void BusDriver::Perform(const bus::DeliverTopic& action) {
   for (; it != end; ++it) {
     const bool is_ready_notice = !delivery.batch && !delivery.gap;
     it->second.is_ready |= is_ready_notice;
+    if (!it->second.permission.ok()) continue;
     for (const auto& subscriber : it->second.subscribers) {
       if (is_ready_notice) {
         PushReady(it->first, *subscriber);
@@ -462,6 +468,17 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload, millisec
   return absl::OkStatus();
 }
 
+void BusDriver::Perform(const bus::DeliverMessage& action) {
+  const Protocol& protocol = host_.Membership();
+  const BootId& sender = action.ticket.boot_id;
+  const StatementRef alive = protocol.FindBoot(sender);
+  const std::optional<MemberGroup> group = alive ? alive->group : host_.GroupOfDialer(sender);
+  if (group && protocol.rules().Allows(*group, Permission::kMessage, name_)) {
+    return host_.Deliver(action);
+  }
+  FinishMessage(action.ticket, group ? bus::Outcome::kRefused : bus::Outcome::kBusy);
+}
+
 void BusDriver::Perform(const bus::SendFinished& action) {
   const auto send = sends_.extract(action.receipt.id);
   send.mapped()(SendStatus(action.receipt.outcome, action.member, action.why));
@@ -506,7 +523,7 @@ void BusDriver::UpdateMembership() {
   membership_ = status;
   for (const auto& [topic, local] : topics_) {
     for (const auto& subscriber : local.subscribers) {
-      subscriber->SetMembership(status);
+      subscriber->SetMembership(status.ok() ? local.permission : status);
       if (local.is_ready) PushReady(topic, *subscriber);
     }
   }
@@ -558,6 +575,28 @@ void BusDriver::OnEvent(const Event& event) {
   if (is_stopped_ || event.kind != EventKind::kNameConflict) return;
   has_name_conflict_ = host_.Membership().standing().name_conflict;
   UpdateMembership();
+}
+
+// A prefix pattern ends with `*`, so only a rule's prefix that covers all of it can match.
+absl::Status BusDriver::CheckOwnRule(std::string_view pattern) {
+  const Protocol& protocol = host_.Membership();
+  return CheckGroupRule(protocol.rules(), protocol.own_group(), Permission::kTopic, pattern);
+}
+
+void BusDriver::OnRulesChanged() {
+  const std::lock_guard lock(*lock_);
+  OnMembersChanged();
+  for (auto& [topic, local] : topics_) {
+    const absl::Status status = CheckOwnRule(topic);
+    if (std::exchange(local.permission, status).ok() == status.ok() || !membership_.ok()) continue;
+    const auto gap = std::make_shared<const bus::Delivery>(
+        bus::Delivery{.gap = status.ok() ? GapReason::kOverflow : GapReason::kNotMember});
+    for (const auto& subscriber : local.subscribers) {
+      Push(*subscriber, gap);
+      subscriber->SetMembership(status);
+      if (local.is_ready) PushReady(topic, *subscriber);
+    }
+  }
 }
 
 void BusDriver::OnStateReady(bool is_ready) {
@@ -634,10 +673,15 @@ void BusDriver::RefreshMembers() {
   are_members_stale_ = false;
   const BootId own = host_.OwnBootId();
   if (std::exchange(boot_id_, own).value_or(own) != own) machine_.ForgetPeers();
+  const GroupRules& rules = host_.Membership().rules();
+  own_rule_ = rules.CopyRuleOf(host_.Membership().own_group());
   std::vector<bus::Member> members;
   for (const MemberInfo& member : host_.Membership().Members(true)) {
     if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
     members.push_back(BusMemberOf(member));
+    if (const GroupRule* rule = member.owner ? rules.RuleOf(member.owner->group) : nullptr) {
+      members.back().may_use_topic = std::bind_front(&GroupRule::Allows, *rule, Permission::kTopic);
+    }
   }
   machine_.SetMembers(members);
 }

@@ -53,6 +53,8 @@ class BusHost {
   virtual bool CanWrite(bus::StreamId stream) = 0;
   virtual void Write(bus::StreamId stream, std::span<const bus::Frame> frames) = 0;
   virtual void Deliver(const bus::DeliverMessage& message) = 0;
+  // From the certificate of a process that is not a listed member. Empty if it has no stream.
+  virtual std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) = 0;
 };
 
 // The refusals of Send() that need no queue. `to` is the row of `member`, if there is one.
@@ -88,6 +90,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // The host's inputs; see bus::Machine.
   void OnEvent(const Event& event);
   void OnStateReady(bool is_ready);
+  void OnRulesChanged();
   void OnQuery(const ReceivedQuery& query);
   // Refuses publishers from now on, and flushes for up to `timeout` or kDrainTimeout. Then it calls
   // `done` under the node lock, with an error only if the node has stopped.
@@ -109,6 +112,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   struct LocalTopic {
     std::vector<std::shared_ptr<TopicSubscriber>> subscribers;
     bool is_ready = false;
+    absl::Status permission;  // an error while this node's rule forbids the subscription
   };
   struct Waiter {
     std::function<bool()> condition;
@@ -120,6 +124,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // The machine with the current time and member list.
   bus::Machine& Machine();
   void RefreshMembers();
+  absl::Status CheckOwnRule(std::string_view pattern);
   void OnMembersChanged();
   void UpdateJoinState();
   // Tells the subscriptions if this node has stopped being a member, or is one again.
@@ -134,7 +139,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void PerformActions();
   void Perform(const bus::DialStream& action) { host_.Dial(action); }
   void Perform(const bus::CloseStream& action) { host_.Close(action.stream); }
-  void Perform(const bus::DeliverMessage& action) { host_.Deliver(action); }
+  void Perform(const bus::DeliverMessage& action);
   void Perform(const bus::DeliverTopic& action);
   void Perform(const bus::SendFinished& action);
   void Perform(const bus::NotifyUnreachable& action);
@@ -163,6 +168,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
   bool are_members_stale_ = true;
+  std::optional<GroupRule> own_rule_;  // refreshed with the members
   bool is_stepping_ = false;
   bool is_step_due_ = false;
   bool is_state_ready_ = false;

@@ -80,6 +80,7 @@ class TopicSubscription {
   // The next items, about 256 KiB at most. It waits up to `timeout` for the first, and returns none
   // if that passes. CANCELLED: the queue is empty, and the node has stopped or is no longer a
   // member. In the second case the code is NODE_NOT_READY, EVICTED or NAME_CONFLICT.
+  // The code is NOT_PERMITTED while a changed rule of this node's group forbids the topic.
   virtual absl::StatusOr<TopicItems> Take(std::chrono::milliseconds timeout) = 0;
 };
 
