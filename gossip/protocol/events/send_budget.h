@@ -12,11 +12,13 @@
 
 namespace sotto {
 
-// The agent sends these two events without coalescing. The admin API always coalesces them.
+// The agent sends these events without coalescing. The admin API always coalesces them.
 // The payload is the member's name and the certificate's serial.
 inline constexpr std::string_view kAdmittedEvent = "sotto:admitted";
 // The payload is the member's name.
 inline constexpr std::string_view kEvictedEvent = "sotto:evicted";
+// The payload describes a change of the cluster that the sender has made.
+inline constexpr std::string_view kChangedEvent = "sotto:changed";
 
 // Admissions have their own budget, because joining hosts decide how many there are.
 enum class SendBudget : uint8_t { kApplication, kAgent, kAdmissions };
