@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 
@@ -17,8 +18,10 @@ absl::Status CheckGroupRule(const GroupRules& rules, const MemberGroup& group,
                    is_grantable ? absl::StrCat("use ", std::string(ToString(permission)), ":") : "",
                    std::string(name), ", because its group \"", group.name,
                    "\" is limited by the rule \"", rules.RuleOf(group)->Text(), "\". ",
-                   is_grantable ? "To allow it, change the group's rule on an issuer"
-                                : "Do this on a host that is not limited"));
+                   is_grantable
+                       ? "To change the rule, run this on an issuer: sotto invite --group " +
+                             group.name + " --no-token --allow RULE"
+                       : "Do this on a host that is not limited"));
 }
 
 }  // namespace sotto
