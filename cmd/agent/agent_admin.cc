@@ -15,11 +15,13 @@
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
@@ -178,6 +180,7 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
     summary.issuer += MarkOfSigner(*parsed, authorities);
     out.push_back(
         {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
+    out.back().group = MemberGroupOf(*parsed).name;
   }
   parts_.issuers->MarkIssuers(&out);
   return out;
@@ -194,7 +197,7 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
 
 absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
   SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
-  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.tokens->Create(params));
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.groups->Invite(*parts_.tokens, params));
   return ToString(token);
 }
 
@@ -206,6 +209,21 @@ absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.
 
 absl::StatusOr<UnconfirmedIssuers> AgentAdmin::RevokeToken(const std::string& id) {
   return parts_.tokens->Revoke(id);
+}
+
+absl::StatusOr<RuleOutcome> AgentAdmin::SetGroupRule(const std::string& group,
+                                                     const std::string& allow) {
+  SOTTO_RETURN_IF_ERROR(parts_.tokens->CheckMayAdmit());
+  return parts_.groups->Set(group, allow);
+}
+
+std::vector<GroupEntry> AgentAdmin::ListGroupRules() {
+  return GroupEntries(parts_.env->Trust()->record());
+}
+
+absl::Status AgentAdmin::CheckUnlimited(std::string_view action) const {
+  const std::shared_ptr<const NodeView> view = parts_.env->View();
+  return CheckGroupRule(view->rules, view->group, Permission::kAdminister, action);
 }
 
 KeyAdmin& AgentAdmin::keys() { return *parts_.key_operations; }
@@ -256,6 +274,7 @@ AgentStatus AgentAdmin::Status() const {
 
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
+  parts_.groups->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
   if (std::optional<HealthNote> lockout = FindLockout(*status, FormerKeys(parts_.keys->context()));
       lockout && !parts_.issuers->has_ca_key_file()) {

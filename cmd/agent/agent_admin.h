@@ -43,10 +43,15 @@ class AgentAdmin final : public ClusterAdmin {
   absl::StatusOr<RevokeAllOutcome> EndInvitations() override;
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
   absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
+  absl::StatusOr<RuleOutcome> SetGroupRule(const std::string& group,
+                                           const std::string& allow) override;
+  std::vector<GroupEntry> ListGroupRules() override;
   KeyAdmin& keys() override;
   CaAdmin* ca() override;
   LeaseDriver* leases() override;
 
+  // NOT_PERMITTED if this host is in a limited group. `action` completes "this host may not".
+  absl::Status CheckUnlimited(std::string_view action) const;
   const AgentConfig& config() const;  // as started
   uint32_t boot_number() const;
   // It leaves out the results of the next two methods.

@@ -76,8 +76,11 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log,
                                             std::bind_front(&AgentEnv::UnixS, parts.env));
-  parts.tokens = std::make_unique<TokenDesk>(
-      parts.env, config.node.state_dir, [&parts] { return parts.eviction_guard->CheckMayAdmit(); });
+  parts.tokens =
+      std::make_unique<TokenDesk>(parts.env, config.node.state_dir, [&parts]() -> absl::Status {
+        SOTTO_RETURN_IF_ERROR(parts.admin.CheckUnlimited("admit hosts"));
+        return parts.eviction_guard->CheckMayAdmit();
+      });
   parts.eviction_guard = std::make_unique<EvictionGuard>(
       parts.env, parts.tokens.get(), config.node.name, config.node.state_dir,
       parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
@@ -203,6 +206,9 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+  parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), [&parts] {
+    return parts.leases ? parts.leases->driver().health().list.Names() : GroupKeeper::Names();
+  });
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {

@@ -15,6 +15,7 @@
 #include "cmd/agent/diagnostics/reach_findings.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/eviction/evict_order.h"
+#include "cmd/agent/groups/rule_change.h"
 #include "cmd/agent/keys/key_admin.h"
 #include "gossip/node.h"
 
@@ -46,6 +47,10 @@ class ClusterAdmin {
   virtual absl::StatusOr<RevokeAllOutcome> EndInvitations() = 0;
   virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
   virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
+  // An empty `allow` lifts the limit. The codes of GroupKeeper::Set.
+  virtual absl::StatusOr<RuleOutcome> SetGroupRule(const std::string& group,
+                                                   const std::string& allow) = 0;
+  virtual std::vector<GroupEntry> ListGroupRules() = 0;
   virtual KeyAdmin& keys() = 0;
   // These are null where the feature is not available.
   virtual CaAdmin* ca() { return nullptr; }

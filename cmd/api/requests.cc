@@ -117,7 +117,11 @@ SOTTO_MESSAGE(InviteRequest, "", SOTTO_FIELD(uses, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(name, kOptional, kName), SOTTO_FIELD(group, kOmitIfEmpty, kName),
               SOTTO_FIELD(ephemeral_s, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(addresses, kOmitIfEmpty,
-                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}));
+                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}),
+              SOTTO_FIELD(allow, kOmitIfEmpty));
+
+SOTTO_MESSAGE(GroupRuleRequest, "", SOTTO_FIELD(group, 0, kName), SOTTO_FIELD(allow, kOmitIfEmpty),
+              SOTTO_FIELD(unlimited, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RevokeTokenRequest, "", SOTTO_FIELD(id, 0, kName));
 

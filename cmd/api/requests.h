@@ -174,6 +174,14 @@ struct InviteRequest {
   std::string group;
   std::optional<int64_t> ephemeral_s;
   Strings addresses;
+  std::optional<std::string> allow{};
+  static const Type& Describe();
+};
+
+struct GroupRuleRequest {
+  std::string group;
+  std::string allow;
+  bool unlimited = false;
   static const Type& Describe();
 };
 

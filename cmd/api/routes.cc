@@ -127,6 +127,12 @@ constinit const decltype(kPostTokenRevoke) kPostTokenRevoke({"POST", "/v1/invite
 constinit const decltype(kPostInviteEnd) kPostInviteEnd(
     {"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1",
      "Revoke all join tokens of this issuer", Style::kIgnoresBody});
+constinit const decltype(kGetGroups) kGetGroups({"GET", "/v1/groups", Permission::kRead,
+                                                 Pool::kStatus, "sotto.groups/1",
+                                                 "List the rules of limited groups"});
+constinit const decltype(kPostGroup) kPostGroup({"POST", "/v1/groups", Permission::kOwner,
+                                                 Pool::kCommands, "sotto.group_rule/1",
+                                                 "Set or lift the rule of a group"});
 constinit const decltype(kGetState) kGetState({"GET", "/v1/state", Permission::kRead, Pool::kStatus,
                                                "sotto.state/1",
                                                "Get the state of the live members"});
@@ -243,6 +249,8 @@ std::span<const Route* const> AllRoutes() {
                                           &kGetTokens,
                                           &kPostTokenRevoke,
                                           &kPostInviteEnd,
+                                          &kGetGroups,
+                                          &kPostGroup,
                                           &kGetState,
                                           &kGetStateStream,
                                           &kPostState,

@@ -119,6 +119,8 @@ extern const TypedRoute<InviteRequest, Invitation> kPostInvite;
 extern const TypedRoute<EmptyRequest, std::vector<Token>> kGetTokens;
 extern const TypedRoute<RevokeTokenRequest, TokenRevoked> kPostTokenRevoke;
 extern const TypedRoute<EmptyRequest, InvitationsEnded> kPostInviteEnd;
+extern const TypedRoute<EmptyRequest, std::vector<Group>> kGetGroups;
+extern const TypedRoute<GroupRuleRequest, GroupRuleSet> kPostGroup;
 extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState;
 extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream;
 extern const TypedRoute<StateUpdateRequest, StateUpdated> kPostState;

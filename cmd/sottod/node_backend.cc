@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
@@ -123,6 +124,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   out.stats = node_.Stats();
   out.topics = node_.topics().Stats();
   admin_.AddNodeFindings(&out);
+  AddForbiddenServiceNotes(*out.view, *state_.services, &out.lasting_notes);
   std::lock_guard lock(mutex_);
   last_stats_ = out.stats;
   last_topics_ = out.topics;

@@ -21,6 +21,10 @@
 
 namespace sotto {
 
+// NOT_PERMITTED if the host belongs to a limited group.
+absl::Status CheckMayBecomeIssuer(const ClusterRecord& record, const std::string& name,
+                                  const Certificate& certificate);
+
 class CaKeyExchange {
  public:
   // `announce` puts this node's issuer entry into its record.

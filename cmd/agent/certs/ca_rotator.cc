@@ -11,6 +11,7 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -260,6 +261,7 @@ absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentia
     if (issuer.ca == key_id || issuer.name == context_.name || host == hosts.end()) continue;
     const CertificateRef& used = host->second.certificate;
     if (used != nullptr && AdmittedMs(*used) != issuer.admitted_ms) continue;
+    if (used != nullptr && IsLimitedHost(trust->record(), *used)) continue;
     const RecordEntry* old = trust->record().Find(kIssuerKind, SubjectOf(issuer));
     issuer.ca = key_id;
     const TrustStoreRef current = env_.Trust();

@@ -242,6 +242,7 @@ absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
   const absl::Status verdict =
       trust->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status();
   if (ErrorCode(verdict) == codes::kCertRevoked) return verdict;
+  SOTTO_RETURN_IF_ERROR(CheckMayBecomeIssuer(trust->record(), name, *certificate));
   const CredentialsRef& authority = issuer.credentials();
   const std::string ca = CaKeyId(*authority->certificate());
   if (FindTrustedCa(*trust, ca) == nullptr || !authority->Sign(name).ok()) {

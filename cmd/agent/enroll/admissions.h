@@ -62,6 +62,7 @@ class Admissions final : public JoinHandler {
   void NoteAdmission(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<int64_t> AdmittedAgoMs(const std::string& name) const;
   absl::StatusOr<Issuer> OpenIssuer() const;
+  absl::StatusOr<GroupMark> MarkFor(const Applicant& applicant);
   absl::Status Announce(const std::string& name, const Certificate& certificate) const;
 
   AgentEnv& env_;

@@ -298,9 +298,28 @@ Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
+  SOTTO_ASSIGN_OR_RETURN(InviteParams params, InviteParamsOf(request));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.cluster().Invite(params));
+  for (const GroupEntry& entry : call.backend.cluster().ListGroupRules()) {
+    if (entry.group == params.group) params.allow = entry.allow;
+  }
   return InviteJson(CurrentObserver(call.backend), params, token);
+}
+
+Answer GetGroups(const Call& call, const api::EmptyRequest&) {
+  return GroupsJson(CurrentObserver(call.backend), call.backend.cluster().ListGroupRules());
+}
+
+Answer PostGroup(const Call& call, const api::GroupRuleRequest& request) {
+  if (request.allow.empty() != request.unlimited) {
+    return api::BadRequest("set exactly one of \"allow\" and \"unlimited\"");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const RuleOutcome outcome,
+                         call.backend.cluster().SetGroupRule(request.group, request.allow));
+  return Respond(api::kPostGroup, CurrentObserver(call.backend),
+                 {request.group, outcome.entry.allow, outcome.is_changed, outcome.unconfirmed,
+                  outcome.not_enforcing},
+                 outcome.unconfirmed.empty());
 }
 
 Answer GetTokens(const Call& call, const api::EmptyRequest&) {
@@ -484,6 +503,8 @@ constexpr Binding kBindings[] = {
     kBind<api::kGetTokens, GetTokens>,
     kBind<api::kPostTokenRevoke, PostTokenRevoke>,
     kBind<api::kPostInviteEnd, PostInviteEnd>,
+    kBind<api::kGetGroups, GetGroups>,
+    kBind<api::kPostGroup, PostGroup>,
     kBind<api::kGetState, kOnState<GetState>>,
     kBind<api::kPostState, kOnState<PostState>>,
     kBind<api::kGetServices, kOnState<GetServices>>,

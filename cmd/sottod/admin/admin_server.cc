@@ -14,6 +14,7 @@
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/admin/api_json.h"
+#include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/monitor_handler.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/services/state_streams.h"
@@ -257,8 +258,11 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   if (!peer.ok()) return;
   ApiRequest request{api::ParseTarget(http.method, http.target), std::move(http.body), peer->uid,
                      peer->pid, &clients == &applications_};
-  const absl::Status refusal =
+  absl::Status refusal =
       CheckAccess({clients.level, clients.group, options_.app_triggers}, *peer, request);
+  if (const StateAdmin* state = backend_->state(); refusal.ok() && state != nullptr) {
+    refusal = CheckGroupAccess(*state->node->View(), request);
+  }
   if (!refusal.ok()) {
     backend_->Audit("admin", peer->uid, peer->pid, refusal);
     HttpResponse reply = Problem(refusal, options_.real_values);

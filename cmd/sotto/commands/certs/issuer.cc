@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/groups/stored_rules.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -105,6 +106,7 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
 }
 
 absl::Status Install(Context& context, const Config& config, const IssuerFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(config, ServiceOwner(config), "become an issuer"));
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));

@@ -293,7 +293,7 @@ int ImportKey(Context& context, const KeysFilesFlags& flags) {
         kExitUsage, codes::kUsage, "\"sotto keys import\" needs --from FILE, or --from -", {}};
     return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
   }
-  const auto target = StoreTargetOf(context, flags.store);
+  const auto target = UnlimitedStoreTargetOf(context, flags.store, "import a cluster key");
   if (!target.ok()) return context.Fail(target.status());
   const absl::Status made = MakeStoreFolder(context, *target);
   if (!made.ok()) return context.Fail(made);
@@ -342,7 +342,7 @@ absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
 
 int ExportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "export");
-  auto target = StoreTargetOf(context, flags.store);
+  auto target = UnlimitedStoreTargetOf(context, flags.store, "export the cluster key");
   if (!target.ok()) return context.Fail(target.status());
   target->options.create = false;
   const auto key = KeyInUse(*target);

@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "cmd/agent/eviction/stored_eviction.h"
+#include "cmd/agent/groups/stored_rules.h"
 #include "cmd/agent/settings.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -103,6 +104,14 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
     SOTTO_RETURN_IF_ERROR(CheckHostNotEvicted(config, target));
   }
   return target;
+}
+
+absl::StatusOr<StoreTarget> UnlimitedStoreTargetOf(const Context& context, const StoreFlags& flags,
+                                                   std::string_view action) {
+  if (const absl::StatusOr<Config> config = LoadSettings(context); config.ok()) {
+    SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(*config, ServiceOwner(*config), action));
+  }
+  return StoreTargetOf(context, flags);
 }
 
 }  // namespace sotto::cli

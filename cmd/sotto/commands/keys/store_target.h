@@ -36,6 +36,9 @@ absl::Status CheckClusterName(const std::string& name);
 // FILE_MISSING, …: what the flags leave open and the configuration does not say;
 // CLUSTER_NAME_INVALID; STORE_URL_INVALID; the codes of store/files/kek_source.h.
 absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFlags& flags);
+// The same, but NOT_PERMITTED on a host of a limited group. `action` completes "this host may not".
+absl::StatusOr<StoreTarget> UnlimitedStoreTargetOf(const Context& context, const StoreFlags& flags,
+                                                   std::string_view action);
 
 // `url` with the whole path of an SQLite file; and how it is opened: the password from
 // `password_file` where that is named, files of the folder's owner where root opens them.
