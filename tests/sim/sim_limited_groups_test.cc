@@ -345,6 +345,16 @@ TEST_F(LimitedClusterTest, ANarrowerRuleEndsWhatRunsWithoutASecondHolder) {
   EXPECT_EQ(effects_, Effects());
 }
 
+TEST_F(LimitedClusterTest, APublisherThatLearnsOfAWiderRuleLateCausesAGap) {
+  const auto polled = cluster_.topics(0).Subscribe("other", nullptr).value();
+  cluster_.RunFor(3s);
+  Publish("other");
+  ASSERT_TRUE(polled->Take(0s).ok());
+  cluster_.SetRules(1, WorkerRules("topic:*"));
+  cluster_.RunFor(3s);
+  EXPECT_EQ(polled->Take(0s).value().items.at(0).kind, TopicItem::kGap);
+}
+
 TEST_F(LimitedClusterTest, AnUnmodifiedWorkerReportsTheRuleAndRecovers) {
   const auto lease = Request(0, "own");
   const auto polled = cluster_.topics(0).Subscribe("own", nullptr).value();

@@ -81,6 +81,17 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
   Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
 }
 
+// A subscriber can learn of a wider rule first. It then needs a gap for the withheld messages.
+void Machine::SetRule(Peer& peer, TopicRule rule) {
+  const TopicRule before = std::exchange(peer.may_use_topic, std::move(rule));
+  if (!before) return;
+  for (const std::string& pattern : peer.in.interest.topics) {
+    if (before(pattern) || !peer.MayUse(pattern)) continue;
+    peer.out.log.AppendLastPublished(now_, pattern, {});
+    Activate(peer);
+  }
+}
+
 void Machine::SetMembers(const std::vector<Member>& members) {
   std::map<std::string_view, BootId> listed;
   for (const Member& member : members) listed.emplace(member.name, member.boot_id);
@@ -100,7 +111,7 @@ void Machine::SetMembers(const std::vector<Member>& members) {
   const std::set<std::string> reported = std::exchange(without_prefixes_, {});
   for (const Member& member : members) {
     Peer& peer = AddPeer(member.name, member.boot_id);
-    peer.may_use_topic = member.may_use_topic;
+    SetRule(peer, member.may_use_topic);
     peer.serves_prefixes = member.serves_prefixes;
     if (member.is_living && !member.serves_prefixes) {
       without_prefixes_.insert(member.name);

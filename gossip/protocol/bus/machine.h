@@ -152,6 +152,7 @@ class Machine {
   Peer& AddPeer(const std::string& name, const BootId& boot_id);
   void RemovePeer(Peer& peer);
   void SetStatus(Peer& peer, Peer::Status status);
+  void SetRule(Peer& peer, TopicRule rule);
   // False if `session` is out of date.
   bool NoteSession(Peer& peer, uint64_t session);
   void Activate(Peer& peer) { active_.try_emplace(peer.session, &peer); }
