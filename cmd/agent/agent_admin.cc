@@ -12,6 +12,7 @@
 #include "cmd/agent/agent_parts.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
@@ -133,6 +134,7 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
 absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
   absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));
   parts_.runner.Wake(parts_.hosts.get());
+  if (is_understood.ok()) ReportChange(*parts_.env, "forgot " + std::string(name));
   return is_understood;
 }
 

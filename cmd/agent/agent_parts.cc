@@ -13,6 +13,7 @@
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
@@ -169,6 +170,10 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
   lease_options.roster = &parts.roster();
   lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
+  // A report can wait for its budget, which must not delay a renewal.
+  lease_options.report_change = [&parts](const std::string& action) {
+    parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
+  };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.

@@ -50,7 +50,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "range.",
      "Correct the request. docs/reference/api.md describes each endpoint."},
     {"API_BUSY",
-     "The admin API has reached its limit of connections, event streams or running commands.",
+     "The admin API is at or near its limit of connections, event streams or running commands.",
      "Clients are keeping connections open, or many commands are waiting for their timeout.",
      "Retry in a moment. If it lasts, list the clients of sottod's sockets with `ss -xp`."},
     {"API_METHOD", "The API endpoint does not support this HTTP method.",

@@ -192,6 +192,7 @@ class Daemon {
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
   StateSyncWatch state_syncs_;
+  StreamQuota app_streams_;
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<Node::Subscription> service_events_;
@@ -227,6 +228,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   serving.app_socket = OpenExtraSocket(
       admin.app_socket.empty() ? AppSocketOfService(admin.app_group) : admin.app_socket,
       admin.app_group, "admin.app_socket", codes::kAppSocketClosed);
+  serving.app_streams = &app_streams_;
   KeepSocketsReachable(**socket, serving);
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
@@ -239,6 +241,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
+    app_streams_.AddNotes(notes);
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
     for (const auto& [path, code] : extra_sockets_) {
       if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/sottod/admin/health.h"
+#include "cmd/sottod/apps/users.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "cmd/version.h"
@@ -30,6 +31,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
   state.reports->AddNotes(ProcessReports::Clock::now(), &out->lasting_notes);
+  state.guard->AddNotes(out->services.owners, &out->lasting_notes);
   out->vips = state.vips->List();
   state.vips->AddNotes(out->vips, &out->lasting_notes);
   out->state_access = state.access();
@@ -55,7 +57,8 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              [agent] { return agent->admin().EvictedHosts(); },
              std::make_shared<ProcessReports>(admin_.config().node.state_dir,
                                               ProcessReports::Clock::now()),
-             &vips_},
+             &vips_,
+             &guard_},
       syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),
@@ -214,7 +217,8 @@ void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
 absl::Status NodeBackend::SendEvent(const EventParams& params) {
   // Without coalescing, members would take an event of these names for sottod's own,
   // and it would use the agent's budget.
-  const bool has_own_name = params.name == kAdmittedEvent || params.name == kEvictedEvent;
+  const bool has_own_name =
+      params.name == kAdmittedEvent || params.name == kEvictedEvent || params.name == kChangedEvent;
   return node_.SendEvent(params.name, params.payload, params.coalesce || has_own_name);
 }
 
@@ -248,6 +252,7 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
     if (ErrorCode(outcome) == codes::kNotPermitted) record.level = LogLevel::kWarn;
     record.fields.emplace_back("code", ErrorCode(outcome));
   }
+  record.fields.emplace_back("user", LocalUserName(uid));
   log_->Write(record);
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -64,8 +65,8 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
 
 LeaseDriver::Health LeaseHealthOf(lease::Machine& machine) {
   const lease::Monitor& monitor = machine.monitor();
-  return {machine.list(), monitor.Statuses(), monitor.IsListLost(), monitor.IsInvolved(),
-          monitor.IsUnconfirmed()};
+  return {machine.list(),       monitor.Statuses(),      monitor.IsListLost(),
+          monitor.IsInvolved(), monitor.IsUnconfirmed(), monitor.HighUsage()};
 }
 
 bool HasReachedCluster(const NodeView& view) {
@@ -217,11 +218,11 @@ Duration LeaseDriver::TimeUntil(Instant deadline) const {
 // ---- single operations --------------------------------------------------------------------------
 
 void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority,
-                          Done done) {
-  Begin({name, std::move(done)}, [this, name, ttl, wait, priority](uint64_t number) {
+                          Done done, lease::User user) {
+  Begin({name, std::move(done)}, [this, name, ttl, wait, priority, user](uint64_t number) {
     const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
-    machine_->holder().Acquire(number, name, whole_ttl, wait, priority);
+    machine_->holder().Acquire(number, name, whole_ttl, wait, priority, user);
     return absl::OkStatus();
   });
 }
@@ -243,7 +244,16 @@ void LeaseDriver::Release(const lease::Grant& grant, Done done) {
 }
 
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
-  Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
+  auto report = [this, verb = change.reset_token_floor ? "reset" : "changed",
+                 done = std::move(done)](const absl::Status& status, const lease::Result& result) {
+    const bool is_in_force = status.ok() || result.outcome == lease::Outcome::kUnfinished;
+    if (is_in_force && result.is_changed && host_.report_change) {
+      host_.report_change(
+          absl::StrCat(verb, " the lock voters to ", absl::StrJoin(result.list.Names(), ", ")));
+    }
+    done(status, result);
+  };
+  Begin({"", std::move(report)}, [this, change = std::move(change)](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
     machine_->changer().Begin(
         number, {change.voters, change.reset_token_floor, change.gone,

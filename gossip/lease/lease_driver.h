@@ -48,6 +48,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     // Whether the host with this name was evicted and has no successor. May be null.
     std::function<bool(const std::string& name)> is_name_evicted;
     std::function<std::set<std::string>()> ephemeral_members;  // may be null
+    // Gets a description of each voter change that this host has asked for. May be null.
+    std::function<void(const std::string& action)> report_change;
   };
   // The voters, as this node last heard from them.
   struct Health {
@@ -56,6 +58,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     bool is_list_lost = false;
     bool is_involved = false;     // this node votes or uses leases
     bool is_unconfirmed = false;  // no working majority has answered since the start
+    std::optional<lease::Usage> usage;
   };
   // Called once from Step, unless the driver stops first. It must not block.
   using Done = std::function<void(const absl::Status&, const lease::Result&)>;
@@ -74,7 +77,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void SetVoters(VoterChange change, std::function<void(absl::Status)> done) override;
 
   // Single steps, for a holder in another process.
-  void Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority, Done done);
+  void Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority, Done done,
+               lease::User user = {});
   void Renew(const lease::Grant& grant, Done done);
   void Release(const lease::Grant& grant, Done done);
   void ChangeVoters(VoterChange change, Done done);

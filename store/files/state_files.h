@@ -35,6 +35,7 @@ enum class StateFile : uint8_t {
   kCaRejoin,
   kRevoked,
   kDocument,
+  kStateWriters,
   kServices,
   kTags,
   kLastServed,

@@ -7,13 +7,10 @@ namespace sotto {
 void ReportChange(AgentEnv& env, const std::string& action) {
   constexpr size_t kBytesMax = 512;
   const std::string text = action.size() > kBytesMax ? action.substr(0, kBytesMax) + "..." : action;
-  env.Log(ChangeLogRecord(action, env.SendEvent(kChangedEvent, text)));
-}
-
-LogRecord ChangeLogRecord(const std::string& action, const absl::Status& sent) {
+  const absl::Status sent = env.SendEvent(kChangedEvent, text);
   LogRecord record{LogLevel::kInfo, "cluster_changed", {{"action", action}}};
   if (!sent.ok()) record.fields.emplace_back("not_announced", std::string(sent.message()));
-  return record;
+  env.Log(record);
 }
 
 }  // namespace sotto

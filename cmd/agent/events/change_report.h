@@ -7,17 +7,12 @@
 
 #include <string>
 
-#include "absl/status/status.h"
 #include "cmd/agent/agent_env.h"
-#include "gossip/base/log.h"
 
 namespace sotto {
 
 // `action` is in the past tense, such as "forgot gw-3". A long one is shortened.
 void ReportChange(AgentEnv& env, const std::string& action);
-
-// The log line for a report. `sent` is the result of sending it.
-LogRecord ChangeLogRecord(const std::string& action, const absl::Status& sent);
 
 }  // namespace sotto
 

@@ -44,6 +44,7 @@ class LeaseService {
     std::function<bool()> is_evicted;
     const Roster* roster = nullptr;
     std::function<std::map<std::string, int64_t>()> ephemeral_delays;  // see AgentEnv
+    std::function<void(const std::string& action)> report_change;      // must not block
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.

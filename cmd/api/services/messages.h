@@ -131,7 +131,8 @@ struct LocalInstance {
   std::string check;   // "none", "http", "tcp", "run" or "ttl"
   std::string detail;  // the result of the last check
   Strings tags{};
-  std::optional<bool> changed{};  // only in the response to an addition
+  std::optional<bool> changed{};        // only in the response to an addition
+  std::optional<uint64_t> owner_uid{};  // of an application; unset for the operator
   static const Type& Describe();
 };
 

@@ -64,6 +64,7 @@ struct EventParams {
 };
 
 class ServiceRegistry;
+class StateGuard;
 class VipMonitor;
 
 // What the routes for state and services act on.
@@ -75,6 +76,7 @@ struct StateAdmin {
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
   std::shared_ptr<ProcessReports> reports;
   VipMonitor* vips = nullptr;
+  StateGuard* guard = nullptr;
 };
 
 struct TagsOutcome {

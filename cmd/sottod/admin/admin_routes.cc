@@ -13,11 +13,13 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
+#include "cmd/config/services/service_findings.h"
 #include "cmd/sottod/admin/api_ca.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/api_keys_json.h"
 #include "cmd/sottod/admin/api_talk_json.h"
 #include "cmd/sottod/admin/api_tokens.h"
+#include "cmd/sottod/apps/state_guard.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/services/service_json.h"
@@ -329,11 +331,13 @@ Answer GetState(const StateAdmin& state, const api::StateRequest& request) {
   return Respond(api::kGetState, StateObserver(state), list);
 }
 
-Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request) {
+Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request, AppUser user) {
   SOTTO_ASSIGN_OR_RETURN(const StateUpdate update, StateUpdateOf(request));
+  SOTTO_RETURN_IF_ERROR(state.guard->Check(update, user));
   const ClusterStateRef before = state.node->State();
   const StateDocument* own = before->StateOf(state.self);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
+  state.guard->Record(update, user);
   return Respond(api::kPostState, StateObserver(state),
                  {version, version != (own == nullptr ? 0 : own->version)});
 }
@@ -381,9 +385,11 @@ Answer ServiceAnswer(const StateAdmin& state, const absl::StatusOr<LocalService>
 }
 
 Answer PostService(const StateAdmin& state, const api::AddServiceRequest& request, AppUser user) {
+  const ServiceConfig config = ServiceConfigOf(request);
+  SOTTO_RETURN_IF_ERROR(CheckServiceConfig(config));
+  SOTTO_RETURN_IF_ERROR(state.guard->Check({.offer = {RecordOf(config)}}, user));
   const LocalServices before = state.services->List();
-  SOTTO_ASSIGN_OR_RETURN(const LocalService added,
-                         state.services->Add(ServiceConfigOf(request), user));
+  SOTTO_ASSIGN_OR_RETURN(const LocalService added, state.services->Add(config, user));
   const auto old = before.find(added.config.id);
   api::LocalInstance instance = ToApi(added);
   instance.changed = old == before.end() ||

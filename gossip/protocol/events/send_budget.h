@@ -21,6 +21,7 @@ inline constexpr std::string_view kEvictedEvent = "sotto:evicted";
 inline constexpr std::string_view kChangedEvent = "sotto:changed";
 
 // Admissions have their own budget, because joining hosts decide how many there are.
+// Reports of changes share it, so that they cannot delay an eviction.
 enum class SendBudget : uint8_t { kApplication, kAgent, kAdmissions };
 inline constexpr size_t kSendBudgets = 3;
 
@@ -29,7 +30,7 @@ inline SendBudget BudgetOf(const Said& message) {
   if (query && IsShellQuery(query->name)) return SendBudget::kAgent;
   const auto* event = std::get_if<SaidEvent>(&message);
   if (!event || event->coalesce) return SendBudget::kApplication;
-  if (event->name == kAdmittedEvent) return SendBudget::kAdmissions;
+  if (event->name == kAdmittedEvent || event->name == kChangedEvent) return SendBudget::kAdmissions;
   return event->name == kEvictedEvent ? SendBudget::kAgent : SendBudget::kApplication;
 }
 

@@ -96,7 +96,10 @@ class Voter {
   WaitNames UnmovedNames() const;
   // The names that may be held under this list or an earlier one.
   WaitNames NamesInUse() const;
-  bool IsRoomReserved() const;
+  bool IsRoomReserved(const Message& request) const;
+  size_t CountApplicationGrants() const;
+  bool ExceedsApplicationLimit(const Message& request) const;
+  std::optional<Usage> HighUsage() const;
   uint32_t RivalPriority(const std::string& member, const std::string& name) const;
   void ReportEnd(const std::string& name, HolderChange::Type type);
   void RequestTestWrite();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/events/change_report.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/events/answer_pace.h"
@@ -293,9 +294,16 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
   }
   if (!prepared.ok() && drawn) context_.ForgetUnstored(*drawn, table);
   if (!prepared.ok()) return prepared;
-  const std::lock_guard lock(mutex_);
-  made_ = prepared->id;
-  context_.Wake(KeyWake::kNow);
+  {
+    const std::lock_guard lock(mutex_);
+    made_ = prepared->id;
+    context_.Wake(KeyWake::kNow);
+  }
+  if (!prepared->resumed) {
+    ReportChange(context_.env,
+                 absl::StrCat("started a key rotation to key ", ToString(prepared->id),
+                              ", requested by ", params.actor));
+  }
   return prepared;
 }
 
