@@ -9,6 +9,8 @@ namespace sotto::lease {
 namespace {
 
 constexpr size_t kWaitersMax = 16;  // other waiters find a released lease by polling
+// No user has this ID. It makes all leases of a limited host count as an application's.
+constexpr uint32_t kLimitedHostUser = UINT32_MAX;
 constexpr size_t kHeldBackMax = 4'096;
 constexpr Duration kSweepInterval = Duration::Seconds(1);
 constexpr Duration kStoreRetry = Duration::Millis(500);
@@ -94,6 +96,7 @@ void Voter::OnLimitedRequest(const std::string& from, Message request) {
   if (records_grant && request.token > HighestOfAll() + kTokenStepMax) return;
   const StoredGrant* grant = FindLive(request.name);
   if (grant != nullptr && grant->holder == request.holder && grant->member != from) return;
+  request.user = request.user.value_or(kLimitedHostUser);
   OnRequest(from, request);
 }
 
@@ -413,6 +416,7 @@ std::optional<Usage> Voter::HighUsage() const {
     const uint32_t count = ++counts[{grant.member, grant.user}];
     if (count > usage.held_by_user) usage = {usage.held, grant.member, grant.user, count};
   }
+  if (usage.user == kLimitedHostUser) usage.user.reset();
   const bool is_high = IsNearlyFull(usage.held, kNamesMax) ||
                        IsNearlyFull(CountApplicationGrants(), kApplicationNamesMax);
   return is_high ? std::optional(usage) : std::nullopt;
