@@ -242,7 +242,11 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
       ReportGap(peer, GapReason::kLateSubscription, topic);
     }
   }
-  Deliver(peer, PermittedPart(peer, std::move(batch)));
+  const size_t count = batch->sizes.size();
+  const BatchRef permitted = PermittedPart(peer, std::move(batch));
+  // The sender may have accepted the other messages before it knew its rule.
+  if (permitted->sizes.size() < count) ReportGap(peer, GapReason::kOverflow);
+  Deliver(peer, permitted);
 }
 
 void Machine::Deliver(Peer& peer, const BatchRef& batch) {
@@ -251,7 +255,8 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
   received_ += routed.messages;
   for (auto& [pattern, part] : routed.parts) {
     // The sender chose these messages for other subscriptions, and may have left out some between.
-    if (IsPrefixPattern(pattern) && batch->interest < subscriptions_.VersionOf(pattern)) {
+    const bool may_overlap = IsPrefixPattern(pattern) || batch->interest != 0;
+    if (may_overlap && batch->interest < subscriptions_.VersionOf(pattern)) {
       if (peer.serves_prefixes) ReportGap(peer, GapReason::kLateSubscription, pattern);
       continue;
     }

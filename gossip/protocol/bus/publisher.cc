@@ -37,13 +37,14 @@ void Publisher::OnInterest(Instant now, Peer& peer, Interest interest, const Top
   if (interest.version <= peer.in.interest.version) return;
   if (backlog != nullptr) {
     SetInterest(peer, std::move(interest));
-    const auto is_wanted = [&](std::string_view topic) { return Serves(peer, topic); };
+    const auto is_wanted = [&](std::string_view topic) {
+      return std::ranges::count(Subscribers(topic), &peer) > 0;
+    };
     return peer.out.log.AppendFrom(now, *backlog, is_wanted);
   }
   for (const std::string& pattern : interest.topics) {
     // A topic that this node already serves has lost nothing.
     if (peer.in.interest.topics.contains(pattern)) continue;
-    if (!IsPrefixPattern(pattern) && Serves(peer, pattern)) continue;
     const std::optional<Instant> last = LastPublished(peer, pattern);
     if (last) peer.out.log.AppendLastPublished(now, pattern, now - *last);
   }
@@ -58,10 +59,6 @@ std::optional<Instant> Publisher::LastPublished(const Peer& peer, std::string_vi
     if (peer.MayUse(it->first)) last = std::max(last.value_or(it->second), it->second);
   }
   return last;
-}
-
-bool Publisher::Serves(const Peer& peer, std::string_view topic) const {
-  return std::ranges::count(Subscribers(topic), &peer) > 0;
 }
 
 std::span<Peer* const> Publisher::Subscribers(std::string_view topic) const {

@@ -44,7 +44,6 @@ class Publisher {
   void SetInterest(Peer& peer, Interest interest);
   void NotePublished(Instant now, std::string_view topic);
   std::optional<Instant> LastPublished(const Peer& peer, std::string_view pattern) const;
-  bool Serves(const Peer& peer, std::string_view topic) const;
 
   const Limits limits_;
   std::map<std::string, std::vector<Peer*>, std::less<>> subscribers_;  // by pattern

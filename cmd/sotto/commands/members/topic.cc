@@ -320,8 +320,8 @@ void AddTopic(Verb& root) {
           "With -o jsonl or -o tsv, each line has the kind, the sender and the exact bytes. "
           "--timeout ends the subscription, with status 6 if --count messages have not arrived.")
       .Word("TOPIC", &flags->name, true, "Name of the topic")
-      .Flag("--prefix", &flags->prefix,
-            "Subscribe to every topic that starts with TOPIC, and print each message's topic")
+      .Switch("--prefix", &flags->prefix,
+              "Subscribe to every topic that starts with TOPIC, and print each message's topic")
       .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N",
               "Exit after N messages (default: no limit)")
       .Example("sotto topic subscribe cache -o jsonl", "Print messages and gaps as JSON lines")

@@ -263,7 +263,9 @@ TEST_F(BusMachineTest, APrefixDoesNotBypassAMembersTopicRule) {
   topics.clear();
   machine_.Subscribe("t/*");
   machine_.OnFrame(inbound, std::make_shared<const Batch>(mixed));
-  Step<DeliverTopic>().at(0).delivery->batch->ForEach(note);
+  const std::vector<DeliverTopic> delivered = Step<DeliverTopic>();
+  EXPECT_EQ(GapReason::kOverflow, delivered.at(0).delivery->gap);
+  delivered.at(1).delivery->batch->ForEach(note);
   EXPECT_EQ("t/open", topics);
 }
 
