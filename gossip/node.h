@@ -313,6 +313,7 @@ class Node {
   // Changes this member's document atomically, and returns its version. The other members get
   // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
+  // FAILED_PRECONDITION NODE_NOT_READY: the update sets a key or offers an instance after Leave().
   absl::StatusOr<uint64_t> UpdateState(const StateUpdate& update);
   // Adds an instance or replaces the one with the same id, for example to report its health.
   absl::Status Offer(Service service);

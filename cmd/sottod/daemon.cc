@@ -347,8 +347,12 @@ AgentOptions Daemon::OptionsOfAgent() {
 void Daemon::BeginServices() {
   Node* const node = &agent_->node();
   const std::shared_ptr<const NodeView> view = node->View();
-  services_->Begin([node](const StateUpdate& update) { return node->UpdateState(update).status(); },
-                   DefaultCheckAddress(view->advertised, view->bound),
+  const auto publish = [node](const StateUpdate& update) {
+    const absl::Status status = node->UpdateState(update).status();
+    // During the leave, the registry still stores a change, such as a drain, for the next start.
+    return ErrorCode(status) == codes::kNodeNotReady ? absl::OkStatus() : status;
+  };
+  services_->Begin(publish, DefaultCheckAddress(view->advertised, view->bound),
                    loaded_.config.catalog.check_networks);
   service_events_ = node->WatchState(RecordServiceEvents(output_.history()));
 }

@@ -9,6 +9,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_leases.h"
 #include "gossip/testing/world.h"
@@ -365,6 +366,7 @@ bool SimCluster::running(uint32_t node) const {
 absl::StatusOr<uint64_t> SimCluster::UpdateState(uint32_t node, const StateUpdate& update) {
   sim::World& world = impl_->world();
   const auto version = [&] { return running(node) ? world.core(node).own_state().version : 0; };
+  if (running(node)) SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, world.core(node).standing()));
   SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, version()));
   SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(world.stored_state(node), update));
   if (entries == world.stored_state(node)) return version();

@@ -330,6 +330,7 @@ TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {
   ASSERT_TRUE(cluster_.SendEvent(2, "last", ""));
   cluster_.Leave(2);
   EXPECT_FALSE(cluster_.SendEvent(2, "late", ""));
+  EXPECT_EQ("NODE_NOT_READY", ErrorCode(cluster_.Offer(2, {.name = "late", .port = 80})));
   ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.View(2)->standing.left; }, 5s));
   cluster_.Crash(2);
   cluster_.RunFor(3s);

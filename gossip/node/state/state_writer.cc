@@ -3,16 +3,29 @@
 #include <memory>
 #include <utility>
 
+#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
 
 namespace sotto {
+
+absl::Status CheckNotLeft(const StateUpdate& update, const Standing& standing) {
+  const bool adds = !update.set.empty() || !update.offer.empty();
+  if (!adds || (!standing.leaving && !standing.left)) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+      "this node is leaving or has left the cluster, so it cannot publish state or services");
+}
 
 StateWriter::StateWriter(NodeContext& context,
                          std::function<absl::Status(const StateEntries&)> persist)
     : context_(context), persist_(std::move(persist)) {}
 
 absl::StatusOr<uint64_t> StateWriter::Update(const StateUpdate& update) {
+  {
+    const std::lock_guard turn(context_.lock());
+    SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, context_.protocol().standing()));
+  }
   const bool changes_keys = !update.set.empty() || !update.unset.empty();
   return persist_ && changes_keys ? PersistAndCommit(update) : Commit(update);
 }

@@ -296,5 +296,18 @@ TEST_F(NodeTopicsTest, AnotherCallbackGetsTheResultOfSendUnlessItBlocksAMessage)
   EXPECT_TRUE(Eventually([&] { return finished == 2 && delivered == 2; }));
 }
 
+TEST_F(NodeTopicsTest, ANodeThatHasLeftPublishesNothing) {
+  const auto b = Start(Patient("b"));
+  ASSERT_TRUE(Eventually([&] { return Alive(*a_) == 2 && Alive(*b) == 2; }));
+  ASSERT_TRUE(a_->UpdateState({.set = {{"key", "1"}}}).ok());
+  ASSERT_TRUE(a_->Leave(seconds(20)).ok());
+  for (const absl::Status& status :
+       {a_->UpdateState({.set = {{"key", "2"}}}).status(), a_->Offer({.name = "web", .port = 80}),
+        a_->SendEvent("e", ""), a_->topics().Publish("t", "x", {})}) {
+    EXPECT_EQ("NODE_NOT_READY", ErrorCode(status));
+  }
+  EXPECT_TRUE(a_->UpdateState({.unset = {"key"}}).ok());
+}
+
 }  // namespace
 }  // namespace sotto
