@@ -45,7 +45,6 @@
 #include "cmd/sottod/services/state_access.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/start_guard.h"
-#include "cmd/sottod/topics/topic_routes.h"
 #include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -59,6 +58,10 @@ namespace asio = boost::asio;
 using boost::system::error_code;
 
 constexpr std::chrono::seconds kLeaveTimeout{5};
+// How long subscribers get to acknowledge the accepted topic messages. Publishing clients wait 30 s
+// for a restart. A leave flushes again, and must fit into the 10 s that `docker stop` allows.
+constexpr std::chrono::seconds kRestartFlushTimeout{15};
+constexpr std::chrono::seconds kLeaveFlushTimeout{3};
 constexpr std::chrono::seconds kTickInterval{5};
 constexpr std::chrono::seconds kAnswerGrace{1};
 // For the end, once the goodbye is said: programs get 2 s to end.
@@ -149,6 +152,7 @@ class Daemon {
   void BeginReload();
   void BeginLeave();
   void EndForRestart();
+  absl::Status FlushTopics(std::chrono::seconds timeout);
   void FeedWatchdog(std::chrono::microseconds interval);
   void KeepSocketsReachable(const AdminSocket& admin, const AdminServer::Options& serving);
   void RestoreSocketGroups() const;
@@ -477,7 +481,6 @@ DaemonExit Daemon::Run() {
   signals_.clear(ignored);
   for (const int signal : {SIGHUP, kRestartSignal}) std::signal(signal, SIG_IGN);
   const bool all_done = server_->Stop(kAnswerGrace);
-  if (restarting_) FlushTopics(agent_->node());
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
   services_->Stop(/*for_restart=*/restarting_);
@@ -507,7 +510,7 @@ void Daemon::OnSignal(int signal) {
   if (signal == SIGHUP) {
     if (!leaving_) BeginReload();
   } else if (leaving_) {
-    EndAtOnce();
+    if (!restarting_ || signal != kRestartSignal) EndAtOnce();
   } else if (signal == kRestartSignal) {
     EndForRestart();
   } else {
@@ -533,27 +536,43 @@ void Daemon::BeginReload() {
   });
 }
 
+// The admin API keeps running meanwhile, so that lock holders can renew.
+absl::Status Daemon::FlushTopics(std::chrono::seconds timeout) {
+  server_->RefusePublishers();
+  return agent_->node().topics().Flush(timeout);
+}
+
 void Daemon::EndForRestart() {
   leaving_ = restarting_ = true;
+  guard_->Arm(kRestartFlushTimeout + VipMonitor::kHandoverTimeout + kEndLimit,
+              restart_->is_prepared() ? kExitTryAgain : kExitFailed);
   const auto end = [this] {
     agent_->admin().PrepareRestart();
     log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
     io_.stop();
   };
-  if (!backend_->state()->vips->TakesPartInHandover()) return end();
-  leaver_ = std::thread([this, end] {
-    backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
+  const bool hands_over = backend_->state()->vips->TakesPartInHandover();
+  if (!hands_over && FlushTopics({}).ok()) return end();
+  leaver_ = std::thread([this, end, hands_over] {
+    const absl::Status status = FlushTopics(kRestartFlushTimeout);
+    if (absl::IsDeadlineExceeded(status)) {
+      log_->Write(
+          {LogLevel::kWarn, "topics_not_flushed", {{"message", std::string(status.message())}}});
+    }
+    if (hands_over) backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
     asio::post(io_, end);
   });
 }
 
 void Daemon::BeginLeave() {
   leaving_ = true;
-  guard_->Arm(VipMonitor::kHandoverTimeout + kLeaveTimeout + kEndLimit, kExitFailed);
+  guard_->Arm(VipMonitor::kHandoverTimeout + kLeaveFlushTimeout + kLeaveTimeout + kEndLimit,
+              kExitFailed);
   NotifyStopping();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
     backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
+    FlushTopics(kLeaveFlushTimeout).IgnoreError();
     const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {
       log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});

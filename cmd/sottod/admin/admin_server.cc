@@ -183,6 +183,11 @@ class AdminServer::Impl final {
     for (WorkerPool* pool : {&app_pool_, &state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
+  void RefusePublishers() {
+    operators_.topics.RefusePublishers();
+    applications_.topics.RefusePublishers();
+  }
+
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
@@ -470,6 +475,8 @@ AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
     : impl_(std::make_unique<Impl>(std::move(options), backend, events, std::move(socket))) {}
 
 AdminServer::~AdminServer() = default;
+
+void AdminServer::RefusePublishers() { impl_->RefusePublishers(); }
 
 bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
 

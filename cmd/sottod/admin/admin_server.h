@@ -45,6 +45,8 @@ class AdminServer {
   AdminServer(const AdminServer&) = delete;
   AdminServer& operator=(const AdminServer&) = delete;
 
+  // Publishers of topic messages get API_BUSY from now on. Everything else is still served.
+  void RefusePublishers();
   // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then cuts
   // all. False if a command still runs.
   bool Stop(std::chrono::milliseconds grace);

@@ -88,9 +88,9 @@ bool HasClientGone(HttpCall& call) {
 
 }  // namespace
 
-void FlushTopics(Node& node) {
-  // A subscriber that is not reached in time gets a gap. A longer wait would delay lock renewals.
-  node.topics().Flush(std::chrono::seconds(1)).IgnoreError();
+void TopicRoutes::RefusePublishers() {
+  const std::lock_guard lock(publish_mutex_);
+  is_refusing_ = true;
 }
 
 void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,
@@ -118,7 +118,12 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
                              const std::shared_ptr<Publication>& publication) {
   Topics& topics = state.node->topics();
   HttpCall& call = *publication->call;
-  const absl::Status status = topics.PublishBatch(publication->topic, publication->payloads);
+  std::unique_lock lock(publish_mutex_);
+  const absl::Status status = is_refusing_
+                                  ? CodedError(absl::StatusCode::kFailedPrecondition,
+                                               codes::kNodeNotReady, "sottod is stopping")
+                                  : topics.PublishBatch(publication->topic, publication->payloads);
+  lock.unlock();
   if (status.ok()) {
     const api::Published published{publication->payloads.size(),
                                    topics.Subscribers(publication->topic).size()};
