@@ -309,5 +309,14 @@ TEST_F(NodeTopicsTest, ANodeThatHasLeftPublishesNothing) {
   EXPECT_TRUE(a_->UpdateState({.unset = {"key"}}).ok());
 }
 
+TEST_F(NodeTopicsTest, AForkedChildDoesNotKeepThePorts) {
+  NodeOptions options = Options("a");
+  options.bind = {Address(*a_)};
+  WithIdleChild([&] {
+    a_.reset();
+    EXPECT_TRUE(Eventually([&] { return Node::Start(options).ok(); }));
+  });
+}
+
 }  // namespace
 }  // namespace sotto
