@@ -192,6 +192,10 @@ StreamQueryStep Protocol::PollStreamQuery(Instant now, const Hash256& query) {
   return router_->At(now).queries.PollStreamQuery(query);
 }
 
+bool Protocol::AwaitsAnswer(const Hash256& query, std::string_view member) const {
+  return router_->queries.AwaitsAnswer(query, member);
+}
+
 void Protocol::HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
                                   uint64_t clock) {
   router_->At(now).queries.OnStreamAnswer(from.name, answer, clock);

@@ -188,6 +188,8 @@ class Protocol {
   StreamQueryStep HandleStreamQuery(Instant now, const Source& from, const StatementRef& query,
                                     std::string_view member);
   StreamQueryStep PollStreamQuery(Instant now, const Hash256& query);
+  // False once the member has answered this node's query, or the query has ended.
+  bool AwaitsAnswer(const Hash256& query, std::string_view member) const;
   // The reply to a SendStreamQuery. `answer` is verified or null. `clock` is the event_clock() of
   // the member.
   void HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
