@@ -265,7 +265,13 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
 
 std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }
 
-std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Revoked(); }
+std::vector<std::string> AgentAdmin::EvictedHosts() const {
+  return parts_.roster().NamesWith(HostFate::kEvicted);
+}
+
+std::vector<std::string> AgentAdmin::ReplacedHosts() const {
+  return parts_.roster().NamesWith(HostFate::kReplaced);
+}
 
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
   parts_.tls->Reconfigure(reload);

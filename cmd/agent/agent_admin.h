@@ -57,6 +57,8 @@ class AgentAdmin final : public ClusterAdmin {
   std::vector<std::string> Flapping() const;
   // Sorted. A name that a later host has taken is left out.
   std::vector<std::string> EvictedHosts() const;
+  // Sorted. The names that an issuer has given to a new host, which this node does not know.
+  std::vector<std::string> ReplacedHosts() const;
 
   // Delays renewals while `reload` runs. It gets the files in use and may call ApplyTls. It returns
   // the paths for later renewals.

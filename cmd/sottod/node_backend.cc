@@ -53,6 +53,7 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              admin_.config().node.name,
              StateAccessOf(*agent),
              [agent] { return agent->admin().EvictedHosts(); },
+             [agent] { return agent->admin().ReplacedHosts(); },
              std::make_shared<ProcessReports>(admin_.config().node.state_dir,
                                               ProcessReports::Clock::now()),
              &vips_},

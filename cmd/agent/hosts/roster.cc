@@ -116,11 +116,11 @@ HostFate Roster::FateOf(const std::string& name) const {
   return FateLocked(name);
 }
 
-std::vector<std::string> Roster::Revoked() const {
+std::vector<std::string> Roster::NamesWith(HostFate fate) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, history] : histories_) {
-    if (IsRevokedLocked(name)) names.push_back(name);
+    if (FateLocked(name) == fate) names.push_back(name);
   }
   return names;
 }

@@ -101,8 +101,8 @@ class Roster {
   // Judges the latest host with this name that the node has seen.
   HostFate FateOf(const std::string& name) const;
   bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
-  // The names of the evicted and the replaced hosts, sorted.
-  std::vector<std::string> Revoked() const;
+  // Sorted. Only names with a revocation in the record are considered.
+  std::vector<std::string> NamesWith(HostFate fate) const;
   Census Get() const;
   // Census::gone alone, which is much cheaper in a large cluster.
   std::set<std::string> Gone() const;

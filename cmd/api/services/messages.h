@@ -144,7 +144,8 @@ struct RenderReport {
 };
 
 struct EvictedMembers {
-  Strings members;  // sorted, without the names that a later host has taken
+  Strings members;   // sorted, without the names that a later host has taken
+  Strings replaced;  // sorted; a new host has the name, and this node does not know that host
   static const Type& Describe();
 };
 

@@ -73,6 +73,7 @@ struct StateAdmin {
   std::string self;  // this node's name
   StateAccess access;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
+  std::function<std::vector<std::string>()> replaced = [] { return std::vector<std::string>(); };
   std::shared_ptr<ProcessReports> reports;
   VipMonitor* vips = nullptr;
 };

@@ -363,7 +363,7 @@ Answer GetVips(const StateAdmin& state, const api::EmptyRequest&) {
 }
 
 Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
-  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted()});
+  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted(), state.replaced()});
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&, AppUser user) {

@@ -310,10 +310,12 @@ TEST_F(HostFateTest, ANewNodeListsADeadSuccessorButNoEvictedHost) {
   const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
   Evict(5'000);
   EXPECT_TRUE(c_.roster->IsEvicted("x"));
+  EXPECT_THAT(c_.roster->NamesWith(HostFate::kEvicted), ElementsAre("x"));
   EXPECT_FALSE(c_.roster->AddUnverified(dead));
   Replace(9'000);
   EXPECT_FALSE(c_.roster->IsEvicted("x"));
-  EXPECT_THAT(c_.roster->Revoked(), ElementsAre("x"));
+  EXPECT_TRUE(c_.roster->NamesWith(HostFate::kEvicted).empty());
+  EXPECT_THAT(c_.roster->NamesWith(HostFate::kReplaced), ElementsAre("x"));
   EXPECT_TRUE(c_.roster->AddUnverified(dead));
   c_.RunFor(1);
   EXPECT_THAT(c_.Dead(), ElementsAre("x"));
