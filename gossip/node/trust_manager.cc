@@ -29,9 +29,10 @@ constexpr uint64_t kFirstTrustGeneration = 1;
 
 // Checks the node's own certificate at the time `unix_s`, which may be kAnyTime.
 absl::StatusOr<LoadedTls> MakeLoadedTls(CredentialsRef credentials, TrustStoreRef trust,
-                                        const std::string& name, int64_t unix_s) {
+                                        const std::string& name, int64_t unix_s,
+                                        const TlsContext* previous = nullptr) {
   SOTTO_ASSIGN_OR_RETURN(TlsContextRef context,
-                         TlsContext::Create(credentials, trust, kAlpnSync, unix_s));
+                         TlsContext::Create(credentials, trust, kAlpnSync, unix_s, previous));
   SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity who, credentials->certificate()->Identity());
   if (who.name != name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertWrongName,
@@ -109,8 +110,11 @@ absl::Status TrustManager::ReloadTls(const TlsMaterial& material) {
 }
 
 absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& material) const {
-  SOTTO_ASSIGN_OR_RETURN(CredentialsRef credentials,
-                         Credentials::FromPem(material.cert_pem, material.key_pem));
+  // Each change of the record comes here. Parsing and testing the same key again would delay locks.
+  CredentialsRef credentials = tls_->credentials();
+  if (material.cert_pem != material_.cert_pem || material.key_pem != material_.key_pem) {
+    SOTTO_ASSIGN_OR_RETURN(credentials, Credentials::FromPem(material.cert_pem, material.key_pem));
+  }
   SOTTO_ASSIGN_OR_RETURN(
       TrustStoreRef trust,
       TrustStore::Create(material.ca_pem, material.crl_pem, context_.cluster(), generation_ + 1,
@@ -123,7 +127,7 @@ absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& mater
       store_->Verify(current, signer_.credentials()->chain(), CertificateRole::kNode, UnixSeconds())
           .ok();
   return MakeLoadedTls(std::move(credentials), std::move(trust), context_.name(),
-                       must_be_valid ? UnixSeconds() : kAnyTime);
+                       must_be_valid ? UnixSeconds() : kAnyTime, tls_.get());
 }
 
 void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
