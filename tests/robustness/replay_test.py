@@ -66,9 +66,10 @@ class ReplayTest(unittest.TestCase):
         for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):
             (self.directory / name).write_text(script)
             (self.directory / name).chmod(0o700)
+        # A command is not checked on a member that is suspected meanwhile, so each is repeated.
         verdict = self.replay(
-            "rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
-            "voters:0:3:0 join:0:1:0 restart:3:0:0", Programs.at(self.directory),
+            3 * ("rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
+                 "voters:0:3:1 ") + "join:0:1:0 restart:3:0:0", Programs.at(self.directory),
             {"exit_0_is_true", "a_lock_has_one_holder", "fencing_tokens_rise", "nothing_leaks",
              "nothing_crashes_or_hangs", "sanitizers_report_nothing", "state_writes_last"})
         for words in "keys rotate`", "--now", "ca rotate", "reload", "issuer add", "lock voters":
