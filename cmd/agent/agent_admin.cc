@@ -133,6 +133,7 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
 }
 
 absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
+  SOTTO_RETURN_IF_ERROR(CheckUnlimited("remove other hosts"));
   absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));
   parts_.runner.Wake(parts_.hosts.get());
   return is_understood;

@@ -55,7 +55,7 @@ class LimitedGroup(Fixture):
     def rejoin(self, *flags):
         self.cluster.stop("w")
         self.cluster.local("w", "join", self.cluster.invite("a", "w"), "--yes", "--no-start",
-                           "--dir", str(self.cluster.home("w")), *flags)
+                           "--rejoin", "--dir", str(self.cluster.home("w")), *flags)
         self.cluster.start("w")
         self.cluster.wait_for_members()
 

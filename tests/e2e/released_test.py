@@ -20,7 +20,7 @@ import tempfile
 import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import BUILT, Programs, temporary_directory  # noqa: E402
+from local_cluster import BUILT, Cluster, Programs, temporary_directory  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -67,6 +67,27 @@ class MixedCluster(ServiceCluster):
     def create_all(self):
         super().create_all()
         self.upgrade(self.upgraded)
+
+
+class LimitedGroup(unittest.TestCase):
+    def test_an_issuer_of_0_3_keeps_the_limit_at_a_join_and_in_a_ca_rotation(self):
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        cluster.host("old").programs = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
+        cluster.init("new")
+        cluster.join("old", cluster.invite("new"))
+        cluster.wait_for_members()
+        cluster.run("new", "issuer", "add", "old", "--yes")
+        [address] = cluster.data("new", "members", "show", "old")["addresses"]
+        token = cluster.invite("new", "--group", "web", "--valid", "1d", "--allow", "service:web",
+                               "--issuer-address", address)
+        wait_for("old has the token", lambda: "web._rule" in cluster.run("old", "invite", "--list"))
+        cluster.join("worker", token)
+        cluster.wait_for_members()
+        self.assertIn("GROUP_RULES_NOT_ENFORCED", cluster.attempt("new", "status").stdout)
+        cluster.run("old", "ca", "rotate", "--yes", "--recovery", "next.recovery")
+        self.assertEqual(cluster.data("new", "members", "show", "worker")["allow"], "service:web")
+        wait_for("the worker refuses the CA key", lambda: "is limited" in cluster.attempt(
+            "old", "issuer", "add", "worker", "--yes").stdout)
 
 
 class AmongReleasedNodes(unittest.TestCase):

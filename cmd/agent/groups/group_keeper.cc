@@ -137,7 +137,9 @@ absl::StatusOr<GroupKeeper::Names> GroupKeeper::Spread(const std::string& line) 
                             (member.state == MemberState::kDead && ephemeral_s[member.name] == 0);
     if (is_awaited && !stored.contains(member.name)) unconfirmed.push_back(member.name);
   }
-  for (const std::string& name : roster_.Awaited()) {
+  Names absent = roster_.Awaited();
+  for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) absent.push_back(name);
+  for (const std::string& name : absent) {
     if (std::ranges::count(view->members, name, &MemberInfo::name) == 0)
       unconfirmed.push_back(name);
   }
