@@ -81,6 +81,17 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
   Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
 }
 
+// A subscriber can learn of a wider rule first. It then needs a gap for the withheld messages.
+void Machine::SetRule(Peer& peer, TopicRule rule) {
+  const TopicRule before = std::exchange(peer.may_use_topic, std::move(rule));
+  if (!before) return;
+  for (const std::string& pattern : peer.in.interest.topics) {
+    if (before(pattern) || !peer.MayUse(pattern)) continue;
+    peer.out.log.AppendLastPublished(now_, pattern, {});
+    Activate(peer);
+  }
+}
+
 void Machine::SetMembers(const std::vector<Member>& members) {
   std::map<std::string_view, BootId> listed;
   for (const Member& member : members) listed.emplace(member.name, member.boot_id);
@@ -100,7 +111,7 @@ void Machine::SetMembers(const std::vector<Member>& members) {
   const std::set<std::string> reported = std::exchange(without_prefixes_, {});
   for (const Member& member : members) {
     Peer& peer = AddPeer(member.name, member.boot_id);
-    peer.may_use_topic = member.may_use_topic;
+    SetRule(peer, member.may_use_topic);
     peer.serves_prefixes = member.serves_prefixes;
     if (member.is_living && !member.serves_prefixes) {
       without_prefixes_.insert(member.name);
@@ -242,7 +253,11 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
       ReportGap(peer, GapReason::kLateSubscription, topic);
     }
   }
-  Deliver(peer, PermittedPart(peer, std::move(batch)));
+  const size_t count = batch->sizes.size();
+  const BatchRef permitted = PermittedPart(peer, std::move(batch));
+  // The sender may have accepted the other messages before it knew its rule.
+  if (permitted->sizes.size() < count) ReportGap(peer, GapReason::kOverflow);
+  Deliver(peer, permitted);
 }
 
 void Machine::Deliver(Peer& peer, const BatchRef& batch) {
@@ -251,7 +266,8 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
   received_ += routed.messages;
   for (auto& [pattern, part] : routed.parts) {
     // The sender chose these messages for other subscriptions, and may have left out some between.
-    if (IsPrefixPattern(pattern) && batch->interest < subscriptions_.VersionOf(pattern)) {
+    const bool may_overlap = IsPrefixPattern(pattern) || batch->interest != 0;
+    if (may_overlap && batch->interest < subscriptions_.VersionOf(pattern)) {
       if (peer.serves_prefixes) ReportGap(peer, GapReason::kLateSubscription, pattern);
       continue;
     }

@@ -334,5 +334,27 @@ TEST_F(NodeTopicsTest, ALimitedNodeFollowsTheRuleInTheRecord) {
   EXPECT_TRUE(serves_only("db"));
 }
 
+TEST_F(NodeTopicsTest, ANodeThatHasLeftPublishesNothing) {
+  const auto b = Start(Patient("b"));
+  ASSERT_TRUE(Eventually([&] { return Alive(*a_) == 2 && Alive(*b) == 2; }));
+  ASSERT_TRUE(a_->UpdateState({.set = {{"key", "1"}}}).ok());
+  ASSERT_TRUE(a_->Leave(seconds(20)).ok());
+  for (const absl::Status& status :
+       {a_->UpdateState({.set = {{"key", "2"}}}).status(), a_->Offer({.name = "web", .port = 80}),
+        a_->SendEvent("e", ""), a_->topics().Publish("t", "x", {})}) {
+    EXPECT_EQ("NODE_NOT_READY", ErrorCode(status));
+  }
+  EXPECT_TRUE(a_->UpdateState({.unset = {"key"}}).ok());
+}
+
+TEST_F(NodeTopicsTest, AForkedChildDoesNotKeepThePorts) {
+  NodeOptions options = Options("a");
+  options.bind = {Address(*a_)};
+  WithIdleChild([&] {
+    a_.reset();
+    EXPECT_TRUE(Eventually([&] { return Node::Start(options).ok(); }));
+  });
+}
+
 }  // namespace
 }  // namespace sotto
