@@ -112,7 +112,8 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+        KeyContext& keys = parts.keys->context();
+        return CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, &keys.access);
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {

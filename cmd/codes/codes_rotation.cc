@@ -23,7 +23,8 @@ constexpr CodeInfo kRotationPages[] = {
     {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
      "An eviction cannot revoke the host's database login, and a password change closes no open "
      "connection. sotto notices an evicted sottod that writes to the database. It cannot detect a "
-     "host that only reads.",
+     "host that only reads. A restore of the database can bring a disabled login back, so the "
+     "members then write no key until you confirm the removal again.",
      "Disable the host's role, or change the password of a shared role. End the role's connections "
      "with `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'` "
      "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Restart any connection pooler or proxy, such "

@@ -21,6 +21,7 @@ enum class StateFile : uint8_t {
   kRoster,
   kEvicted,
   kApart,
+  kAccessRemovals,
   kNodeState,
   kPeers,
   kRenewed,

@@ -125,6 +125,16 @@ absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view clust
   return absl::OkStatus();
 }
 
+// Call it before `key` is retired or removed in favor of another key.
+absl::Status NoteIfManualKeySkipped(SqlTransaction& transaction, std::string_view cluster,
+                                    const KeyRow& key, std::string_view actor, int64_t now_ms) {
+  if (key.state != KeyState::kPrepared || key.actor != "external") return absl::OkStatus();
+  return InsertKeyEvent(
+      transaction, cluster,
+      {now_ms, std::string(actor), "skip",
+       "the manually written key was replaced before its activation", key.generation, key.id});
+}
+
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
   if (!IsBehind(rows, policy.generation_seen)) return absl::OkStatus();
   return Rollback(rows, policy.generation_seen);
@@ -344,6 +354,8 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
       const bool overtaken =
           other.state == KeyState::kPrepared && other.generation < key->generation;
       if (other.state != KeyState::kActive && !overtaken) continue;
+      SOTTO_RETURN_IF_ERROR(
+          NoteIfManualKeySkipped(transaction, cluster_, other, params.actor, now));
       // Frames that are under way under the old key arrive before it may go.
       other.retire_at_ms = now + (overtaken ? 0 : std::max(params.retire_after_ms, kFlightMs));
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &other, KeyState::kRetired));
@@ -457,7 +469,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     }
     if (params.has_own_row) RequireOwnRow(cluster_, &rows);
     const KeyRow* same = rows.Find(params.key->id());
-    const bool is_active = same != nullptr && same == rows.active();
+    const bool is_active =
+        same != nullptr && same == rows.active() && same->generation > params.above;
     if (same != nullptr && same->state != KeyState::kRemoved) {
       const auto held = KeyOfRow(*same, cluster_, policy);
       if (held.ok() && (*held)->secret() != params.key->secret()) {
@@ -491,6 +504,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     }
     for (KeyRow& old : rows.keys) {
       if (old.state != KeyState::kActive && old.state != KeyState::kPrepared) continue;
+      SOTTO_RETURN_IF_ERROR(
+          NoteIfManualKeySkipped(transaction, cluster_, old, params.actor, Now()));
       old.retire_at_ms = Now() + std::max(params.retire_after_ms, kFlightMs);
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &old, KeyState::kRetired));
     }
@@ -502,7 +517,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
     return Note(transaction, params.actor, "replace", row,
-                params.before_row ? "a new key" : "the other members' key, imported from a file");
+                params.before_row || params.known ? "a new key"
+                                                  : "the other members' key, imported from a file");
   };
   SOTTO_RETURN_IF_ERROR(Locked(change));
   return out;
@@ -599,6 +615,7 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     const bool known = FindHeld(held, row.id) != nullptr;
     // Removed everywhere, and brought back by the backup.
     if (!known || row.state == KeyState::kActive) {
+      SOTTO_RETURN_IF_ERROR(NoteIfManualKeySkipped(transaction, cluster_, row, actor, Now()));
       SOTTO_RETURN_IF_ERROR(
           SetState(transaction, cluster_, &row, known ? KeyState::kRetired : KeyState::kRemoved));
     }
@@ -613,7 +630,8 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     row.automatic = key.automatic;
     row.created_ms = row.activated_ms = Now();
     if (key.state == KeyState::kRetired) row.retire_at_ms = Now() + retire_after_ms;
-    row.actor = std::string(actor);
+    const bool stays_prepared = there != nullptr && key.state == KeyState::kPrepared;
+    row.actor = stays_prepared ? there->actor : std::string(actor);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key.key, policy));
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));

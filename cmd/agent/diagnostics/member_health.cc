@@ -230,6 +230,7 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
 
 void AddStore(const AgentStatus& s, Notes& notes) {
   if (s.store.ok) return;
+  if (s.store.code == codes::kStoreExposed && HasNote(notes, codes::kStoreExposed)) return;
   if (s.store.code == codes::kEvicted) {
     if (HasNote(notes, codes::kEvicted)) return;
     Add(notes, NoteLevel::kRed, s.store.code, s.store.message + RejoinAdvice(s.node));

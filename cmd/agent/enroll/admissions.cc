@@ -367,6 +367,12 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
     WipeText(&gift.key);
     WipeText(&gift.kek);
   };
+  if (!gift.withheld.empty() && !request.takes_withheld_key()) {
+    return CodedError(
+        absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
+        "the cluster's database was restored, and lacks the current key. Upgrade this host, or "
+        "resolve STORE_EXPOSED on the issuer. The token is still valid");
+  }
   invite::JoinAnswer answer;
   answer.set_is_check(request.check_only());
   if (!request.check_only()) {
@@ -375,6 +381,8 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
     SOTTO_RETURN_IF_ERROR(Announce(request.name(), *certificate));
     AddContacts(env_, &answer);
     answer.set_key(gift.key);
+    answer.set_withheld(gift.withheld);
+    answer.set_key_generation(gift.generation);
     answer.set_kek(gift.kek);
   }
   const TlsMaterial trust = env_.Tls();

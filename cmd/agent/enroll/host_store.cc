@@ -6,8 +6,10 @@
 #include <memory>
 #include <string>
 
+#include "cmd/agent/keys/keyring/key_cache.h"
 #include "cmd/agent/settings.h"
 #include "crypto/kek/kek.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -89,6 +91,10 @@ bool DeleteDefaultStore(const AgentConfig& config) {
   return true;
 }
 
+bool IsKeyWithheld(const AgentConfig& config, const Joined& joined) {
+  return !joined.gift.withheld.empty() && IsServerStore(config);
+}
+
 }  // namespace
 
 absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
@@ -107,6 +113,7 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
 }
 
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
+  if (IsKeyWithheld(config, joined)) return true;
   if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
   const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
@@ -116,6 +123,19 @@ absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined&
   const std::string code = ErrorCode(replaced.status());
   const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
   return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
+}
+
+absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined) {
+  if (!IsKeyWithheld(config, joined)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const KekRingRef keks, KeksFor(config, joined));
+  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKeyText(joined.gift.key, joined.cluster,
+                                                                KeyPolicyOf(config, keks)));
+  SOTTO_ASSIGN_OR_RETURN(key, WithGeneration(key, joined.gift.generation));
+  const AgentConfig::Node& node = config.node;
+  SOTTO_RETURN_IF_ERROR(WriteKeyCache({node.state_dir, node.cluster, node.name},
+                                      keks ? *keks : *PlainCacheKeks(),
+                                      {UnixSeconds(), {{key, KeyState::kActive}}}));
+  return StateDirectory(node.state_dir).Write(StateFile::kAccessRemovals, joined.gift.withheld);
 }
 
 }  // namespace sotto

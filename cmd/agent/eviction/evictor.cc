@@ -203,12 +203,15 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
 
 absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   const int64_t margin_ms = UnseenAdmissionMarginMs(env_, order.name);
+  const bool was_withheld = !parts_.keys.context().access.Lost().empty();
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts_.tokens.Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
                          RecordEviction(env_, parts_.keys.context(), parts_.state_dir, order));
   // If only the evicted host rejected this node, the key change needs the database back.
   parts_.guard.Update();
+  // The key change that follows needs a repaired table.
+  if (was_withheld) parts_.keys.AwaitRepair();
   if (order.access_removed) return outcome;
   const TokenRevocation tokens = AskTokenRevocation(env_, order.name, std::chrono::seconds(1));
   outcome.ended_invitations = tokens.tokens;

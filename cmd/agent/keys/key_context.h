@@ -104,7 +104,10 @@ struct KeyContext {
   const std::shared_ptr<Database> database = options.database;
   const std::shared_ptr<LocalKeyring> keyring = options.keyring;
   KeyLedger ledger;
-  TableOrders orders{&env, options.node, database.get(), keyring.get(), &ledger};
+  // An SQLite file has no logins.
+  AccessRemovals access{options.cluster,
+                        options.sharing.one_machine ? "" : options.sharing.state_dir};
+  TableOrders orders{&env, options.node, database.get(), keyring.get(), &ledger, &access};
   EvictedRows evicted_rows{&ledger};
   SharingWatch sharing;
 

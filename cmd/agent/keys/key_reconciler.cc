@@ -18,6 +18,7 @@ namespace {
 constexpr int64_t kFutureMs = 3'600'000;
 // A live member writes its row at least this often.
 constexpr int64_t kRowLifeMs = 180'000;
+constexpr int64_t kRepairWithinMs = 5'000;
 constexpr int64_t kDestroyWithinMs = 10'000;
 
 std::string KekOf(const NodeKeys& ring) {
@@ -79,10 +80,19 @@ void KeyReconciler::Step() {
       context_.options.cache->Prune(context_.keyring->ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
+    // The key change after the confirmation needs a row of every member.
+    if (loaded.ok() && ErrorCode(status) == codes::kStoreExposed)
+      Acknowledge(loaded->rows, **table);
   }
   context_.is_store_down = !is_read;
   // This also stores what the node learned from members while the database was down.
-  const absl::Status saved = context_.ledger.Save();
+  absl::Status saved = context_.ledger.Save();
+  if (context_.options.cache != nullptr) {
+    const bool is_withheld =
+        !context_.access.Lost().empty() && ErrorCode(status) != codes::kEvicted;
+    context_.options.cache->SetWithheld(is_withheld, context_.keyring->ring());
+  }
+  saved.Update(context_.access.Save());
   state_log_.Report(context_.env, "state_not_kept", saved, LogLevel::kWarn);
   write_status_.Update(saved);
   if (!write_status_.ok()) context_.Wake(KeyWake::kHint);
@@ -98,7 +108,7 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   using IfForeign = TableOrders::IfForeign;
   TableOrders& orders = context_.orders;
   TableRead loaded;
-  absl::StatusOr<KeyRows> rows = orders.Attach(table, IfForeign::kSkip).Read();
+  absl::StatusOr<KeyRows> rows = orders.AttachForOrders(table, IfForeign::kSkip).Read();
   if (!rows.ok()) {
     loaded.status = rows.status();
     return loaded;
@@ -113,7 +123,7 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
     // A node that sees a majority knows every CA of the cluster.
     const IfForeign if_foreign =
         context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
-    write_status_.Update(orders.Attach(table, if_foreign).RunHook());
+    write_status_.Update(orders.AttachForOrders(table, if_foreign).RunHook());
   } else {
     context_.evicted_rows.Observe(*rows, context_.roster, context_.env.UnixMs());
   }
@@ -140,7 +150,7 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
     if (loaded.status.ok()) read_again();
   }
   if (repair_.Run(loaded, table)) read_again();
-  if (!loaded.read) return loaded;
+  if (repair_.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
   ObserveMembers(loaded.rows);
   if (context_.own_store && StoreTakenKeys(loaded.rows.newest(), table)) read_again();
   if (loaded.read && survey_.RecordAnswers(loaded.rows, table)) read_again();
@@ -149,6 +159,7 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
     write_status_.Update(removed.status());
     if (removed.value_or(false)) read_again();
   }
+  if (loaded.read && loaded.status.ok()) repair_.LogSkippedKeys(loaded.rows);
   if (loaded.read && loaded.external) FollowSystemsRow(&loaded, table);
   return loaded;
 }
@@ -381,6 +392,9 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   std::vector<std::string> writers = context_.evicted_rows.Writing(context_.roster);
   // A node cannot load its own eviction, so this one has rejoined under an evicted name.
   std::erase(writers, context_.options.node);
+  if (auto hosts = context_.access.Lost(); !hosts.empty()) {
+    unmet.push_back(StoreLoginsRestored(std::move(hosts)));
+  }
   if (!writers.empty()) unmet.push_back(StoreUsedByEvicted(std::move(writers)));
   if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));
@@ -417,6 +431,14 @@ absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
   SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
   return had_row || was_apart;
+}
+
+void KeyReconciler::AwaitRepair() {
+  context_.Wake(KeyWake::kNow);
+  context_.scheduler.Await(kRepairWithinMs, [this] {
+    const absl::Status status = Report().status;
+    return status.ok() || status == context_.access.CheckNoneLost();
+  });
 }
 
 void KeyReconciler::SetKeks(const KekRingRef& keks, bool accept_plain) {

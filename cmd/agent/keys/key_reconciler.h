@@ -61,6 +61,9 @@ class KeyReconciler {
   // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
   // anything.
   absl::StatusOr<bool> Forget(const std::string& name);
+  // Waits a few seconds until the table is repaired, or the report names the access removals
+  // that are still unconfirmed.
+  void AwaitRepair();
   // Applies the key-encryption keys of a reload.
   void SetKeks(const KekRingRef& keks, bool accept_plain);
   // After a CA compromise: replaces the key at once, and destroys all older ones on this node.

@@ -86,6 +86,18 @@ std::shared_ptr<LocalKeyring> MakeKeyring(const KeyStartup& start, const KeyPoli
       std::move(ring));
 }
 
+void UseCachedKeys(const KeyStartup& start, const absl::Status& table_status, NodeKeys ring,
+                   FirstKeys* keys) {
+  keys->table_status = table_status;
+  keys->from_cache = true;
+  start.log({LogLevel::kWarn,
+             "started_from_key_cache",
+             {{"code", ErrorCode(table_status)},
+              {"message", std::string(table_status.message())},
+              {"key", ToString(ring.sealing)}}});
+  keys->keyring = MakeKeyring(start, keys->policy, std::move(ring));
+}
+
 // Starts from the key cache after the database failed with `table_status`. Returns that error if
 // the cache is unusable or the failure needs an operator.
 absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
@@ -103,15 +115,33 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
          {{"code", ErrorCode(ring.status())}, {"message", std::string(ring.status().message())}}});
     return table_status;
   }
-  keys->table_status = table_status;
-  keys->from_cache = true;
-  log({LogLevel::kWarn,
-       "started_from_key_cache",
-       {{"code", ErrorCode(table_status)},
-        {"message", std::string(table_status.message())},
-        {"key", ToString(ring->sealing)}}});
-  keys->keyring = MakeKeyring(start, keys->policy, *std::move(ring));
+  UseCachedKeys(start, table_status, *std::move(ring), keys);
   return absl::OkStatus();
+}
+
+// Starts from the key cache if the members withhold the keys from the database. Returns whether it
+// did. `probes`: also look for a restore that happened while this node was down.
+bool StartWithWithheldKeys(const KeyStartup& start, bool probes, FirstKeys* keys) {
+  const AgentConfig& config = start.config;
+  // A new host has the key from its issuer in the cache.
+  const bool may_use_cache = UsesKeyCache(config) || keys->policy.generation_seen == 0;
+  if (!IsServerStore(config) || !may_use_cache || start.accept_rollback) return false;
+  const std::string& state_dir = start.state->folder();
+  AccessRemovals access(config.node.cluster, state_dir);
+  if (probes) access.Probe(*keys->database);
+  const absl::Status why = access.CheckNoneLost();
+  if (why.ok()) return false;
+  const absl::StatusOr<NodeKeys> ring =
+      ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
+  if (!ring.ok()) return false;
+  const bool is_known = KeyLineage::Load(state_dir).Knows(ring->sealing);
+  if (!is_known && ReadStoredLabels(state_dir).Judge(ring->sealing) == KeyMark::kDestroyed) {
+    return false;
+  }
+  UseCachedKeys(start, why, *ring, keys);
+  // If this fails, the first read of the repaired table adds the key to the lineage.
+  if (!is_known) keys->keyring->NoteStored(*ring->Find(ring->sealing)).IgnoreError();
+  return true;
 }
 
 // Reads the key from the Systems row. Creates a missing key if this node is allowed to.
@@ -250,13 +280,17 @@ absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& 
   return CodedError(
       absl::StatusCode::kUnavailable, code,
       absl::StrCat(status.message(),
-                   ". This node can start once a running member has repaired the database"));
+                   ". This node can start once a running member has repaired the database. If that "
+                   "takes longer than a minute, run `sotto status` on a member"));
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
   const bool allows_plain = AllowsPlainCache(start.config);
-  const absl::Status removed =
-      allows_plain ? absl::OkStatus() : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
+  const bool is_withheld =
+      UsesKeyCache(start.config) && ErrorCode(keys.table_status) == codes::kStoreExposed;
+  const absl::Status removed = allows_plain || is_withheld
+                                   ? absl::OkStatus()
+                                   : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
   if (!removed.ok()) {
     start.log({LogLevel::kWarn,
                "key_cache_not_removed",
@@ -266,6 +300,7 @@ std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const Firs
   auto cache =
       std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log, allows_plain);
   cache->SetKeks(keys.policy.keks);
+  cache->SetWithheld(is_withheld, keys.keyring->ring());
   if (!keys.from_cache) cache->Note(keys.keyring->ring());
   return cache;
 }
@@ -297,6 +332,7 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   if (keys.database == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
   }
+  if (StartWithWithheldKeys(start, /*probes=*/false, &keys)) return keys;
   absl::Status status = CheckNoDataLoad(start, *keys.database);
   if (status.ok()) status = CheckStore(*keys.database, options.create);
   if (start.is_read_only) {
@@ -306,6 +342,9 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
     status = ReadTable(start, &keys);
   }
   if (status.ok()) return keys;
+  const bool is_behind =
+      ErrorCode(status) == codes::kKeyRollback || ErrorCode(status) == codes::kKeyReturns;
+  if (is_behind && StartWithWithheldKeys(start, /*probes=*/true, &keys)) return keys;
   SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
                                              : StartWithoutTable(start, status, &keys));
   return keys;

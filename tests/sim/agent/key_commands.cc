@@ -269,6 +269,9 @@ void EvictOn(World& world, Host& host, Host& victim, bool keeps_access) {
              absl::StrCat(victim.name, " on ", host.name));
   if (!victim.is_evicted || victim.keeps_access) ReadAllKeys(world, victim);
   victim.keeps_access = keeps_access;
+  victim.access_removed_ms = keeps_access ? 0 : until_ms;
+  victim.backups_with_login = keeps_access ? 0 : world.result.counts["table_backup"];
+  victim.login_witnesses.clear();
   victim.is_evicted = true;
   victim.storage.is_database_away = world.shared_database != nullptr && !keeps_access;
   node.LearnRecord(lines);

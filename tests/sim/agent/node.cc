@@ -25,7 +25,7 @@ AgentConfig ConfigOf(const World& world, const Host& host) {
   config.store.url =
       world.shared_database ? "postgres://sim@database.invalid/sim" : "sqlite:keys.db";
   config.store.poll = Duration::Millis(kPollMs);
-  config.store.when_down = "refuse";  // the key cache reads the real clock
+  config.store.when_down = world.has_key_cache ? "cached" : "refuse";
   config.encryption.accept_plain_update = true;
   if (world.policy.keks) config.encryption.kek = "file:" + world.directory + "/kek";
   config.rotation.interval = Duration::Millis(world.rotation.interval_ms);

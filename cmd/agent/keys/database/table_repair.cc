@@ -44,6 +44,31 @@ std::set<KeyId> RememberedKeys(const KeyContext& context) {
   return ids;
 }
 
+// A node that missed the lost keys may have imported an operator's key into the restored table.
+const KeyRow* FindUnseenManualKey(const KeyContext& context, const KeyRows& rows) {
+  const KeyRow* row = rows.newest_usable();
+  const bool is_manual = row != nullptr && row->actor == "external";
+  return is_manual && !RememberedKeys(context).contains(row->id) ? row : nullptr;
+}
+
+// Null unless a repair can make that key the active one.
+ClusterKeyRef ReusableKey(const KeyContext& context, const KeyRow* row) {
+  if (row == nullptr || context.has_separate_stores ||
+      context.ledger.Verdict(row->id) != KeyMark::kNone) {
+    return nullptr;
+  }
+  return KeyOfRow(*row, context.options.cluster, context.keyring->policy()).value_or(nullptr);
+}
+
+void LogManualKeyReplaced(AgentEnv& env, KeyId id) {
+  env.Log({LogLevel::kWarn,
+           "manual_key_replaced",
+           {{"key", ToString(id)},
+            {"message",
+             "the cluster does not use this manually written key. It may be older than an eviction "
+             "or a leak, or a newer key replaced it. To choose the key, write a new one"}}});
+}
+
 absl::Status WriteOrCreate(KeyTable& table, bool may_create,
                            const std::function<absl::Status()>& write) {
   const absl::Status status = write();
@@ -177,22 +202,28 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
   const Fault fault = Diagnose(look);
   if (fault == Fault::kNone) {
     timer_.Reset();
+    was_postponed_ = false;
     return false;
   }
+  if (!context_.access.Lost().empty()) return false;
   AgentEnv& env = context_.env;
   context_.Wake(KeyWake::kHint);
   UpdateRoster(env, *env.View(), &context_.roster);
   const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
-  if (timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
+  const bool is_urgent = was_postponed_ && context_.SeesMajority();
+  if (!is_urgent && timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
+  const KeyRow* unseen = FindUnseenManualKey(context_, look.rows);
+  const ClusterKeyRef manual = fault == Fault::kLost ? nullptr : ReusableKey(context_, unseen);
   const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
   const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
   const absl::Status status =
-      fault == Fault::kDiverged || !IsActiveKeyStored(context_.keyring->ring())
-          ? WriteNewKey(attached, actor, look.rows)
+      fault == Fault::kDiverged || manual != nullptr || !IsActiveKeyStored(context_.keyring->ring())
+          ? WriteNewKey(attached, actor, look.rows, manual)
           : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
     return false;
+  if (ErrorCode(status) == codes::kStoreExposed) return false;  // see AwaitsConfirmation
   log_.Report(env, "store_not_repaired", status, LogLevel::kError);
   if (!status.ok()) return false;
   timer_.Reset();
@@ -201,10 +232,34 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
        "store_repaired",
        {{"store", table.database().display_url()},
         {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
+  // LogSkippedKeys covers a key that was never activated.
+  if (unseen != nullptr && manual == nullptr && unseen->activated_ms != 0) {
+    LogManualKeyReplaced(env, unseen->id);
+  }
   // The repair may have written another row than the one that the restored table used.
   if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok()) context_.WarnIfRowShared(*rows);
   survey_.Ask({context_.keyring->ring().newest()});  // wakes the members that share the table
   return true;
+}
+
+bool TableRepair::AwaitsConfirmation(TableRead* look) {
+  absl::Status status = context_.access.CheckNoneLost();
+  if (status.ok() || Diagnose(*look) == Fault::kNone) return false;
+  timer_.Reset();
+  was_postponed_ = true;
+  look->status = std::move(status);
+  look->read = false;
+  return true;
+}
+
+void TableRepair::LogSkippedKeys(const KeyRows& rows) {
+  const KeyRow* active = rows.active();
+  if (active == nullptr || std::exchange(logged_active_, active->id) == active->id) return;
+  for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
+    if (row->state == KeyState::kActive || row->state == KeyState::kPrepared) continue;
+    if (row->activated_ms != 0) break;
+    if (row->actor == "external") LogManualKeyReplaced(context_.env, row->id);
+  }
 }
 
 absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
@@ -230,14 +285,20 @@ absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bo
   });
 }
 
-absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
-                                      const KeyRows& rows) {
+absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows,
+                                      const ClusterKeyRef& manual) {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.known = RememberedKeys(context_);
   params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
                            LostGeneration(rows)});
+  if (manual != nullptr) {
+    // The key keeps its label, because it is not newer than an order that arrives now.
+    params.key = manual;
+    params.has_own_row = context_.ledger.has_own_row();
+    return table.Replace(context_.keyring->policy(), params).status();
+  }
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

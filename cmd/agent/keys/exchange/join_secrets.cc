@@ -73,16 +73,22 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
 }  // namespace
 
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database) {
+                                               const LocalKeyring& keyring, Database& database,
+                                               AccessRemovals* access) {
   ClusterGift gift;
   gift.profile = config.gossip.profile;
   const KekRingRef keks = keyring.policy().keks;
-  if (IsRemoteStore(config))
+  if (access != nullptr) {
+    // A host imports its key into a local server, which may have been restored since the last step.
+    if (!IsRemoteStore(config)) access->Probe(database);
+    gift.withheld = access->EncodeLost();
+  }
+  if (IsRemoteStore(config) && gift.withheld.empty())
     SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks));
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
     gift.store_url = config.store.url;
-    return gift;
+    if (gift.withheld.empty()) return gift;
   }
   const NodeKeys ring = keyring.ring();
   const NodeKey* sealing = ring.Find(ring.sealing);
@@ -90,6 +96,7 @@ absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,
                       "the inviting host has no cluster key");
   }
+  gift.generation = sealing->key->generation();
   gift.key = EncodeBase64(sealing->key->secret().view());
   return gift;
 }
