@@ -120,6 +120,9 @@ void MakeAdmissions(AgentParts& parts) {
     if (parts.leases == nullptr) return std::map<std::string, std::string>();
     return parts.leases->VoterStatesFor(name, ask);
   };
+  options.on_admitted = [&parts](const std::string& name, const Certificate& certificate) {
+    parts.ca->admitted().Add(name, certificate);
+  };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
 }
@@ -204,6 +207,7 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+  parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
@@ -284,6 +288,8 @@ absl::Status AgentParts::Connect() {
     runner.Wake(hosts.get());
     return answer;
   });
+  queries->RegisterDiskWork(AdmittedHosts::kTopic,
+                            std::bind_front(&AdmittedHosts::Answer, &ca->admitted()));
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }

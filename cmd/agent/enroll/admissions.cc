@@ -379,6 +379,7 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                            Admit(request, session, applicant, answer.mutable_certificate()));
     SOTTO_RETURN_IF_ERROR(Announce(request.name(), *certificate));
+    if (options_.on_admitted) options_.on_admitted(request.name(), *certificate);
     AddContacts(env_, &answer);
     answer.set_key(gift.key);
     answer.set_withheld(gift.withheld);

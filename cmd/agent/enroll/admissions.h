@@ -36,6 +36,8 @@ class Admissions final : public JoinHandler {
     // LeaseService::VoterStatesFor. May be null.
     std::function<std::map<std::string, std::string>(const std::string& name, bool ask)>
         lock_voters = nullptr;
+    // Called before a host receives its certificate. May be null, and may block.
+    std::function<void(const std::string& name, const Certificate&)> on_admitted = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}

@@ -38,6 +38,43 @@ class AgentScenario : public ::testing::Test {
   Host &db_ = world_.hosts[2], &web_ = world_.hosts[3];
 };
 
+TEST_F(AgentScenario, ACaRotationWaitsForAHostThatAnEvictedIssuerAdmitted) {
+  world_.Wait(4'000);
+  Host* const host = JoinAs(world_, first_, *Invite(world_, first_, {.uses = 1}), "late");
+  ASSERT_NE(host, nullptr);
+  host->node = nullptr;
+  world_.Wait(1'000);
+  ASSERT_FALSE(AgentOf(second_).roster().Get().Knows("late"));
+  EvictThrough(world_, second_, first_);
+  world_.Wait(5'000);
+  KillAndStart(second_);
+  world_.RotateCa(second_);
+  world_.Wait(120'000);
+  EXPECT_THAT(CaHealthOf(*second_.node), HasSubstr("Down: late."));
+  StartHost(world_, *host);
+  world_.Wait(180'000);
+  EXPECT_EQ(world_.FindUnfinished(), "");
+  EXPECT_TRUE(second_.node->SeesAlive(*host));
+}
+
+TEST_F(AgentScenario, AnUnusedAdmissionDelaysOnlyACaRotationAndCanBeForgotten) {
+  world_.Wait(4'000);
+  const Token& token = *Invite(world_, first_, {.uses = 1});
+  second_.side = 1;
+  ASSERT_EQ(TryToken(world_, first_, token, "unused", 1), "admitted");
+  world_.Wait(2'000);
+  second_.side = 0;
+  RotateNowOn(world_, first_, {});
+  world_.Wait(30'000);
+  EXPECT_EQ(FindUnhealed(world_), "");
+  world_.RotateCa(second_);
+  world_.Wait(120'000);
+  EXPECT_THAT(CaHealthOf(*second_.node), HasSubstr("Down: unused."));
+  db_.node->Run([&] { EXPECT_TRUE(AgentOf(db_).admin.Forget("unused").ok()); });
+  world_.Wait(120'000);
+  EXPECT_EQ(world_.FindUnfinished(), "");
+}
+
 TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
   world_.Wait(600);
   first_.node = nullptr;
