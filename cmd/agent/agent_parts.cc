@@ -13,6 +13,7 @@
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
@@ -76,8 +77,11 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log,
                                             std::bind_front(&AgentEnv::UnixS, parts.env));
-  parts.tokens = std::make_unique<TokenDesk>(
-      parts.env, config.node.state_dir, [&parts] { return parts.eviction_guard->CheckMayAdmit(); });
+  parts.tokens =
+      std::make_unique<TokenDesk>(parts.env, config.node.state_dir, [&parts]() -> absl::Status {
+        SOTTO_RETURN_IF_ERROR(parts.admin.CheckUnlimited("admit hosts"));
+        return parts.eviction_guard->CheckMayAdmit();
+      });
   parts.eviction_guard = std::make_unique<EvictionGuard>(
       parts.env, parts.tokens.get(), config.node.name, config.node.state_dir,
       parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
@@ -173,8 +177,12 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
   lease_options.roster = &parts.roster();
   lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
+  // A report can wait for its budget, which must not delay a renewal.
+  lease_options.report_change = [&parts](const std::string& action) {
+    parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
+  };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
-  options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
+  options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
@@ -208,6 +216,9 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
   parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
+  parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), [&parts] {
+    return parts.leases ? parts.leases->driver().health().list.Names() : GroupKeeper::Names();
+  });
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
@@ -290,6 +301,9 @@ absl::Status AgentParts::Connect() {
   });
   queries->RegisterDiskWork(AdmittedHosts::kTopic,
                             std::bind_front(&AdmittedHosts::Answer, &ca->admitted()));
+  queries->RegisterForLimited(
+      KnownHosts::kTopic,
+      [this](const std::string&, const std::string& body) { return hosts->Report(body); });
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }

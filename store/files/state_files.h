@@ -36,6 +36,7 @@ enum class StateFile : uint8_t {
   kCaRejoin,
   kRevoked,
   kDocument,
+  kStateWriters,
   kServices,
   kTags,
   kLastServed,
