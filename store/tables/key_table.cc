@@ -78,7 +78,7 @@ absl::StatusOr<ClusterKeyRef> DrawBeside(const KeyRows& rows, std::string_view c
 }
 
 // A member may seal with a PREPARED key already: without it, its frames are lost.
-absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
+absl::Status CheckUnused(const ClusterRows& rows, const KeyRow& key) {
   std::vector<std::string> users;
   for (const KeyMember& member : rows.members) {
     if (member.sealing == key.generation) users.push_back(member.name);
@@ -130,7 +130,7 @@ absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
   return Rollback(rows, policy.generation_seen);
 }
 
-absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& params) {
+absl::Status CheckSpread(const ClusterRows& rows, const KeyTable::ActivateParams& params) {
   std::vector<std::string> lacking;
   for (const std::string& name : params.must_hold) {
     const KeyMember* member = rows.FindMember(name);
@@ -156,15 +156,28 @@ KeyTable KeyTable::With(Hook hook) const {
   return table;
 }
 
-absl::Status KeyTable::RunHook() {
-  return Locked(
-      [](SqlTransaction& /*transaction*/, KeyRows& /*rows*/) { return absl::OkStatus(); });
+absl::Status KeyTable::LockAndRunHook(SqlTransaction& transaction) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows,
+                         ReadKeyRowsWith(transaction, cluster_, {}, /*lock=*/true));
+  return hook_ ? hook_(transaction, rows, /*is_locked=*/true) : absl::OkStatus();
 }
 
-absl::StatusOr<KeyRows> KeyTable::Read() {
+absl::Status KeyTable::RunHook() {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(LockAndRunHook(transaction));
+    return LockAndRunHook(transaction);  // the hook sees what it has written
+  });
+}
+
+absl::StatusOr<ClusterRows> KeyTable::Read() {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadWith({.all = true}));
+  return ClusterRows::IfComplete(rows).value();
+}
+
+absl::StatusOr<KeyRows> KeyTable::ReadWith(const MemberQuery& members) {
   KeyRows rows;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/false));
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRowsWith(transaction, cluster_, members, /*lock=*/false));
     return hook_ ? hook_(transaction, rows, /*is_locked=*/false) : absl::OkStatus();
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
@@ -173,12 +186,11 @@ absl::StatusOr<KeyRows> KeyTable::Read() {
 
 absl::Status KeyTable::Locked(const Change& change) {
   return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
+    SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
     if (!hook_) return change(transaction, rows);
     SOTTO_RETURN_IF_ERROR(hook_(transaction, rows, /*is_locked=*/true));
     SOTTO_RETURN_IF_ERROR(change(transaction, rows));
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
-    return hook_(transaction, rows, /*is_locked=*/true);
+    return LockAndRunHook(transaction);
   });
 }
 
@@ -191,7 +203,7 @@ absl::Status KeyTable::Note(SqlTransaction& transaction, std::string_view actor,
 }
 
 absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     if (!rows.keys.empty() || !rows.malformed.empty()) return absl::OkStatus();
     SOTTO_RETURN_IF_ERROR(rows.row_status);
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, ParseClusterKey(rows.value, cluster_, policy));
@@ -212,8 +224,8 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
   });
 }
 
-absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
-                                size_t keys_max) {
+absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, ClusterRows& rows,
+                                std::string_view actor, size_t keys_max) {
   // Prefer the oldest unused retired key. The Systems row must keep a valid key.
   const auto cost = [&rows](const KeyRow& key) {
     const bool must_stay = key.state == KeyState::kActive || key.state == KeyState::kRemoved;
@@ -231,8 +243,8 @@ absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std:
   return absl::OkStatus();
 }
 
-absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transaction, KeyRows& rows,
-                                                         const KeyPolicy& policy,
+absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transaction,
+                                                         ClusterRows& rows, const KeyPolicy& policy,
                                                          const PrepareParams& params,
                                                          const ClusterKeyRef& drawn) {
   if (params.own_store || params.makes_room) {
@@ -259,7 +271,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
 
 absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& params,
                                 uint64_t newest) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     if (const KeyRow* same = rows.Find(params.key->id())) {
       if (same->state != KeyState::kRemoved) return absl::OkStatus();
@@ -278,7 +290,7 @@ absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& pa
 absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
                                                      const PrepareParams& params) {
   Prepared out;
-  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     if (params.is_urgent)
       SOTTO_RETURN_IF_ERROR(
           ResetInvalidRow(transaction, cluster_, policy, params.actor, Now(), &rows));
@@ -322,7 +334,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
 }
 
 absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& params) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     KeyRow* key = FindRow(rows, params.generation);
     if (key == nullptr) return UnknownKey(params.generation);
@@ -363,7 +375,7 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
 }
 
 absl::Status KeyTable::Remove(const RemoveParams& params) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     KeyRow* key = FindRow(rows, params.generation);
     if (key == nullptr) return UnknownKey(params.generation);
@@ -409,7 +421,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
 }
 
 absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
     SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
@@ -448,7 +460,7 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
 absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
                                                      const ReplaceParams& params) {
   Prepared out;
-  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
     if (params.replaces && rows.Find(*params.replaces) != rows.active()) {
@@ -627,7 +639,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
                                int64_t retire_after_ms, std::string_view actor, bool has_own_row,
                                std::set<KeyId> known) {
   for (const HeldKey& key : held) known.insert(key.key->id());
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     if (has_own_row) RequireOwnRow(cluster_, &rows);
     const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {

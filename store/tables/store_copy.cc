@@ -29,7 +29,7 @@ constexpr std::string_view kMoveColumns[] = {"ClusterName", "MovedTo", "MovedAt"
 
 // What one store holds of the cluster.
 struct Holding {
-  KeyRows rows;
+  ClusterRows rows;
   std::vector<SqlRow> history;  // At, Id, Actor, Action, Generation, KeyId, Detail; oldest first
   bool history_cut = false;
 };
@@ -111,8 +111,8 @@ class Copy {
   void Say(int step) const {
     if (params_.progress) params_.progress(step);
   }
-  absl::Status CheckSource(const KeyRows& rows) const;
-  absl::StatusOr<Found> LookAtTarget(const Holding& from, const KeyRows& held) const;
+  absl::Status CheckSource(const ClusterRows& rows) const;
+  absl::StatusOr<Found> LookAtTarget(const Holding& from, const ClusterRows& held) const;
   absl::Status Refused(std::string_view what) const;
   absl::Status ReadAndWrite(SqlTransaction& source);
   absl::Status Write(SqlTransaction& target, const Holding& from);
@@ -135,7 +135,7 @@ class Copy {
   Found found_ = Found::kNothing;
 };
 
-absl::Status Copy::CheckSource(const KeyRows& rows) const {
+absl::Status Copy::CheckSource(const ClusterRows& rows) const {
   const std::string& url = source_.display_url();
   const bool is_ours = rows.moved_to == target_.display_url();
   if (!is_ours) SOTTO_RETURN_IF_ERROR(WithContext(CheckNotMoved(rows), url));
@@ -149,7 +149,7 @@ absl::Status Copy::Refused(std::string_view what) const {
                                  " for cluster ", params_.cluster, "; nothing was written"));
 }
 
-absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const KeyRows& held) const {
+absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const ClusterRows& held) const {
   const bool points_back = held.moved_to == source_.display_url();
   if (!held.moved_to.empty() && !points_back) {
     return Refused(absl::StrCat("keys that were copied to ", held.moved_to));
@@ -236,7 +236,7 @@ absl::Status Copy::WriteRows(SqlTransaction& target, const Holding& from) const 
 
 absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   KeepSourceOpen();
-  SOTTO_ASSIGN_OR_RETURN(KeyRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
   SOTTO_ASSIGN_OR_RETURN(found_, LookAtTarget(from, held));
   const std::string own_row = ClusterKeyRowOf(params_.cluster);
   report_.row = held.row_status.ok() || held.row == own_row ? held.row : from.rows.row;

@@ -87,11 +87,11 @@ class StoreCopyConformance : public testing::Test {
     return CopyStore(from, to, params);
   }
 
-  KeyRows Rows(const std::shared_ptr<Database>& database) {
+  ClusterRows Rows(const std::shared_ptr<Database>& database) {
     KeyTable table(database, kCluster);
     auto rows = table.Read();
     SOTTO_EXPECT_OK(rows);
-    return rows.ok() ? *std::move(rows) : KeyRows();
+    return rows.ok() ? *std::move(rows) : ClusterRows();
   }
   absl::Status Rotate(const std::shared_ptr<Database>& database) {
     return KeyTable(database, kCluster).Prepare(policy_, {.actor = "uid 7"}).status();
@@ -105,8 +105,8 @@ class StoreCopyConformance : public testing::Test {
     return Rows(database).moved_to.empty() && !Rows(database).keys.empty();
   }
   void ExpectSameKeys() {
-    const KeyRows a = Rows(File());
-    const KeyRows b = Rows(Server());
+    const ClusterRows a = Rows(File());
+    const ClusterRows b = Rows(Server());
     EXPECT_EQ(a.value, b.value);
     ASSERT_EQ(a.keys.size(), b.keys.size());
     for (size_t i = 0; i < a.keys.size(); ++i) {

@@ -59,7 +59,7 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
                              const KeyPolicy& policy) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<ClusterRows> rows = table.Read();
   if (ErrorCode(rows.status()) != codes::kDbTableMissing) {
     SOTTO_RETURN_IF_ERROR(rows.status());
     // Several nodes on one machine can share a file or a local server.

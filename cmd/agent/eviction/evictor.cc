@@ -50,7 +50,7 @@ bool SharesStore(KeyContext& keys, const std::string& name) {
   if (!keys.options.sharing.one_machine) return true;
   if (keys.sharing.IsApart(name)) return false;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.Table();
-  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
+  const absl::StatusOr<ClusterRows> rows = table.ok() ? (*table)->Read() : table.status();
   return !rows.ok() || rows->FindMember(name) != nullptr;
 }
 
@@ -147,7 +147,7 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
     if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
   }
   UpdateRoster(env, *view, &keys.roster);
-  outcome.down = keys.Down(KeyRows());
+  outcome.down = keys.Down(ClusterRows());
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
   outcome.has_store_access = removal && removal->has_store_access;

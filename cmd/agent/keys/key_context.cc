@@ -116,7 +116,7 @@ StoreSharing KeyContext::Sharing(bool for_operator) const {
   return out;
 }
 
-std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
+std::set<std::string> KeyContext::Uncounted(const ClusterRows& rows) const {
   std::set<std::string> names = sharing.Get().apart;
   names.merge(roster.Gone());
   for (const KeyMember& row : rows.members) {
@@ -125,7 +125,7 @@ std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
   return names;
 }
 
-void KeyContext::DropUncounted(KeyRows* rows) const {
+void KeyContext::DropUncounted(ClusterRows* rows) const {
   const std::set<std::string> gone = roster.Gone();
   std::erase_if(rows->members, [&](const KeyMember& row) {
     return gone.contains(row.name) || sharing.IsApart(row.name) ||
@@ -133,7 +133,7 @@ void KeyContext::DropUncounted(KeyRows* rows) const {
   });
 }
 
-std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
+std::vector<std::string> KeyContext::Down(const ClusterRows& rows) const {
   Roster::Census census = roster.Get();
   std::set<std::string> down = std::move(census.dead);
   down.merge(census.left);
@@ -160,7 +160,7 @@ void KeyContext::WarnIfRowShared(const KeyRows& rows) const {
 }
 
 void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<KeyRows> rows = table.ReadWith({});
   if (rows.ok() && rows->Find(id) == nullptr) keyring->ForgetSecretOf(id);
 }
 

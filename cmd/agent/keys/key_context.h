@@ -81,11 +81,11 @@ struct KeyContext {
   // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
   StoreSharing Sharing(bool for_operator = false) const;
   // Removes the rows of hosts that use another store, were evicted, or were forgotten.
-  void DropUncounted(KeyRows* rows) const;
+  void DropUncounted(ClusterRows* rows) const;
   // The hosts that DropUncounted removes from `rows`.
-  std::set<std::string> Uncounted(const KeyRows& rows) const;
+  std::set<std::string> Uncounted(const ClusterRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
-  std::vector<std::string> Down(const KeyRows& rows) const;
+  std::vector<std::string> Down(const ClusterRows& rows) const;
   // Whether most known members are live.
   bool SeesMajority() const;
   // Call it after a change of the Systems row. Another program may read that row.

@@ -61,7 +61,7 @@ void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& olde
   if (!commander.is_honest() || commander.state_losses != losses) return;
   bool is_done = commander.node && !commander.node->reconciler()->context().ledger.HasLeak();
   if (is_done) {
-    const absl::StatusOr<KeyRows> rows = commander.node->Rows();
+    const absl::StatusOr<ClusterRows> rows = commander.node->Rows();
     is_done = rows.ok() && commander.node->reconciler()->cleanup().Unconfirmed(*rows).empty();
   }
   if (!is_done) {
@@ -85,7 +85,7 @@ void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& olde
 Host* RotateNowAnywhere(World& world) {
   Host* host = world.Pick(TakesCommands);
   if (host == nullptr) return nullptr;
-  const absl::StatusOr<KeyRows> rows = host->node->Rows();
+  const absl::StatusOr<ClusterRows> rows = host->node->Rows();
   std::vector<std::string> down;
   if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->context().Down(*rows);
   RotateNowOn(world, *host, {down.begin(), down.end()});
@@ -296,7 +296,7 @@ void Join(World& world) {
   if (inviter == nullptr) return;
   // An issuer admits no host while its table is behind.
   if (world.table_restores != 0) {
-    const absl::StatusOr<KeyRows> rows = inviter->node->Rows();
+    const absl::StatusOr<ClusterRows> rows = inviter->node->Rows();
     if (!rows.ok() || rows->active() == nullptr || rows->active()->id != inviter->node->sealing())
       return;
   }

@@ -99,7 +99,7 @@ absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& sta
         return WriteLabelsRow(transaction, keyring.cluster(),
                               EncodeLabels(labels.For(keys.ids), keys.secrets));
       });
-  SOTTO_RETURN_IF_ERROR(merging.Read().status());
+  SOTTO_RETURN_IF_ERROR(merging.ReadWith({}).status());
   if (!is_destroyed) return absl::OkStatus();
   merging.RunHook().IgnoreError();  // the next start tries again
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,

@@ -64,7 +64,7 @@ void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table) {
 
 uint64_t LostGeneration(const KeyRows& rows) {
   uint64_t lost = 0;
-  for (const KeyMember& row : rows.members) {
+  for (const KeyMember& row : rows.seen_members()) {
     const uint64_t used = row.sealing.value_or(0);
     if (row.trouble == codes::kKeyRollback && IsBehind(rows, used) &&
         used <= rows.newest() + kLostGenerationsMax)

@@ -18,9 +18,9 @@ namespace {
 constexpr std::chrono::seconds kAdmissionReadTimeout{2};
 
 // Reads only the Systems row if sotto's own tables are missing or forbidden.
-absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
+absl::StatusOr<ClusterRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
   const SqlTime deadline = std::chrono::steady_clock::now() + kAdmissionReadTimeout;
-  KeyRows rows;
+  ClusterRows rows;
   bool has_tables = true;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables));
@@ -36,7 +36,7 @@ absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::stri
 }
 
 // Whether a host that starts from `rows` encrypts with the key of `ring` or with a successor.
-bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const LocalKeyring& keyring) {
+bool HasCurrentKey(const ClusterRows& rows, const NodeKeys& ring, const LocalKeyring& keyring) {
   if (rows.keys.empty()) {
     const auto key = ParseClusterKey(rows.value, keyring.cluster(), keyring.policy());
     return key.ok() && (*key)->id() == ring.sealing &&
@@ -55,7 +55,7 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
                       why + ". The token is still valid");
   };
   const NodeKeys ring = keyring.ring();  // first, so that a concurrent rotation is no rollback
-  const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, keyring.cluster());
+  const absl::StatusOr<ClusterRows> rows = ReadRowsForAdmission(database, keyring.cluster());
   if (!rows.ok())
     return refuse("the issuer cannot read the cluster's database: " + Describe(rows.status()));
   if (!HasCurrentKey(*rows, ring, keyring)) {

@@ -158,7 +158,7 @@ absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster
   SetPasswordFile(password_file, &options);
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
-  const absl::StatusOr<KeyRows> rows = KeyTable(database, cluster).Read();
+  const absl::StatusOr<ClusterRows> rows = KeyTable(database, cluster).Read();
   if (ErrorCode(rows.status()) == codes::kDbTableMissing) return absl::OkStatus();
   if (!rows.ok() || rows->members.empty()) return rows.status();
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
