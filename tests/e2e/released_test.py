@@ -8,6 +8,7 @@ with the sotto and sottod of the four releases.
 Without them, this test builds each release once from its commit, which takes minutes.
 """
 
+import base64
 import functools
 import os
 import pathlib
@@ -20,7 +21,8 @@ import tempfile
 import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import BUILT, Programs, temporary_directory  # noqa: E402
+import postgres  # noqa: E402
+from local_cluster import BUILT, Programs, skip_without_root, temporary_directory  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -237,6 +239,85 @@ class StoredState(unittest.TestCase):
                 1, "state", "ls").stdout)
             self.assertIn("web", cluster.run(0, "services", "local"))
             self.assertEqual([row["id"] for row in cluster.data(0, "invite", "--list")], tokens)
+
+
+class SharedDatabase(unittest.TestCase):
+    """A release sets up three nodes on one PostgreSQL server. They restart one at a time."""
+
+    def start(self, *release):
+        skip_without_root()
+        self.server = self.enterContext(postgres.on_loopback())
+        work = self.enterContext(temporary_directory())
+        self.cluster = cluster = MixedCluster(f"{work}/c", 3, released_programs(*release))
+        self.addCleanup(cluster.close)
+        flags = self.server.store_flags()
+        for node in range(3):
+            cluster.host(node).settings["store.poll"] = "1s"
+            cluster.create(node, *flags, with_key=node == 0)
+            cluster.start(node)
+        self.agreed_key()
+        cluster.run(0, "keys", "rotate", "--yes")
+        return cluster
+
+    def key(self, node):
+        return self.cluster.data(node, "status")["key"]["id"]
+
+    def agreed_key(self):
+        for node in range(3):
+            self.cluster.run(node, "wait", "--members", "3", "--healthy", "--key-agreed",
+                             "--timeout", "50s")
+        return self.key(0)
+
+    def stored_keys(self):
+        return self.server.query("SELECT Generation, KeyId, Value FROM ClusterKeys ORDER BY 1;"
+                                 "SELECT * FROM Systems ORDER BY 1;"
+                                 "SELECT * FROM ClusterKeyHistory WHERE At > 0 ORDER BY At, Id")
+
+    def switch(self, nodes, programs):
+        """The restarts must change neither the keys nor their history."""
+        before = self.agreed_key(), self.stored_keys()
+        for node in nodes:
+            self.cluster.kill(node)
+            self.cluster.host(node).programs = programs
+            self.cluster.start(node)
+            self.assertEqual((self.agreed_key(), self.stored_keys()), before)
+            self.assertNotRegex(self.cluster.log(node), "CORRUPT|DAMAGED|store_repaired")
+
+    def rotate_by_sql(self):
+        old, value = self.agreed_key(), base64.b64encode(os.urandom(32)).decode()
+        self.server.query(f"UPDATE Systems SET Value = '{value}'")
+        wait_for("all use a new key", lambda: old not in map(self.key, range(3)))
+        self.assertEqual(
+            self.server.query("SELECT Value FROM ClusterKeys WHERE State = 'ACTIVE'"), [value])
+
+    def upgrade(self, *release):
+        cluster = self.start(*release)
+        self.switch([0], None)
+        self.rotate_by_sql()
+        self.switch([1, 2], None)
+        cluster.run(1, "keys", "rotate", "--now", "--yes")
+        cluster.run(2, "keys", "verify")
+        return cluster
+
+    def test_first_release(self):
+        self.upgrade("SOTTO_RELEASED_FIRST", "4a81758")
+
+    def test_second_release(self):
+        self.upgrade()
+
+    def test_0_2(self):
+        self.upgrade("SOTTO_RELEASED_0_2", "eec99be")
+
+    def test_0_3_with_a_rollback(self):
+        cluster = self.upgrade("SOTTO_RELEASED_0_3", "d8f4b08")
+        self.switch([0], cluster.released)
+        self.rotate_by_sql()
+        self.switch([1, 2], cluster.released)
+        cluster.run(1, "keys", "rotate", "--now", "--yes")
+        cluster.run(2, "keys", "verify")
+        self.switch([0, 1, 2], None)
+        self.rotate_by_sql()
+        cluster.run(2, "keys", "verify")
 
 
 if __name__ == "__main__":
