@@ -22,10 +22,11 @@ import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 import postgres  # noqa: E402
-from local_cluster import BUILT, Programs, skip_without_root, temporary_directory  # noqa: E402
+from local_cluster import (  # noqa: E402
+    BUILT, Programs, call_api, skip_without_root, temporary_directory)
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402
-from waiting import wait_for  # noqa: E402
+from waiting import Failure, wait_for  # noqa: E402
 sys.path.append(f"{ROOT}/tests/package")
 from first_week import PREVIOUS_RELEASE  # noqa: E402
 from fresh_debian import older_tree  # noqa: E402
@@ -260,12 +261,14 @@ class SharedDatabase(unittest.TestCase):
         return cluster
 
     def key(self, node):
-        return self.cluster.data(node, "status")["key"]["id"]
+        return call_api(self.cluster.socket_path(node), "status")["key"]["id"]
 
     def agreed_key(self):
-        for node in range(3):
-            self.cluster.run(node, "wait", "--members", "3", "--healthy", "--key-agreed",
-                             "--timeout", "50s")
+        self.cluster.wait_for_members()
+        wait_for("all are healthy", lambda: all(
+            self.cluster.data(node, "status")["health"] == "healthy" for node in range(3)),
+            interval_s=0.2, retry_on=(Failure,))
+        wait_for("all use one key", lambda: len(set(map(self.key, range(3)))) == 1)
         return self.key(0)
 
     def stored_keys(self):
