@@ -112,12 +112,16 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+        KeyContext& keys = parts.keys->context();
+        return CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, &keys.access);
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {
     if (parts.leases == nullptr) return std::map<std::string, std::string>();
     return parts.leases->VoterStatesFor(name, ask);
+  };
+  options.on_admitted = [&parts](const std::string& name, const Certificate& certificate) {
+    parts.ca->admitted().Add(name, certificate);
   };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
@@ -203,6 +207,7 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+  parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
@@ -283,6 +288,8 @@ absl::Status AgentParts::Connect() {
     runner.Wake(hosts.get());
     return answer;
   });
+  queries->RegisterDiskWork(AdmittedHosts::kTopic,
+                            std::bind_front(&AdmittedHosts::Answer, &ca->admitted()));
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }
