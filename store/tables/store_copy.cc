@@ -31,6 +31,7 @@ constexpr std::string_view kMoveColumns[] = {"ClusterName", "MovedTo", "MovedAt"
 struct Holding {
   KeyRows rows;
   std::vector<SqlRow> history;  // At, Id, Actor, Action, Generation, KeyId, Detail; oldest first
+  size_t events = 0;
   bool history_cut = false;
 };
 
@@ -38,17 +39,22 @@ absl::StatusOr<Holding> ReadHolding(SqlTransaction& transaction, const std::stri
                                     bool lock) {
   Holding out;
   SOTTO_ASSIGN_OR_RETURN(out.rows, ReadKeyRows(transaction, cluster, lock));
+  constexpr char kSelect[] =
+      "SELECT At, Id, Actor, Action, Generation, KeyId, Detail FROM ClusterKeyHistory WHERE "
+      "ClusterName = ? AND ";
   SOTTO_ASSIGN_OR_RETURN(
-      SqlResult result,
-      transaction.Run(absl::StrCat("SELECT At, Id, Actor, Action, Generation, KeyId, Detail FROM "
-                                   "ClusterKeyHistory WHERE ClusterName = ? ORDER BY At DESC, Id "
-                                   "LIMIT ",
-                                   kCopiedEventsMax + 1),
-                      {cluster}));
+      SqlResult result, transaction.Run(absl::StrCat(kSelect, "At >= 0 ORDER BY At DESC, Id LIMIT ",
+                                                     kCopiedEventsMax + 1),
+                                        {cluster}));
   out.history_cut = result.rows.size() > kCopiedEventsMax;
   if (out.history_cut) result.rows.pop_back();
   out.history = std::move(result.rows);
   result.rows.clear();
+  out.events = out.history.size();
+  // The rows of order_rows.h and note_rows.h are no events, so they are never cut.
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult notes,
+                         transaction.Run(absl::StrCat(kSelect, "At < 0"), {cluster}));
+  out.history.insert(out.history.end(), notes.rows.begin(), notes.rows.end());
   return out;
 }
 
@@ -309,9 +315,7 @@ absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
   }
   report_.keys = from.rows.keys.size();
   report_.members = from.rows.members.size();
-  // The rows of order_rows.h are copied too, but they are no events.
-  report_.events = static_cast<size_t>(std::ranges::count_if(
-      from.history, [](const SqlRow& row) { return Spelled(row.front()) != "n-1"; }));
+  report_.events = from.events;
   report_.history_cut = from.history_cut;
   Say(2);
   SOTTO_RETURN_IF_ERROR(target_.Transact(

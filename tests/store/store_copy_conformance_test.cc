@@ -131,6 +131,20 @@ class StoreCopyConformance : public testing::Test {
   const std::string server_;
 };
 
+TEST_F(StoreCopyConformance, KeepsOrdersAndNotesWhenItCutsTheHistory) {
+  Fill(File());
+  RawSqlite(file_).Run(
+      "WITH RECURSIVE n(i) AS (SELECT -2 UNION ALL SELECT i + 1 FROM n WHERE i < 10000) "
+      "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action) SELECT 'edge', i, 'x', 'x' FROM "
+      "n");
+  const std::string target = dir_.File("target.db");
+  const auto report = Copy(*File(), *OpenDatabase("sqlite:" + target, {.create = true}).value());
+  SOTTO_ASSERT_OK(report);
+  EXPECT_TRUE(report->history_cut);
+  EXPECT_EQ(report->events, kCopiedEventsMax);
+  EXPECT_EQ(RawSqlite(target).Run("SELECT COUNT(*) FROM ClusterKeyHistory WHERE At < 0"), "2");
+}
+
 TEST_F(StoreCopyConformance, GoesFromAFileToTheDatabaseAndTheFileIsChangedNoMore) {
   Fill(File());
   const size_t events = Events(File());
