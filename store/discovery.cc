@@ -9,9 +9,11 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -73,6 +75,14 @@ absl::Status DeleteOld(SqlTransaction& transaction, std::string_view id, int64_t
   return absl::OkStatus();
 }
 
+// A transaction of its own, because discovery also works without the key tables.
+absl::Status CheckDiscoveryOwner(Database& database, SqlTime deadline) {
+  const absl::Status status =
+      database.Transact(SqlMode::kRead, std::mem_fn(&SqlTransaction::CheckOwner), deadline);
+  const bool is_unknown = ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status);
+  return is_unknown ? absl::OkStatus() : status;
+}
+
 }  // namespace
 
 std::string DiscoveryRow::address() const {
@@ -127,6 +137,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
               number, now_ms, now_ms})
         .status();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
   return is_new;
 }
@@ -159,6 +170,7 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
   return rows;
 }
@@ -172,6 +184,7 @@ absl::StatusOr<bool> DiscoveryTable::Remove(SqlTime deadline) {
     had_row = result.changed > 0;
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove, deadline));
   return had_row;
 }
@@ -194,6 +207,7 @@ absl::StatusOr<size_t> DiscoveryTable::CleanUp(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, clean, deadline));
   return deleted;
 }

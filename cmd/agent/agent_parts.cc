@@ -16,6 +16,7 @@
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/paused_loop_internal.h"
@@ -57,6 +58,7 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   KeyStartup start{config, parts.state, parts.peers->Peers(), parts.log, accept_rollback};
   start.database = parts.database;
+  start.ca_pem = parts.tls->files().ca_pem;
   start.unix_ms = std::bind_front(&AgentEnv::UnixMs, parts.env);
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
@@ -112,7 +114,12 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+        const KeyContext& keys = parts.keys->context();
+        keys.UpdateIdentity();
+        auto gift = CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, keys.roster);
+        // The new host recognizes the database by the current CA, which a restore may have erased.
+        if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
+        return gift;
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {
@@ -292,6 +299,9 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
+  queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
+    return AnswerStoreProbe(keys->context(), body);
+  });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());
 }

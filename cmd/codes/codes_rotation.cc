@@ -51,7 +51,8 @@ constexpr CodeInfo kRotationPages[] = {
      "Use the same store.url on all nodes, or import the key here with `sotto keys import "
      "--prepared --from FILE`."},
     {"KEY_NOT_SPREAD", "The key cannot be activated because some live members do not have it yet.",
-     "Those members have not polled the database yet, cannot reach it, or cannot decrypt the key.",
+     "Those members have not polled the database yet, cannot reach it, or cannot decrypt the key. "
+     "`sotto keys verify` shows whether they use a copy of the database.",
      "Check `sotto keys status`, fix the blocked members, and run `sotto keys rotate` again. Add "
      "--skip NAME to continue without a member. With per-node databases, you can also run `sotto "
      "keys import --prepared --from FILE` on those members."},

@@ -395,6 +395,7 @@ inline constexpr char kStoreExposed[] = "STORE_EXPOSED";
 inline constexpr char kStoreMoved[] = "STORE_MOVED";
 inline constexpr char kStoreNotEmpty[] = "STORE_NOT_EMPTY";
 inline constexpr char kStoreNotShared[] = "STORE_NOT_SHARED";
+inline constexpr char kStoreOtherCluster[] = "STORE_OTHER_CLUSTER";
 inline constexpr char kStorePasswordMissing[] = "STORE_PASSWORD_MISSING";
 inline constexpr char kStoreSame[] = "STORE_SAME";
 inline constexpr char kStoreServers[] = "STORE_SERVERS";

@@ -18,6 +18,7 @@ enum class StateFile : uint8_t {
   kKeyCache,
   kKnownKeys,
   kKeyHistory,
+  kClusterId,
   kRoster,
   kEvicted,
   kApart,

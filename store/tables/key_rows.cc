@@ -404,6 +404,7 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
   // The lock first: what is read after it has been committed before it.
   SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, lock, &out));
   if (!tables) return out;
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
   SOTTO_RETURN_IF_ERROR(ReadMembers(transaction, cluster, &out));
   SOTTO_ASSIGN_OR_RETURN(out.has_own_row_marker, HasOwnRowMarker(transaction, cluster));
@@ -421,6 +422,13 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster) {
   if (transaction.dialect() != SqlDialect::kPostgres) return absl::OkStatus();
   return transaction.Run("SELECT pg_notify(?, ?)", {kKeysChannel, cluster}).status();
+}
+
+absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster) {
+  KeyRows out;
+  SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, /*lock=*/false, &out));
+  SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
+  return out;
 }
 
 absl::Status InsertKeyRow(SqlTransaction& transaction, std::string_view cluster,
@@ -451,6 +459,7 @@ absl::Status DeleteKeyRow(SqlTransaction& transaction, std::string_view cluster,
 
 absl::Status WriteKeyMember(SqlTransaction& transaction, std::string_view cluster,
                             const KeyMember& member) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   const SqlParam params[] = {cluster,
                              std::string_view(member.name),
                              OrNull(member.held),
@@ -488,6 +497,7 @@ absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluste
 
 absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,
                                                     std::string_view cluster, size_t limit) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
       transaction.Run(

@@ -29,6 +29,8 @@ inline constexpr size_t kOwnStoredKeysMax = 8;
 
 // The actor of a key that a member handed over.
 inline constexpr char kActorMember[] = "a member";
+// The actor of the key that `sotto ca rotate --compromised` writes.
+inline constexpr char kActorCaReset[] = "ca rotate";
 
 enum class KeyState : uint8_t { kPrepared, kActive, kRetired, kRemoved };
 // "PREPARED", as it stands in the table.
@@ -129,6 +131,8 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
                                     bool lock, bool tables = true);
 // Tells those who listen once the transaction is committed. Nothing on databases without NOTIFY.
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster);
+// Only the Systems row in use and the keys, without a lock or the owner check.
+absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster);
 absl::Status InsertKeyRow(SqlTransaction& transaction, std::string_view cluster, const KeyRow& row);
 absl::Status DeleteKeyRow(SqlTransaction& transaction, std::string_view cluster,
                           uint64_t generation);

@@ -516,6 +516,7 @@ absl::Status KeyTable::Acknowledge(const KeyMember& member) {
 
 absl::Status KeyTable::Record(std::span<const KeyMember> members) {
   return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     for (const KeyMember& member : members) {
       const auto number = [](const std::optional<uint64_t>& value) {
         return value ? SqlParam(static_cast<int64_t>(*value)) : SqlParam();
@@ -539,6 +540,7 @@ absl::Status KeyTable::Record(std::span<const KeyMember> members) {
 absl::StatusOr<bool> KeyTable::ForgetMember(std::string_view name) {
   bool had_row = false;
   const auto remove = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult result,
         transaction.Run("DELETE FROM ClusterMembers WHERE ClusterName = ? AND Name = ?",

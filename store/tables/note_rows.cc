@@ -30,6 +30,7 @@ absl::Status WriteNoteRow(SqlTransaction& transaction, std::string_view cluster,
     return CodedError(absl::StatusCode::kInternal, codes::kInternal,
                       absl::StrCat("the note ", std::string(id), " does not fit into its row"));
   }
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
   const std::string text = absl::Base64Escape(bytes);
   return transaction
@@ -40,6 +41,7 @@ absl::Status WriteNoteRow(SqlTransaction& transaction, std::string_view cluster,
 
 absl::Status DeleteNoteRow(SqlTransaction& transaction, std::string_view cluster,
                            std::string_view id) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   return transaction.Run(absl::StrCat("DELETE", kFromNoteRow), {cluster, id}).status();
 }
 

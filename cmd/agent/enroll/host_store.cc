@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/settings.h"
 #include "crypto/kek/kek.h"
 #include "gossip/base/coded_error.h"
@@ -18,6 +20,8 @@
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
+#include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -60,6 +64,7 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
   const absl::StatusOr<KeyRows> rows = table.Read();
+  const bool had_keys = rows.ok() && !rows->keys.empty();
   if (ErrorCode(rows.status()) != codes::kDbTableMissing) {
     SOTTO_RETURN_IF_ERROR(rows.status());
     // Several nodes on one machine can share a file or a local server.
@@ -72,10 +77,11 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
       for (const KeyRow& row : rows->keys) {
         SOTTO_RETURN_IF_ERROR(DeleteKeyRow(transaction, config.node.cluster, row.generation));
       }
-      return absl::OkStatus();
+      return DeleteNoteRow(transaction, config.node.cluster, kIdentityNote);
     };
     SOTTO_RETURN_IF_ERROR(database->Transact(SqlMode::kLocked, delete_keys));
   }
+  if (!had_keys) SOTTO_RETURN_IF_ERROR(AddRowBesideOtherClusters(*database, key, policy).status());
   SystemsTable systems(database);
   SOTTO_RETURN_IF_ERROR(ImportClusterKey(systems, key, policy, /*replace=*/true).status());
   return true;
@@ -103,7 +109,14 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
   }
   if (!offer.gift.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
   if (!offer.uses_kek) SOTTO_RETURN_IF_ERROR(OwnKeks(config).status());
-  return IsServerStore(config) ? OpenOrCreate(config).status() : absl::OkStatus();
+  if (!IsServerStore(config)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
+  // The join replaces the keys there, so they must be this host's or its new cluster's.
+  IdentityEvidence evidence = ReadIdentityEvidence(config, offer.authority_pem);
+  evidence.accepts_unknown_keys = true;
+  const auto rows = KeyTable(database, config.node.cluster).Read();
+  if (!rows.ok() || rows->members.empty()) return absl::OkStatus();
+  return CheckStoreOwner(config, std::move(evidence), *database);
 }
 
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {

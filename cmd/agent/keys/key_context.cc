@@ -79,6 +79,24 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyContext::Table() {
   return table;
 }
 
+void KeyContext::UpdateIdentity() const {
+  if (options.identity == nullptr) return;
+  IdentityEvidence evidence;
+  evidence.cas = env.Trust()->authorities();
+  for (const KeyId id : keyring->lineage().ids()) evidence.keys.insert(id);
+  for (const auto& [generation, id] : keyring->removed()) evidence.keys.insert(id);
+  evidence.keys.insert(keyring->ring().sealing);
+  evidence.generation = keyring->generation_seen();
+  evidence.has_own_row = ledger.has_own_row();
+  evidence.has_peers = !options.sharing.known.empty() || env.View()->members.size() > 1;
+  options.identity->SetEvidence(std::move(evidence));
+}
+
+absl::Status KeyContext::RecordIdentity(bool is_forced) const {
+  if (options.identity == nullptr) return absl::OkStatus();
+  return options.identity->Record(*database, is_forced);
+}
+
 bool KeyContext::IsJoining() const {
   if (ledger.had_history()) return false;
   const StoreSharing seen = sharing.Get();

@@ -18,6 +18,7 @@
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/hosts/roster_inputs.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/keys/database/evicted_rows.h"
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/database/table_orders.h"
@@ -50,6 +51,8 @@ struct KeyOptions {
   std::shared_ptr<Database> database;  // may be down
   std::shared_ptr<LocalKeyring> keyring;
   std::shared_ptr<NodeState> state;
+  std::shared_ptr<ClusterIdentity> identity =
+      nullptr;                            // the owner check of `database`; may be null
   std::shared_ptr<KeyCacheKeeper> cache;  // may be null
   SharingWatch::Options sharing;
   bool may_create_tables = false;  // store.create
@@ -72,6 +75,11 @@ struct KeyContext {
   void Wake(KeyWake wake) const { scheduler.Wake(wake); }
   // Every step and command gets the key table here. SCHEMA_NOT_ALLOWED, DB_*. It may block.
   absl::StatusOr<std::shared_ptr<KeyTable>> Table();
+
+  // Tells the owner check which CAs and keys this node has by now.
+  void UpdateIdentity() const;
+  // As ClusterIdentity::Record.
+  absl::Status RecordIdentity(bool is_forced = false) const;
 
   // Whether this is a new host that has not reached a member yet.
   bool IsJoining() const;

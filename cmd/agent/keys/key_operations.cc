@@ -13,6 +13,7 @@
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
@@ -545,8 +546,10 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // SQLite files are separate by design.
-  if (table->database().dialect() != SqlDialect::kSqlite) {
-    add("every live member shares this store", CheckShared(rows, living));
+  if (!context_.options.sharing.one_machine) {
+    const absl::Status reach = keys_.CheckReach(rows);
+    checks.push_back(ProbeStore(context_, living, NotSharing(rows, living), deadline));
+    if (checks.back().status.ok() && !reach.ok()) checks.back() = {kSharedStoreCheck, reach};
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {
     const std::vector<std::string> names =

@@ -62,6 +62,7 @@ KeyReport KeyReconciler::Report() const {
 void KeyReconciler::Step() {
   const Instant begun = context_.env.Now();
   write_status_ = absl::OkStatus();
+  context_.UpdateIdentity();
   refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.Table();
   absl::StatusOr<TableRead> loaded =
@@ -81,6 +82,10 @@ void KeyReconciler::Step() {
     RefreshNode();
   }
   context_.is_store_down = !is_read;
+  if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
+    identity_log_.Report(context_.env, "identity_not_recorded", context_.RecordIdentity(),
+                         LogLevel::kInfo);
+  }
   // This also stores what the node learned from members while the database was down.
   const absl::Status saved = context_.ledger.Save();
   state_log_.Report(context_.env, "state_not_kept", saved, LogLevel::kWarn);
@@ -430,7 +435,9 @@ absl::Status KeyReconciler::ResetKey() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   // The evictions in the table were signed by the former CA.
   KeyTable attached = context_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
+  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  context_.UpdateIdentity();
+  context_.RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -23,6 +24,7 @@
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
 #include "store/tables/local_server.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -190,6 +192,32 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
   return absl::OkStatus();
 }
 
+void GuardAgainstOtherClusters(const KeyStartup& start, FirstKeys* keys) {
+  IdentityEvidence evidence = ReadIdentityEvidence(start.config, start.ca_pem);
+  evidence.has_peers = !start.peers.empty();
+  evidence.accepts_unknown_keys = start.accept_rollback;
+  keys->identity =
+      std::make_shared<ClusterIdentity>(start.config, std::move(evidence), start.unix_ms);
+  keys->database->SetOwnerCheck(std::bind_front(&ClusterIdentity::Check, keys->identity));
+}
+
+// The identity is stored before the first key, so that two new clusters notice each other.
+absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys) {
+  if (!keys.policy.may_create) return absl::OkStatus();
+  const absl::Status recorded = keys.identity->Record(*keys.database);
+  if (ErrorCode(recorded) == codes::kStoreOtherCluster) return recorded;
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(start.config.node.cluster, 1));
+  SOTTO_ASSIGN_OR_RETURN(const bool is_added,
+                         AddRowBesideOtherClusters(*keys.database, key, keys.policy));
+  if (!is_added) return absl::OkStatus();
+  start.log({LogLevel::kInfo,
+             "key_created",
+             {{"key", ToString(key->id())},
+              {"row", ClusterKeyRowOf(key->cluster())},
+              {"store", keys.database->display_url()}}});
+  return absl::OkStatus();
+}
+
 // Reads the key table for the first time. If it has no row for this cluster, it adopts the key from
 // the Systems row.
 absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
@@ -200,6 +228,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   keys->keyring = MakeKeyring(start, keys->policy, NodeKeys());
   TableRead look = keys->keyring->Look(*table);
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
+    SOTTO_RETURN_IF_ERROR(BeginCluster(start, *keys));
     SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
     KeyPolicy policy = keys->policy;
     if (start.accept_rollback) policy.generation_seen = 0;
@@ -227,6 +256,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
     SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->keyring, start.state->folder(), *table));
   }
   keys->table_status = look.status;
+  keys->identity->Record(*keys->database).IgnoreError();  // each step tries again
   // Write the row before this node appears alive, so that members know that it shares the database.
   const absl::Status acknowledged = table->Acknowledge(keys->keyring->Ack(table->Now()));
   if (!acknowledged.ok()) {
@@ -297,6 +327,7 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   if (keys.database == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
   }
+  GuardAgainstOtherClusters(start, &keys);
   absl::Status status = CheckNoDataLoad(start, *keys.database);
   if (status.ok()) status = CheckStore(*keys.database, options.create);
   if (start.is_read_only) {
@@ -329,6 +360,7 @@ KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
   options.database = keys.database;
   options.keyring = keys.keyring;
   options.state = start.state;
+  options.identity = keys.identity;
   options.cache = MakeKeyCache(start, keys);
   options.may_create_tables = StoreOptionsOf(config).create;
   options.sharing.one_machine = !IsServerStore(config);

@@ -22,6 +22,15 @@ constexpr int64_t kRepairPatienceMs = 5'000;
 constexpr int64_t kTableSearchEveryMs = 60'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
+// Marks the row of a refused start that passed the owner check. Earlier releases write NULL there.
+constexpr uint64_t kHeldAfterOwnerCheck = 1;
+
+bool IsFromOwnHost(const KeyMember& row, const Roster& roster) {
+  if (row.held == kHeldAfterOwnerCheck) return true;
+  const Roster::Census census = roster.Get();
+  // A live member has a key, so a row without one is from a stranger with the same name.
+  return census.Knows(row.name) && (row.held || !census.live.contains(row.name));
+}
 
 // Whether `held` can be written without giving a key two generations, or a generation two keys.
 bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
@@ -59,15 +68,16 @@ void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table) {
   KeyMember row = keyring.Ack(table.Now());
   if (row.trouble != codes::kKeyRollback) return;
   row.sealing = keyring.generation_seen();
+  row.held = kHeldAfterOwnerCheck;
   table.Acknowledge(row).IgnoreError();  // the next start tries again
 }
 
-uint64_t LostGeneration(const KeyRows& rows) {
+uint64_t LostGeneration(const KeyRows& rows, const Roster& roster) {
   uint64_t lost = 0;
   for (const KeyMember& row : rows.members) {
     const uint64_t used = row.sealing.value_or(0);
     if (row.trouble == codes::kKeyRollback && IsBehind(rows, used) &&
-        used <= rows.newest() + kLostGenerationsMax)
+        used <= rows.newest() + kLostGenerationsMax && IsFromOwnHost(row, roster))
       lost = std::max(lost, used);
   }
   return lost;
@@ -134,7 +144,8 @@ TableRepair::Fault TableRepair::Diagnose(const TableRead& look) const {
   }
   const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
-  if (!context_.has_separate_stores && LostGeneration(rows) != 0) return Fault::kDiverged;
+  if (!context_.has_separate_stores && LostGeneration(rows, context_.roster) != 0)
+    return Fault::kDiverged;
   if (code == codes::kKeyMissing) return Fault::kLost;
   // Only Systems was restored, and its key is older than an eviction or a leak.
   return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
@@ -237,7 +248,7 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.known = RememberedKeys(context_);
   params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
-                           LostGeneration(rows)});
+                           LostGeneration(rows, context_.roster)});
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

@@ -22,7 +22,9 @@ namespace sotto {
 // missed the lost keys, and would otherwise never notice.
 void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table);
 // The highest generation above the active one that such a row names; 0 if there is none.
-uint64_t LostGeneration(const KeyRows& rows);
+// An earlier release also writes into the database of another cluster, so its row counts only if
+// the roster knows the host.
+uint64_t LostGeneration(const KeyRows& rows, const Roster& roster);
 
 class TableRepair {
  public:

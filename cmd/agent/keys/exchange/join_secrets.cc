@@ -43,13 +43,13 @@ bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const LocalKeyring
            (*key)->generation() >= ring.sealing_generation();
   }
   const KeyRow* active = rows.active();
-  return active != nullptr && LostGeneration(rows) == 0 && rows.Find(ring.sealing) != nullptr &&
+  return active != nullptr && rows.Find(ring.sealing) != nullptr &&
          active->generation >= ring.sealing_generation();
 }
 
 // A new host remembers no key, so it cannot detect an outdated database by itself.
 absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& keyring,
-                                     const KekRingRef& keks) {
+                                     const KekRingRef& keks, const Roster& roster) {
   const auto refuse = [](const std::string& why) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
                       why + ". The token is still valid");
@@ -58,7 +58,7 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
   const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, keyring.cluster());
   if (!rows.ok())
     return refuse("the issuer cannot read the cluster's database: " + Describe(rows.status()));
-  if (!HasCurrentKey(*rows, ring, keyring)) {
+  if (!HasCurrentKey(*rows, ring, keyring) || LostGeneration(*rows, roster) != 0) {
     return refuse(
         "the cluster's database lacks the current key. Try again when the members have repaired "
         "it");
@@ -73,12 +73,13 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
 }  // namespace
 
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database) {
+                                               const LocalKeyring& keyring, Database& database,
+                                               const Roster& roster) {
   ClusterGift gift;
   gift.profile = config.gossip.profile;
   const KekRingRef keks = keyring.policy().keks;
   if (IsRemoteStore(config))
-    SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks));
+    SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks, roster));
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
     gift.store_url = config.store.url;

@@ -5,6 +5,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/enroll/cluster_gift.h"
+#include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 
 namespace sotto {
@@ -13,7 +14,8 @@ namespace sotto {
 // key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
 // ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database);
+                                               const LocalKeyring& keyring, Database& database,
+                                               const Roster& roster);
 
 }  // namespace sotto
 

@@ -29,6 +29,7 @@
 #include "store/schema.h"
 #include "store/sql/store_url.h"
 #include "store/tables/key_table.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto::cli {
 namespace {
@@ -237,7 +238,15 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
         ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
     return ReplaceKey(context, flags, *used, key, target);
   }
-  return ImportClusterKey(*table, key, target.policy, flags.replace);
+  bool has_new_row = false;
+  if (used == nullptr) {
+    SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
+    SOTTO_ASSIGN_OR_RETURN(has_new_row, AddRowBesideOtherClusters(*database, key, target.policy));
+  }
+  SOTTO_ASSIGN_OR_RETURN(StoredKey stored,
+                         ImportClusterKey(*table, key, target.policy, flags.replace));
+  stored.created = stored.created || has_new_row;
+  return stored;
 }
 
 // The next key of a running cluster whose hosts share no database: it lies beside the
