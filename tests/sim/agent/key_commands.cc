@@ -182,6 +182,9 @@ void StartHost(World& world, Host& host) {
   if (status.ok()) host.failed_starts = 0;
   if (!host.is_honest()) return;
   const std::string code = ErrorCode(status);
+  if (world.has_foreign_rows && code == "STORE_OTHER_CLUSTER") {
+    return world.After(3'000, [&world, &host] { StartHost(world, host); });
+  }
   if (world.table_restores == 0 ||
       (code != "KEY_ROLLBACK" && code != "KEY_RETURNS" && code != "KEY_MISSING")) {
     world.Require(status, "disk: " + host.name + " does not start");

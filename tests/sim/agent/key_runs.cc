@@ -8,6 +8,7 @@
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/liar.h"
 #include "tests/sim/agent/network.h"
+#include "tests/sim/agent/other_cluster.h"
 #include "tests/sim/agent/renewal.h"
 #include "tests/sim/agent/runs.h"
 
@@ -60,6 +61,10 @@ const std::vector<Scenario>& Scenarios() {
        110'000,
        true,
        Role::kLegacy},
+      {.name = "clusters",
+       .actions = {LoadForeignDump, LoadForeignDump, StartStranger, UseDatabaseCopy, Rotate, Rotate,
+                   RotateNow, Evict, Partition, Restart, CutDatabase, Join},
+       .needs_shared_store = true},
       {"manual",
        {UpdateRow, UpdateRow, RotateNow, RestartDuringRotateNow, RestartDuringRotateNow, Evict,
         Rotate, Partition, BreakLink, Restart, CutDatabase, Join}},
@@ -309,7 +314,8 @@ class Run {
 
 SimResult RunKeys(uint64_t seed) {
   const std::vector<Scenario>& scenarios = Scenarios();
-  return Run(seed, scenarios[seed % scenarios.size()]).ExecuteAtRandom(seed % 2 == 1);
+  return Run(seed, scenarios[seed % scenarios.size()])
+      .ExecuteAtRandom((seed / scenarios.size() + seed % scenarios.size()) % 2 == 1);
 }
 
 SimResult RunKeyScript(uint64_t seed, const Layout& layout,

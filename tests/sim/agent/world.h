@@ -183,6 +183,7 @@ struct World {
   RotationSettings rotation;
   std::shared_ptr<SqlConnection> shared_database;  // null: each host has its own
   bool is_lossy = false;
+  bool has_foreign_rows = false;  // the shared database holds another cluster's dump
   int table_restores = 0;
   bool may_lie_destroy = false;  // the liar also orders keys destroyed
   bool has_discovery = true;     // as in Layout
