@@ -9,9 +9,11 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -94,6 +96,14 @@ void AddToPage(const SqlResult& result, std::string_view cluster, int64_t now_ms
   }
 }
 
+// A transaction of its own, because discovery also works without the key tables.
+absl::Status CheckDiscoveryOwner(Database& database, SqlTime deadline) {
+  const absl::Status status =
+      database.Transact(SqlMode::kRead, std::mem_fn(&SqlTransaction::CheckOwner), deadline);
+  const bool is_unknown = ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status);
+  return is_unknown ? absl::OkStatus() : status;
+}
+
 }  // namespace
 
 std::string DiscoveryRow::address() const {
@@ -148,6 +158,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
               number, now_ms, now_ms})
         .status();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
   return is_new;
 }
@@ -180,11 +191,13 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
   return rows;
 }
 
 absl::StatusOr<DiscoveryPage> DiscoveryTable::ReadNextPage(SqlTime deadline) {
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   DiscoveryPage page;
   std::string last_id;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
@@ -218,6 +231,7 @@ absl::StatusOr<bool> DiscoveryTable::Remove(SqlTime deadline) {
     had_row = result.changed > 0;
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove, deadline));
   return had_row;
 }
@@ -240,6 +254,7 @@ absl::StatusOr<size_t> DiscoveryTable::CleanUp(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, clean, deadline));
   return deleted;
 }

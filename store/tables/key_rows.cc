@@ -457,6 +457,7 @@ absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string
   // The lock first: what is read after it has been committed before it.
   SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, lock, &out));
   if (!tables) return out;
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
   SOTTO_RETURN_IF_ERROR(out.ReadMembers(transaction, cluster, members));
   SOTTO_ASSIGN_OR_RETURN(out.has_own_row_marker, HasOwnRowMarker(transaction, cluster));
@@ -474,6 +475,13 @@ absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster) {
   if (transaction.dialect() != SqlDialect::kPostgres) return absl::OkStatus();
   return transaction.Run("SELECT pg_notify(?, ?)", {kKeysChannel, cluster}).status();
+}
+
+absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster) {
+  KeyRows out;
+  SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, /*lock=*/false, &out));
+  SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
+  return out;
 }
 
 absl::Status InsertKeyRow(SqlTransaction& transaction, std::string_view cluster,
@@ -504,6 +512,7 @@ absl::Status DeleteKeyRow(SqlTransaction& transaction, std::string_view cluster,
 
 absl::Status WriteKeyMember(SqlTransaction& transaction, std::string_view cluster,
                             const KeyMember& member) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   const SqlParam params[] = {cluster,
                              std::string_view(member.name),
                              OrNull(member.held),
@@ -541,6 +550,7 @@ absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluste
 
 absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,
                                                     std::string_view cluster, size_t limit) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
       transaction.Run(

@@ -63,6 +63,7 @@ KeyReport KeyReconciler::Report() const {
 void KeyReconciler::Step() {
   const Instant begun = context_.env.Now();
   write_status_ = absl::OkStatus();
+  context_.UpdateIdentity();
   refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.Table();
   absl::StatusOr<TableRead> loaded =
@@ -73,6 +74,7 @@ void KeyReconciler::Step() {
   if (has_rows) {
     Reconcile(&*loaded, **table);
   } else {
+    sampler_.set_reads_all(false);  // no key can change
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadSystemsRowOnly();
     context_.keyring->NoteTrouble(status);
@@ -85,6 +87,10 @@ void KeyReconciler::Step() {
       Acknowledge(loaded->rows, **table);
   }
   context_.is_store_down = !is_read;
+  if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
+    identity_log_.Report(context_.env, "identity_not_recorded", context_.RecordIdentity(),
+                         LogLevel::kInfo);
+  }
   // This also stores what the node learned from members while the database was down.
   absl::Status saved = context_.ledger.Save();
   if (context_.options.cache != nullptr) {
@@ -500,7 +506,9 @@ absl::Status KeyReconciler::ResetKey() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   // The evictions in the table were signed by the former CA.
   KeyTable attached = context_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
+  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  context_.UpdateIdentity();
+  context_.RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);
 }
 
