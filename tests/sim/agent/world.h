@@ -188,6 +188,7 @@ struct World {
   RotationSettings rotation;
   std::shared_ptr<SqlConnection> shared_database;  // null: each host has its own
   bool is_lossy = false;
+  bool has_foreign_rows = false;  // the shared database holds another cluster's dump
   int table_restores = 0;
   int64_t restored_ms = 0;
   int64_t notice_after_ms = 0;          // a later read of the table must notice a restored login

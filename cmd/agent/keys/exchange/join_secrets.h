@@ -5,6 +5,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/enroll/cluster_gift.h"
+#include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/keys/database/access_removals.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 
@@ -16,6 +17,7 @@ namespace sotto {
 // While `access` withholds the key from the server, the result has the key too.
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
                                                const LocalKeyring& keyring, Database& database,
+                                               const Roster& roster,
                                                AccessRemovals* access = nullptr);
 
 }  // namespace sotto
