@@ -94,7 +94,10 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   Evictions signed_now;
   signed_now.Add(lines, trust->cluster(), trust->authorities());
   const int64_t until_ms = signed_now.UntilMs(order.name);
-  if (order.rekey) removal.rekey = std::max(former.rekey + 1, until_ms);
+  // Only a new order replaces a confirmation that the database has lost.
+  const bool confirms_again =
+      order.access_removed && std::ranges::count(keys.access.Lost(), order.name) > 0;
+  if (order.rekey || confirms_again) removal.rekey = std::max(former.rekey + 1, until_ms);
   if (removal == former) return lines;
   removal.until_ms = until_ms;
   SOTTO_ASSIGN_OR_RETURN(const std::string entry,

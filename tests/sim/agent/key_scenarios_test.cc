@@ -654,6 +654,7 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
       EXPECT_EQ(ErrorCode(a.node->reconciler()->repair().Restore(a.node->table(), "operator")),
                 "STORE_EXPOSED");
       EvictOn(world, a, c);
+      EvictOn(world, a, d, /*keeps_access=*/true);
       Wait(world, 90);
       EXPECT_FALSE(TableHasKey(world, key));
       for (const Host* host : {&a, &b, &late}) {

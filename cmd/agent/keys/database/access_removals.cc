@@ -57,9 +57,15 @@ void AccessRemovals::OnRecord(const ClusterRecord& record) {
   const std::lock_guard lock(mutex_);
   Confirmations former = std::exchange(confirmations_, {});
   for (const Removal& removal : Removals(record)) {
+    if (removal.has_store_access) {
+      // A repeated eviction is no confirmation, so the earlier one stays as it is.
+      for (const auto& entry : former) {
+        if (entry.second.host == removal.name) confirmations_.insert(entry);
+      }
+      continue;
+    }
     // A CA replacement signs the line again, but keeps this number.
     const uint64_t id = ShortDigest(absl::StrCat(removal.name, "@", removal.rekey));
-    if (removal.has_store_access && !former.contains(id)) continue;
     former[id].host = removal.name;
     confirmations_[id] = former[id];
   }
