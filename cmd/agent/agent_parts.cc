@@ -17,6 +17,7 @@
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/paused_loop_internal.h"
@@ -58,6 +59,7 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   KeyStartup start{config, parts.state, parts.peers->Peers(), parts.log, accept_rollback};
   start.database = parts.database;
+  start.ca_pem = parts.tls->files().ca_pem;
   start.unix_ms = std::bind_front(&AgentEnv::UnixMs, parts.env);
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
@@ -116,12 +118,21 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+        KeyContext& keys = parts.keys->context();
+        keys.UpdateIdentity();
+        auto gift = CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, keys.roster,
+                                       &keys.access);
+        // The new host recognizes the database by the current CA, which a restore may have erased.
+        if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
+        return gift;
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {
     if (parts.leases == nullptr) return std::map<std::string, std::string>();
     return parts.leases->VoterStatesFor(name, ask);
+  };
+  options.on_admitted = [&parts](const std::string& name, const Certificate& certificate) {
+    parts.ca->admitted().Add(name, certificate);
   };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
@@ -211,6 +222,7 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+  parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
   parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), [&parts] {
     return parts.leases ? parts.leases->driver().health().list.Names() : GroupKeeper::Names();
   });
@@ -294,6 +306,8 @@ absl::Status AgentParts::Connect() {
     runner.Wake(hosts.get());
     return answer;
   });
+  queries->RegisterDiskWork(AdmittedHosts::kTopic,
+                            std::bind_front(&AdmittedHosts::Answer, &ca->admitted()));
   queries->RegisterForLimited(
       KnownHosts::kTopic,
       [this](const std::string&, const std::string& body) { return hosts->Report(body); });
@@ -306,6 +320,9 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
+  queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
+    return AnswerStoreProbe(keys->context(), body);
+  });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());
 }
