@@ -51,7 +51,7 @@ absl::StatusOr<Holding> ReadHolding(SqlTransaction& transaction, const std::stri
   out.history = std::move(result.rows);
   result.rows.clear();
   out.events = out.history.size();
-  // The rows of order_rows.h and note_rows.h are no events, so they are never cut.
+  // The rows of order_rows.h and note_rows.h are not events, so they are never cut.
   SOTTO_ASSIGN_OR_RETURN(const SqlResult notes,
                          transaction.Run(absl::StrCat(kSelect, "At < 0"), {cluster}));
   out.history.insert(out.history.end(), notes.rows.begin(), notes.rows.end());

@@ -17,6 +17,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "store/data_load.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
@@ -142,11 +143,21 @@ absl::Status ClusterIdentity::JudgeKeys(SqlTransaction& transaction, const KeyRo
   if (!has_same_ca && !cas_.empty() && !MayMissNewCa(found->row, rows)) {
     return OtherClusterError(transaction, "it is also named " + cluster_ + ", but has another CA");
   }
-  if (knows_key || evidence_.keys.empty()) return absl::OkStatus();
+  if (evidence_.keys.empty()) return absl::OkStatus();
   const bool is_same_database = own_.database == ShortDigest(transaction.where());
   const auto is_new = [&](const KeyRow& key) {
     return is_same_database && key.created_ms >= own_.seen_ms;
   };
+  if (knows_key) {
+    // The node would have seen the later keys if they had been in this database.
+    const auto is_first_or_unseen = [&](const KeyRow& key) {
+      return key.generation == 1 || (!evidence_.keys.contains(key.id) && !is_new(key));
+    };
+    const bool shares_only_first_key = has_row && is_same_database && rows.newest() > 1 &&
+                                       std::ranges::all_of(rows.keys, is_first_or_unseen);
+    if (!shares_only_first_key || evidence_.accepts_unknown_keys) return absl::OkStatus();
+    return OtherClusterError(transaction, "it has the same name and first key, but another id");
+  }
   found->is_rebuilt = std::ranges::all_of(rows.keys, is_new);
   // The host first started on a wrong or empty database, and now gets that of its cluster.
   const bool is_newcomer = has_same_ca && !evidence_.has_peers && evidence_.generation <= 1 &&
@@ -196,7 +207,7 @@ absl::Status ClusterIdentity::WriteIfAllowed(SqlTransaction& transaction, bool i
   const bool is_loading = rows.keys.empty() || ErrorCode(rows.row_status) == codes::kKeyMissing;
   if (is_loading && evidence_.generation != 0) return absl::OkStatus();
   if (own_.id == 0 && !evidence_.has_peers) {
-    // This host may be a stranger in the database of an earlier release.
+    // This host may have been given the URL of another cluster that has no identity yet.
     SOTTO_ASSIGN_OR_RETURN(const std::string other, FindOtherMember(transaction, cluster_, node_));
     if (!other.empty()) return absl::OkStatus();
   }
@@ -248,6 +259,7 @@ absl::Status ClusterIdentity::Save() {
 
 absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const KeyPolicy& policy,
                                                       const std::string& actor) {
+  SOTTO_ASSIGN_OR_RETURN(const bool has_other_program, HasForeignTables(database));
   std::string row;
   const auto replace = [&](SqlTransaction& transaction) -> absl::Status {
     const std::lock_guard lock(mutex_);
@@ -264,8 +276,9 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     const KeyEvent event{clock_(),   actor,
                          "replace",  "the rows of another cluster were deleted",
                          generation, key->id()};
-    SOTTO_ASSIGN_OR_RETURN(
-        row, ReplaceClusterRows(transaction, *key, policy, evidence_.has_own_row, event));
+    SOTTO_ASSIGN_OR_RETURN(row,
+                           ReplaceClusterRows(transaction, *key, policy,
+                                              evidence_.has_own_row || has_other_program, event));
     return WriteRow(transaction, {}, generation);
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, replace));

@@ -6,7 +6,6 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "store/tables/note_rows.h"
@@ -67,12 +66,13 @@ std::string AnswerStoreProbe(KeyContext& context, const std::string& body) {
 
 KeyCheck ProbeStore(KeyContext& context, const std::vector<LivingMember>& living,
                     const std::vector<std::string>& rowless, Instant deadline) {
-  const StoreSharing sharing = context.Sharing(/*for_operator=*/true);
+  StoreSharing sharing = context.Sharing(/*for_operator=*/true);
+  sharing.apart.insert(rowless.begin(), rowless.end());
   std::vector<std::string> expected, separate, copies, unconfirmed;
   for (const LivingMember& member : living) {
     const std::string& name = member.name;
     if (name == context.options.node) continue;
-    const bool is_apart = sharing.apart.contains(name) || std::ranges::count(rowless, name) > 0;
+    const bool is_apart = sharing.apart.contains(name);
     (is_apart && sharing.takers.contains(name) ? separate : expected).push_back(name);
   }
   AgentEnv::Answers answers = CollectProbeAnswers(context, expected, deadline);
@@ -84,13 +84,14 @@ KeyCheck ProbeStore(KeyContext& context, const std::vector<LivingMember>& living
   if (!copies.empty()) {
     check.status = CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kStoreNotShared,
-        absl::StrCat(absl::StrJoin(copies, ", "), copies.size() == 1 ? " uses" : " use",
-                     " another database than this node, such as a copy or a lagging replica, so "
-                     "key changes cannot finish. Set the same store.url on all members, and "
-                     "restart those that you changed"));
+        absl::StrCat(
+            NameList(copies), copies.size() == 1 ? " uses" : " use",
+            " a different database from this node, such as a copy or a lagging replica, so "
+            "key changes cannot finish. Set the same store.url on all members, and "
+            "restart those that you changed"));
   } else if (!unconfirmed.empty()) {
-    check.name = absl::StrCat("no live member is known to use a copy (not checked: ",
-                              absl::StrJoin(unconfirmed, ", "), ")");
+    check.name = absl::StrCat(
+        "no live member is known to use a copy (not checked: ", NameList(unconfirmed), ")");
   } else if (!separate.empty()) {
     check.name = "members with a separate store receive keys from this node";
   }

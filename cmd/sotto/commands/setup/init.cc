@@ -179,10 +179,16 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
 }
 
 // The hosts of a former cluster may still have its keys, so the new cluster must not inherit them.
-absl::Status ReplaceFormerCluster(const Config& config, Database& database) {
-  return ClusterIdentity(config, ReadIdentityEvidence(config))
-      .TakeOver(database, KeyPolicyOf(config, nullptr), LocalActor())
-      .status();
+absl::Status ReplaceFormerCluster(Context& context, const Config& config, Database& database) {
+  ClusterIdentity identity(config, ReadIdentityEvidence(config));
+  SOTTO_ASSIGN_OR_RETURN(const std::string row,
+                         identity.TakeOver(database, KeyPolicyOf(config, nullptr), LocalActor()));
+  if (row.empty()) return absl::OkStatus();
+  context.Note(
+      "The database had the keys of a former cluster with this name and no members. They were "
+      "deleted, and the row " +
+      row + " has a new key.");
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
@@ -221,7 +227,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
   SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
   std::move(undo).Cancel();  // keep the CA, because the recovery file now contains it
-  if (used != nullptr) SOTTO_RETURN_IF_ERROR(ReplaceFormerCluster(checked.config, *used));
+  if (used != nullptr) SOTTO_RETURN_IF_ERROR(ReplaceFormerCluster(context, checked.config, *used));
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "crypto/pki/authority.h"
@@ -13,6 +14,7 @@
 #include "gossip/base/coded_error.h"
 #include "store/discovery.h"
 #include "store/open_store.h"
+#include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 
@@ -98,6 +100,21 @@ TEST_F(ClusterIdentityTest, ACommonFirstKeyDoesNotUniteTwoClusters) {
   ASSERT_EQ(Start(twin, "twin"), "");
   EXPECT_EQ(twin.key(), live_.key());
   EXPECT_EQ(Start(twin, "live"), kForeign);
+}
+
+TEST_F(ClusterIdentityTest, LaterKeysSeparateClustersWithOneCaAndOneFirstKey) {
+  KeyTable live(live_.keys.database, "k", [this] { return ++now_ms_; });
+  SOTTO_ASSERT_OK(live.Replace({}, {DrawClusterKey("k", 1).value(), 0, "test"}));
+  SOTTO_ASSERT_OK(ImportClusterKey(*OpenSystemsTable(Url("twin"), {.create = true}).value(),
+                                   live_.keys.keyring->ring().Keys().front(), {}, false));
+  Host twin{"t", live_.ca};
+  ASSERT_EQ(Start(twin, "twin"), "");
+  RawSqlite file(folder_.File("twin.db"));
+  file.Run("ATTACH '" + folder_.File("live.db") + "' AS live");
+  for (const char* table : {"Systems", "ClusterKeys", "ClusterKeyHistory"}) {
+    file.Run(absl::StrCat("REPLACE INTO main.", table, " SELECT * FROM live.", table));
+  }
+  EXPECT_EQ(Start(twin, "twin"), kForeign);
 }
 
 TEST_F(ClusterIdentityTest, UnderOneCaOnlyAHostWithoutPeersChangesClusters) {
