@@ -363,7 +363,7 @@ class Node {
   // For Agent: Forget for a host that the cluster has removed. A limited node may call it too, and
   // then changes only its own member list.
   absl::Status ApplyForget(std::string_view name);
-  // The rule of another member's group. Empty: it is not limited. An unknown member may use nothing.
+  // The rule of another member's group. Empty: not limited. An unknown member may use nothing.
   std::optional<GroupRule> RuleOf(std::string_view member) const;
   // Why this member, or this node itself, was suspected: its last 8 cases, the newest last. Empty
   // for who never was. Instants are of the monotonic clock, as those of events.

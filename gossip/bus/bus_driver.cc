@@ -51,6 +51,12 @@ absl::Status CheckPayloads(std::span<const std::string_view> payloads) {
   return CheckPublishLimit("the batch", payloads.size(), "messages", kPublishMessagesMax);
 }
 
+bus::TopicRule TopicRuleOf(const GroupRules& rules, const MemberGroup& group) {
+  const GroupRule* rule = rules.RuleOf(group);
+  if (rule == nullptr) return nullptr;
+  return std::bind_front(&GroupRule::Allows, *rule, Permission::kTopic);
+}
+
 bus::Member BusMemberOf(const MemberInfo& member) {
   return {member.name,
           member.claims->boot_id,
@@ -611,10 +617,12 @@ void BusDriver::OnQuery(const ReceivedQuery& query) {
 }
 
 std::optional<bus::Machine::Accepted> BusDriver::Accept(const std::string& name,
-                                                        const BootId& boot_id, uint64_t session) {
+                                                        const BootId& boot_id, uint64_t session,
+                                                        const MemberGroup& group) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return std::nullopt;
-  const auto accepted = Machine().Accept(name, boot_id, session);
+  const auto accepted =
+      Machine().Accept(name, boot_id, session, TopicRuleOf(host_.Membership().rules(), group));
   StepLater();
   return accepted;
 }
@@ -679,9 +687,7 @@ void BusDriver::RefreshMembers() {
   for (const MemberInfo& member : host_.Membership().Members(true)) {
     if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
     members.push_back(BusMemberOf(member));
-    if (const GroupRule* rule = member.owner ? rules.RuleOf(member.owner->group) : nullptr) {
-      members.back().may_use_topic = std::bind_front(&GroupRule::Allows, *rule, Permission::kTopic);
-    }
+    if (member.owner) members.back().may_use_topic = TopicRuleOf(rules, member.owner->group);
   }
   machine_.SetMembers(members);
 }

@@ -98,7 +98,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnLeft();
   void SetEvicted(bool is_evicted);
   std::optional<bus::Machine::Accepted> Accept(const std::string& name, const BootId& boot_id,
-                                               uint64_t session);
+                                               uint64_t session, const MemberGroup& group);
   void OnOpened(bus::StreamId stream, uint64_t session);
   void OnClosed(bus::StreamId stream, const std::string& why);
   void OnFrames(bus::StreamId stream, std::span<bus::Frame> frames);

@@ -161,7 +161,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
 
   void Accept(const std::shared_ptr<End>& client, const std::string& name, const BootId& boot_id,
               uint64_t session) {
-    const auto accepted = driver_->Accept(name, boot_id, session);
+    const auto accepted = driver_->Accept(name, boot_id, session, world_.group(client->node));
     if (!accepted) return;
     const std::shared_ptr<End> end = AddEnd(accepted->stream);
     end->other = client;

@@ -1,4 +1,4 @@
-// Any text as a group's rule. A valid rule survives its canonical text, and none grants kAdminister.
+// Any text as a rule. A valid rule survives its canonical text, and none grants kAdminister.
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>

@@ -158,6 +158,12 @@ TEST_F(LimitedVoterTest, AllowedLocksExhaustNeitherTheTokensNorTheTable) {
   EXPECT_EQ(granted, lease::kApplicationNamesMax);
 }
 
+TEST_F(LimitedVoterTest, AVoterThatIsFarBehindAcceptsARepeatedRequest) {
+  const lease::Message request = Request(lease::Kind::kAcquire, "own", uint64_t{1} << 21);
+  EXPECT_EQ(Send(request), lease::Verdict::kSilent);
+  EXPECT_EQ(Send(request), lease::Verdict::kYes);
+}
+
 TEST(LimitedMessages, RelayedQueriesAndForgetsHaveNoEffect) {
   sim::World world({.nodes = 4});  // n2 enforces nothing, and relays
   world.SetGroup(0, WorkerGroup());

@@ -131,7 +131,8 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
 
 boost::asio::awaitable<bool> BusStreams::Adopt(std::shared_ptr<Conversation> talk,
                                                uint64_t session) {
-  const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session);
+  const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session,
+                                        MemberGroupOf(*talk->channel().peer().certificate));
   if (!accepted) co_return false;
   streams_.try_emplace(accepted->stream);
   StreamMessage answer = BusOpen{accepted->session};

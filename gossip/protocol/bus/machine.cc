@@ -451,7 +451,7 @@ Peer* Machine::FindPeer(StreamId stream) const {
 }
 
 std::optional<Machine::Accepted> Machine::Accept(const std::string& name, const BootId& boot_id,
-                                                 uint64_t session) {
+                                                 uint64_t session, TopicRule rule) {
   // One certificate must not create any number of peers. Unlisted peers are always active.
   const auto other = std::ranges::find_if(active_, [&](const auto& entry) {
     const Peer& peer = *entry.second;
@@ -459,6 +459,7 @@ std::optional<Machine::Accepted> Machine::Accept(const std::string& name, const 
   });
   if (other != active_.end()) RemovePeer(*other->second);
   Peer& peer = AddPeer(name, boot_id);
+  if (peer.status == Peer::kUnlisted) SetRule(peer, std::move(rule));
   if (!NoteSession(peer, session)) return std::nullopt;
   EndStream(peer, peer.in.stream);
   peer.in.stream = next_id_++;

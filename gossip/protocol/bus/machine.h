@@ -133,7 +133,8 @@ class Machine {
   void FinishMessage(const Ticket& ticket, Outcome outcome);
 
   // Another node has dialed. Nothing: close the stream.
-  std::optional<Accepted> Accept(const std::string& name, const BootId& boot_id, uint64_t session);
+  std::optional<Accepted> Accept(const std::string& name, const BootId& boot_id, uint64_t session,
+                                 TopicRule rule = {});
   void OnOpened(StreamId stream, uint64_t session);
   void OnClosed(StreamId stream, const std::string& why);
   void OnFrame(StreamId stream, Frame frame);

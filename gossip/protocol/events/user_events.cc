@@ -81,7 +81,7 @@ bool UserEvents::Receive(const StatementRef& statement, Origin origin) {
   gaps_.OnNew(host_.now(), statement->signer, said.lamport, is_expected ? said.previous : 0);
   store_.Insert(statement);
   OnStoreChanged();
-  // A forbidden event stays in the store, so the digests agree and a wider rule cannot revive it.
+  // A forbidden event stays in the store, so the digests agree and no sync fetches it again.
   if (!IsPermitted(host_.rules(), *statement)) {
     ++host_.counters().forbidden;
     return true;

@@ -47,7 +47,7 @@ class Machine {
   // Sets the time for the next inputs. It must not go back.
   Machine& At(Instant now);
   void OnMessage(const std::string& from, const Message& message);
-  // The same for a sender whose group has this rule. It may only hold the locks that the rule names.
+  // The same for a sender with this rule. It may only hold the locks that the rule names.
   void OnLimitedMessage(const std::string& from, const Message& message, const GroupRule& rule);
   // A lease that this host's rule forbids is no longer renewed, and ends at its deadline.
   void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }

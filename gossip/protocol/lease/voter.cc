@@ -93,7 +93,11 @@ void Voter::OnLimitedRequest(const std::string& from, Message request) {
   constexpr uint64_t kTokenStepMax = uint64_t{1} << 20;
   const bool records_grant = (request.kind == Kind::kAcquire || request.kind == Kind::kRenew) &&
                              request.rank == list().rank;
-  if (records_grant && request.token > HighestOfAll() + kTokenStepMax) return;
+  if (records_grant && request.token > std::max(HighestOfAll(), limited_token_) + kTokenStepMax) {
+    // Another voter may be far ahead of this one, so each repetition may go one step further.
+    limited_token_ = std::max(HighestOfAll(), limited_token_) + kTokenStepMax;
+    return;
+  }
   const StoredGrant* grant = FindLive(request.name);
   if (grant != nullptr && grant->holder == request.holder && grant->member != from) return;
   request.user = request.user.value_or(kLimitedHostUser);

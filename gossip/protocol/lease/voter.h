@@ -117,6 +117,7 @@ class Voter {
 
   Context& ctx_;
   StoredState state_;
+  uint64_t limited_token_ = 0;              // a limited host may exceed it by one step
   std::map<std::string, Running> running_;  // has the keys of state_.grants
   Instant wait_ends_;
   WaitNames wait_names_ = state_.list.wait_names;
