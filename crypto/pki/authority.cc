@@ -283,6 +283,10 @@ absl::Status FillLeaf(X509* x509, const IssueRequest& request, X509* issuer) {
   if (request.common_name_only) {
     SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "CN", request.identity.name));
   }
+  // OpenSSL 4.0.0 to 4.0.2 take a certificate with the subject of its CA for a self-signed one.
+  if (X509_NAME_cmp(X509_get_subject_name(x509), X509_get_subject_name(issuer)) == 0) {
+    SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", "node"));
+  }
   if (X509_set_issuer_name(x509, X509_get_subject_name(issuer)) != 1) {
     return Failed("cannot set the issuer name");
   }
