@@ -197,6 +197,10 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
   return parts_.issuers->Add(name);
 }
 
+absl::StatusOr<bool> AgentAdmin::RemoveIssuer(bool allow_last) {
+  return parts_.issuers->Remove(allow_last);
+}
+
 absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
   SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
   SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.groups->Invite(*parts_.tokens, params));

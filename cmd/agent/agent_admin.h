@@ -39,6 +39,7 @@ class AgentAdmin final : public ClusterAdmin {
   absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
   std::vector<MemberCertificate> MemberCertificates() override;
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
+  absl::StatusOr<bool> RemoveIssuer(bool allow_last) override;
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
   absl::StatusOr<RevokeAllOutcome> EndInvitations() override;
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;

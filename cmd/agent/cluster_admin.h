@@ -41,6 +41,8 @@ class ClusterAdmin {
   virtual std::vector<MemberCertificate> MemberCertificates() = 0;
   // The codes of IssuerService::Add.
   virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
+  // Deletes this node's CA key. Returns whether it had one.
+  virtual absl::StatusOr<bool> RemoveIssuer(bool allow_last) = 0;
   // Creates a join token. This and the next three have the codes of TokenDesk.
   virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
   // Revokes all of this issuer's tokens, and all group tokens.

@@ -105,6 +105,8 @@ SOTTO_MESSAGE(RemoveKeyRequest, "", SOTTO_FIELD(generation, 0, kGeneration),
 
 SOTTO_MESSAGE(VerifyKeysRequest, "", SOTTO_FIELD(repair, kOptional));
 
+SOTTO_MESSAGE(RemoveIssuerRequest, "", SOTTO_FIELD(allow_last, kOptional));
+
 SOTTO_MESSAGE(PrepareCaRequest, "", SOTTO_FIELD(compromised, kOptional));
 
 SOTTO_MESSAGE(RotateCaRequest, "",

@@ -156,6 +156,11 @@ struct VerifyKeysRequest {
   static const Type& Describe();
 };
 
+struct RemoveIssuerRequest {
+  bool allow_last = false;
+  static const Type& Describe();
+};
+
 struct PrepareCaRequest {
   bool compromised = false;
   static const Type& Describe();

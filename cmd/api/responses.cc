@@ -228,6 +228,8 @@ SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
 SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty),
               SOTTO_FIELD(changed, kOptional));
 
+SOTTO_MESSAGE(IssuerRemoved, "", SOTTO_FIELD(changed));
+
 SOTTO_MESSAGE(TrustedCa, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(not_after, 0, kTime));
 
 SOTTO_MESSAGE(

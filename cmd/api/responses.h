@@ -544,6 +544,11 @@ struct IssuerAdded {
   static const Type& Describe();
 };
 
+struct IssuerRemoved {
+  bool changed = false;
+  static const Type& Describe();
+};
+
 struct TrustedCa {
   std::string fingerprint;
   std::string not_after;

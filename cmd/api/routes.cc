@@ -101,6 +101,10 @@ constinit const decltype(kGetMemberCerts) kGetMemberCerts({"GET", "/v1/certs/mem
 constinit const decltype(kPostIssuer) kPostIssuer({"POST", "/v1/issuers", Permission::kOwner,
                                                    Pool::kCommands, "sotto.issuer_added/1",
                                                    "Make a member an issuer"});
+constinit const decltype(kPostIssuerRemove) kPostIssuerRemove({"POST", "/v1/issuers/remove",
+                                                               Permission::kOwner, Pool::kCommands,
+                                                               "sotto.issuer_removed/1",
+                                                               "Delete this node's CA key"});
 constinit const decltype(kGetCa) kGetCa({"GET", "/v1/ca", Permission::kAdmin, Pool::kCommands,
                                          "sotto.ca/1", "Get the state of CA rotation"});
 constinit const decltype(kPostCaPrepare) kPostCaPrepare({"POST", "/v1/ca/prepare",
@@ -241,6 +245,7 @@ std::span<const Route* const> AllRoutes() {
                                           &kGetCerts,
                                           &kGetMemberCerts,
                                           &kPostIssuer,
+                                          &kPostIssuerRemove,
                                           &kGetCa,
                                           &kPostCaPrepare,
                                           &kPostCaRotate,

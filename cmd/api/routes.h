@@ -111,6 +111,7 @@ extern const TypedRoute<VerifyKeysRequest, std::vector<KeyCheck>> kPostKeyVerify
 extern const TypedRoute<EmptyRequest, std::vector<Certificate>> kGetCerts;
 extern const TypedRoute<EmptyRequest, std::vector<MemberCertificate>> kGetMemberCerts;
 extern const TypedRoute<NameRequest, IssuerAdded> kPostIssuer;
+extern const TypedRoute<RemoveIssuerRequest, IssuerRemoved> kPostIssuerRemove;
 extern const TypedRoute<EmptyRequest, CaStatus> kGetCa;
 extern const TypedRoute<PrepareCaRequest, CaRecovery> kPostCaPrepare;
 extern const TypedRoute<RotateCaRequest, CaStatus> kPostCaRotate;

@@ -170,6 +170,16 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   return answer;
 }
 
+bool CaKeyExchange::KeepsKey(const std::string& name, const std::string& ca) {
+  const absl::StatusOr<std::string> answer = Ask(name, kOfferTopic, ca);
+  if (!answer.ok() || answer->front() != kConfirmation) return false;
+  // The entry in the answer can be a withdrawal.
+  const TrustStoreRef trust = env_.Trust();
+  ClusterRecord entry;
+  entry.Merge(answer->substr(1), trust->cluster(), trust->authorities());
+  return !Issuers(entry).empty();
+}
+
 std::string CaKeyExchange::HeldCa() const {
   const auto issuer = context_.OpenIssuer();
   return issuer.ok() ? CaKeyId(*issuer->credentials()->certificate()) : std::string();
@@ -182,6 +192,7 @@ absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
+  if (is_removing_) return Pending("it is deleting its CA key");
   if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
   SOTTO_RETURN_IF_ERROR(
       CheckMayBecomeIssuer(env_.Trust()->record(), context_.name, *keeper_.InUse()->certificate()));

@@ -271,6 +271,12 @@ Answer PostIssuer(const Call& call, const api::NameRequest& request) {
                  {request.name, outcome.waiting_for, !outcome.was_issuer}, outcome.is_done);
 }
 
+Answer PostIssuerRemove(const Call& call, const api::RemoveIssuerRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const bool had_key,
+                         call.backend.cluster().RemoveIssuer(request.allow_last));
+  return Respond(api::kPostIssuerRemove, CurrentObserver(call.backend), {had_key});
+}
+
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   return CaJson(CurrentObserver(call.backend), ca->Status());
@@ -501,6 +507,7 @@ constexpr Binding kBindings[] = {
     kBind<api::kGetCerts, GetCerts>,
     kBind<api::kGetMemberCerts, GetMemberCerts>,
     kBind<api::kPostIssuer, PostIssuer>,
+    kBind<api::kPostIssuerRemove, PostIssuerRemove>,
     kBind<api::kGetCa, GetCa>,
     kBind<api::kPostCaPrepare, PostCaPrepare>,
     kBind<api::kPostCaRotate, PostCaRotate>,

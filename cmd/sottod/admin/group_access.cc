@@ -23,8 +23,8 @@ std::string_view RefusedActionOf(const api::Route& route) {
                         &api::kPostKeyRemove})) {
     return "change the cluster key";
   }
-  if (IsRouteIn(route, {&api::kPostIssuer, &api::kPostCaPrepare, &api::kPostCaRotate,
-                        &api::kPostCaRecovery})) {
+  if (IsRouteIn(route, {&api::kPostIssuer, &api::kPostIssuerRemove, &api::kPostCaPrepare,
+                        &api::kPostCaRotate, &api::kPostCaRecovery})) {
     return "manage the CA";
   }
   if (IsRouteIn(route, {&api::kPostInvite, &api::kGetTokens, &api::kPostTokenRevoke,

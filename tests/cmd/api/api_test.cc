@@ -118,11 +118,12 @@ TEST(ApiPermission, DependsOnTheRoute) {
                 "POST /v1/reload", "GET /v1/ping/{name}", "GET /v1/keys", "POST /v1/keys/prepare",
                 "POST /v1/keys/replace", "POST /v1/keys/activate", "POST /v1/keys/remove",
                 "POST /v1/keys/verify", "GET /v1/ca", "POST /v1/leases/voters"}));
-  EXPECT_EQ(RoutesThatNeed(Permission::kOwner),
-            (std::set<std::string>{
-                "POST /v1/evict", "POST /v1/issuers", "POST /v1/invite", "POST /v1/invite/end",
-                "POST /v1/invite/revoke", "POST /v1/groups", "GET /v1/invite/tokens",
-                "POST /v1/ca/prepare", "POST /v1/ca/rotate", "POST /v1/ca/recovery"}));
+  EXPECT_EQ(
+      RoutesThatNeed(Permission::kOwner),
+      (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/issuers/remove",
+                             "POST /v1/invite", "POST /v1/invite/end", "POST /v1/invite/revoke",
+                             "POST /v1/groups", "GET /v1/invite/tokens", "POST /v1/ca/prepare",
+                             "POST /v1/ca/rotate", "POST /v1/ca/recovery"}));
   EXPECT_EQ(RequiredPermission(ParseTarget("GET", "/v1/unknown")), Permission::kAdmin);
   EXPECT_EQ(RequiredPermission(ParseTarget("PUT", "/v1/status")), Permission::kAdmin);
 }

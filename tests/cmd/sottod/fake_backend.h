@@ -422,6 +422,7 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
     return {{"gw-1", MemberState::kAlive, true, shown, shown.not_before_unix_s + 86'400}};
   }
 
+  absl::StatusOr<bool> RemoveIssuer(bool /*allow_last*/) override { return true; }
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override {
     return name == "gw-2" ? IssuerOutcome{true, ""} : IssuerOutcome{false, name + " is down"};
   }
