@@ -43,8 +43,8 @@ constexpr size_t kChaosNodesMax = 4;
 
 using Coverage = std::map<std::string, uint64_t>;
 
-// What one subscription has got from one sender. Messages are numbered per sender and pattern, across
-// the sender's restarts.
+// What one subscription has got from one sender. Messages are numbered per sender and pattern,
+// across the sender's restarts.
 struct Received {
   size_t first = 0;      // the first message that was published after Subscribe()
   size_t last = 0;       // the last message that it got, plus one
