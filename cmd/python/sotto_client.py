@@ -88,6 +88,16 @@ class TopicItem(NamedTuple):
     payload: bytes = b""   # of a message
     reason: str = ""       # of a gap
 
+    @property
+    def topic(self) -> str:
+        """The topic of a message in a subscription to a prefix."""
+        return ""
+
+
+class _PrefixMessage(TopicItem):
+    """The topic is not a field, because programs unpack an item into four values."""
+    topic = ""
+
 
 class Answers(NamedTuple):
     """The result of a query."""
@@ -571,23 +581,25 @@ class Client:
         with self._explain_errors(timeout):
             self._connections.post(self._path, path + "?batch=1", batch, timeout)
 
-    def subscribe(self, topic: str, patience: float = 30.0) -> Subscription:
+    def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones.
 
         The subscription starts with the first next(), and ends when the iterator is closed. If
         sottod restarts, it yields the gap "disconnected", and tries to reconnect for `patience`
         seconds. Then it yields the gap "reconnected", and "ready" again.
+        With `prefix`, it covers every topic that starts with `topic`; see TopicItem.topic.
         """
         interrupt = _Interrupt()
-        return Subscription(self._follow_topic(topic, patience, interrupt), interrupt)
+        target = _topic_path(topic) + ("?prefix=1" if prefix else "")
+        return Subscription(self._follow_topic(target, patience, interrupt), interrupt)
 
-    def _follow_topic(self, topic: str, patience: float,
+    def _follow_topic(self, target: str, patience: float,
                       interrupt: _Interrupt) -> Generator[TopicItem, None, None]:
         lost: float | None = None
         while not interrupt.is_set:
             is_open = False
             try:
-                with self._open("GET", _topic_path(topic), None, SILENCE_S, interrupt) as answer:
+                with self._open("GET", target, None, SILENCE_S, interrupt) as answer:
                     is_open = True
                     if lost is not None:
                         yield TopicItem("gap", reason="reconnected")
@@ -874,10 +886,14 @@ def _topic_items(answer: http.client.HTTPResponse) -> Iterator[TopicItem]:
         kind, _, rest = line[:-1].decode().partition(" ")
         sender, _, last = rest.partition(" ")
         if kind == "message":
-            data = answer.read(int(last) + 1)
-            if len(data) <= int(last):
+            topic, _, size = last.rpartition(" ")
+            data = answer.read(int(size) + 1)
+            if len(data) <= int(size):
                 return
-            yield TopicItem(kind, sender, data[:-1])
+            if topic:
+                message = _PrefixMessage(kind, sender, data[:-1])
+                message.topic = topic
+            yield message if topic else TopicItem(kind, sender, data[:-1])
         elif kind in ("gap", "ready"):
             yield TopicItem(kind, "" if sender == "*" else sender, reason=last)
 

@@ -14,6 +14,7 @@ import pathlib
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -23,10 +24,12 @@ sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import BUILT, Programs, temporary_directory  # noqa: E402
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402
-from waiting import wait_for  # noqa: E402
+from waiting import LIMIT_S, wait_for  # noqa: E402
 sys.path.append(f"{ROOT}/tests/package")
 from first_week import PREVIOUS_RELEASE  # noqa: E402
 from fresh_debian import older_tree  # noqa: E402
+sys.path.append(f"{ROOT}/cmd/python")
+from sotto_client import Client  # noqa: E402
 
 # Neither new node is a seed, so they learn of each other only through old nodes.
 OLD, NEW = [0, 1, 2, 3], [4, 5]
@@ -157,6 +160,38 @@ class BesideRelease020(unittest.TestCase):
         self.assertEqual([row["id"] for row in cluster.data(1, "services", "local")],
                          ["job", "web"])
         self.assertFalse(list(pathlib.Path(work).rglob("*.corrupt")))
+
+
+class BesideRelease030(unittest.TestCase):
+    def test_topics_work_both_ways_and_a_prefix_reports_the_old_member(self):
+        released = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
+        folder = self.enterContext(temporary_directory())
+        cluster = self.enterContext(MixedCluster(folder, 2, released, [1]))
+        cluster.form()
+        signal.signal(signal.SIGALRM, lambda *_: self.fail("the test timed out"))
+        signal.alarm(2 * LIMIT_S)
+        self.addCleanup(signal.alarm, 0)
+        old, new = (Client(cluster.socket_path(node), LIMIT_S) for node in (0, 1))
+        prefix = self.enterContext(new.subscribe("rooms/", prefix=True))
+        self.assertIn(("gap", "n1", b"", "sender_too_old"), prefix)
+
+        def warns():
+            return "VERSION_MISMATCH" in cluster.attempt(1, "status", "-o", "json").stdout
+
+        wait_for("the warning", warns)
+        for sender, receiver, topic in ((old, new, "rooms/1"), (new, old, "rooms/2")):
+            with receiver.subscribe(topic) as items:
+                self.assertIn("ready", (item.kind for item in items))
+                sender.publish(topic, "hello")
+                self.assertIn(b"hello", (item.payload for item in items))
+        self.assertIn("DAEMON_TOO_OLD", cluster.execute(
+            [BUILT.sotto, *cluster.cli(0, "topic", "subscribe", "--prefix", "r")[1:]]).stderr)
+        cluster.stop_for_restart(0)
+        cluster.upgrade([0, 1])
+        cluster.start(0)
+        old.publish("rooms/3", "upgraded")
+        self.assertIn("rooms/3", (item.topic for item in prefix))
+        wait_for("the end of the warning", lambda: not warns())
 
 
 class StoredState(unittest.TestCase):
