@@ -1,5 +1,6 @@
 #include "cmd/sottod/daemon.h"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -128,6 +129,13 @@ absl::StatusOr<int> OpenConsul(const Config::Consul& config) {
 ClusterStateRef StateForDiscovery(const Node& node) {
   const ClusterStateRef state = node.State();
   return !state->ready() && state->stale()->is_served_early ? state->With({}, true) : state;
+}
+
+// Topic queues can grow to 128 MiB, and glibc keeps that memory after they have emptied.
+void ReleaseFreeMemory() {
+#ifdef __GLIBC__
+  malloc_trim(0);
+#endif
 }
 
 class Daemon {
@@ -619,6 +627,7 @@ void Daemon::WaitForTick() {
   tick_.async_wait([this](error_code error) {
     if (error) return;
     FollowAddress();
+    ReleaseFreeMemory();
     Tick();
     WaitForTick();
   });

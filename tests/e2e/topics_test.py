@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import pickle
 import signal
 import socket
@@ -170,6 +171,19 @@ class Topics(unittest.TestCase):
             self.assertEqual(next(fast).payload[0], number)
         self.assertEqual(next(item for item in slow if item.kind == "gap"),
                          TopicItem("gap", reason="slow_subscriber"))
+
+    def test_memory_returns_after_a_stalled_subscriber_disconnects(self):
+        process = pathlib.Path(f"/proc/{self.cluster.pid('gw-2')}")
+
+        def used_mib():
+            return int((process / "status").read_text().split("RssAnon:")[1].split()[0]) // 1024
+
+        if int((process / "statm").read_text().split()[0]) > 1 << 28:
+            self.skipTest("a sanitizer has replaced the allocator")
+        with self.subscribe(self.two):
+            self.one.publish_all(self.topic, [bytes(1000)] * 30_000)
+            wait_for("a long queue", lambda: used_mib() > 25)
+        wait_for("the release of the memory", lambda: used_mib() < 20)
 
     def test_a_publisher_outlasts_a_frozen_member(self):
         items = self.subscribe(self.three)
