@@ -82,22 +82,16 @@ class StateChange(NamedTuple):
     value: bytes | None    # None: the key was unset, or its member died or left
 
 
-class TopicItem(NamedTuple):
-    """What subscribe() yields."""
+class _TopicFields(NamedTuple):
     kind: str              # "message"; "gap": messages may be missing; "ready": subscribed
     sender: str = ""       # empty for "ready", and for a gap that has no single sender
     payload: bytes = b""   # of a message
     reason: str = ""       # of a gap
 
-    @property
-    def topic(self) -> str:
-        """The topic of a message in a subscription to a prefix."""
-        return ""
 
-
-class _PrefixMessage(TopicItem):
-    """The topic is not a field, because programs unpack an item into four values."""
-    topic = ""
+class TopicItem(_TopicFields):
+    """What subscribe() yields. It unpacks into the four fields above."""
+    topic = ""             # of a message in a subscription to a prefix
 
 
 class Answers(NamedTuple):
@@ -301,7 +295,13 @@ class Publisher:
         payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         self._room -= len(payload) + 16
         if self._room < 0 or not self._is_sending:
-            self._wait_for_room(payload)
+            if len(payload) > _MESSAGE_BYTES_MAX:
+                raise _too_large(payload)
+            self._check_open()
+            with self._changed:
+                self._changed.wait_for(
+                    lambda: self._room >= 0 or not self._queue or self._is_closed)
+                self._raise_error()
         self._queue.append(payload)
         if not self._is_sending:
             with self._changed:
@@ -337,14 +337,6 @@ class Publisher:
     def _check_open(self) -> None:
         if self._is_closed or os.getpid() != self._pid:
             raise ValueError("this publisher is closed, or belongs to the parent process")
-
-    def _wait_for_room(self, payload: bytes) -> None:
-        if len(payload) > _MESSAGE_BYTES_MAX:
-            raise _too_large(payload)
-        self._check_open()
-        with self._changed:
-            self._changed.wait_for(lambda: self._room >= 0 or not self._queue or self._is_closed)
-            self._raise_error()
 
     def _take(self) -> list[bytes]:
         taken = self._queue[:]
@@ -627,8 +619,7 @@ class Client:
         body: dict[str, object] = {"set": dict(tags), "unset": _names(unset)}
         if persist:  # releases before 0.4.0 do not know the field
             body["persist"] = True
-        answer = self.call("POST", "/v1/tags", body)
-        return cast(dict[str, str], answer["data"])
+        return cast(dict[str, str], self.call("POST", "/v1/tags", body)["data"])
 
     def state(self, prefix: str = "", member: str = "") -> dict[str, dict[str, bytes]]:
         """Returns the keys that start with `prefix`, by member. It always includes this node."""
@@ -888,13 +879,12 @@ def _topic_items(answer: http.client.HTTPResponse) -> Iterator[TopicItem]:
         sender, _, last = rest.partition(" ")
         if kind == "message":
             topic, _, size = last.rpartition(" ")
-            data = answer.read(int(size) + 1)
-            if len(data) <= int(size):
+            if len(data := answer.read(int(size) + 1)) <= int(size):
                 return
+            message = TopicItem(kind, sender, data[:-1])
             if topic:
-                message = _PrefixMessage(kind, sender, data[:-1])
                 message.topic = topic
-            yield message if topic else TopicItem(kind, sender, data[:-1])
+            yield message
         elif kind in ("gap", "ready"):
             yield TopicItem(kind, "" if sender == "*" else sender, reason=last)
 
