@@ -214,10 +214,10 @@ void AddTopicPrefixes(const NodeView& view, Notes& notes) {
   const std::vector<std::string>& names = view.too_old_for_prefixes;
   if (names.empty()) return;
   Add(notes, NoteLevel::kYellow, codes::kVersionMismatch,
-      absl::StrCat("prefix subscriptions on this node get no messages from ",
-                   absl::StrJoin(names, ", "),
-                   ", because they need sotto 0.4.0 or later there. Upgrade, or subscribe to each "
-                   "topic by name"),
+      absl::StrCat(
+          "prefix subscriptions on this node get no messages from ", names.front(),
+          names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "",
+          ". A sender needs sotto 0.4.0 or later. Upgrade, or subscribe to each topic by name"),
       names);
 }
 

@@ -24,6 +24,8 @@ constexpr Duration kInboundTimeout = Duration::Seconds(30);
 constexpr Duration kAckDelay = Duration::Millis(10);
 constexpr size_t kOutcomesKept = 8 * kWindowMessages;
 constexpr Duration kTooOldGapEvery = Duration::Seconds(10);
+// With more old members than this, one gap without a sender stands for all of them.
+constexpr size_t kTooOldNamedMax = 4;
 
 // The batch without the messages of topics that the peer may not use.
 BatchRef PermittedPart(const Peer& peer, BatchRef batch) {
@@ -193,7 +195,9 @@ Instant Machine::StepTooOld() {
   if (without_prefixes_.empty() || !subscriptions_.has_prefixes()) return Instant::Never();
   if (now_ < next_too_old_gap_) return next_too_old_gap_;
   const Interest interest = subscriptions_.AsInterest();
-  for (const std::string& name : without_prefixes_) {
+  const std::set<std::string> any_sender{""};
+  const bool names_each = without_prefixes_.size() <= kTooOldNamedMax;
+  for (const std::string& name : names_each ? without_prefixes_ : any_sender) {
     const auto gap =
         std::make_shared<const Delivery>(Delivery{name, nullptr, GapReason::kSenderTooOld});
     for (const std::string& pattern : interest.topics) {
