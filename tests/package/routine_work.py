@@ -119,6 +119,8 @@ def routine_work(hosts: Week) -> None:
         repeat_set_up(hosts)
         for host, issuer in zip(hosts, (*hosts[1:], hosts.first)):
             replace(host, issuer)
+        with under_requests("the replacement of the CA, whose key is on the old disks"):
+            hosts.first.run("sotto ca rotate --yes")
         wait_for_cluster(*hosts)
         for host in hosts:
             host.run("sotto lock job -- true")
