@@ -127,9 +127,9 @@ class Operators:
             return False
         token = json.loads(invitation.stdout)["data"]["token"]
         words = f"join {token} {self._set_up_flags(machine)} {self._timeout}"
-        # The command retries for 20 s. The operator interrupts it on a new machine.
-        done = machine.attempt(f"{words} {machine.new_flags(flags)}",
-                               interrupt_s=0 if machine.set_up_command else 4)
+        # The command retries for 20 s. The operator interrupts it on a new machine under faults.
+        waits = machine.set_up_command or self._timeout_s == _TIMEOUT_S
+        done = machine.attempt(f"{words} {machine.new_flags(flags)}", interrupt_s=0 if waits else 4)
         if has_joined := done.returncode == 0:
             machine.set_up_command = words
         return has_joined
