@@ -12,6 +12,7 @@ from deployment import Deployment
 from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Snapshot, State
 from machine import Machine
 from operators import Operators
+from schedule import WORKER
 
 _SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
 _BETWEEN_STEPS_S = 6
@@ -78,19 +79,23 @@ class Recovery:
     def _remedies(self, views: dict[Machine, Snapshot]) -> Iterator[Remedy]:
         """The most basic remedy comes first."""
         operators, names = self._operators, {member.name for member in self._members}
-        best = max(views, key=lambda machine: len(views[machine].alive))
+        worker = self._members[WORKER] if "worker" in self._deployment.features else None
+        best = max((machine for machine in views if machine is not worker),
+                   key=lambda machine: len(views[machine].alive))
         findings = {code for view in views.values() for code in view.findings}
         has_waited = self._history.now() - self._start > _SELF_REPAIR_S * self._history.patience
+        are_all_alive = all(view.alive == names for view in views.values())
+        # A host may need the key from the database to start.
+        if (has_waited or are_all_alive) and "STORE_EXPOSED" in findings:
+            yield "remove database access", None, partial(operators.remove_access, best)
         if has_waited:
             for machine, view in views.items():
                 yield from self._host_remedies(machine, view, best)
         if not all(member.set_up_command for member in self._members):
             if has_waited or len(views[best].alive) == len(names) - 1:
                 yield "repeat the join", None, partial(operators.join, best)
-        if any(view.alive != names for view in views.values()):
+        if not are_all_alive:
             return
-        if "STORE_EXPOSED" in findings:
-            yield "remove database access", None, partial(self._remove_access, best)
         if "EVICTED_ISSUER" in findings:
             yield "replace the CA", None, partial(operators.ca_rotate, best)
         if has_waited and "LOCK_VOTER_DOWN" in findings:
@@ -118,15 +123,6 @@ class Recovery:
         machine.edit_config("join", json.dumps(
             [member.endpoint for member in self._members if member is not machine]))
         machine.restart()
-
-    def _remove_access(self, preferred: Machine) -> None:
-        database, issuer = self._deployment.database, self._operators.issuer(preferred)
-        if database and issuer:
-            database.change_password()
-            for member in self._members:
-                member.password.write_text(database.password)
-            for name in sorted({machine.name for machine in self._deployment.evicted()}):
-                issuer.attempt(f"evict {name} --access-removed --timeout 30s")
 
     def _reset_voters(self, machine: Machine) -> None:
         evicted = self._deployment.evicted()
