@@ -626,7 +626,8 @@ Host& JoinWithWithheldKey(World& world, Host& issuer) {
   AgentConfig config = AgentOf(issuer).config;
   Joined joined;
   joined.cluster = kCluster;
-  joined.gift = CollectJoinSecrets(config, *keys.keyring, *keys.database, &keys.access).value();
+  joined.gift =
+      CollectJoinSecrets(config, *keys.keyring, *keys.database, keys.roster, &keys.access).value();
   config.node.name = host.name;
   config.node.state_dir = host.directory;
   world.Require(StoreWithheldKey(config, joined), "storing the key");
