@@ -311,6 +311,7 @@ absl::Status AgentParts::Connect() {
   queries->RegisterForLimited(
       KnownHosts::kTopic,
       [this](const std::string&, const std::string& body) { return hosts->Report(body); });
+  ServeChangeReports(env, queries.get());
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }

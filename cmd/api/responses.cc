@@ -15,6 +15,7 @@ constexpr Rules kEventNames{
         "joined returned suspected refuted died left forgotten updated reaped announced accused "
         "isolated minority reconnected paused name_conflict sends_refused key_trouble "
         "clock_suspect events_missed user_event query lock_acquired lock_released lock_expired "
+        "cluster_changed "
         "service_passing service_failing service_draining service_removed"};
 
 }  // namespace

@@ -220,8 +220,7 @@ void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
 absl::Status NodeBackend::SendEvent(const EventParams& params) {
   // Without coalescing, members would take an event of these names for sottod's own,
   // and it would use the agent's budget.
-  const bool has_own_name =
-      params.name == kAdmittedEvent || params.name == kEvictedEvent || params.name == kChangedEvent;
+  const bool has_own_name = params.name == kAdmittedEvent || params.name == kEvictedEvent;
   return node_.SendEvent(params.name, params.payload, params.coalesce || has_own_name);
 }
 

@@ -2,7 +2,6 @@
 """Tests the limits of applications, and the authors of changes, on two real daemons."""
 
 import grp
-import json
 import os
 import pwd
 import socket
@@ -154,7 +153,6 @@ class ApplicationsTest(unittest.TestCase):
         cluster = self.cluster
         cluster.join("c", cluster.invite("a"))
         cluster.wait_for_members()
-        self.operator("event", name="sotto:changed", payload="forgot b", coalesce=False)
         for _ in range(2):
             cluster.run("b", "lock", "voters", "set", "a")
         cluster.run("b", "keys", "rotate", "--yes")
@@ -163,11 +161,11 @@ class ApplicationsTest(unittest.TestCase):
         self.operator("forget", "b", name="c")
         for node in "ab":
             for action in ("changed the lock voters to a", "started a key rotation", "forgot c"):
-                self.expect(node, f"reports that it {action}", "events")
+                self.expect(node, action, "events")
             events = call_api(cluster.socket_path(node), "events")["events"]
-            authors = [event["member"] for event in events
-                       if "sotto:changed" in json.dumps(event) and event["detail"]]
+            authors = [event["member"] for event in events if event["event"] == "cluster_changed"]
             self.assertEqual(authors, ["b"] * 3)
+            self.assertNotIn(("b", "user_event"), [(one["member"], one["event"]) for one in events])
         user = pwd.getpwuid(os.geteuid()).pw_name
         for route in ("leases/voters", "keys/prepare", "forget"):
             wait_for(route, lambda: any(route in line and f"user={user}" in line

@@ -6,8 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/error_codes.h"
-#include "gossip/base/escape.h"
-#include "gossip/protocol/events/send_budget.h"
 
 namespace sotto {
 namespace {
@@ -54,12 +52,11 @@ Look LookOf(EventKind kind) {
   return {true, LogLevel::kInfo, ""};
 }
 
-// The description of an event that a sottod has sent itself; empty for any other event.
+// The description of an admission or eviction event from a sottod; empty for any other event.
 // sottod sends these without coalescing, which NodeBackend::SendEvent denies to API clients.
 std::string DescribeOwnEvent(const UserEvent& event) {
   if (event.coalesce) return "";
   if (event.name == "sotto:evicted") return "reports that it evicted " + event.payload;
-  if (event.name == kChangedEvent) return "reports that it " + EscapeToAscii(event.payload);
   const size_t end = event.payload.find(' ');
   if (event.name != "sotto:admitted" || end == std::string::npos) return "";
   return "reports that it admitted " + event.payload.substr(0, end) + " with certificate " +

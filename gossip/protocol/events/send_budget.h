@@ -12,16 +12,13 @@
 
 namespace sotto {
 
-// The agent sends these events without coalescing. The admin API always coalesces them.
+// The agent sends these two events without coalescing. The admin API always coalesces them.
 // The payload is the member's name and the certificate's serial.
 inline constexpr std::string_view kAdmittedEvent = "sotto:admitted";
 // The payload is the member's name.
 inline constexpr std::string_view kEvictedEvent = "sotto:evicted";
-// The payload describes a change of the cluster that the sender has made.
-inline constexpr std::string_view kChangedEvent = "sotto:changed";
 
 // Admissions have their own budget, because joining hosts decide how many there are.
-// Reports of changes share it, so that they cannot delay an eviction.
 enum class SendBudget : uint8_t { kApplication, kAgent, kAdmissions };
 inline constexpr size_t kSendBudgets = 3;
 
@@ -30,7 +27,7 @@ inline SendBudget BudgetOf(const Said& message) {
   if (query && IsShellQuery(query->name)) return SendBudget::kAgent;
   const auto* event = std::get_if<SaidEvent>(&message);
   if (!event || event->coalesce) return SendBudget::kApplication;
-  if (event->name == kAdmittedEvent || event->name == kChangedEvent) return SendBudget::kAdmissions;
+  if (event->name == kAdmittedEvent) return SendBudget::kAdmissions;
   return event->name == kEvictedEvent ? SendBudget::kAgent : SendBudget::kApplication;
 }
 

@@ -183,7 +183,7 @@ TEST(ApiJson, TheEventWordsOfTheSchemaAreThoseOfTheLibrary) {
     kinds.emplace_back(ToString(static_cast<EventKind>(kind)));
   }
   kinds.insert(kinds.end(), {"user_event", "query"});  // what members say to each other
-  kinds.insert(kinds.end(), {"lock_acquired", "lock_released", "lock_expired"});
+  kinds.insert(kinds.end(), {"lock_acquired", "lock_released", "lock_expired", "cluster_changed"});
   kinds.insert(kinds.end(),
                {"service_passing", "service_failing", "service_draining", "service_removed"});
   EXPECT_THAT(words, testing::UnorderedElementsAreArray(kinds));
