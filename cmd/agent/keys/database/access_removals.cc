@@ -11,6 +11,7 @@
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"
 #include "store/tables/note_rows.h"
