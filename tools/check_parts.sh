@@ -19,7 +19,8 @@ describe_left_out() {
   printf '\nThis run leaves out:\n'
   is_selected default || echo "  tools/check            the larger tests of the default suite"
   cat <<'END'
-  tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the browser,
+  tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the web UI,
+                         the demo, the CLI's help and output,
                          the key, CA, bus and lease simulators, fuzz inputs, examples and tools
   .ci/run                both suites, lint and the packages
   tools/check --all      also the sanitizers, long simulations and other systems (takes hours)
