@@ -170,7 +170,10 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
     loaded.status = table.Adopt(context_.keyring->policy(), context_.options.node);
     if (loaded.status.ok()) read_again();
   }
-  if (repair_.Run(loaded, table)) read_again();
+  // After the last confirmation all members repair at once, so another one may have been faster.
+  const bool is_confirmed =
+      store_log_.code() == codes::kStoreExposed && context_.access.Lost().empty();
+  if (repair_.Run(loaded, table) || is_confirmed) read_again();
   if (repair_.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
   ObserveMembers(loaded.rows);
   if (context_.own_store && StoreTakenKeys(loaded.rows.newest(), table)) read_again();

@@ -97,7 +97,7 @@ Unmet StoreLoginsRestored(std::vector<std::string> hosts) {
       hosts.size() == 1 ? "host " : "hosts ", NameList(hosts),
       " may be able to log in again. This node writes no key to it, so the key cannot change. "
       "Remove the access again (see `sotto explain STORE_EXPOSED`), then run `sotto evict ",
-      hosts.front(), " --access-removed` on an issuer.");
+      hosts.front(), " --access-removed` on an issuer");
   return {codes::kStoreExposed, std::move(text), std::move(hosts)};
 }
 
