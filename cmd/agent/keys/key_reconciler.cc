@@ -95,7 +95,7 @@ void KeyReconciler::Step() {
   absl::Status saved = context_.ledger.Save();
   if (context_.options.cache != nullptr) {
     const bool is_withheld =
-        !context_.access.Lost().empty() && ErrorCode(status) != codes::kEvicted;
+        !context_.access.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
     context_.options.cache->SetWithheld(is_withheld, context_.keyring->ring());
   }
   saved.Update(context_.access.Save());

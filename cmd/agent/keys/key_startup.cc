@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/keyring/key_cache.h"
@@ -311,7 +312,11 @@ absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& 
       absl::StatusCode::kUnavailable, code,
       absl::StrCat(status.message(),
                    ". This node can start once a running member has repaired the database. If that "
-                   "takes longer than a minute, run `sotto status` on a member"));
+                   "takes longer than a minute, run `sotto status` on a member",
+                   MayHaveCaKey(start.state->folder())
+                       ? ". If it reports STORE_EXPOSED and no other issuer runs, start this node "
+                         "once with `sottod --accept-rollback`, and confirm the access removal here"
+                       : ""));
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {

@@ -674,6 +674,24 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
   }
 }
 
+TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    const std::string backup = BackUpTable(world);
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    a.node = nullptr;
+    RestoreTable(world, backup);
+    Wait(world, 15);
+    a.accepts_rollback = a.has_lost_state = true;
+    StartHost(world, a);
+    Wait(world, 2);
+    EXPECT_FALSE(TableHasKey(world, KeyOf(b)));
+    EvictOn(world, a, d);
+    ExpectSameKey(world, a, b);
+    EXPECT_FALSE(Reports(*b.node, "STORE_EXPOSED"));
+  });
+}
+
 TEST(RestoredLogins, ABackupFromAfterTheRemovalNeedsNoOperator) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     EvictOn(world, a, d);

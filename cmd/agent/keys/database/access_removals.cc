@@ -80,7 +80,8 @@ AccessRemovals::Confirmations AccessRemovals::Copy() const {
 absl::StatusOr<AccessRemovals::Confirmations> AccessRemovals::Compare(SqlTransaction& transaction,
                                                                       bool remembers) {
   Confirmations known = Copy(), unwritten;
-  if (known.empty()) return unwritten;
+  // A node with an SQLite file stores no markers. It only reports the losses that members send.
+  if (state_dir_.empty() || known.empty()) return unwritten;
   SOTTO_ASSIGN_OR_RETURN(std::string stamp, ReadNoteRow(transaction, cluster_, kMarkerStampNote));
   std::unique_lock lock(mutex_);
   if (!stamp.empty() && stamp == settled_stamp_ && known == settled_) return unwritten;
@@ -129,7 +130,7 @@ absl::Status AccessRemovals::Update(SqlTransaction& transaction, const KeyRows& 
 }
 
 void AccessRemovals::Probe(Database& database) {
-  if (Copy().empty()) return;
+  if (state_dir_.empty() || Copy().empty()) return;
   const auto read = [this](SqlTransaction& transaction) {
     return Compare(transaction, /*remembers=*/false).status();
   };
@@ -149,7 +150,7 @@ std::vector<std::string> AccessRemovals::Lost() const {
 
 absl::Status AccessRemovals::CheckNoneLost() const {
   std::vector<std::string> hosts = Lost();
-  if (hosts.empty()) return absl::OkStatus();
+  if (state_dir_.empty() || hosts.empty()) return absl::OkStatus();
   return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kStoreExposed,
                       StoreLoginsRestored(std::move(hosts)).message);
 }

@@ -216,7 +216,7 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
     was_postponed_ = false;
     return false;
   }
-  if (!context_.access.Lost().empty()) return false;
+  if (!context_.access.CheckNoneLost().ok()) return false;
   AgentEnv& env = context_.env;
   context_.Wake(KeyWake::kHint);
   UpdateRoster(env, *env.View(), &context_.roster);

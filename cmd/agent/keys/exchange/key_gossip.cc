@@ -159,7 +159,7 @@ void KeyGossip::SeekMissing() {
 
 void KeyGossip::OnRecord(const ClusterRecord& record) {
   context_.roster.OnRecord(record);
-  if (!context_.options.sharing.one_machine) context_.access.OnRecord(record);
+  context_.access.OnRecord(record);
   const bool is_rekey = context_.ledger.OnRecord(record);
   context_.orders.OnStart(context_.options.from_cache);
   context_.evicted_rows.OnRecord(record);
