@@ -124,7 +124,9 @@ DiscoveryKeeper::~DiscoveryKeeper() { Stop(false); }
 
 absl::Status DiscoveryKeeper::Report() const {
   const std::lock_guard lock(mutex_);
-  return write_status_.ok() ? read_status_ : write_status_;
+  const absl::Status& status = write_status_.ok() ? read_status_ : write_status_;
+  // Key management reports this, and notices sooner when it has ended.
+  return ErrorCode(status) == codes::kStoreOtherCluster ? absl::OkStatus() : status;
 }
 
 void DiscoveryKeeper::Stop(bool remove) {

@@ -34,11 +34,9 @@ constexpr int64_t kSightingAgeMaxMs = 86'400'000;
 constexpr int64_t kDeniedPauseMs = 60'000;
 
 absl::Status OtherClusterError(const SqlTransaction& transaction, const std::string& why) {
-  return CodedError(
-      absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
-      absl::StrCat(transaction.where(), " holds the rows of another cluster: ", why,
-                   ". This host takes no key from it and writes nothing. Correct store.url, or run "
-                   "`sotto store take-over` if the database is a copy for this cluster"));
+  return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
+                    absl::StrCat(transaction.where(), " holds the rows of another cluster: ", why,
+                                 ". This host takes no key from it and writes nothing"));
 }
 
 size_t CountListedCas(const stored_identity::Row& row, const std::set<uint64_t>& cas) {

@@ -1,5 +1,6 @@
 // sotto store: what a cluster's keys lie in. `store copy` moves them to another database, `store
 // schema` says what tables that takes.
+#include <algorithm>
 #include <boost/json/object.hpp>
 #include <chrono>
 #include <memory>
@@ -133,10 +134,21 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
   return exit;
 }
 
+// A recent dump and a database in use look the same, so the operator must tell them apart.
+std::string DescribeLastWriter(const std::shared_ptr<Database>& database,
+                               const std::string& cluster) {
+  const auto rows = KeyTable(database, cluster).Read();
+  if (!rows.ok() || rows->members.empty()) return {};
+  const auto last = std::ranges::max_element(rows->members, {}, &KeyMember::last_seen_ms);
+  const int64_t minutes = std::max<int64_t>(NowUnixMs() - last->last_seen_ms, 0) / 60'000;
+  return " Its members last wrote here " + Plural(minutes, "minute") +
+         " ago. Running members write every minute.";
+}
+
 int RunTakeOver(Context& context, const StoreFlags& flags) {
   const auto config = LoadSettings(context);
   if (!config.ok()) return context.Fail(config.status());
-  auto target = StoreTargetOf(context, flags);
+  auto target = UnlimitedStoreTargetOf(context, flags, "change the cluster key");
   if (!target.ok()) return context.Fail(target.status());
   target->options.create = false;
   const auto database = OpenDatabase(target->url, target->options);
@@ -152,7 +164,8 @@ int RunTakeOver(Context& context, const StoreFlags& flags) {
   if (is_foreign) {
     const std::string effect =
         "This deletes the keys, members and history of any other cluster named " + target->cluster +
-        " in " + target->shown + ". That cluster must not use this database.";
+        " in " + target->shown + ". That cluster must not use this database." +
+        DescribeLastWriter(*database, target->cluster);
     if (!context.Confirm(effect + " Continue?"))
       return context.Fail(context.NotConfirmed().Add("why", effect));
     const auto row = identity.TakeOver(**database, target->policy, LocalActor());
