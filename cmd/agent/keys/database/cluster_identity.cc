@@ -16,6 +16,7 @@
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
 #include "store/files/node_state.h"
@@ -32,6 +33,8 @@ constexpr int kRowCasMax = 80;
 constexpr size_t kNodeCasMax = 24;
 constexpr int64_t kSightingAgeMaxMs = 86'400'000;
 constexpr int64_t kDeniedPauseMs = 60'000;
+// A running member writes its row at least this often.
+constexpr int64_t kQuietRowsMs = 180'000;
 
 absl::Status OtherClusterError(const SqlTransaction& transaction, const std::string& why) {
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
@@ -49,6 +52,21 @@ bool MayMissNewCa(const stored_identity::Row& row, const KeyRows& rows) {
   return row.cas().empty() || std::ranges::any_of(rows.keys, [&](const KeyRow& key) {
            return key.actor == kActorCaReset && key.generation > row.generation();
          });
+}
+
+absl::Status CheckNoRecentWriter(SqlTransaction& transaction, const std::string& cluster,
+                                 int64_t now_ms) {
+  SOTTO_ASSIGN_OR_RETURN(const auto rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
+  const auto is_recent = [&](const KeyMember& row) {
+    return std::abs(now_ms - row.last_seen_ms) < kQuietRowsMs;
+  };
+  if (std::ranges::none_of(rows.members, is_recent)) return absl::OkStatus();
+  return AdvisedError(
+      absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
+      absl::StrCat(
+          "the other cluster may still use ", transaction.where(),
+          ", because one of its members wrote a row in the last 3 minutes. Nothing was changed. "
+          "Check store.url. If the database is a new copy, try again in 3 minutes"));
 }
 
 }  // namespace
@@ -264,6 +282,10 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
     if (!transaction.may_have_committed()) row.clear();
     const absl::Status verdict = Examine(transaction).status();
     if (ErrorCode(verdict) != codes::kStoreOtherCluster) return verdict;
+    // Where this host has seen its own rows, the others can only have come from a dump.
+    if (own_.database != ShortDigest(transaction.where())) {
+      SOTTO_RETURN_IF_ERROR(CheckNoRecentWriter(transaction, cluster_, clock_()));
+    }
     SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, cluster_));
     // The other cluster never started, so a key in Systems is the operator's.
     if (rows.keys.empty() && evidence_.generation == 0) return WriteRow(transaction, {}, 0);

@@ -1,6 +1,5 @@
 // sotto store: what a cluster's keys lie in. `store copy` moves them to another database, `store
 // schema` says what tables that takes.
-#include <algorithm>
 #include <boost/json/object.hpp>
 #include <chrono>
 #include <memory>
@@ -19,6 +18,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
@@ -134,17 +134,6 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
   return exit;
 }
 
-// A recent dump and a database in use look the same, so the operator must tell them apart.
-std::string DescribeLastWriter(const std::shared_ptr<Database>& database,
-                               const std::string& cluster) {
-  const auto rows = KeyTable(database, cluster).Read();
-  if (!rows.ok() || rows->members.empty()) return {};
-  const auto last = std::ranges::max_element(rows->members, {}, &KeyMember::last_seen_ms);
-  const int64_t minutes = std::max<int64_t>(NowUnixMs() - last->last_seen_ms, 0) / 60'000;
-  return " Its members last wrote here " + Plural(minutes, "minute") +
-         " ago. Running members write every minute.";
-}
-
 int RunTakeOver(Context& context, const StoreFlags& flags) {
   const auto config = LoadSettings(context);
   if (!config.ok()) return context.Fail(config.status());
@@ -164,8 +153,7 @@ int RunTakeOver(Context& context, const StoreFlags& flags) {
   if (is_foreign) {
     const std::string effect =
         "This deletes the keys, members and history of any other cluster named " + target->cluster +
-        " in " + target->shown + ". That cluster must not use this database." +
-        DescribeLastWriter(*database, target->cluster);
+        " in " + target->shown + ". That cluster must not use this database.";
     if (!context.Confirm(effect + " Continue?"))
       return context.Fail(context.NotConfirmed().Add("why", effect));
     const auto row = identity.TakeOver(**database, target->policy, LocalActor());

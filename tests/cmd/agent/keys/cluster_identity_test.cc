@@ -71,8 +71,10 @@ class ClusterIdentityTest : public testing::Test {
   }
   std::string TakeOver(const Host& host, const std::string& file) {
     const AgentConfig config = ConfigOf(host, file);
-    ClusterIdentity identity(config, ReadIdentityEvidence(config, host.ca));
-    return identity.TakeOver(*OpenDatabase(Url(file)).value(), {}, "test").value();
+    ClusterIdentity identity(config, ReadIdentityEvidence(config, host.ca),
+                             [this] { return now_ms_; });
+    const auto row = identity.TakeOver(*OpenDatabase(Url(file)).value(), {}, "test");
+    return row.value_or(ErrorCode(row.status()));
   }
   void LoseId(const Host& host) {
     EXPECT_TRUE(std::filesystem::remove(folder_.File(host.name + "/cluster-id")));
@@ -211,6 +213,8 @@ TEST_F(ClusterIdentityTest, TakesNoKeyFromAClusterWithAnotherName) {
 TEST_F(ClusterIdentityTest, ATakeOverEndsEveryAccessOfTheOtherCluster) {
   EXPECT_EQ(TakeOver(live_, "live"), "");
   Sql("live", "INSERT INTO Systems VALUES ('Version', '9')");
+  EXPECT_EQ(TakeOver(staging_, "live"), kForeign);  // a member has just written its row
+  now_ms_ += 180'000;
   EXPECT_EQ(TakeOver(staging_, "live"), "ClusterEncryptionKey:k");
   ASSERT_EQ(Start(staging_, "live"), "");
   EXPECT_EQ(staging_.keys.keyring->ring().Find(live_.key()), nullptr);
