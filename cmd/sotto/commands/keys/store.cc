@@ -18,6 +18,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
 #include "store/open_store.h"
@@ -136,7 +137,7 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
 int RunTakeOver(Context& context, const StoreFlags& flags) {
   const auto config = LoadSettings(context);
   if (!config.ok()) return context.Fail(config.status());
-  auto target = StoreTargetOf(context, flags);
+  auto target = UnlimitedStoreTargetOf(context, flags, "change the cluster key");
   if (!target.ok()) return context.Fail(target.status());
   target->options.create = false;
   const auto database = OpenDatabase(target->url, target->options);
