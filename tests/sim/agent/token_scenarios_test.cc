@@ -153,6 +153,7 @@ TEST_F(AgentScenario, AWorkerThatBecameAnIssuerBeyondAPartitionIsReported) {
   world_.RotateCa(second_);
   world_.Wait(120'000);
   EXPECT_FALSE(Issuer::OpenTrusted(worker->directory, db_.node->Tls().ca_pem).ok());
+  EXPECT_TRUE(MemberGroupOf(*worker->node->MemberCertificates().at("worker")).requires_rule);
   EXPECT_THAT(HealthOf(db_), ::testing::Not(HasSubstr("GROUP_HOST_PRIVILEGED")));
 }
 

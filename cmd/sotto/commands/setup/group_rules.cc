@@ -50,7 +50,8 @@ int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRule
   }
   if (data.unconfirmed.empty()) return exit;
   context.Note("Not confirmed by " + JoinWords(data.unconfirmed) +
-               ". A member applies the change when it reconnects. Run the command again to check.");
+               ". The other members already apply the change. Run the command again to check. "
+               "If you do not trust a host that stays silent, evict it.");
   return kExitPartial;
 }
 
