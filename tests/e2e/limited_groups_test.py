@@ -62,7 +62,8 @@ class LimitedGroup(Fixture):
     def test_the_worker_does_its_job_and_nothing_else(self):
         self.cluster.run("a", "lock", "voters", "set", "a")
         for command in (
-                "evict a", "invite", "invite --group workers --unlimited", "invite --revoke-all",
+                "evict a --yes-stop-locks",
+                "invite", "invite --group workers --unlimited", "invite --revoke-all",
                 "issuer add w", "issuer add --recovery first.recovery", "ca rotate", "forget a",
                 "keys rotate", "keys rotate --now", "keys prepare", "keys verify --repair",
                 "keys export --to key", "keys import --prepared --from key",
