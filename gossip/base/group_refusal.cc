@@ -19,7 +19,7 @@ absl::Status CheckGroupRule(const GroupRules& rules, const MemberGroup& group,
                    std::string(name), ", because its group \"", group.name,
                    "\" is limited by the rule \"", rules.RuleOf(group)->Text(), "\". ",
                    is_grantable
-                       ? "To change the rule, run this on an issuer: sotto invite --group " +
+                       ? "To replace the whole rule, run this on an issuer: sotto invite --group " +
                              group.name + " --no-token --allow RULE"
                        : "Do this on a host that is not limited"));
 }
