@@ -26,7 +26,7 @@ constexpr char kCross[] = "ca-cross";
 constexpr char kLockOut[] = "ca-lock-out";
 
 // Without the CA's serial number, OpenSSL 4.0.0 to 4.0.2 take a cross certificate for a self-signed
-// one. The name of the CA's issuer is omitted, because it can differ in that CA's cross certificate.
+// one. The name of the CA's issuer is omitted: it can differ in that CA's cross certificate.
 bool SetAuthorityKeyId(X509* cross, X509* ca) {
   const std::unique_ptr<AUTHORITY_KEYID, internal::OpenSslFree<AUTHORITY_KEYID_free>> id(
       AUTHORITY_KEYID_new());
