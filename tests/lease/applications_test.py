@@ -162,7 +162,7 @@ class ApplicationsTest(unittest.TestCase):
         for node in "ab":
             for action in ("changed the lock voters to a", "started a key rotation", "forgot c"):
                 self.expect(node, action, "events")
-            events = call_api(cluster.socket_path(node), "events")["events"]
+            events = call_api(cluster.socket_path(node), "events")
             authors = [event["member"] for event in events if event["event"] == "cluster_changed"]
             self.assertEqual(authors, ["b"] * 3)
             self.assertNotIn(("b", "user_event"), [(one["member"], one["event"]) for one in events])

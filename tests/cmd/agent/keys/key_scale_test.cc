@@ -192,6 +192,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   void SyncSoon(std::string_view member) override { sought.emplace_back(member); }
   absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback&,
                           const QueryEndCallback&) override {
+    if (params.name != kKeysQueryName) return absl::OkStatus();  // the survey numbers only its own
     last_payload = params.payload;
     ++last_query;
     return absl::OkStatus();
