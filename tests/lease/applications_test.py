@@ -153,6 +153,8 @@ class ApplicationsTest(unittest.TestCase):
         cluster = self.cluster
         cluster.join("c", cluster.invite("a"))
         cluster.wait_for_members()
+        for _ in range(2000):  # as many as the log takes in a minute
+            self.app("state", "b", set={"busy": "1"})
         for _ in range(2):
             cluster.run("b", "lock", "voters", "set", "a")
         cluster.run("b", "keys", "rotate", "--yes")
@@ -168,7 +170,7 @@ class ApplicationsTest(unittest.TestCase):
             self.assertNotIn(("b", "user_event"), [(one["member"], one["event"]) for one in events])
         user = pwd.getpwuid(os.geteuid()).pw_name
         for route in ("leases/voters", "keys/prepare", "forget"):
-            wait_for(route, lambda: any(route in line and f"user={user}" in line
+            wait_for(route, lambda: any(route in line and f'"user":"{user}"' in line
                                         for line in cluster.log("b").splitlines()))
 
     def test_token_commands_fail_on_a_member_that_is_no_issuer(self):
