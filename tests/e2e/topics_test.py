@@ -199,6 +199,12 @@ class Topics(unittest.TestCase):
         return connection
 
     def test_an_abandoned_publish_is_dropped(self):
+        wait_for("a publish that the full queue blocks", self.abandon_a_publish)
+
+    def abandon_a_publish(self):
+        """False if the machine was too slow to abandon it while the queue blocked."""
+        self.topic += "x"
+        self.wait_for_members()
         local = self.subscribe(self.one)
         self.subscribe(self.three)
         # A frozen member blocks publishers for only 500 ms, so the uploads happen before that.
@@ -212,12 +218,14 @@ class Topics(unittest.TestCase):
             patient.send(b"!")
             self.one.members()  # sottod has now read both requests
             impatient.sock.shutdown(socket.SHUT_RDWR)
-            self.assertEqual(impatient.sock.recv(100), b"", "the full queue did not block")
+            if impatient.sock.recv(100):
+                return False
             self.assertEqual(patient.getresponse().status, 200)
             self.one.publish(self.topic, "newer")
         payloads = (item.payload[:10] for item in local if item.kind == "message")
         self.assertEqual([next(payloads) for _ in range(10)],
                          [bytes(10)] * 8 + [b"awaited!", b"newer"])
+        return True
 
     def test_a_stopping_daemon_delivers_its_last_messages(self):
         for stop in (signal.SIGTERM, signal.SIGUSR1):
