@@ -16,6 +16,7 @@ from schedule import WORKER
 
 _SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
 _BETWEEN_STEPS_S = 6
+_LASTING_S = 5  # a paused host reports voter problems for a moment
 _LIMIT_S = 80  # after the last step; a voter reset and KEY_TROUBLE each last 60 s
 
 Remedy = tuple[str, Machine | None, Callable[[], object]]
@@ -27,6 +28,7 @@ class Recovery:
         self._members = deployment.members
         self._start, self._first_number = self._history.now(), next(numbers)
         self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
+        self._reported_since: dict[str, float] = {}
 
     def converge(self, with_person: bool = True) -> list[Snapshot]:
         """Returns the last snapshots. Each remedy is tried once."""
@@ -36,6 +38,8 @@ class Recovery:
             for machine in self._deployment.evicted():
                 self._evicted_keys[machine.id] |= machine.held_keys()
             views = {member: self._snapshot(member) for member in self._members}
+            self._reported_since = {code: self._reported_since.get(code, history.now())
+                                    for view in views.values() for code in view.findings}
             problems = [str(problem) for problem in divergences(list(views.values()))]
             quiet_s = (history.now() - last_step) / history.patience
             if not problems or quiet_s > _LIMIT_S:
@@ -98,9 +102,11 @@ class Recovery:
             return
         if "EVICTED_ISSUER" in findings:
             yield "replace the CA", None, partial(operators.ca_rotate, best)
-        if has_waited and "LOCK_VOTER_DOWN" in findings:
+        lasting = {code for code, since in self._reported_since.items()
+                   if self._history.now() - since > _LASTING_S * self._history.patience}
+        if has_waited and "LOCK_VOTER_DOWN" in lasting:
             yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
-        if has_waited and findings & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
+        if has_waited and lasting & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
             yield "reset the voters", None, partial(self._reset_voters, best)
 
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
