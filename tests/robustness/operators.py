@@ -21,7 +21,8 @@ from waiting import wait_for
 
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
-_WORKER_RULE = "service:web,lock:h*,lock:job,lock:vip-web,topic:count*,event:busy"
+_WORKER_INVITATION = ("--group workers --valid 7d "
+                      "--allow service:web,lock:h*,lock:job,lock:vip-web,topic:count*,event:busy")
 
 
 class Operators:
@@ -126,7 +127,7 @@ class Operators:
     def _admit(self, machine: Machine, preferred: Machine, flags: str = "") -> bool:
         issuer = self.issuer(preferred, besides=machine)
         is_new_worker = machine.is_in(State.LIMITED) and not machine.set_up_command
-        whom = f"--group workers --allow {_WORKER_RULE}" if is_new_worker else machine.name
+        whom = _WORKER_INVITATION if is_new_worker else machine.name
         if not issuer or (invitation := issuer.attempt(f"invite {whom}")).returncode != 0:
             return False
         token = json.loads(invitation.stdout)["data"]["token"]
@@ -320,10 +321,9 @@ class Operators:
             self._history.end(outage)
 
     def remove_access(self, preferred: Machine) -> bool:
-        """Changes the password, and confirms that for each evicted host, if health asks for it."""
+        """Changes the password, and confirms that for each evicted host."""
         database, issuer = self._deployment.database, self.issuer(preferred)
-        if not (database and database.is_running and issuer and any(
-                note["code"] == "STORE_EXPOSED" for note in issuer.api("status").get("notes", []))):
+        if not (database and database.is_running and issuer):
             return False
         removal = self._history.add(AccessRemoval(issuer.id, self._history.now(), set(
             database.query("SELECT KeyId FROM ClusterKeys WHERE Value IS NOT NULL"))))
@@ -340,7 +340,8 @@ class Operators:
 
     def lose_removal(self, preferred: Machine, _: Machine) -> None:
         """Removes the evicted hosts' access, and then restores an earlier backup."""
-        if self.remove_access(preferred):
+        findings = {note["code"] for note in preferred.api("status").get("notes", [])}
+        if "STORE_EXPOSED" in findings and self.remove_access(preferred):
             self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
             self.db_restore()
 
