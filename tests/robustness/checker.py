@@ -372,6 +372,7 @@ def the_cluster_converges(history: History) -> Iterator[Violation]:
 _CAUSES = {
     "repeat the join": ("evict",),
     "remove database access": ("evict",),
+    "accept the rollback": ("evict",),
     "update the seed nodes": ("evict", "restore", "leave", "forget"),
     "contact a member": ("leave", "restore", "forget"),
     "rejoin": ("keys rotate --now", "ca rotate"),

@@ -9,7 +9,7 @@ from functools import partial
 from checker import divergences
 from clients import numbers, resolve
 from deployment import Deployment
-from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Snapshot, State
+from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Period, Snapshot, State
 from machine import Machine
 from operators import Operators
 from schedule import WORKER
@@ -27,6 +27,7 @@ class Recovery:
         self._deployment, self._history, self._operators = deployment, deployment.history, operators
         self._members = deployment.members
         self._start, self._first_number = self._history.now(), next(numbers)
+        self._repairable_since = self._start
         self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
         self._reported_since: dict[str, float] = {}
 
@@ -87,11 +88,12 @@ class Recovery:
         best = max((machine for machine in views if machine is not worker),
                    key=lambda machine: len(views[machine].alive))
         findings = {code for view in views.values() for code in view.findings}
-        has_waited = self._history.now() - self._start > _SELF_REPAIR_S * self._history.patience
+        waited_s = self._history.now() - self._repairable_since
+        has_waited = waited_s > _SELF_REPAIR_S * self._history.patience
         are_all_alive = all(view.alive == names for view in views.values())
         # A host may need the key from the database to start.
         if (has_waited or are_all_alive) and "STORE_EXPOSED" in findings:
-            yield "remove database access", None, partial(operators.remove_access, best)
+            yield from self._database_remedies(views, best)
         if has_waited:
             for machine, view in views.items():
                 yield from self._host_remedies(machine, view, best)
@@ -108,6 +110,15 @@ class Recovery:
             yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
         if has_waited and lasting & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
             yield "reset the voters", None, partial(self._reset_voters, best)
+
+    def _database_remedies(self, views: dict[Machine, Snapshot], best: Machine) -> Iterator[Remedy]:
+        """Only an issuer can confirm the access removal."""
+        if self._operators.issuer(best):
+            yield "remove database access", None, partial(self._remove_access, best)
+            return
+        for machine, view in views.items():
+            if not view.answers and (machine.home / "state/authority/ca.key").exists():
+                yield "accept the rollback", machine, partial(self._accept_rollback, machine)
 
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
         is_apart = best.name not in view.alive and machine.is_in(State.RETURNING)
@@ -129,6 +140,16 @@ class Recovery:
         machine.edit_config("join", json.dumps(
             [member.endpoint for member in self._members if member is not machine]))
         machine.restart()
+
+    def _accept_rollback(self, machine: Machine) -> None:
+        """The machine starts with an old key, like one that was restored from a backup."""
+        machine.enter(State.RETURNING)
+        machine.restart("--accept-rollback")
+
+    def _remove_access(self, preferred: Machine) -> None:
+        self._operators.remove_access(preferred)
+        if any(period.state == State.REMOVAL_LOST for period in self._history.all(Period)):
+            self._repairable_since = self._history.now()  # the database had no key until now
 
     def _reset_voters(self, machine: Machine) -> None:
         evicted = self._deployment.evicted()
