@@ -152,10 +152,12 @@ absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys&
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   SystemsTable systems(keys.database);
+  KeyPolicy policy = keys.policy;
+  if (start.accept_rollback) policy.generation_seen = 0;  // an encrypted key has a generation
   SOTTO_ASSIGN_OR_RETURN(StoredKey key,
                          start.is_read_only
-                             ? LoadClusterKey(systems, config.node.cluster, keys.policy)
-                             : LoadOrCreateClusterKey(systems, config.node.cluster, keys.policy));
+                             ? LoadClusterKey(systems, config.node.cluster, policy)
+                             : LoadOrCreateClusterKey(systems, config.node.cluster, policy));
   const std::string& state_dir = start.state->folder();
   if (key.row == kClusterKeyRow && !start.accept_rollback && ReadStoredOwnRow(state_dir) &&
       !KeyLineage::Load(state_dir).Knows(key.key->id())) {

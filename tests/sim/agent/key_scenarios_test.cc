@@ -597,6 +597,17 @@ TEST(SharedTable, AManualKeyThatAnOutdatedNodeImportedTakesEffect) {
   });
 }
 
+TEST(SharedTable, AcceptRollbackTakesAnEncryptedKeyFromARebuiltDatabase) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    RotateAndWait(world, a);
+    for (Host& host : world.hosts) host.node = nullptr;
+    RestoreTable(world, "");
+    StartHost(world, a);
+    Wait(world, 40);
+    EXPECT_NE(a.node, nullptr);
+  });
+}
+
 TEST(SharedTable, AManualKeyThatMayPredateALeakIsReported) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
     const std::string backup = BackUpTable(world);
