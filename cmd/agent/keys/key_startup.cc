@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/keyring/key_cache.h"
@@ -232,6 +233,15 @@ void GuardAgainstOtherClusters(const KeyStartup& start, FirstKeys* keys) {
   keys->database->SetOwnerCheck(std::bind_front(&ClusterIdentity::Check, keys->identity));
 }
 
+absl::Status RenumberAfterMove(const KeyStartup& start, FirstKeys* keys) {
+  uint64_t& seen = keys->policy.generation_seen;
+  const uint64_t generation = GenerationAfterMove(start.config, *keys->database, seen);
+  if (generation == std::exchange(seen, generation)) return absl::OkStatus();
+  const auto removed = start.state->removed_keys();  // they must not return
+  SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(generation));
+  return start.state->BumpWithKeys(generation, removed).status();
+}
+
 // The identity is stored before the first key, so that two new clusters notice each other.
 absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys) {
   if (!keys.policy.may_create) return absl::OkStatus();
@@ -371,6 +381,7 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   if (StartWithWithheldKeys(start, /*probes=*/false, &keys)) return keys;
   absl::Status status = CheckNoDataLoad(start, *keys.database);
   if (status.ok()) status = CheckStore(*keys.database, options.create);
+  if (status.ok()) status = RenumberAfterMove(start, &keys);
   if (start.is_read_only) {
     SOTTO_RETURN_IF_ERROR(status);
     status = PeekAtTable(start, &keys);

@@ -153,6 +153,24 @@ TEST_F(ClusterIdentityTest, MembersConvergeAfterOneDrewASecondId) {
   EXPECT_EQ(Start(live_, "live"), "");
 }
 
+TEST_F(ClusterIdentityTest, AMoveMayRenumberTheNewestKeyButNotReturnToAnOlderOne) {
+  const auto create = [&](const std::string& file, const ClusterKeyRef& key) {
+    SOTTO_EXPECT_OK(
+        ImportClusterKey(*OpenSystemsTable(Url(file), {.create = true}).value(), key, {}, false));
+    Host host{file, live_.ca};
+    EXPECT_EQ(Start(host, file), "");
+  };
+  const ClusterKeyRef next = DrawClusterKey("k", 1).value();
+  create("old", live_.keys.keyring->ring().Keys().front());
+  create("new", next);
+  SOTTO_ASSERT_OK(Table("live").Replace({}, {next, 0, "test"}));
+  ASSERT_EQ(Start(live_, "live"), "");
+  EXPECT_EQ(Start(live_, "old"), "KEY_ROLLBACK");
+  EXPECT_EQ(Start(live_, "new"), "");
+  EXPECT_EQ(Start(live_, "new"), "");
+  EXPECT_EQ(live_.key(), next->id());
+}
+
 TEST_F(ClusterIdentityTest, SurvivesCaReplacements) {
   Host late{"b", live_.ca};
   live_.ca = NewCa();
