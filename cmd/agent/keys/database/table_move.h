@@ -12,8 +12,8 @@
 
 namespace sotto {
 
-// The generation that the node must demand of `database`. It is below `seen` only at the first start
-// on a new URL, and only if the active key there is the node's newest key or a successor.
+// The generation that the node must demand of `database`. It is below `seen` only if the node last
+// used its default SQLite file, and `database` has the key of `seen` under a lower generation.
 uint64_t GenerationAfterMove(const AgentConfig& config, Database& database, uint64_t seen);
 
 }  // namespace sotto

@@ -161,14 +161,20 @@ TEST_F(ClusterIdentityTest, AMoveMayRenumberTheNewestKeyButNotReturnToAnOlderOne
     EXPECT_EQ(Start(host, file), "");
   };
   const ClusterKeyRef next = DrawClusterKey("k", 1).value();
-  create("old", live_.keys.keyring->ring().Keys().front());
+  Host mover{"m", live_.ca};
+  ASSERT_EQ(Start(mover, "m/sotto"), "");
+  create("old", mover.keys.keyring->ring().Keys().front());
   create("new", next);
-  SOTTO_ASSERT_OK(Table("live").Replace({}, {next, 0, "test"}));
-  ASSERT_EQ(Start(live_, "live"), "");
-  EXPECT_EQ(Start(live_, "old"), "KEY_ROLLBACK");
-  EXPECT_EQ(Start(live_, "new"), "");
-  EXPECT_EQ(Start(live_, "new"), "");
-  EXPECT_EQ(live_.key(), next->id());
+  SOTTO_ASSERT_OK(Table("m/sotto").Replace({}, {next, 0, "test"}));
+  ASSERT_EQ(Start(mover, "m/sotto"), "");
+  EXPECT_EQ(Start(mover, "old"), "KEY_ROLLBACK");
+  EXPECT_EQ(Start(mover, "new"), "");
+  EXPECT_EQ(mover.key(), next->id());
+  // After the move, the former file excuses no rollback.
+  SOTTO_ASSERT_OK(Table("new").Replace({}, {DrawClusterKey("k", 1).value(), 0, "test"}));
+  ASSERT_EQ(Start(mover, "new"), "");
+  create("restored", next);
+  EXPECT_EQ(Start(mover, "restored"), "KEY_ROLLBACK");
 }
 
 TEST_F(ClusterIdentityTest, SurvivesCaReplacements) {
