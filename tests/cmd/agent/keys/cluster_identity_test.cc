@@ -153,6 +153,30 @@ TEST_F(ClusterIdentityTest, MembersConvergeAfterOneDrewASecondId) {
   EXPECT_EQ(Start(live_, "live"), "");
 }
 
+TEST_F(ClusterIdentityTest, AMoveMayRenumberTheNewestKeyButNotReturnToAnOlderOne) {
+  const auto create = [&](const std::string& file, const ClusterKeyRef& key) {
+    SOTTO_EXPECT_OK(
+        ImportClusterKey(*OpenSystemsTable(Url(file), {.create = true}).value(), key, {}, false));
+    Host host{file, live_.ca};
+    EXPECT_EQ(Start(host, file), "");
+  };
+  const ClusterKeyRef next = DrawClusterKey("k", 1).value();
+  Host mover{"m", live_.ca};
+  ASSERT_EQ(Start(mover, "m/sotto"), "");
+  create("old", mover.keys.keyring->ring().Keys().front());
+  create("new", next);
+  SOTTO_ASSERT_OK(Table("m/sotto").Replace({}, {next, 0, "test"}));
+  ASSERT_EQ(Start(mover, "m/sotto"), "");
+  EXPECT_EQ(Start(mover, "old"), "KEY_ROLLBACK");
+  EXPECT_EQ(Start(mover, "new"), "");
+  EXPECT_EQ(mover.key(), next->id());
+  // After the move, the former file excuses no rollback.
+  SOTTO_ASSERT_OK(Table("new").Replace({}, {DrawClusterKey("k", 1).value(), 0, "test"}));
+  ASSERT_EQ(Start(mover, "new"), "");
+  create("restored", next);
+  EXPECT_EQ(Start(mover, "restored"), "KEY_ROLLBACK");
+}
+
 TEST_F(ClusterIdentityTest, SurvivesCaReplacements) {
   Host late{"b", live_.ca};
   live_.ca = NewCa();
