@@ -16,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
@@ -175,6 +176,8 @@ class Daemon {
   void RetryConsul();
   void LogNotStarted(const std::string& section, const std::string& bind,
                      const absl::Status& status);
+  void LogStarted(const std::string& section, const std::string& bind);
+  void AddBindNotes(std::vector<HealthNote>* notes);
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenExtraSocket(const std::string& path, const std::string& group,
                                                const char* setting, const char* code);
@@ -213,7 +216,8 @@ class Daemon {
   std::unique_ptr<dns::Server> dns_;        // null if dns.bind is not set, or not bound yet
   std::unique_ptr<consul::Server> consul_;  // likewise for consul.bind
   std::unique_ptr<Node::Subscription> consul_watch_;
-  std::map<std::string, std::string> bind_errors_;  // by section, as last logged
+  std::mutex bind_errors_mutex_;
+  std::map<std::string, HealthNote> bind_errors_;  // by section, as last logged
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
@@ -254,6 +258,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
     app_streams_.AddNotes(notes);
+    AddBindNotes(notes);
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
     for (const auto& [path, code] : extra_sockets_) {
       if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;
@@ -395,7 +400,7 @@ void Daemon::RetryDns() {
   if (server.ok() && *server != nullptr) {
     dns_ = *std::move(server);
     StartDns();
-    log_->Write({LogLevel::kInfo, "dns_started", {{"dns", config.bind}}});
+    LogStarted("dns", config.bind);
     return;
   }
   LogNotStarted("dns", config.bind, server.status());
@@ -421,7 +426,7 @@ void Daemon::RetryConsul() {
   const absl::StatusOr<int> listener = OpenConsul(config);
   if (listener.value_or(-1) < 0) return LogNotStarted("consul", config.bind, listener.status());
   StartConsul(*listener);
-  log_->Write({LogLevel::kInfo, "consul_started", {{"consul", config.bind}}});
+  LogStarted("consul", config.bind);
 }
 
 // `status` is OK if the only obstacle is that this host does not have the address.
@@ -430,9 +435,24 @@ void Daemon::LogNotStarted(const std::string& section, const std::string& bind,
   const std::string error = status.ok()
                                 ? section + ".bind: this host does not have the address " + bind
                                 : std::string(status.message());
-  if (std::exchange(bind_errors_[section], error) == error) return;
+  // A missing address is only a note, because a standby lacks its virtual address by design.
+  const HealthNote note{status.ok() ? codes::kAddressNotLocal : ErrorCode(status),
+                        status.ok() ? NoteLevel::kNote : NoteLevel::kYellow, error};
+  const std::lock_guard lock(bind_errors_mutex_);
+  if (std::exchange(bind_errors_[section], note).text == error) return;
   const std::string advice = ". sottod keeps trying; correct " + section + ".bind if it is wrong";
   log_->Write({LogLevel::kWarn, section + "_not_started", {{"message", error + advice}}});
+}
+
+void Daemon::LogStarted(const std::string& section, const std::string& bind) {
+  log_->Write({LogLevel::kInfo, section + "_started", {{section, bind}}});
+  const std::lock_guard lock(bind_errors_mutex_);
+  bind_errors_.erase(section);
+}
+
+void Daemon::AddBindNotes(std::vector<HealthNote>* notes) {
+  const std::lock_guard lock(bind_errors_mutex_);
+  for (const auto& [section, note] : bind_errors_) notes->push_back(note);
 }
 
 // What is odd about this start; told in the log, too.
