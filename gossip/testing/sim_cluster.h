@@ -106,8 +106,8 @@ class SimCluster {
   // ---- limited groups ---------------------------------------------------------------------------
   // Puts a group into the node's certificate. Call it before the node starts.
   void SetGroup(uint32_t node, MemberGroup group);
-  // The node receives these rules, and keeps them across restarts. A node that never gets any makes
-  // no checks, like a modified daemon. Only topics() and leases() refuse a call locally.
+  // The node receives these rules, and keeps them across restarts. For a modified daemon, lift the
+  // limit on that node alone. Only topics() and leases() refuse a call locally.
   void SetRules(uint32_t node, const GroupRules& rules);
 
   // ---- the network ------------------------------------------------------------------------------

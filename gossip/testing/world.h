@@ -137,7 +137,7 @@ class World {
   void RenewCertificate(uint32_t node);
   // The group in the node's certificates. Call it before the node starts.
   void SetGroup(uint32_t node, MemberGroup group);
-  // The rules in the node's record. They survive a restart. A node without any checks nothing.
+  // The rules in the node's record. They survive a restart.
   void SetRules(uint32_t node, const GroupRules& rules);
   const MemberGroup& group(uint32_t node) const;
   // Stops the node and wipes its disk. Each other node rejects its certificates within `spread`.

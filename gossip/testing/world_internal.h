@@ -61,7 +61,7 @@ struct World::Node {
   uint64_t process = 0;            // unique among all processes of the run
   SelfIdentity identity;
   MemberGroup group;
-  std::optional<GroupRules> rules;  // empty: it enforces nothing
+  std::optional<GroupRules> rules;
   StatementRef own_alive;
   Hash256 last_said;
   bool paused = false;

@@ -1,4 +1,4 @@
-// Limited groups. The worker n0 has no rules unless a test gives it some, so it makes no checks.
+// Limited groups. The worker n0 believes that its limit was lifted, so it makes no checks.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -33,6 +33,12 @@ GroupRules WorkerRules(std::string_view text) {
   std::string error;
   GroupRules rules;
   rules.Set("workers", GroupRule::Parse(text, &error).value());
+  return rules;
+}
+
+GroupRules LiftedRules() {
+  GroupRules rules;
+  rules.Set("workers", std::nullopt);
   return rules;
 }
 
@@ -121,7 +127,7 @@ class LimitedVoterTest : public ::testing::Test {
     return {.kind = kind,
             .rank = {1, 0},
             .name = name,
-            .holder = 7,
+            .holder = 8,
             .token = token,
             .time = lease::kTtlMin,
             .ballot = 9};
@@ -141,8 +147,11 @@ TEST_F(LimitedVoterTest, NoMessageKindChangesTheListOrAnotherLock) {
       lease::Message message = Request(kind, "other");
       message.list = message.proposal =
           lease::VoterList{.rank = {1, 1}, .voters = {{"w", 2}}, .lineages = {lineage}};
-      const bool only_reads = kind == lease::Kind::kStatus || kind == lease::Kind::kGrants;
-      EXPECT_EQ(Send(message) != lease::Verdict::kSilent, only_reads) << number;
+      const bool is_answered = kind == lease::Kind::kRelease || kind == lease::Kind::kStatus ||
+                               kind == lease::Kind::kGrants;
+      EXPECT_EQ(Send(message) != lease::Verdict::kSilent, is_answered) << number;
+      message.holder = 7;  // as if the sender had learned the ID of h's grant
+      Send(message);
       ASSERT_EQ(lease::EncodeState(stored_), before) << number;
     }
   }
@@ -167,6 +176,7 @@ TEST_F(LimitedVoterTest, AVoterThatIsFarBehindAcceptsARepeatedRequest) {
 TEST(LimitedMessages, RelayedQueriesAndForgetsHaveNoEffect) {
   sim::World world({.nodes = 4});  // n2 enforces nothing, and relays
   world.SetGroup(0, WorkerGroup());
+  for (const uint32_t node : {0U, 2U}) world.SetRules(node, LiftedRules());
   world.SetRules(1, WorkerRules(kWorkerRule));
   Effects asked;
   world.WatchSaid([&](uint32_t node, const Action& action) {
@@ -196,6 +206,7 @@ class LimitedClusterTest : public ::testing::Test {
  protected:
   void SetUp() override {
     cluster_.SetGroup(0, WorkerGroup());
+    cluster_.SetRules(0, LiftedRules());
     SetRules(WorkerRules(kWorkerRule));
     for (const uint32_t node : {1U, 2U}) {
       cluster_.OnMessage(
@@ -289,9 +300,7 @@ TEST_F(LimitedClusterTest, AWorkerDoesOnlyItsJobAlsoAfterAPartitionAndRestarts) 
 }
 
 TEST_F(LimitedClusterTest, EverythingWorksWithoutTheLimit) {
-  GroupRules lifted;
-  lifted.Set("workers", std::nullopt);
-  SetRules(lifted);
+  SetRules(LiftedRules());
   EXPECT_EQ(TryAll().size(), 2 * own_job_.size());
   EXPECT_EQ(SetVoters(0, {{"n0"}}), "");
 }
@@ -322,9 +331,7 @@ TEST_F(LimitedClusterTest, OnlyUnlimitedHostsChangeTheVoters) {
 }
 
 TEST_F(LimitedClusterTest, AVoterThatBecomesLimitedLosesItsVote) {
-  GroupRules lifted;
-  lifted.Set("workers", std::nullopt);
-  SetRules(lifted);
+  SetRules(LiftedRules());
   ASSERT_EQ(SetVoters(1, {{"n0", "n1", "n2"}}), "");
   cluster_.Crash(2);
   const auto held = Request(3, "other");
