@@ -235,6 +235,7 @@ void Protocol::SetGroupRules(GroupRules rules, MemberGroup own_group) {
   router_->local.AddCapability(kCapabilityGroupRules);
   router_->state.own().SetRule(ctx.rules.CopyRuleOf(ctx.group));
   router_->state.OnRulesChanged();
+  router_->events.OnRulesChanged();
 }
 
 const GroupRules& Protocol::rules() const { return router_->ctx.rules; }
