@@ -692,6 +692,27 @@ TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
   });
 }
 
+TEST(RestoredLogins, AHostThatMissedTheRemovalKeepsTheKeyFromAMember) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    c.node = nullptr;
+    EvictOn(world, a, d);
+    d.node = nullptr;
+    Wait(world, 40);
+    const KeyId key = KeyOf(a);
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    StartHost(world, c);
+    Wait(world, 90);
+    EXPECT_EQ(KeyOf(c), key);
+    EXPECT_TRUE(a.node->SeesAlive(c));
+    EXPECT_FALSE(TableHasKey(world, key));
+    EvictOn(world, a, d);
+    Wait(world, 60);
+    EXPECT_EQ(FindDisagreement(world), "");
+  });
+}
+
 TEST(RestoredLogins, ABackupFromAfterTheRemovalNeedsNoOperator) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     EvictOn(world, a, d);

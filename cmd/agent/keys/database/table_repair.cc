@@ -45,6 +45,13 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
 // False for a key that this node got from a member and has not yet seen in the table.
 bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->provisional; }
 
+// Whether a member has sent a key under the KEK that the table lacks.
+bool HasUnstoredSharedKey(const NodeKeys& ring, const KeyRows& rows) {
+  return std::ranges::any_of(ring.keys, [&rows](const NodeKey& key) {
+    return key.provisional && !key.wrapped.empty() && rows.Find(key.key->id()) == nullptr;
+  });
+}
+
 // A restored Systems row can hold one of these keys, which must not count as a new one.
 std::set<KeyId> RememberedKeys(const KeyContext& context) {
   std::set<KeyId> ids = context.ledger.marks().With(KeyMark::kDestroyed);
@@ -128,6 +135,10 @@ void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
 
 absl::Status TableRepair::Check(const KeyRows& rows) const {
   const NodeKeys ring = context_.keyring->ring();
+  // While the members withhold their keys, a key's absence from the table proves nothing.
+  if (rows.moved_to.empty() && HasUnstoredSharedKey(ring, rows)) {
+    SOTTO_RETURN_IF_ERROR(context_.access.CheckNoneLost());
+  }
   const NodeKey* own = ring.Find(ring.sealing);
   const KeyRow* active = rows.active();
   const KeyLedger& ledger = context_.ledger;
