@@ -256,9 +256,10 @@ def a_lost_access_removal_needs_a_confirmation(history: History) -> Iterator[Vio
 # Availability. A database outage, a busy application or a clock that is ahead excuses nothing.
 
 _SERVICE_EXEMPTIONS = {State.DOWN: 15, State.CUT_OFF: 15, State.CLOCK_BEHIND: 15,
-                       State.RETURNING: 15, State.EVICTED: 0}
+                       State.RETURNING: 15, State.EVICTED: 0, State.KEY_WITHHELD: 15}
 _LOCK_EXEMPTIONS = {State.DOWN: 5, State.CUT_OFF: 5, State.CLOCK_BEHIND: 5, State.RETURNING: 5,
-                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60}
+                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60,
+                    State.KEY_WITHHELD: 5}
 _LONGEST_OUTAGE_S = 10
 
 

@@ -335,7 +335,7 @@ class Operators:
         if codes[-1:] == [0]:
             removal.new_key = issuer.active_key()
             self._history.end(*(period for period in self._history.all(Period)
-                                if period.state == State.REMOVAL_LOST))
+                                if period.state in (State.REMOVAL_LOST, State.KEY_WITHHELD)))
         return True
 
     def lose_removal(self, preferred: Machine, _: Machine) -> None:
@@ -344,6 +344,12 @@ class Operators:
         if "STORE_EXPOSED" in findings and self.remove_access(preferred):
             self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
             self.db_restore()
+            keys = set().union(*(member.active_key() for member in self._members))
+            newest = self._history.all(AccessRemoval)[-1].new_key or keys
+            for member in self._members:
+                can_fetch = "kek" in self._deployment.features and not member.host.programs
+                if not (can_fetch or newest <= member.held_keys()):
+                    self._history.begin(member.id, State.KEY_WITHHELD)
 
     def other_cluster(self, *_: Machine) -> None:
         """Another cluster starts on the same database, and rotates. Its keys must be its own."""
