@@ -323,7 +323,20 @@ absl::Status Node::Answer(const QueryId& query, std::string_view payload) {
   return impl_->Run([&](NodeParts& parts) { return parts.events.Answer(query, payload); });
 }
 
+std::optional<GroupRule> Node::RuleOf(std::string_view member) const {
+  if (impl_->fork().InChild()) return GroupRule();
+  return impl_->Run([&](NodeParts& parts) { return parts.context.protocol().RuleOf(member); });
+}
+
 absl::Status Node::Forget(std::string_view name) {
+  return impl_->Run([&](NodeParts& parts) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(
+        parts.context.CheckOwnRule(Permission::kAdminister, "forget other hosts"));
+    return parts.commands.Forget(name);
+  });
+}
+
+absl::Status Node::ApplyForget(std::string_view name) {
   return impl_->Run([&](NodeParts& parts) { return parts.commands.Forget(name); });
 }
 

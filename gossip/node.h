@@ -41,6 +41,7 @@
 #include "crypto/frame/drop_reason.h"
 #include "crypto/keyring.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/group_rule.h"
 #include "gossip/base/log.h"
 #include "gossip/bus/topics.h"
 #include "gossip/certificate_courier.h"
@@ -215,6 +216,12 @@ struct NodeView {
   absl::Status record_status;         // of the last attempt to store the cluster record
   // Living members that have not answered this node's topic traffic for 5 s, sorted.
   std::vector<std::string> unreachable_for_topics;
+  // Living members whose release cannot serve this node's prefix subscriptions, sorted.
+  std::vector<std::string> too_old_for_prefixes;
+  // The rules of the limited groups. A call that this node's rule forbids fails with
+  // PERMISSION_DENIED NOT_PERMITTED.
+  GroupRules rules{};
+  MemberGroup group{};  // this node's; another member's group is in MemberInfo::owner
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -311,6 +318,7 @@ class Node {
   // Changes this member's document atomically, and returns its version. The other members get
   // about five versions a second at most, always with the last. After an error nothing has changed.
   // Errors: those of ApplyStateUpdate, CheckStateVersion and NodeOptions::persist_state.
+  // FAILED_PRECONDITION NODE_NOT_READY: the update sets a key or offers an instance after Leave().
   absl::StatusOr<uint64_t> UpdateState(const StateUpdate& update);
   // Adds an instance or replaces the one with the same id, for example to report its health.
   absl::Status Offer(Service service);
@@ -352,6 +360,11 @@ class Node {
   absl::Status Answer(const QueryId& query, std::string_view payload);
   // NOT_FOUND MEMBER_UNKNOWN. FAILED_PRECONDITION: it is this node.
   absl::Status Forget(std::string_view name);
+  // For Agent: Forget for a host that the cluster has removed. A limited node may call it too, and
+  // then changes only its own member list.
+  absl::Status ApplyForget(std::string_view name);
+  // The rule of another member's group. Empty: not limited. An unknown member may use nothing.
+  std::optional<GroupRule> RuleOf(std::string_view member) const;
   // Why this member, or this node itself, was suspected: its last 8 cases, the newest last. Empty
   // for who never was. Instants are of the monotonic clock, as those of events.
   std::vector<SuspicionCase> CasesOf(std::string_view member) const;

@@ -9,9 +9,11 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
+#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -73,6 +75,35 @@ absl::Status DeleteOld(SqlTransaction& transaction, std::string_view id, int64_t
   return absl::OkStatus();
 }
 
+// The statement has no other filter, because the server would scan until enough rows match.
+absl::StatusOr<SqlResult> SelectDiscoveryPage(SqlTransaction& transaction, const char* comparison,
+                                              std::string_view id, size_t rows) {
+  return transaction.Run(
+      absl::StrCat("SELECT Id, Type, ClusterName, CASE WHEN LENGTH(Hostname) <= ", kHostBytesMax,
+                   " THEN Hostname END, GossipPort, LastPingAt FROM ClusterDiscovery WHERE Id ",
+                   comparison, " ? ORDER BY Id LIMIT ", rows),
+      {id});
+}
+
+void AddToPage(const SqlResult& result, std::string_view cluster, int64_t now_ms,
+               DiscoveryPage* page) {
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    const int64_t* ping_ms = result.Number(i, 5);
+    if (ping_ms == nullptr || !IsOfCluster(result, i, 1, cluster)) continue;
+    if (*ping_ms < now_ms - kDiscoveryKeepMs) page->has_expired = true;
+    if (*ping_ms <= now_ms - kDiscoveryStaleMs || *ping_ms >= now_ms + kDiscoveryStaleMs) continue;
+    if (auto row = ReadDiscoveryRow(result, i)) page->others.push_back(*std::move(row));
+  }
+}
+
+// A transaction of its own, because discovery also works without the key tables.
+absl::Status CheckDiscoveryOwner(Database& database, SqlTime deadline) {
+  const absl::Status status =
+      database.Transact(SqlMode::kRead, std::mem_fn(&SqlTransaction::CheckOwner), deadline);
+  const bool is_unknown = ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status);
+  return is_unknown ? absl::OkStatus() : status;
+}
+
 }  // namespace
 
 std::string DiscoveryRow::address() const {
@@ -127,6 +158,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
               number, now_ms, now_ms})
         .status();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
   return is_new;
 }
@@ -159,8 +191,35 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
   return rows;
+}
+
+absl::StatusOr<DiscoveryPage> DiscoveryTable::ReadNextPage(SqlTime deadline) {
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
+  DiscoveryPage page;
+  std::string last_id;
+  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+    page = DiscoveryPage();
+    size_t left = kDiscoveryPageRows;
+    for (const char* comparison : {">", "<="}) {
+      SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                             SelectDiscoveryPage(transaction, comparison, page_after_, left));
+      AddToPage(result, cluster_, clock_(), &page);
+      if (result.rows.size() >= left) {
+        if (const std::string* id = result.Text(left - 1, 0)) last_id = *id;
+        return absl::OkStatus();
+      }
+      left -= result.rows.size();
+    }
+    page.is_whole_table = true;
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
+  if (!page.is_whole_table) page_after_ = std::move(last_id);
+  std::erase_if(page.others, [this](const DiscoveryRow& row) { return row.id == id_; });
+  return page;
 }
 
 absl::StatusOr<bool> DiscoveryTable::Remove(SqlTime deadline) {
@@ -172,6 +231,7 @@ absl::StatusOr<bool> DiscoveryTable::Remove(SqlTime deadline) {
     had_row = result.changed > 0;
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove, deadline));
   return had_row;
 }
@@ -194,6 +254,7 @@ absl::StatusOr<size_t> DiscoveryTable::CleanUp(SqlTime deadline) {
     }
     return absl::OkStatus();
   };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, clean, deadline));
   return deleted;
 }

@@ -1,6 +1,6 @@
 // The rows of ClusterDiscovery, by which nodes that share a database find each other: "here I was
 // to be reached, not long ago". The table and its columns are Mattermost's, whose own rows lie
-// beside ours and are neither read nor changed.
+// beside ours and are neither used nor changed.
 //
 // A row is a hint where to dial and nothing more: whoever can write the database can write rows,
 // and nothing in one is believed. What is malformed, stale, of the future, or beyond the bounds is
@@ -35,6 +35,7 @@ inline constexpr int64_t kDiscoveryKeepMs = int64_t{7} * 24 * 3'600'000;
 // Rows that one look takes, those refreshed last first; and rows that one CleanUp deletes.
 inline constexpr size_t kDiscoveryRowsMax = 1'024;
 inline constexpr size_t kDiscoveryCleanedMax = 64;
+inline constexpr size_t kDiscoveryPageRows = 32;
 
 struct DiscoveryRow {
   std::string id;
@@ -51,6 +52,13 @@ struct DiscoveryRows {
   size_t malformed = 0;              // left out
 };
 
+// A part of the table.
+struct DiscoveryPage {
+  std::vector<DiscoveryRow> others;  // the fresh rows of this cluster's other nodes
+  bool is_whole_table = false;
+  bool has_expired = false;  // CleanUp would delete one of its rows
+};
+
 class DiscoveryTable {
  public:
   using Clock = std::function<int64_t()>;
@@ -65,8 +73,11 @@ class DiscoveryTable {
   // Writes this node's row, or refreshes it; true where it was not there.
   // No row is added while Systems is empty (data_load.h).
   absl::StatusOr<bool> Register(std::string_view host, uint16_t port, SqlTime deadline);
-  // The living rows of this cluster.
+  // The living rows of this cluster. The server scans the whole table, as it does for CleanUp.
   absl::StatusOr<DiscoveryRows> Read(SqlTime deadline);
+  // Reads the next kDiscoveryPageRows rows by primary key, and wraps around at the table's end.
+  // The first page starts after this node's row. One thread at a time.
+  absl::StatusOr<DiscoveryPage> ReadNextPage(SqlTime deadline);
   // Deletes this node's row; whether there was one.
   absl::StatusOr<bool> Remove(SqlTime deadline);
   // Deletes rows of this cluster that nobody has refreshed for kDiscoveryKeepMs; how many.
@@ -77,6 +88,7 @@ class DiscoveryTable {
   const std::string cluster_;
   const std::string id_;
   const Clock clock_;
+  std::string page_after_ = id_;
 };
 
 // "ab3kq…": the Id of a node's row.

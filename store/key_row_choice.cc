@@ -8,6 +8,7 @@
 #include "store/cluster_key.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -28,8 +29,13 @@ absl::StatusOr<RowContent> ContentOfRow(SqlTransaction& transaction, std::string
 }  // namespace
 
 absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::string_view cluster,
-                                         std::string_view row, std::string_view value) {
+                                         std::string_view row, std::string_view value,
+                                         bool has_tables) {
   if (row != kClusterKeyRow || !IsWrappedKey(value)) return std::string(row);
+  if (has_tables) {
+    SOTTO_ASSIGN_OR_RETURN(const std::string user, FindSharedRowUser(transaction, cluster));
+    if (!user.empty()) return ClusterKeyRowOf(cluster);
+  }
   const std::string own_rows = ClusterKeyRowOf("%");
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult foreign,

@@ -16,8 +16,10 @@
 namespace sotto {
 
 // The row for `value`. `row` is the one that the cluster uses so far, and need not exist.
+// With `has_tables`, another cluster that uses the row counts like another program.
 absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::string_view cluster,
-                                         std::string_view row, std::string_view value);
+                                         std::string_view row, std::string_view value,
+                                         bool has_tables = false);
 
 }  // namespace sotto
 

@@ -76,6 +76,7 @@ check_packaging() {
 check_packages() {
   step "the packages in a fresh Debian" 5400 tests/package/fresh_debian.py
   step "the first week on three systemd hosts" 7200 tests/package/first_week.py
+  step "routine work behind a virtual IP address" 7200 tests/package/routine_work.py
   tests "earlier releases and DNS resolvers" 7200 --config=manual //tests/e2e:released_test \
     //tests/discovery:resolvers_test
 }

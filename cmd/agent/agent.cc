@@ -108,6 +108,7 @@ absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
 absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
                                           std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
+  SOTTO_RETURN_IF_ERROR(admin().CheckUnlimited("evict hosts"));
   const std::shared_ptr<const NodeView> view = node().View();
   if (std::ranges::count(view->members, name, &MemberInfo::name) == 0 &&
       !parts_->roster().Get().Knows(name)) {
@@ -119,6 +120,7 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
 
 absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
+  SOTTO_RETURN_IF_ERROR(admin().CheckUnlimited("change the cluster key"));
   return RotateAndWait(admin().keys(), timeout);
 }
 

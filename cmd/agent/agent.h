@@ -14,6 +14,7 @@
 // do not destroy the agent from one. The destructor does not announce a leave.
 // In a forked child, calls fail with NODE_NOT_READY, and the destructor does nothing.
 // Errors: statuses with codes; nothing throws.
+// On a host of a limited group, the calls that its rule forbids fail with NOT_PERMITTED.
 #ifndef SOTTO_CMD_AGENT_AGENT_H_
 #define SOTTO_CMD_AGENT_AGENT_H_
 

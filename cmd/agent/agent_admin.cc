@@ -12,14 +12,17 @@
 #include "cmd/agent/agent_parts.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
@@ -131,8 +134,10 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
 }
 
 absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
+  SOTTO_RETURN_IF_ERROR(CheckUnlimited("remove other hosts"));
   absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));
   parts_.runner.Wake(parts_.hosts.get());
+  if (is_understood.ok()) ReportChange(*parts_.env, "forgot " + std::string(name));
   return is_understood;
 }
 
@@ -178,6 +183,7 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
     summary.issuer += MarkOfSigner(*parsed, authorities);
     out.push_back(
         {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
+    out.back().group = MemberGroupOf(*parsed).name;
   }
   parts_.issuers->MarkIssuers(&out);
   return out;
@@ -192,9 +198,13 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
   return parts_.issuers->Add(name);
 }
 
+absl::StatusOr<bool> AgentAdmin::RemoveIssuer(bool allow_last) {
+  return parts_.issuers->Remove(allow_last);
+}
+
 absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {
   SOTTO_RETURN_IF_ERROR(parts_.ca->CheckNotExpired());
-  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.tokens->Create(params));
+  SOTTO_ASSIGN_OR_RETURN(const InviteToken token, parts_.groups->Invite(*parts_.tokens, params));
   return ToString(token);
 }
 
@@ -206,6 +216,21 @@ absl::StatusOr<std::vector<TokenInfo>> AgentAdmin::ListTokens() { return parts_.
 
 absl::StatusOr<UnconfirmedIssuers> AgentAdmin::RevokeToken(const std::string& id) {
   return parts_.tokens->Revoke(id);
+}
+
+absl::StatusOr<RuleOutcome> AgentAdmin::SetGroupRule(const std::string& group,
+                                                     const std::string& allow) {
+  SOTTO_RETURN_IF_ERROR(parts_.tokens->CheckMayAdmit());
+  return parts_.groups->Set(group, allow);
+}
+
+std::vector<GroupEntry> AgentAdmin::ListGroupRules() {
+  return GroupEntries(parts_.env->Trust()->record());
+}
+
+absl::Status AgentAdmin::CheckUnlimited(std::string_view action) const {
+  const std::shared_ptr<const NodeView> view = parts_.env->View();
+  return CheckGroupRule(view->rules, view->group, Permission::kAdminister, action);
 }
 
 KeyAdmin& AgentAdmin::keys() { return *parts_.key_operations; }
@@ -256,6 +281,7 @@ AgentStatus AgentAdmin::Status() const {
 
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
+  parts_.groups->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
   if (std::optional<HealthNote> lockout = FindLockout(*status, FormerKeys(parts_.keys->context()));
       lockout && !parts_.issuers->has_ca_key_file()) {
@@ -265,7 +291,13 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
 
 std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }
 
-std::vector<std::string> AgentAdmin::EvictedHosts() const { return parts_.roster().Revoked(); }
+std::vector<std::string> AgentAdmin::EvictedHosts() const {
+  return parts_.roster().NamesWith(HostFate::kEvicted);
+}
+
+std::vector<std::string> AgentAdmin::ReplacedHosts() const {
+  return parts_.roster().NamesWith(HostFate::kReplaced);
+}
 
 void AgentAdmin::ReloadTls(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
   parts_.tls->Reconfigure(reload);

@@ -39,14 +39,20 @@ class AgentAdmin final : public ClusterAdmin {
   absl::StatusOr<ReachReport> Reach(std::chrono::milliseconds timeout) override;
   std::vector<MemberCertificate> MemberCertificates() override;
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override;
+  absl::StatusOr<bool> RemoveIssuer(bool allow_last) override;
   absl::StatusOr<std::string> Invite(const InviteParams& params) override;
   absl::StatusOr<RevokeAllOutcome> EndInvitations() override;
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override;
   absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) override;
+  absl::StatusOr<RuleOutcome> SetGroupRule(const std::string& group,
+                                           const std::string& allow) override;
+  std::vector<GroupEntry> ListGroupRules() override;
   KeyAdmin& keys() override;
   CaAdmin* ca() override;
   LeaseDriver* leases() override;
 
+  // NOT_PERMITTED if this host is in a limited group. `action` completes "this host may not".
+  absl::Status CheckUnlimited(std::string_view action) const;
   const AgentConfig& config() const;  // as started
   uint32_t boot_number() const;
   // It leaves out the results of the next two methods.
@@ -57,6 +63,8 @@ class AgentAdmin final : public ClusterAdmin {
   std::vector<std::string> Flapping() const;
   // Sorted. A name that a later host has taken is left out.
   std::vector<std::string> EvictedHosts() const;
+  // Sorted. The names that an issuer has given to a new host, which this node does not know.
+  std::vector<std::string> ReplacedHosts() const;
 
   // Delays renewals while `reload` runs. It gets the files in use and may call ApplyTls. It returns
   // the paths for later renewals.

@@ -115,7 +115,7 @@ class NodeEnv : public AgentEnv {
     return node_->MemberCertificates();
   }
   std::map<std::string, int64_t> EphemeralDelays() const override;
-  absl::Status Forget(std::string_view name) override { return node_->Forget(name); }
+  absl::Status Forget(std::string_view name) override { return node_->ApplyForget(name); }
   std::vector<Refusal> Refusals() const override { return node_->Refusals(); }
   TlsMaterial Tls() const override { return node_->Tls(); }
   absl::Status ReloadTls(const TlsMaterial& tls) override { return node_->ReloadTls(tls); }

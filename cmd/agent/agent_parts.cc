@@ -13,9 +13,11 @@
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/paused_loop_internal.h"
@@ -57,6 +59,7 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   const AgentConfig& config = parts.config;
   KeyStartup start{config, parts.state, parts.peers->Peers(), parts.log, accept_rollback};
   start.database = parts.database;
+  start.ca_pem = parts.tls->files().ca_pem;
   start.unix_ms = std::bind_front(&AgentEnv::UnixMs, parts.env);
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
@@ -76,8 +79,11 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   SOTTO_ASSIGN_OR_RETURN(parts.checked_files, CheckStateFiles(*parts.state, parts.log));
   parts.tls = std::make_unique<TlsIdentity>(config, std::move(files), parts.log,
                                             std::bind_front(&AgentEnv::UnixS, parts.env));
-  parts.tokens = std::make_unique<TokenDesk>(
-      parts.env, config.node.state_dir, [&parts] { return parts.eviction_guard->CheckMayAdmit(); });
+  parts.tokens =
+      std::make_unique<TokenDesk>(parts.env, config.node.state_dir, [&parts]() -> absl::Status {
+        SOTTO_RETURN_IF_ERROR(parts.admin.CheckUnlimited("admit hosts"));
+        return parts.eviction_guard->CheckMayAdmit();
+      });
   parts.eviction_guard = std::make_unique<EvictionGuard>(
       parts.env, parts.tokens.get(), config.node.name, config.node.state_dir,
       parts.tls->files().cert_pem, [&parts] { parts.runner.Wake(parts.eviction_guard.get()); });
@@ -112,12 +118,21 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        return CollectJoinSecrets(parts.config, *parts.keys->context().keyring, *parts.database);
+        KeyContext& keys = parts.keys->context();
+        keys.UpdateIdentity();
+        auto gift = CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, keys.roster,
+                                       &keys.access);
+        // The new host recognizes the database by the current CA, which a restore may have erased.
+        if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
+        return gift;
       },
       [&parts](const std::string& name) { return parts.hosts->DownState(name); }};
   options.lock_voters = [&parts](const std::string& name, bool ask) {
     if (parts.leases == nullptr) return std::map<std::string, std::string>();
     return parts.leases->VoterStatesFor(name, ask);
+  };
+  options.on_admitted = [&parts](const std::string& name, const Certificate& certificate) {
+    parts.ca->admitted().Add(name, certificate);
   };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
@@ -169,8 +184,12 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
   lease_options.roster = &parts.roster();
   lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
+  // A report can wait for its budget, which must not delay a renewal.
+  lease_options.report_change = [&parts](const std::string& action) {
+    parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
+  };
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
-  options.on_lease_datagram = std::bind_front(&LeaseDriver::Receive, &parts.leases->driver());
+  options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
@@ -203,6 +222,10 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(parts.issuers.get(), IssuerService::kPause);
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
+  parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
+  parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), [&parts] {
+    return parts.leases ? parts.leases->driver().health().list.Names() : GroupKeeper::Names();
+  });
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {
@@ -283,6 +306,12 @@ absl::Status AgentParts::Connect() {
     runner.Wake(hosts.get());
     return answer;
   });
+  queries->RegisterDiskWork(AdmittedHosts::kTopic,
+                            std::bind_front(&AdmittedHosts::Answer, &ca->admitted()));
+  queries->RegisterForLimited(
+      KnownHosts::kTopic,
+      [this](const std::string&, const std::string& body) { return hosts->Report(body); });
+  ServeChangeReports(env, queries.get());
   started_ns = env->Now().nanos();
   return absl::OkStatus();
 }
@@ -292,6 +321,9 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
+  queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
+    return AnswerStoreProbe(keys->context(), body);
+  });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());
 }

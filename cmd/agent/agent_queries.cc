@@ -17,14 +17,22 @@ void AgentQueries::RegisterDiskWork(std::string topic, Handler handler) {
   routes_.emplace(std::move(topic), Route{std::move(handler), true});
 }
 
+void AgentQueries::RegisterForLimited(std::string topic, Handler handler) {
+  const MutexLock lock(mutex_);
+  limited_routes_.emplace(std::move(topic), Route{std::move(handler), false});
+}
+
 void AgentQueries::Clear() {
   std::map<std::string, Route> removed;  // a handler's destructor may wait for the node
+  std::map<std::string, Route> removed_limited;
   const MutexLock lock(mutex_);
   removed.swap(routes_);
+  removed_limited.swap(limited_routes_);
   while (running_ > 0) finished_.wait(mutex_);
 }
 
 bool AgentQueries::UsesDisk(const ReceivedQuery& query) {
+  if (query.is_from_limited) return false;
   const MutexLock lock(mutex_);
   const auto route = routes_.find(query.payload.substr(0, query.payload.find('\n')));
   // A starting agent may register the topic before the query is answered.
@@ -37,8 +45,9 @@ std::string AgentQueries::Answer(const ReceivedQuery& query) {
   const Handler* handler = nullptr;
   {
     const MutexLock lock(mutex_);
-    const auto route = routes_.find(query.payload.substr(0, end));
-    if (route == routes_.end()) return {};
+    const auto& routes = query.is_from_limited ? limited_routes_ : routes_;
+    const auto route = routes.find(query.payload.substr(0, end));
+    if (route == routes.end()) return {};
     handler = &route->second.handler;
     ++running_;
   }

@@ -24,6 +24,8 @@ class AgentQueries {
   // A topic is registered once. The handler must be thread-safe, and must not use the disk.
   void Register(std::string topic, Handler handler);
   void RegisterDiskWork(std::string topic, Handler handler);
+  // A limited host reaches only these handlers. For any other topic it gets an empty answer.
+  void RegisterForLimited(std::string topic, Handler handler);
   // Waits for the running handlers. No handler is called afterwards.
   void Clear();
   // For NodeOptions::on_agent_query.
@@ -39,6 +41,7 @@ class AgentQueries {
 
   Mutex mutex_;  // never held while a handler runs, because the node's thread takes it
   std::map<std::string, Route> routes_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, Route> limited_routes_ ABSL_GUARDED_BY(mutex_);
   int running_ ABSL_GUARDED_BY(mutex_) = 0;
   std::condition_variable_any finished_;
 };

@@ -15,6 +15,7 @@
 #include "cmd/agent/diagnostics/reach_findings.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/eviction/evict_order.h"
+#include "cmd/agent/groups/rule_change.h"
 #include "cmd/agent/keys/key_admin.h"
 #include "gossip/node.h"
 
@@ -40,12 +41,18 @@ class ClusterAdmin {
   virtual std::vector<MemberCertificate> MemberCertificates() = 0;
   // The codes of IssuerService::Add.
   virtual absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) = 0;
+  // Deletes this node's CA key. Returns whether it had one.
+  virtual absl::StatusOr<bool> RemoveIssuer(bool allow_last) = 0;
   // Creates a join token. This and the next three have the codes of TokenDesk.
   virtual absl::StatusOr<std::string> Invite(const InviteParams& params) = 0;
   // Revokes all of this issuer's tokens, and all group tokens.
   virtual absl::StatusOr<RevokeAllOutcome> EndInvitations() = 0;
   virtual absl::StatusOr<std::vector<TokenInfo>> ListTokens() = 0;
   virtual absl::StatusOr<UnconfirmedIssuers> RevokeToken(const std::string& id) = 0;
+  // An empty `allow` lifts the limit. The codes of GroupKeeper::Set.
+  virtual absl::StatusOr<RuleOutcome> SetGroupRule(const std::string& group,
+                                                   const std::string& allow) = 0;
+  virtual std::vector<GroupEntry> ListGroupRules() = 0;
   virtual KeyAdmin& keys() = 0;
   // These are null where the feature is not available.
   virtual CaAdmin* ca() { return nullptr; }

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/certificate_keeper.h"
+#include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
 #include "cmd/agent/keys/key_startup.h"
@@ -130,8 +131,10 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
       NodeState::Open(StateFolderIn(files.state), cluster, name);
   if (!opened.ok()) return WithContext(opened.status(), "state");
   const std::shared_ptr<NodeState> state = *std::move(opened);
+  KeyStartup start = KeyStartupOf(files, cluster, name, state);
+  start.ca_pem = EffectiveCaPem(state->folder(), cluster, tls.ca_pem);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<StandaloneKeys> standalone,
-                         OpenStandaloneKeys(KeyStartupOf(files, cluster, name, state)));
+                         OpenStandaloneKeys(start));
 
   options->certificates = Renew(cluster, name, state->folder(), options->log, &tls);
   options->cluster = cluster;

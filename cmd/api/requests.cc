@@ -105,6 +105,8 @@ SOTTO_MESSAGE(RemoveKeyRequest, "", SOTTO_FIELD(generation, 0, kGeneration),
 
 SOTTO_MESSAGE(VerifyKeysRequest, "", SOTTO_FIELD(repair, kOptional));
 
+SOTTO_MESSAGE(RemoveIssuerRequest, "", SOTTO_FIELD(allow_last, kOptional));
+
 SOTTO_MESSAGE(PrepareCaRequest, "", SOTTO_FIELD(compromised, kOptional));
 
 SOTTO_MESSAGE(RotateCaRequest, "",
@@ -117,7 +119,11 @@ SOTTO_MESSAGE(InviteRequest, "", SOTTO_FIELD(uses, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(name, kOptional, kName), SOTTO_FIELD(group, kOmitIfEmpty, kName),
               SOTTO_FIELD(ephemeral_s, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(addresses, kOmitIfEmpty,
-                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}));
+                          {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}),
+              SOTTO_FIELD(allow, kOmitIfEmpty));
+
+SOTTO_MESSAGE(GroupRuleRequest, "", SOTTO_FIELD(group, 0, kName), SOTTO_FIELD(allow, kOmitIfEmpty),
+              SOTTO_FIELD(unlimited, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RevokeTokenRequest, "", SOTTO_FIELD(id, 0, kName));
 

@@ -156,6 +156,11 @@ struct VerifyKeysRequest {
   static const Type& Describe();
 };
 
+struct RemoveIssuerRequest {
+  bool allow_last = false;
+  static const Type& Describe();
+};
+
 struct PrepareCaRequest {
   bool compromised = false;
   static const Type& Describe();
@@ -174,6 +179,14 @@ struct InviteRequest {
   std::string group;
   std::optional<int64_t> ephemeral_s;
   Strings addresses;
+  std::optional<std::string> allow{};
+  static const Type& Describe();
+};
+
+struct GroupRuleRequest {
+  std::string group;
+  std::string allow;
+  bool unlimited = false;
   static const Type& Describe();
 };
 

@@ -15,6 +15,7 @@ constexpr Rules kEventNames{
         "joined returned suspected refuted died left forgotten updated reaped announced accused "
         "isolated minority reconnected paused name_conflict sends_refused key_trouble "
         "clock_suspect events_missed user_event query lock_acquired lock_released lock_expired "
+        "cluster_changed "
         "service_passing service_failing service_draining service_removed"};
 
 }  // namespace
@@ -50,7 +51,8 @@ SOTTO_MESSAGE(Member, "member", SOTTO_FIELD(name), SOTTO_FIELD(self),
               SOTTO_FIELD(suspected_by), SOTTO_FIELD(dies_in_s),
               SOTTO_FIELD(certificate_sha256, kNullIfEmpty),
               SOTTO_FIELD(certificate_not_after, kNullIfEmpty),
-              SOTTO_FIELD(version, kNullIfEmpty | kOptional), SOTTO_FIELD(cases, kOmitIfEmpty));
+              SOTTO_FIELD(version, kNullIfEmpty | kOptional), SOTTO_FIELD(cases, kOmitIfEmpty),
+              SOTTO_FIELD(group, kOmitIfEmpty), SOTTO_FIELD(allow, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Note, "note", SOTTO_FIELD(code), SOTTO_FIELD(level, 0, {.values = "note yellow red"}),
               SOTTO_FIELD(text), SOTTO_FIELD(members, kOmitIfEmpty));
@@ -221,10 +223,13 @@ SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
               SOTTO_FIELD(use, 0, {.values = "node"}), SOTTO_FIELD(member), SOTTO_FIELD(self),
               SOTTO_FIELD(state, 0, {.values = "alive suspect dead left"}),
               SOTTO_FIELD(renewal, 0, kTime),
-              SOTTO_FIELD(ca_key, kOptional, {.values = "yes pending no"}));
+              SOTTO_FIELD(ca_key, kOptional, {.values = "yes pending no"}),
+              SOTTO_FIELD(group, kOmitIfEmpty));
 
 SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty),
               SOTTO_FIELD(changed, kOptional));
+
+SOTTO_MESSAGE(IssuerRemoved, "", SOTTO_FIELD(changed));
 
 SOTTO_MESSAGE(TrustedCa, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(not_after, 0, kTime));
 
@@ -243,7 +248,8 @@ SOTTO_MESSAGE(CaRecovery, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(recovery));
 
 SOTTO_MESSAGE(Invitation, "", SOTTO_FIELD(token), SOTTO_FIELD(uses), SOTTO_FIELD(valid_s),
               SOTTO_FIELD(name), SOTTO_FIELD(group, kNullIfEmpty | kOptional),
-              SOTTO_FIELD(ephemeral_s, kNullIfEmpty | kOptional), SOTTO_FIELD(id, kOmitIfEmpty));
+              SOTTO_FIELD(ephemeral_s, kNullIfEmpty | kOptional), SOTTO_FIELD(id, kOmitIfEmpty),
+              SOTTO_FIELD(allow, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Token, "", SOTTO_FIELD(id),
               SOTTO_FIELD(state, 0, {.values = "valid used_up expired revoked"}),
@@ -251,6 +257,12 @@ SOTTO_MESSAGE(Token, "", SOTTO_FIELD(id),
               SOTTO_FIELD(uses), SOTTO_FIELD(ephemeral_s), SOTTO_FIELD(address, kNullIfEmpty),
               SOTTO_FIELD(created_by), SOTTO_FIELD(created, 0, kTime),
               SOTTO_FIELD(expires, 0, kTime));
+
+SOTTO_MESSAGE(Group, "", SOTTO_FIELD(group), SOTTO_FIELD(allow, kNullIfEmpty),
+              SOTTO_FIELD(changed_by), SOTTO_FIELD(changed_at, 0, kTime));
+
+SOTTO_MESSAGE(GroupRuleSet, "", SOTTO_FIELD(group), SOTTO_FIELD(allow, kNullIfEmpty),
+              SOTTO_FIELD(changed), SOTTO_FIELD(unconfirmed), SOTTO_FIELD(not_enforcing));
 
 SOTTO_MESSAGE(TokenRevoked, "", SOTTO_FIELD(id), SOTTO_FIELD(unconfirmed));
 

@@ -97,6 +97,8 @@ struct Member {
   std::string certificate_not_after;
   std::string version;
   std::optional<std::vector<Suspicion>> cases;  // only in the response about one member
+  std::string group{};
+  std::string allow{};  // the rule that limits the member
   static const Type& Describe();
 };
 
@@ -531,6 +533,7 @@ struct MemberCertificate : Certificate {
   std::string state;
   std::string renewal;
   std::string ca_key;
+  std::string group{};
   static const Type& Describe();
 };
 
@@ -538,6 +541,11 @@ struct IssuerAdded {
   std::string name;
   std::string waiting_for;
   bool changed = true;
+  static const Type& Describe();
+};
+
+struct IssuerRemoved {
+  bool changed = false;
   static const Type& Describe();
 };
 
@@ -580,6 +588,7 @@ struct Invitation {
   std::string group;
   int64_t ephemeral_s = 0;
   std::string id;
+  std::string allow{};  // the group's rule
   static const Type& Describe();
 };
 
@@ -595,6 +604,23 @@ struct Token {
   std::string created_by;
   std::string created;
   std::string expires;
+  static const Type& Describe();
+};
+
+struct Group {
+  std::string group;
+  std::string allow;  // empty: the limit was lifted
+  std::string changed_by;
+  std::string changed_at;
+  static const Type& Describe();
+};
+
+struct GroupRuleSet {
+  std::string group;
+  std::string allow;
+  bool changed = false;
+  Strings unconfirmed;
+  Strings not_enforcing;
   static const Type& Describe();
 };
 

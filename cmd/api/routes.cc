@@ -101,6 +101,10 @@ constinit const decltype(kGetMemberCerts) kGetMemberCerts({"GET", "/v1/certs/mem
 constinit const decltype(kPostIssuer) kPostIssuer({"POST", "/v1/issuers", Permission::kOwner,
                                                    Pool::kCommands, "sotto.issuer_added/1",
                                                    "Make a member an issuer"});
+constinit const decltype(kPostIssuerRemove) kPostIssuerRemove({"POST", "/v1/issuers/remove",
+                                                               Permission::kOwner, Pool::kCommands,
+                                                               "sotto.issuer_removed/1",
+                                                               "Delete this node's CA key"});
 constinit const decltype(kGetCa) kGetCa({"GET", "/v1/ca", Permission::kAdmin, Pool::kCommands,
                                          "sotto.ca/1", "Get the state of CA rotation"});
 constinit const decltype(kPostCaPrepare) kPostCaPrepare({"POST", "/v1/ca/prepare",
@@ -127,6 +131,12 @@ constinit const decltype(kPostTokenRevoke) kPostTokenRevoke({"POST", "/v1/invite
 constinit const decltype(kPostInviteEnd) kPostInviteEnd(
     {"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1",
      "Revoke all join tokens of this issuer", Style::kIgnoresBody});
+constinit const decltype(kGetGroups) kGetGroups({"GET", "/v1/groups", Permission::kRead,
+                                                 Pool::kStatus, "sotto.groups/1",
+                                                 "List the rules of limited groups"});
+constinit const decltype(kPostGroup) kPostGroup({"POST", "/v1/groups", Permission::kOwner,
+                                                 Pool::kCommands, "sotto.group_rule/1",
+                                                 "Set or lift the rule of a group"});
 constinit const decltype(kGetState) kGetState({"GET", "/v1/state", Permission::kRead, Pool::kStatus,
                                                "sotto.state/1",
                                                "Get the state of the live members"});
@@ -235,6 +245,7 @@ std::span<const Route* const> AllRoutes() {
                                           &kGetCerts,
                                           &kGetMemberCerts,
                                           &kPostIssuer,
+                                          &kPostIssuerRemove,
                                           &kGetCa,
                                           &kPostCaPrepare,
                                           &kPostCaRotate,
@@ -243,6 +254,8 @@ std::span<const Route* const> AllRoutes() {
                                           &kGetTokens,
                                           &kPostTokenRevoke,
                                           &kPostInviteEnd,
+                                          &kGetGroups,
+                                          &kPostGroup,
                                           &kGetState,
                                           &kGetStateStream,
                                           &kPostState,

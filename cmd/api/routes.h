@@ -111,6 +111,7 @@ extern const TypedRoute<VerifyKeysRequest, std::vector<KeyCheck>> kPostKeyVerify
 extern const TypedRoute<EmptyRequest, std::vector<Certificate>> kGetCerts;
 extern const TypedRoute<EmptyRequest, std::vector<MemberCertificate>> kGetMemberCerts;
 extern const TypedRoute<NameRequest, IssuerAdded> kPostIssuer;
+extern const TypedRoute<RemoveIssuerRequest, IssuerRemoved> kPostIssuerRemove;
 extern const TypedRoute<EmptyRequest, CaStatus> kGetCa;
 extern const TypedRoute<PrepareCaRequest, CaRecovery> kPostCaPrepare;
 extern const TypedRoute<RotateCaRequest, CaStatus> kPostCaRotate;
@@ -119,6 +120,8 @@ extern const TypedRoute<InviteRequest, Invitation> kPostInvite;
 extern const TypedRoute<EmptyRequest, std::vector<Token>> kGetTokens;
 extern const TypedRoute<RevokeTokenRequest, TokenRevoked> kPostTokenRevoke;
 extern const TypedRoute<EmptyRequest, InvitationsEnded> kPostInviteEnd;
+extern const TypedRoute<EmptyRequest, std::vector<Group>> kGetGroups;
+extern const TypedRoute<GroupRuleRequest, GroupRuleSet> kPostGroup;
 extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState;
 extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream;
 extern const TypedRoute<StateUpdateRequest, StateUpdated> kPostState;

@@ -50,7 +50,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "range.",
      "Correct the request. docs/reference/api.md describes each endpoint."},
     {"API_BUSY",
-     "The admin API has reached its limit of connections, event streams or running commands.",
+     "The admin API is at or near its limit of connections, event streams or running commands.",
      "Clients are keeping connections open, or many commands are waiting for their timeout.",
      "Retry in a moment. If it lasts, list the clients of sottod's sockets with `ss -xp`."},
     {"API_METHOD", "The API endpoint does not support this HTTP method.",
@@ -211,10 +211,11 @@ constexpr CodeInfo kDaemonPages[] = {
     {"NOT_CONFIRMED", "The command was cancelled and made no changes.",
      "The confirmation prompt was not answered with y.",
      "Run the command again and answer y, or add --yes."},
-    {"NOT_PERMITTED", "This user is not allowed to make this admin API request.",
+    {"NOT_PERMITTED", "This user or host is not allowed to make this request.",
      "Only root, the user that runs sottod and the members of admin.group can use the API. Some "
      "commands are not available to admin.group, and the view socket is read-only. The application "
-     "socket serves reads, state, topics, locks and a user's own service instances.",
+     "socket serves reads, state, topics, locks and a user's own service instances. A host of a "
+     "limited group may use only what `sotto invite --rules` lists.",
      "Run the command as root or as the daemon's user, for example `sudo -u sotto sotto status`."},
     {"OPTIONS_INVALID", "The node's options are invalid or conflict with each other.",
      "The configuration, or the program that embeds the library, sets an unsupported value.",

@@ -360,6 +360,12 @@ constexpr CodeInfo kKeysPages[] = {
      "To add a host to that cluster, use `sotto join`. Otherwise, use another database. If no node "
      "uses this one, delete the cluster's rows from ClusterKeys, ClusterMembers, ClusterMoves and "
      "Systems, then run the command again."},
+    {"STORE_OTHER_CLUSTER", "The database holds the rows of another cluster.",
+     "store.url names the wrong database, or another cluster's dump was loaded into it. A running "
+     "node keeps its keys, but cannot change them or restart.",
+     "Correct store.url, or restore this cluster's own dump. If the database is a copy that the "
+     "other cluster does not use, run `sotto store take-over` on one host. If this host should be "
+     "a member of the other cluster, rejoin it."},
     {"STORE_SAME", "The source and destination are the same database.",
      "One of the two URLs is probably mistyped.",
      "Give two different databases: `sotto store copy --from URL --to OTHER_URL`."},

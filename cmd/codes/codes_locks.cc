@@ -32,8 +32,10 @@ constexpr CodeInfo kLockPages[] = {
      "support locks.",
      "Correct the name, the TTL or the list. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
-     "A cluster holds at most 256 locks at a time, and a node has at most 1024 open requests.",
-     "Release locks that are not needed. `sotto lock ls` lists them."},
+     "A cluster holds at most 320 locks at a time, or 256 with voters older than 0.4.0. "
+     "Applications and limited hosts together get 256. A node has at most 1024 open requests.",
+     "Release locks that are not needed. `sotto lock ls` lists them. `sotto status` names the user "
+     "that holds the most."},
     {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
      "The holder could not reach its sottod or a majority of the voters, or it was frozen.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
@@ -45,7 +47,8 @@ constexpr CodeInfo kLockPages[] = {
      "first list, remove it with `sotto forget NAME`. An evicted host cannot be a new voter."},
     {"LOCK_NOT_ELIGIBLE", "This node may not hold the lock at the moment.",
      "The service of --while-service does not pass here, or a node with a higher priority is "
-     "waiting. For `sotto vip`, a device has no carrier or an address already exists.",
+     "waiting. For `sotto vip`, a device has no carrier or an address already exists. An "
+     "application cannot hold a lock that the operator's `sotto vip` uses.",
      "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
     {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
      "Most voters are down, cut off from this node, or cannot write to their disks in time. Locks "

@@ -56,11 +56,11 @@ constexpr CodeInfo kMessagesPages[] = {
      "coordinates to one peer every 10 seconds.",
      "Retry in a few minutes, or measure it with `sotto ping NAME` on one of the two members."},
     {"TOPICS_EXHAUSTED", "This node subscribes to too many topics.",
-     "A node can subscribe to 1,024 different topics at a time.",
-     "End a subscription, or use fewer topics and put the detail in the payload."},
+     "A node can subscribe to 1,024 different topics or prefixes at a time.",
+     "End a subscription, or subscribe to a prefix that covers many topics."},
     {"TOPIC_INVALID", "The topic name is not valid.",
      "A topic has 1 to 128 characters from [A-Za-z0-9._:/-] and starts with a letter or a digit. "
-     "There are no wildcards.",
+     "There are no wildcards, but `sotto topic subscribe --prefix` covers many topics.",
      "Choose another name."},
 };
 

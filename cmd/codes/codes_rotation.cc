@@ -23,7 +23,8 @@ constexpr CodeInfo kRotationPages[] = {
     {"STORE_EXPOSED", "An evicted host may still read the cluster key from the shared database.",
      "An eviction cannot revoke the host's database login, and a password change closes no open "
      "connection. sotto notices an evicted sottod that writes to the database. It cannot detect a "
-     "host that only reads.",
+     "host that only reads. A restore of the database can bring a disabled login back, so the "
+     "members then write no key until you confirm the removal again.",
      "Disable the host's role, or change the password of a shared role. End the role's connections "
      "with `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'ROLE'` "
      "(PostgreSQL) or `KILL USER 'ROLE'` (MariaDB). Restart any connection pooler or proxy, such "
@@ -51,7 +52,8 @@ constexpr CodeInfo kRotationPages[] = {
      "Use the same store.url on all nodes, or import the key here with `sotto keys import "
      "--prepared --from FILE`."},
     {"KEY_NOT_SPREAD", "The key cannot be activated because some live members do not have it yet.",
-     "Those members have not polled the database yet, cannot reach it, or cannot decrypt the key.",
+     "Those members have not polled the database yet, cannot reach it, or cannot decrypt the key. "
+     "`sotto keys verify` shows whether they use a copy of the database.",
      "Check `sotto keys status`, fix the blocked members, and run `sotto keys rotate` again. Add "
      "--skip NAME to continue without a member. With per-node databases, you can also run `sotto "
      "keys import --prepared --from FILE` on those members."},

@@ -69,9 +69,10 @@ constexpr CodeInfo kServicePages[] = {
      "node can serve old keys and instances that were drained or removed.",
      "Run `sotto doctor`, and allow TCP on the gossip port between all members. The warning ends "
      "with the next successful state sync, or 60 seconds after the last failure."},
-    {"STATE_TOO_LARGE", "The change would exceed a limit of this member's state.",
+    {"STATE_TOO_LARGE", "This member's state is nearly full, or the change would exceed a limit.",
      "A value has at most 16 KiB. A member has at most 64 service instances, and at most 512 "
-     "entries and 64 KiB in total, its services included.",
+     "entries and 64 KiB in total, its services included. Applications must leave 4 instances, 12 "
+     "entries and 4 KiB free.",
      "Remove keys or instances, or store large data elsewhere and publish a reference to it."},
     {"STATE_VERSION_CONFLICT", "This node's state no longer has the expected version.",
      "Another writer changed it, one of its services changed, or the node restarted.",

@@ -265,8 +265,9 @@ constexpr CodeInfo kTrustPages[] = {
      "The certificate, private key and CA do not work together.", "Run `sotto config check`."},
     {"TLS_VERSION", "The peer does not support TLS 1.3.", "The peer is probably not sottod.",
      "Check the address and port in gossip.join."},
-    {"VERSION_MISMATCH", "This node and its peer have no protocol version in common.",
-     "One of them runs a version of sotto that is too old.",
+    {"VERSION_MISMATCH", "This node and its peer run incompatible versions.",
+     "They have no protocol version in common. As a health warning, it means that a member is too "
+     "old to serve a subscription to a topic prefix.",
      "Compare `sotto version` on both nodes and upgrade the older one."},
 };
 

@@ -15,6 +15,8 @@
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
+#include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
@@ -317,8 +319,9 @@ class Checker {
     // Nothing is missing, so that nothing is made.
     absl::Status status = EnsureSchema(*database, deadline);
     KeyPolicy policy = KeyPolicyOf(config_, keks_);
-    policy.generation_seen = memory_.key_generation;
+    policy.generation_seen = GenerationAfterMove(config_, *database, memory_.key_generation);
     LocalKeyring agent({config_.node.cluster, config_.node.name, policy, memory_.removed_keys}, {});
+    if (status.ok()) status = CheckStoreOwner(config_, ReadIdentityEvidence(config_), *database);
     if (status.ok()) {
       KeyTable table(database, config_.node.cluster);
       status = agent.Look(table).status;

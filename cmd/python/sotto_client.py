@@ -29,7 +29,8 @@ SILENCE_S = 35.0  # read timeout of a stream; sottod sends a comment every 15 s
 _DEFAULT_SOCKETS = ("/run/sotto/admin.sock", "/run/sotto-app/app.sock")
 PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
            "STATE_NOT_READY")  # transient errors while sottod restarts
-_LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "API_BUSY", "DAEMON_TIMEOUT", "DAEMON_GONE")
+_LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
+              "DAEMON_TIMEOUT", "DAEMON_GONE")
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
 
@@ -81,12 +82,16 @@ class StateChange(NamedTuple):
     value: bytes | None    # None: the key was unset, or its member died or left
 
 
-class TopicItem(NamedTuple):
-    """What subscribe() yields."""
+class _TopicFields(NamedTuple):
     kind: str              # "message"; "gap": messages may be missing; "ready": subscribed
     sender: str = ""       # empty for "ready", and for a gap that has no single sender
     payload: bytes = b""   # of a message
     reason: str = ""       # of a gap
+
+
+class TopicItem(_TopicFields):
+    """What subscribe() yields. It unpacks into the four fields above."""
+    topic = ""             # of a message in a subscription to a prefix
 
 
 class Answers(NamedTuple):
@@ -290,7 +295,13 @@ class Publisher:
         payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         self._room -= len(payload) + 16
         if self._room < 0 or not self._is_sending:
-            self._wait_for_room(payload)
+            if len(payload) > _MESSAGE_BYTES_MAX:
+                raise _too_large(payload)
+            self._check_open()
+            with self._changed:
+                self._changed.wait_for(
+                    lambda: self._room >= 0 or not self._queue or self._is_closed)
+                self._raise_error()
         self._queue.append(payload)
         if not self._is_sending:
             with self._changed:
@@ -326,14 +337,6 @@ class Publisher:
     def _check_open(self) -> None:
         if self._is_closed or os.getpid() != self._pid:
             raise ValueError("this publisher is closed, or belongs to the parent process")
-
-    def _wait_for_room(self, payload: bytes) -> None:
-        if len(payload) > _MESSAGE_BYTES_MAX:
-            raise _too_large(payload)
-        self._check_open()
-        with self._changed:
-            self._changed.wait_for(lambda: self._room >= 0 or not self._queue or self._is_closed)
-            self._raise_error()
 
     def _take(self) -> list[bytes]:
         taken = self._queue[:]
@@ -571,23 +574,25 @@ class Client:
         with self._explain_errors(timeout):
             self._connections.post(self._path, path + "?batch=1", batch, timeout)
 
-    def subscribe(self, topic: str, patience: float = 30.0) -> Subscription:
+    def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones.
 
         The subscription starts with the first next(), and ends when the iterator is closed. If
         sottod restarts, it yields the gap "disconnected", and tries to reconnect for `patience`
         seconds. Then it yields the gap "reconnected", and "ready" again.
+        With `prefix`, it covers every topic that starts with `topic`; see TopicItem.topic.
         """
         interrupt = _Interrupt()
-        return Subscription(self._follow_topic(topic, patience, interrupt), interrupt)
+        target = _topic_path(topic) + ("?prefix=1" if prefix else "")
+        return Subscription(self._follow_topic(target, patience, interrupt), interrupt)
 
-    def _follow_topic(self, topic: str, patience: float,
+    def _follow_topic(self, target: str, patience: float,
                       interrupt: _Interrupt) -> Generator[TopicItem, None, None]:
         lost: float | None = None
         while not interrupt.is_set:
             is_open = False
             try:
-                with self._open("GET", _topic_path(topic), None, SILENCE_S, interrupt) as answer:
+                with self._open("GET", target, None, SILENCE_S, interrupt) as answer:
                     is_open = True
                     if lost is not None:
                         yield TopicItem("gap", reason="reconnected")
@@ -614,8 +619,7 @@ class Client:
         body: dict[str, object] = {"set": dict(tags), "unset": _names(unset)}
         if persist:  # releases before 0.4.0 do not know the field
             body["persist"] = True
-        answer = self.call("POST", "/v1/tags", body)
-        return cast(dict[str, str], answer["data"])
+        return cast(dict[str, str], self.call("POST", "/v1/tags", body)["data"])
 
     def state(self, prefix: str = "", member: str = "") -> dict[str, dict[str, bytes]]:
         """Returns the keys that start with `prefix`, by member. It always includes this node."""
@@ -874,10 +878,13 @@ def _topic_items(answer: http.client.HTTPResponse) -> Iterator[TopicItem]:
         kind, _, rest = line[:-1].decode().partition(" ")
         sender, _, last = rest.partition(" ")
         if kind == "message":
-            data = answer.read(int(last) + 1)
-            if len(data) <= int(last):
+            topic, _, size = last.rpartition(" ")
+            if len(data := answer.read(int(size) + 1)) <= int(size):
                 return
-            yield TopicItem(kind, sender, data[:-1])
+            message = TopicItem(kind, sender, data[:-1])
+            if topic:
+                message.topic = topic
+            yield message
         elif kind in ("gap", "ready"):
             yield TopicItem(kind, "" if sender == "*" else sender, reason=last)
 

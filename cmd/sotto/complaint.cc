@@ -34,10 +34,11 @@ Complaint& Complaint::Add(std::string label, std::string text) {
 
 bool IsRefusal(std::string_view code) {
   constexpr std::string_view kRefusals[] = {
-      codes::kKeyInUse,    codes::kKeyNotSpread,   codes::kKeyReturns,
-      codes::kKeyRingFull, codes::kKeyRollback,    codes::kKeyState,
-      codes::kKeyExists,   codes::kKeyStillNeeded, codes::kStoreNotShared,
-      codes::kStoreMoved,  codes::kNotConfirmed,   codes::kCaRotationRefused};
+      codes::kKeyInUse,         codes::kKeyNotSpread,      codes::kKeyReturns,
+      codes::kKeyRingFull,      codes::kKeyRollback,       codes::kKeyState,
+      codes::kKeyExists,        codes::kKeyStillNeeded,    codes::kStoreNotShared,
+      codes::kStoreMoved,       codes::kStoreOtherCluster, codes::kNotConfirmed,
+      codes::kCaRotationRefused};
   return std::find(std::begin(kRefusals), std::end(kRefusals), code) != std::end(kRefusals);
 }
 

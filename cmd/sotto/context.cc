@@ -189,9 +189,9 @@ bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 
 int Context::Fail(const Complaint& complaint) {
   Complaint shown = WithoutTokens(complaint);
-  if (!Exists("/bin/sh")) {
+  if (const auto advice = AdviceForImage(shown.code); !advice.empty() && !Exists("/bin/sh")) {
     for (auto& [label, text] : shown.lines) {
-      if (label == "do") text = AdviceForImage(text);
+      if (label == "do") text = advice;
     }
   }
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";

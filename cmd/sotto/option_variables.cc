@@ -75,7 +75,7 @@ constexpr CommandVariables kCommandVariables[] = {
     {"sotto restore", "dir no-start"},
     {"sotto run",
      "cluster issuers issuer-secret-file member-secret-file token-file bootstrap "
-     "forget-members-after name bind advertise password-file dir"},
+     "forget-members-after member-allow name bind advertise password-file dir"},
     {"sotto services", "served"},
     {"sotto services add",
      "id address weight label http tcp tls tls-server-name tls-skip-verify ttl remove-after "

@@ -1,5 +1,6 @@
 #include "cmd/sottod/daemon.h"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <thread>
@@ -45,7 +47,6 @@
 #include "cmd/sottod/services/state_access.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/start_guard.h"
-#include "cmd/sottod/topics/topic_routes.h"
 #include "cmd/version.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -59,6 +60,10 @@ namespace asio = boost::asio;
 using boost::system::error_code;
 
 constexpr std::chrono::seconds kLeaveTimeout{5};
+// How long subscribers get to acknowledge the accepted topic messages. Publishing clients wait 30 s
+// for a restart. A leave flushes again, and must fit into the 10 s that `docker stop` allows.
+constexpr std::chrono::seconds kRestartFlushTimeout{15};
+constexpr std::chrono::seconds kLeaveFlushTimeout{3};
 constexpr std::chrono::seconds kTickInterval{5};
 constexpr std::chrono::seconds kAnswerGrace{1};
 // For the end, once the goodbye is said: programs get 2 s to end.
@@ -127,6 +132,13 @@ ClusterStateRef StateForDiscovery(const Node& node) {
   return !state->ready() && state->stale()->is_served_early ? state->With({}, true) : state;
 }
 
+// Topic queues can grow to 128 MiB, and glibc keeps that memory after they have emptied.
+void ReleaseFreeMemory() {
+#ifdef __GLIBC__
+  malloc_trim(0);
+#endif
+}
+
 class Daemon {
  public:
   Daemon(const ConfigSources& sources, const ConfigResult& loaded, DaemonLog* log, EndGuard* guard,
@@ -149,6 +161,7 @@ class Daemon {
   void BeginReload();
   void BeginLeave();
   void EndForRestart();
+  absl::Status FlushTopics(std::chrono::seconds timeout);
   void FeedWatchdog(std::chrono::microseconds interval);
   void KeepSocketsReachable(const AdminSocket& admin, const AdminServer::Options& serving);
   void RestoreSocketGroups() const;
@@ -163,6 +176,8 @@ class Daemon {
   void RetryConsul();
   void LogNotStarted(const std::string& section, const std::string& bind,
                      const absl::Status& status);
+  void LogStarted(const std::string& section, const std::string& bind);
+  void AddBindNotes(std::vector<HealthNote>* notes);
   std::vector<HealthNote> StartNotes(const std::string& group_note, bool secrets_locked);
   std::shared_ptr<AdminSocket> OpenExtraSocket(const std::string& path, const std::string& group,
                                                const char* setting, const char* code);
@@ -192,6 +207,7 @@ class Daemon {
   // Destroyed from the last to the first.
   EventOutput output_{loaded_.config, log_};
   StateSyncWatch state_syncs_;
+  StreamQuota app_streams_;
   std::unique_ptr<Agent> agent_;
   std::unique_ptr<ServiceRegistry> services_;
   std::unique_ptr<Node::Subscription> service_events_;
@@ -200,7 +216,8 @@ class Daemon {
   std::unique_ptr<dns::Server> dns_;        // null if dns.bind is not set, or not bound yet
   std::unique_ptr<consul::Server> consul_;  // likewise for consul.bind
   std::unique_ptr<Node::Subscription> consul_watch_;
-  std::map<std::string, std::string> bind_errors_;  // by section, as last logged
+  std::mutex bind_errors_mutex_;
+  std::map<std::string, HealthNote> bind_errors_;  // by section, as last logged
   std::unique_ptr<NodeBackend> backend_;
   std::unique_ptr<AdminServer> server_;
   std::thread leaver_;
@@ -227,6 +244,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   serving.app_socket = OpenExtraSocket(
       admin.app_socket.empty() ? AppSocketOfService(admin.app_group) : admin.app_socket,
       admin.app_group, "admin.app_socket", codes::kAppSocketClosed);
+  serving.app_streams = &app_streams_;
   KeepSocketsReachable(**socket, serving);
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
@@ -239,6 +257,8 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
+    app_streams_.AddNotes(notes);
+    AddBindNotes(notes);
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
     for (const auto& [path, code] : extra_sockets_) {
       if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;
@@ -347,8 +367,12 @@ AgentOptions Daemon::OptionsOfAgent() {
 void Daemon::BeginServices() {
   Node* const node = &agent_->node();
   const std::shared_ptr<const NodeView> view = node->View();
-  services_->Begin([node](const StateUpdate& update) { return node->UpdateState(update).status(); },
-                   DefaultCheckAddress(view->advertised, view->bound),
+  const auto publish = [node](const StateUpdate& update) {
+    const absl::Status status = node->UpdateState(update).status();
+    // During the leave, the registry still stores a change, such as a drain, for the next start.
+    return ErrorCode(status) == codes::kNodeNotReady ? absl::OkStatus() : status;
+  };
+  services_->Begin(publish, DefaultCheckAddress(view->advertised, view->bound),
                    loaded_.config.catalog.check_networks);
   service_events_ = node->WatchState(RecordServiceEvents(output_.history()));
 }
@@ -376,7 +400,7 @@ void Daemon::RetryDns() {
   if (server.ok() && *server != nullptr) {
     dns_ = *std::move(server);
     StartDns();
-    log_->Write({LogLevel::kInfo, "dns_started", {{"dns", config.bind}}});
+    LogStarted("dns", config.bind);
     return;
   }
   LogNotStarted("dns", config.bind, server.status());
@@ -402,7 +426,7 @@ void Daemon::RetryConsul() {
   const absl::StatusOr<int> listener = OpenConsul(config);
   if (listener.value_or(-1) < 0) return LogNotStarted("consul", config.bind, listener.status());
   StartConsul(*listener);
-  log_->Write({LogLevel::kInfo, "consul_started", {{"consul", config.bind}}});
+  LogStarted("consul", config.bind);
 }
 
 // `status` is OK if the only obstacle is that this host does not have the address.
@@ -411,9 +435,24 @@ void Daemon::LogNotStarted(const std::string& section, const std::string& bind,
   const std::string error = status.ok()
                                 ? section + ".bind: this host does not have the address " + bind
                                 : std::string(status.message());
-  if (std::exchange(bind_errors_[section], error) == error) return;
+  // A missing address is only a note, because a standby lacks its virtual address by design.
+  const HealthNote note{status.ok() ? codes::kAddressNotLocal : ErrorCode(status),
+                        status.ok() ? NoteLevel::kNote : NoteLevel::kYellow, error};
+  const std::lock_guard lock(bind_errors_mutex_);
+  if (std::exchange(bind_errors_[section], note).text == error) return;
   const std::string advice = ". sottod keeps trying; correct " + section + ".bind if it is wrong";
   log_->Write({LogLevel::kWarn, section + "_not_started", {{"message", error + advice}}});
+}
+
+void Daemon::LogStarted(const std::string& section, const std::string& bind) {
+  log_->Write({LogLevel::kInfo, section + "_started", {{section, bind}}});
+  const std::lock_guard lock(bind_errors_mutex_);
+  bind_errors_.erase(section);
+}
+
+void Daemon::AddBindNotes(std::vector<HealthNote>* notes) {
+  const std::lock_guard lock(bind_errors_mutex_);
+  for (const auto& [section, note] : bind_errors_) notes->push_back(note);
 }
 
 // What is odd about this start; told in the log, too.
@@ -473,7 +512,6 @@ DaemonExit Daemon::Run() {
   signals_.clear(ignored);
   for (const int signal : {SIGHUP, kRestartSignal}) std::signal(signal, SIG_IGN);
   const bool all_done = server_->Stop(kAnswerGrace);
-  if (restarting_) FlushTopics(agent_->node());
   if (leaver_.joinable()) leaver_.join();
   if (reloader_.joinable()) reloader_.join();
   services_->Stop(/*for_restart=*/restarting_);
@@ -503,7 +541,7 @@ void Daemon::OnSignal(int signal) {
   if (signal == SIGHUP) {
     if (!leaving_) BeginReload();
   } else if (leaving_) {
-    EndAtOnce();
+    if (!restarting_ || signal != kRestartSignal) EndAtOnce();
   } else if (signal == kRestartSignal) {
     EndForRestart();
   } else {
@@ -529,27 +567,43 @@ void Daemon::BeginReload() {
   });
 }
 
+// The admin API keeps running meanwhile, so that lock holders can renew.
+absl::Status Daemon::FlushTopics(std::chrono::seconds timeout) {
+  server_->RefusePublishers();
+  return agent_->node().topics().Flush(timeout);
+}
+
 void Daemon::EndForRestart() {
   leaving_ = restarting_ = true;
+  guard_->Arm(kRestartFlushTimeout + VipMonitor::kHandoverTimeout + kEndLimit,
+              restart_->is_prepared() ? kExitTryAgain : kExitFailed);
   const auto end = [this] {
     agent_->admin().PrepareRestart();
     log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", loaded_.config.node.name}}});
     io_.stop();
   };
-  if (!backend_->state()->vips->TakesPartInHandover()) return end();
-  leaver_ = std::thread([this, end] {
-    backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
+  const bool hands_over = backend_->state()->vips->TakesPartInHandover();
+  if (!hands_over && FlushTopics({}).ok()) return end();
+  leaver_ = std::thread([this, end, hands_over] {
+    const absl::Status status = FlushTopics(kRestartFlushTimeout);
+    if (absl::IsDeadlineExceeded(status)) {
+      log_->Write(
+          {LogLevel::kWarn, "topics_not_flushed", {{"message", std::string(status.message())}}});
+    }
+    if (hands_over) backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
     asio::post(io_, end);
   });
 }
 
 void Daemon::BeginLeave() {
   leaving_ = true;
-  guard_->Arm(VipMonitor::kHandoverTimeout + kLeaveTimeout + kEndLimit, kExitFailed);
+  guard_->Arm(VipMonitor::kHandoverTimeout + kLeaveFlushTimeout + kLeaveTimeout + kEndLimit,
+              kExitFailed);
   NotifyStopping();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", loaded_.config.node.name}}});
   leaver_ = std::thread([this] {
     backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
+    FlushTopics(kLeaveFlushTimeout).IgnoreError();
     const absl::Status status = agent_->Leave(kLeaveTimeout);
     if (!status.ok()) {
       log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});
@@ -593,6 +647,7 @@ void Daemon::WaitForTick() {
   tick_.async_wait([this](error_code error) {
     if (error) return;
     FollowAddress();
+    ReleaseFreeMemory();
     Tick();
     WaitForTick();
   });

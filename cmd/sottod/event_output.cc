@@ -40,10 +40,11 @@ void EventOutput::OnEvent(Agent& agent, const Event& event, const NodeView& view
 
 void EventOutput::OnRecord(const LogRecord& record) {
   const bool has_ended = record.event == "lock_released" || record.event == "lock_expired";
-  if (!has_ended && record.event != "lock_acquired") return;
+  if (!has_ended && record.event != "lock_acquired" && record.event != "cluster_changed") return;
   RingEvent shown{.unix_ms = UnixMillis(), .event = record.event};
   for (const auto& [key, value] : record.fields) {
     if (key == "member") shown.member = value;
+    if (key == "action") shown.detail = value;
     if (key == "lock") shown.detail += "lock " + value;
     if (key == "fence") shown.detail += ", token " + value;
     if (key == "held_s" && has_ended) shown.detail += ", held for " + value + " s";

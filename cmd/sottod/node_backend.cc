@@ -10,7 +10,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/health.h"
+#include "cmd/sottod/apps/users.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "cmd/version.h"
@@ -30,6 +32,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   out->services = state.services->Summary();
   for (const HealthNote& note : out->services.notes) out->lasting_notes.push_back(note);
   state.reports->AddNotes(ProcessReports::Clock::now(), &out->lasting_notes);
+  state.guard->AddNotes(out->services.owners, &out->lasting_notes);
   out->vips = state.vips->List();
   state.vips->AddNotes(out->vips, &out->lasting_notes);
   out->state_access = state.access();
@@ -53,9 +56,11 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              admin_.config().node.name,
              StateAccessOf(*agent),
              [agent] { return agent->admin().EvictedHosts(); },
+             [agent] { return agent->admin().ReplacedHosts(); },
              std::make_shared<ProcessReports>(admin_.config().node.state_dir,
                                               ProcessReports::Clock::now()),
-             &vips_},
+             &vips_,
+             &guard_},
       syncs_(syncs),
       log_(log),
       start_notes_(std::move(start_notes)),
@@ -123,6 +128,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   out.stats = node_.Stats();
   out.topics = node_.topics().Stats();
   admin_.AddNodeFindings(&out);
+  AddForbiddenServiceNotes(*out.view, *state_.services, &out.lasting_notes);
   std::lock_guard lock(mutex_);
   last_stats_ = out.stats;
   last_topics_ = out.topics;
@@ -248,6 +254,7 @@ void NodeBackend::Audit(std::string_view call, int64_t uid, int64_t pid,
     if (ErrorCode(outcome) == codes::kNotPermitted) record.level = LogLevel::kWarn;
     record.fields.emplace_back("code", ErrorCode(outcome));
   }
+  record.fields.emplace_back("user", LocalUserName(uid));
   log_->Write(record);
 }
 

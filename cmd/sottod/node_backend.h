@@ -16,6 +16,7 @@
 #include "cmd/agent/agent_admin.h"
 #include "cmd/config/own_address.h"
 #include "cmd/sottod/admin/admin_backend.h"
+#include "cmd/sottod/apps/state_guard.h"
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/log/log.h"
@@ -76,6 +77,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   AgentAdmin& admin_;
   Node& node_;
   HandlerRunner* const handlers_;
+  StateGuard guard_{node_, admin_.config().node.state_dir};
   const StateAdmin state_;
   VipMonitor vips_{node_, *admin_.leases(), *state_.reports};
   const StateSyncWatch* const syncs_;

@@ -17,6 +17,7 @@
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/certificate_request_internal.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
@@ -111,7 +112,8 @@ constexpr char kEphemeralUnit[] = "sotto-ephemeral:";
 
 absl::Status AddGroupMark(X509* x509, const GroupMark& mark) {
   if (mark.group.empty()) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", kGroupUnit + mark.group));
+  SOTTO_RETURN_IF_ERROR(
+      AddSubjectEntry(x509, "OU", kGroupUnit + EncodeGroup({mark.group, mark.is_limited})));
   SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", kTokenUnit + mark.token));
   if (mark.ephemeral_s == 0) return absl::OkStatus();
   return AddSubjectEntry(x509, "OU", absl::StrCat(kEphemeralUnit, mark.ephemeral_s));
@@ -281,6 +283,10 @@ absl::Status FillLeaf(X509* x509, const IssueRequest& request, X509* issuer) {
   if (request.common_name_only) {
     SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "CN", request.identity.name));
   }
+  // OpenSSL 4.0.0 to 4.0.2 take a certificate with the subject of its CA for a self-signed one.
+  if (X509_NAME_cmp(X509_get_subject_name(x509), X509_get_subject_name(issuer)) == 0) {
+    SOTTO_RETURN_IF_ERROR(AddSubjectEntry(x509, "OU", "node"));
+  }
   if (X509_set_issuer_name(x509, X509_get_subject_name(issuer)) != 1) {
     return Failed("cannot set the issuer name");
   }
@@ -438,7 +444,9 @@ GroupMark GroupMarkOf(const Certificate& certificate) {
   for (absl::string_view unit : certificate.native().summary.subject_units) {
     uint32_t seconds = 0;
     if (absl::ConsumePrefix(&unit, kGroupUnit)) {
-      mark.group = std::string(unit);
+      const MemberGroup group = DecodeGroup({unit.data(), unit.size()});
+      mark.group = group.name;
+      mark.is_limited = group.requires_rule;
     } else if (absl::ConsumePrefix(&unit, kTokenUnit)) {
       mark.token = std::string(unit);
     } else if (absl::ConsumePrefix(&unit, kEphemeralUnit) && absl::SimpleAtoi(unit, &seconds)) {

@@ -38,6 +38,7 @@ struct GroupMark {
   std::string group;        // empty: the host joined in another way
   std::string token;        // the token's id
   int64_t ephemeral_s = 0;  // how long members list the host after it stops; 0: not ephemeral
+  bool is_limited = false;  // the group had a rule when the host or its token was added
   friend bool operator==(const GroupMark&, const GroupMark&) = default;
 };
 GroupMark GroupMarkOf(const Certificate& certificate);

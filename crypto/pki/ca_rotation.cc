@@ -25,7 +25,20 @@ constexpr char kRetired[] = "ca-retired";
 constexpr char kCross[] = "ca-cross";
 constexpr char kLockOut[] = "ca-lock-out";
 
-using internal::ExtensionPtr;
+// Without the CA's serial number, OpenSSL 4.0.0 to 4.0.2 take a cross certificate for a self-signed
+// one. The name of the CA's issuer is omitted: it can differ in that CA's cross certificate.
+bool SetAuthorityKeyId(X509* cross, X509* ca) {
+  const std::unique_ptr<AUTHORITY_KEYID, internal::OpenSslFree<AUTHORITY_KEYID_free>> id(
+      AUTHORITY_KEYID_new());
+  if (!id) return false;
+  if (const ASN1_OCTET_STRING* key_id = X509_get0_subject_key_id(ca)) {
+    id->keyid = ASN1_OCTET_STRING_dup(key_id);
+    if (id->keyid == nullptr) return false;
+  }
+  id->serial = ASN1_INTEGER_dup(X509_get0_serialNumber(ca));
+  return id->serial != nullptr && X509_add1_ext_i2d(cross, NID_authority_key_identifier, id.get(),
+                                                    0, X509V3_ADD_REPLACE) == 1;
+}
 
 // The subject and key of `successor`, issued by `ca`. The CAs of a cluster have the same subject,
 // so the result is self-issued and does not count against the path length of 0 (RFC 5280, 6.1.4).
@@ -34,13 +47,7 @@ absl::StatusOr<std::string> CrossSign(const Credentials& ca, const Certificate& 
   EVP_PKEY* const key = ca.native().key.get();
   const internal::X509Ptr cross(X509_dup(successor.native().x509.get()));
   if (!cross) return internal::MakeFailed("out of memory");
-  X509_EXTENSION_free(X509_delete_ext(
-      cross.get(), X509_get_ext_by_NID(cross.get(), NID_authority_key_identifier, -1)));
-  X509V3_CTX context;
-  X509V3_set_ctx(&context, issuer, cross.get(), nullptr, nullptr, 0);
-  const ExtensionPtr key_id(
-      X509V3_EXT_conf_nid(nullptr, &context, NID_authority_key_identifier, "keyid,issuer"));
-  const bool is_signed = key_id && X509_add_ext(cross.get(), key_id.get(), -1) == 1 &&
+  const bool is_signed = SetAuthorityKeyId(cross.get(), issuer) &&
                          X509_set_issuer_name(cross.get(), X509_get_subject_name(issuer)) == 1 &&
                          X509_sign(cross.get(), key, internal::DigestFor(key)) > 0;
   const int size = is_signed ? i2d_X509(cross.get(), nullptr) : 0;

@@ -267,7 +267,8 @@ absl::Status SelfTest(const TlsContext& tls, int64_t now_unix_s) {
 }  // namespace
 
 absl::StatusOr<TlsContextRef> TlsContext::Create(CredentialsRef credentials, TrustStoreRef trust,
-                                                 std::string_view alpn, int64_t now_unix_s) {
+                                                 std::string_view alpn, int64_t now_unix_s,
+                                                 const TlsContext* previous) {
   SOTTO_RETURN_IF_ERROR(trust
                             ->Verify(*credentials->certificate(), credentials->chain(),
                                      CertificateRole::kNode, now_unix_s)
@@ -279,7 +280,9 @@ absl::StatusOr<TlsContextRef> TlsContext::Create(CredentialsRef credentials, Tru
   tls->impl_->trust = std::move(trust);
   tls->impl_->alpn = alpn;
   tls->impl_->offer = static_cast<char>(alpn.size()) + tls->impl_->alpn;
-  SOTTO_RETURN_IF_ERROR(SelfTest(*tls, now_unix_s));
+  if (previous == nullptr || previous->credentials() != tls->credentials()) {
+    SOTTO_RETURN_IF_ERROR(SelfTest(*tls, now_unix_s));
+  }
   return TlsContextRef(std::move(tls));
 }
 

@@ -35,11 +35,10 @@ class TlsContext {
   // `trust` for a node, and shakes hands with itself in memory; so a reload that returns OK works.
   // `now_unix_s` kAnyTime: also one that has ended or has not begun, which the others judge.
   // The certificate's own code (CERT_EXPIRED, CERT_WRONG_USAGE and so on), or TLS_SELF_TEST. Both
-  // ends are nodes.
-  static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(CredentialsRef credentials,
-                                                                  TrustStoreRef trust,
-                                                                  std::string_view alpn,
-                                                                  int64_t now_unix_s);
+  // ends are nodes. The handshake is skipped if `previous` has the same credentials object.
+  static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(
+      CredentialsRef credentials, TrustStoreRef trust, std::string_view alpn, int64_t now_unix_s,
+      const TlsContext* previous = nullptr);
   ~TlsContext();
 
   // For one connection: installs our certificate and the verify callback that fills `*peer`, which

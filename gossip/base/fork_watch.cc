@@ -1,12 +1,20 @@
 #include "gossip/base/fork_watch.h"
 
+#include <fcntl.h>
+#include <pthread.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
+#include <map>
+#include <mutex>
 #include <new>
+#include <optional>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 namespace {
@@ -27,7 +35,43 @@ std::atomic<uint64_t>* MakeWiped() {
   return new (page) std::atomic<uint64_t>(0);
 }
 
+using InodeId = std::pair<dev_t, ino_t>;
+
+std::optional<InodeId> InodeOf(int fd) {
+  struct stat info {};
+  if (fstat(fd, &info) != 0) return std::nullopt;
+  return InodeId(info.st_dev, info.st_ino);
+}
+
+std::mutex parent_only_mutex;                   // fork() holds it
+std::map<int, InodeId>* parent_only = nullptr;  // by descriptor; never destroyed
+
+// The numbers stay in use, because inherited objects still refer to them.
+void ReplaceParentOnly() {
+  const Descriptor unused(socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  for (auto& [fd, inode] : *parent_only) {
+    if (InodeOf(fd) == std::exchange(inode, {}) && unused.ok()) dup3(unused.get(), fd, O_CLOEXEC);
+  }
+  parent_only_mutex.unlock();
+}
+
 }  // namespace
+
+void MarkParentOnly(int fd) {
+  static std::once_flag once;
+  std::call_once(once, [] {
+    parent_only = new std::map<int, InodeId>();
+    pthread_atfork([] { parent_only_mutex.lock(); }, [] { parent_only_mutex.unlock(); },
+                   ReplaceParentOnly);
+  });
+  const std::lock_guard lock(parent_only_mutex);
+  if (const std::optional<InodeId> inode = InodeOf(fd)) (*parent_only)[fd] = *inode;
+}
+
+void ForgetParentOnly(int fd) {
+  const std::lock_guard lock(parent_only_mutex);
+  if (parent_only != nullptr) parent_only->erase(fd);
+}
 
 uint64_t ProcessNumber() {
   static std::atomic<uint64_t>* const wiped = MakeWiped();

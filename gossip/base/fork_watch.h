@@ -2,7 +2,7 @@
 // counters, so it would repeat nonces. It also has the parent's locks, but not the threads that
 // would release them.
 //
-// Threads: safe. Nothing here takes a lock, and a check normally needs no system call.
+// Threads: safe. A check takes no lock, and normally needs no system call.
 #ifndef SOTTO_GOSSIP_BASE_FORK_WATCH_H_
 #define SOTTO_GOSSIP_BASE_FORK_WATCH_H_
 
@@ -16,6 +16,12 @@ namespace sotto {
 
 // Returns a number that is constant within a process and changes in a forked child.
 uint64_t ProcessNumber();
+
+// A child of fork() gets an unused socket in place of `fd`, so that it cannot keep a port or a lock
+// from the parent's next start. Call ForgetParentOnly() before closing a regular file, because
+// another file can get its inode number. A socket can simply be closed.
+void MarkParentOnly(int fd);
+void ForgetParentOnly(int fd);
 
 // Remembers the process that constructed it.
 class ForkGuard {

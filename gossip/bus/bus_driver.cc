@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/state/error_text_internal.h"
@@ -50,9 +51,19 @@ absl::Status CheckPayloads(std::span<const std::string_view> payloads) {
   return CheckPublishLimit("the batch", payloads.size(), "messages", kPublishMessagesMax);
 }
 
+bus::TopicRule TopicRuleOf(const GroupRules& rules, const MemberGroup& group) {
+  const GroupRule* rule = rules.RuleOf(group);
+  if (rule == nullptr) return nullptr;
+  return std::bind_front(&GroupRule::Allows, *rule, Permission::kTopic);
+}
+
 bus::Member BusMemberOf(const MemberInfo& member) {
-  return {member.name, member.claims->boot_id, IsLiving(member.state),
-          member.incarnation.boot_number() > 1, member.state == MemberState::kLeft};
+  return {member.name,
+          member.claims->boot_id,
+          IsLiving(member.state),
+          member.incarnation.boot_number() > 1,
+          member.state == MemberState::kLeft,
+          (member.claims->capabilities & kCapabilityTopicPrefixes) != 0};
 }
 
 }  // namespace
@@ -84,9 +95,10 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
     case bus::Outcome::kDelivered:
       break;
     case bus::Outcome::kRefused:
-      return CodedError(
-          StatusCode::kFailedPrecondition, codes::kMessageRefused,
-          member + " does not accept messages: it was started without an on_message callback");
+      return CodedError(StatusCode::kFailedPrecondition, codes::kMessageRefused,
+                        member +
+                            " does not accept messages: it was started without an on_message "
+                            "callback, or the rule of this host's group forbids them");
     case bus::Outcome::kBusy:
       return CodedError(StatusCode::kUnavailable, codes::kMemberBusy,
                         member + " has a full message queue; the message was not delivered");
@@ -165,7 +177,9 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   if (!membership_.ok()) return membership_;
   if (is_leaving_) return NodeHasLeft();
   if (payloads.empty()) return absl::OkStatus();
-  if (const std::string* member = Machine().FindBlocker(topic)) {
+  Machine();
+  if (own_rule_ && !own_rule_->Allows(Permission::kTopic, topic)) return CheckOwnRule(topic);
+  if (const std::string* member = machine_.FindBlocker(topic)) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kMessagesExhausted,
                       absl::StrCat("the message was not published: the queue for ", *member,
                                    " is full; retry when it has room"));
@@ -199,21 +213,18 @@ absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload
 }
 
 void BusDriver::DeliverOwn(std::string_view topic, std::span<const std::string_view> payloads) {
-  const auto it = topics_.find(topic);
-  if (it == topics_.end()) return;
   bus::DeliveryRef delivery;
-  for (const auto& subscriber : it->second.subscribers) {
-    if (!subscriber->includes_own()) continue;
-    if (!delivery) {
-      const auto batch = std::make_shared<bus::Batch>();
-      for (const std::string_view payload : payloads) {
-        batch->sizes.push_back(static_cast<uint32_t>(payload.size()));
-        batch->data.append(payload);
+  index_.ForEachMatch(topics_, topic, [&](const std::string&, const LocalTopic& local) {
+    for (const auto& subscriber : local.subscribers) {
+      if (!subscriber->includes_own()) continue;
+      if (!delivery) {
+        const auto batch = std::make_shared<bus::Batch>(bus::Batch{.topic = std::string(topic)});
+        for (const std::string_view payload : payloads) batch->Add(topic, payload);
+        delivery = std::make_shared<const bus::Delivery>(bus::Delivery{name_, batch});
       }
-      delivery = std::make_shared<const bus::Delivery>(bus::Delivery{name_, batch});
+      Push(*subscriber, delivery);
     }
-    Push(*subscriber, delivery);
-  }
+  });
   if (delivery) LimitUnreadBytes(*delivery);
 }
 
@@ -293,12 +304,13 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
                                                                         SubscribeOptions options) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
-  const std::string name(topic);
+  const std::string name = options.prefix ? bus::PrefixPattern(topic) : std::string(topic);
   const auto subscriber =
       std::make_shared<TopicSubscriber>(runner_, std::move(callback), std::move(options));
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   SOTTO_RETURN_IF_ERROR(membership_);
+  SOTTO_RETURN_IF_ERROR(CheckOwnRule(name));
   const bool is_new = !topics_.contains(name);
   if (is_new && topics_.size() >= kTopicsMax) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kTopicsExhausted,
@@ -306,7 +318,10 @@ absl::StatusOr<std::unique_ptr<TopicSubscription>> BusDriver::Subscribe(std::str
                                    " topics, which is the limit; end a subscription first"));
   }
   Step();  // earlier changes of the member list are no gap for this subscription
-  if (is_new) Machine().Subscribe(name);
+  if (is_new) {
+    Machine().Subscribe(name);
+    index_.Add(name);
+  }
   LocalTopic& local = topics_[name];
   local.subscribers.push_back(subscriber);
   ++stats_.subscriptions;
@@ -324,6 +339,7 @@ void BusDriver::Unsubscribe(const std::string& topic,
   std::erase(it->second.subscribers, subscriber);
   if (!it->second.subscribers.empty()) return;
   topics_.erase(it);
+  index_.Remove(topic);
   Machine().Unsubscribe(topic);
   StepLater();
 }
@@ -334,7 +350,7 @@ void BusDriver::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delive
 }
 
 void BusDriver::PushReady(const std::string& topic, TopicSubscriber& subscriber) {
-  if (!membership_.ok()) return;
+  if (!membership_.ok() || !topics_.at(topic).permission.ok()) return;
   for (const bus::DeliveryRef& gap : machine_.GapsBeforeReady(topic)) Push(subscriber, gap);
   Push(subscriber, std::make_shared<const bus::Delivery>());
 }
@@ -342,7 +358,6 @@ void BusDriver::PushReady(const std::string& topic, TopicSubscriber& subscriber)
 void BusDriver::Perform(const bus::DeliverTopic& action) {
   const bus::Delivery& delivery = *action.delivery;
   if (!membership_.ok() && (delivery.batch || delivery.gap)) return;
-  if (delivery.batch) stats_.received += delivery.batch->sizes.size();
   auto [it, end] = topics_.equal_range(action.topic);
   if (action.topic.empty()) {
     it = topics_.begin();
@@ -351,6 +366,7 @@ void BusDriver::Perform(const bus::DeliverTopic& action) {
   for (; it != end; ++it) {
     const bool is_ready_notice = !delivery.batch && !delivery.gap;
     it->second.is_ready |= is_ready_notice;
+    if (!it->second.permission.ok()) continue;
     for (const auto& subscriber : it->second.subscribers) {
       if (is_ready_notice) {
         PushReady(it->first, *subscriber);
@@ -413,7 +429,7 @@ std::vector<std::string> BusDriver::Subscribers(std::string_view topic) {
   if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   std::vector<std::string> names = machine_.Subscribers(topic);
-  if (topics_.contains(topic)) names.push_back(name_);
+  index_.ForEachMatch(topics_, topic, [&](const auto&, const auto&) { names.push_back(name_); });
   std::ranges::sort(names);
   names.erase(std::unique(names.begin(), names.end()), names.end());
   return names;
@@ -423,6 +439,7 @@ TopicStats BusDriver::Stats() {
   if (fork_.InChild()) return {};
   const std::lock_guard lock(*lock_);
   stats_.queued_bytes = machine_.QueuedBytes();
+  stats_.received = machine_.received();
   return stats_;
 }
 
@@ -430,6 +447,12 @@ std::vector<std::string> BusDriver::UnreachableMembers() {
   const std::lock_guard lock(*lock_);
   if (is_stopped_ || has_left_) return {};
   return machine_.At(host_.Now()).UnreachableMembers();
+}
+
+std::vector<std::string> BusDriver::TooOldMembers() {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_ || has_left_) return {};
+  return machine_.TooOldMembers();
 }
 
 // ---- messages -----------------------------------------------------------------------------------
@@ -449,6 +472,17 @@ absl::Status BusDriver::Send(const MemberInfo& to, std::string payload, millisec
   sends_.emplace(id, std::move(done));
   StepSoon();
   return absl::OkStatus();
+}
+
+void BusDriver::Perform(const bus::DeliverMessage& action) {
+  const Protocol& protocol = host_.Membership();
+  const BootId& sender = action.ticket.boot_id;
+  const StatementRef alive = protocol.FindBoot(sender);
+  const std::optional<MemberGroup> group = alive ? alive->group : host_.GroupOfDialer(sender);
+  if (group && protocol.rules().Allows(*group, Permission::kMessage, name_)) {
+    return host_.Deliver(action);
+  }
+  FinishMessage(action.ticket, group ? bus::Outcome::kRefused : bus::Outcome::kBusy);
 }
 
 void BusDriver::Perform(const bus::SendFinished& action) {
@@ -495,7 +529,7 @@ void BusDriver::UpdateMembership() {
   membership_ = status;
   for (const auto& [topic, local] : topics_) {
     for (const auto& subscriber : local.subscribers) {
-      subscriber->SetMembership(status);
+      subscriber->SetMembership(status.ok() ? local.permission : status);
       if (local.is_ready) PushReady(topic, *subscriber);
     }
   }
@@ -549,6 +583,28 @@ void BusDriver::OnEvent(const Event& event) {
   UpdateMembership();
 }
 
+// A prefix pattern ends with `*`, so only a rule's prefix that covers all of it can match.
+absl::Status BusDriver::CheckOwnRule(std::string_view pattern) {
+  const Protocol& protocol = host_.Membership();
+  return CheckGroupRule(protocol.rules(), protocol.own_group(), Permission::kTopic, pattern);
+}
+
+void BusDriver::OnRulesChanged() {
+  const std::lock_guard lock(*lock_);
+  OnMembersChanged();
+  for (auto& [topic, local] : topics_) {
+    const absl::Status status = CheckOwnRule(topic);
+    if (std::exchange(local.permission, status).ok() == status.ok() || !membership_.ok()) continue;
+    const auto gap = std::make_shared<const bus::Delivery>(
+        bus::Delivery{.gap = status.ok() ? GapReason::kOverflow : GapReason::kNotMember});
+    for (const auto& subscriber : local.subscribers) {
+      Push(*subscriber, gap);
+      subscriber->SetMembership(status);
+      if (local.is_ready) PushReady(topic, *subscriber);
+    }
+  }
+}
+
 void BusDriver::OnStateReady(bool is_ready) {
   const std::lock_guard lock(*lock_);
   if (std::exchange(is_state_ready_, is_ready) != is_ready) OnMembersChanged();
@@ -561,10 +617,12 @@ void BusDriver::OnQuery(const ReceivedQuery& query) {
 }
 
 std::optional<bus::Machine::Accepted> BusDriver::Accept(const std::string& name,
-                                                        const BootId& boot_id, uint64_t session) {
+                                                        const BootId& boot_id, uint64_t session,
+                                                        const MemberGroup& group) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return std::nullopt;
-  const auto accepted = Machine().Accept(name, boot_id, session);
+  const auto accepted =
+      Machine().Accept(name, boot_id, session, TopicRuleOf(host_.Membership().rules(), group));
   StepLater();
   return accepted;
 }
@@ -623,10 +681,13 @@ void BusDriver::RefreshMembers() {
   are_members_stale_ = false;
   const BootId own = host_.OwnBootId();
   if (std::exchange(boot_id_, own).value_or(own) != own) machine_.ForgetPeers();
+  const GroupRules& rules = host_.Membership().rules();
+  own_rule_ = rules.CopyRuleOf(host_.Membership().own_group());
   std::vector<bus::Member> members;
   for (const MemberInfo& member : host_.Membership().Members(true)) {
     if (member.is_self || (member.claims->capabilities & kCapabilityBus) == 0) continue;
     members.push_back(BusMemberOf(member));
+    if (member.owner) members.back().may_use_topic = TopicRuleOf(rules, member.owner->group);
   }
   machine_.SetMembers(members);
 }

@@ -53,6 +53,8 @@ class BusHost {
   virtual bool CanWrite(bus::StreamId stream) = 0;
   virtual void Write(bus::StreamId stream, std::span<const bus::Frame> frames) = 0;
   virtual void Deliver(const bus::DeliverMessage& message) = 0;
+  // From the certificate of a process that is not a listed member. Empty if it has no stream.
+  virtual std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) = 0;
 };
 
 // The refusals of Send() that need no queue. `to` is the row of `member`, if there is one.
@@ -78,6 +80,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   TopicStats Stats() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
+  std::vector<std::string> TooOldMembers();
   absl::Status CheckNotEvicted();
 
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
@@ -87,6 +90,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // The host's inputs; see bus::Machine.
   void OnEvent(const Event& event);
   void OnStateReady(bool is_ready);
+  void OnRulesChanged();
   void OnQuery(const ReceivedQuery& query);
   // Refuses publishers from now on, and flushes for up to `timeout` or kDrainTimeout. Then it calls
   // `done` under the node lock, with an error only if the node has stopped.
@@ -94,7 +98,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnLeft();
   void SetEvicted(bool is_evicted);
   std::optional<bus::Machine::Accepted> Accept(const std::string& name, const BootId& boot_id,
-                                               uint64_t session);
+                                               uint64_t session, const MemberGroup& group);
   void OnOpened(bus::StreamId stream, uint64_t session);
   void OnClosed(bus::StreamId stream, const std::string& why);
   void OnFrames(bus::StreamId stream, std::span<bus::Frame> frames);
@@ -108,6 +112,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   struct LocalTopic {
     std::vector<std::shared_ptr<TopicSubscriber>> subscribers;
     bool is_ready = false;
+    absl::Status permission;  // an error while this node's rule forbids the subscription
   };
   struct Waiter {
     std::function<bool()> condition;
@@ -119,6 +124,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // The machine with the current time and member list.
   bus::Machine& Machine();
   void RefreshMembers();
+  absl::Status CheckOwnRule(std::string_view pattern);
   void OnMembersChanged();
   void UpdateJoinState();
   // Tells the subscriptions if this node has stopped being a member, or is one again.
@@ -133,7 +139,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void PerformActions();
   void Perform(const bus::DialStream& action) { host_.Dial(action); }
   void Perform(const bus::CloseStream& action) { host_.Close(action.stream); }
-  void Perform(const bus::DeliverMessage& action) { host_.Deliver(action); }
+  void Perform(const bus::DeliverMessage& action);
   void Perform(const bus::DeliverTopic& action);
   void Perform(const bus::SendFinished& action);
   void Perform(const bus::NotifyUnreachable& action);
@@ -162,6 +168,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
   bool are_members_stale_ = true;
+  std::optional<GroupRule> own_rule_;  // refreshed with the members
   bool is_stepping_ = false;
   bool is_step_due_ = false;
   bool is_state_ready_ = false;
@@ -172,7 +179,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   absl::Status membership_;  // why this node is no longer a member, or OK
   std::atomic<bool> has_awaited_start_{false};
   bool is_stopped_ = false;
-  std::map<std::string, LocalTopic, std::less<>> topics_;
+  std::map<std::string, LocalTopic, std::less<>> topics_;  // by pattern
+  bus::PatternIndex index_;
   std::map<uint64_t, std::function<void(absl::Status)>> sends_;
   std::map<uint64_t, Waiter> waiters_;
   uint64_t next_waiter_ = 0;

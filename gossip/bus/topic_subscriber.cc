@@ -23,11 +23,9 @@ TopicItems ItemsOf(std::vector<bus::DeliveryRef> deliveries) {
   out.storage.reserve(deliveries.size());
   for (bus::DeliveryRef& delivery : deliveries) {
     if (delivery->batch) {
-      std::string_view rest = delivery->batch->data;
-      for (const uint32_t size : delivery->batch->sizes) {
-        out.items.push_back({TopicItem::kMessage, delivery->from, rest.substr(0, size)});
-        rest.remove_prefix(size);
-      }
+      delivery->batch->ForEach([&](std::string_view topic, std::string_view payload) {
+        out.items.push_back({.from = delivery->from, .payload = payload, .topic = topic});
+      });
     } else if (delivery->gap) {
       out.items.push_back({TopicItem::kGap, delivery->from, {}, *delivery->gap});
     } else {

@@ -48,6 +48,7 @@ struct TopicItem {
   std::string_view from{};     // the sender; empty for kReady and for a gap of all senders
   std::string_view payload{};  // of a message
   GapReason reason = GapReason::kOverflow;  // of a gap
+  std::string_view topic{};                 // of a message
 };
 
 struct TopicItems {
@@ -66,6 +67,9 @@ struct SubscribeOptions {
   // before Subscribe() returns. It runs under the node's lock, so it must not block, throw, or call
   // the node or a subscription.
   std::function<void()> on_available{};
+  // Subscribes to every topic that starts with the given name. Each sender's order holds across
+  // these topics, and a gap applies to all of them. The prefix counts as one topic in kTopicsMax.
+  bool prefix = false;
 };
 
 // Destroy it to unsubscribe, on any thread. No callback follows. The destructor waits for a running
@@ -76,6 +80,7 @@ class TopicSubscription {
   // The next items, about 256 KiB at most. It waits up to `timeout` for the first, and returns none
   // if that passes. CANCELLED: the queue is empty, and the node has stopped or is no longer a
   // member. In the second case the code is NODE_NOT_READY, EVICTED or NAME_CONFLICT.
+  // The code is NOT_PERMITTED while a changed rule of this node's group forbids the topic.
   virtual absl::StatusOr<TopicItems> Take(std::chrono::milliseconds timeout) = 0;
 };
 

@@ -5,12 +5,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/node.h"
 #include "gossip/node/member_errors.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/lease/machine.h"
 #include "gossip/wire/lease_codec.h"
 
@@ -54,7 +57,8 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
     const bool is_down = has_left || member.state == MemberState::kDead;
     peers.push_back(
         {member.name, has_left,
-         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name))});
+         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
+         IsLimitedMember(*view, member)});
   }
   for (const std::string& name : unlisted) {
     if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
@@ -64,8 +68,8 @@ std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease
 
 LeaseDriver::Health LeaseHealthOf(lease::Machine& machine) {
   const lease::Monitor& monitor = machine.monitor();
-  return {machine.list(), monitor.Statuses(), monitor.IsListLost(), monitor.IsInvolved(),
-          monitor.IsUnconfirmed()};
+  return {machine.list(),       monitor.Statuses(),      monitor.IsListLost(),
+          monitor.IsInvolved(), monitor.IsUnconfirmed(), monitor.HighUsage()};
 }
 
 bool HasReachedCluster(const NodeView& view) {
@@ -91,6 +95,8 @@ absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
 }
 
 absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
+  SOTTO_RETURN_IF_ERROR(
+      CheckGroupRule(view.rules, view.group, Permission::kAdminister, "change the lock voters"));
   const size_t count = change.voters.size();
   if (count % 2 == 0 || count > lease::kVotersMax) {
     return InvalidLock(absl::StrCat("name 1, 3 or 5 voters, not ", count));
@@ -109,6 +115,9 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
   for (const std::string& name : change.voters) {
     const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
     if (member == view.members.end()) return MemberUnknownError(name);
+    if (IsLimitedMember(view, *member)) {
+      return InvalidLock(name + " cannot vote, because its group is limited. Name another host");
+    }
     if (!MaySupportLeases(*member)) {
       return InvalidLock(name +
                          " cannot vote, because its version of sotto has no locks. Upgrade it");
@@ -182,6 +191,7 @@ absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view nam
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const Duration ttl = options.ttl;
   SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, ttl));
+  SOTTO_RETURN_IF_ERROR(CheckMayHold(name));
   auto standing = std::make_shared<StandingRequest>();
   standing->options = std::move(options);
   const uint64_t operation = Begin(
@@ -214,14 +224,22 @@ Duration LeaseDriver::TimeUntil(Instant deadline) const {
   return is_stopped_ ? Duration() : std::max(Duration(), deadline - host_.now());
 }
 
+absl::Status LeaseDriver::CheckMayHold(std::string_view name) const {
+  const std::lock_guard lock(mutex_);
+  if (is_stopped_) return absl::OkStatus();
+  const std::shared_ptr<const NodeView> view = host_.view();
+  return CheckGroupRule(view->rules, view->group, Permission::kLock, name);
+}
+
 // ---- single operations --------------------------------------------------------------------------
 
 void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority,
-                          Done done) {
-  Begin({name, std::move(done)}, [this, name, ttl, wait, priority](uint64_t number) {
+                          Done done, lease::User user) {
+  Begin({name, std::move(done)}, [this, name, ttl, wait, priority, user](uint64_t number) {
     const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
-    machine_->holder().Acquire(number, name, whole_ttl, wait, priority);
+    SOTTO_RETURN_IF_ERROR(CheckMayHold(name));
+    machine_->holder().Acquire(number, name, whole_ttl, wait, priority, user);
     return absl::OkStatus();
   });
 }
@@ -229,6 +247,7 @@ void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, 
 void LeaseDriver::Renew(const lease::Grant& grant, Done done) {
   Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
+    SOTTO_RETURN_IF_ERROR(CheckMayHold(grant.name));
     machine_->holder().Renew(number, grant);
     return absl::OkStatus();
   });
@@ -243,7 +262,16 @@ void LeaseDriver::Release(const lease::Grant& grant, Done done) {
 }
 
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
-  Begin({"", std::move(done)}, [this, change = std::move(change)](uint64_t number) {
+  auto report = [this, verb = change.reset_token_floor ? "reset" : "changed",
+                 done = std::move(done)](const absl::Status& status, const lease::Result& result) {
+    const bool is_in_force = status.ok() || result.outcome == lease::Outcome::kUnfinished;
+    if (is_in_force && result.is_changed && host_.report_change) {
+      host_.report_change(
+          absl::StrCat(verb, " the lock voters to ", absl::StrJoin(result.list.Names(), ", ")));
+    }
+    done(status, result);
+  };
+  Begin({"", std::move(report)}, [this, change = std::move(change)](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
     machine_->changer().Begin(
         number, {change.voters, change.reset_token_floor, change.gone,
@@ -301,10 +329,14 @@ void LeaseDriver::Enqueue(std::function<void()> input, bool may_drop) {
   host_.wake();
 }
 
-void LeaseDriver::Receive(const std::string& from, const std::string& payload) {
+void LeaseDriver::Receive(const std::string& from, const std::string& payload,
+                          std::optional<GroupRule> rule) {
   Enqueue(
-      [this, from, payload] {
-        if (const auto message = lease::DecodeMessage(payload)) machine_->OnMessage(from, *message);
+      [this, from, payload, rule = std::move(rule)] {
+        const auto message = lease::DecodeMessage(payload);
+        if (!message) return;
+        if (rule) return machine_->OnLimitedMessage(from, *message, *rule);
+        machine_->OnMessage(from, *message);
       },
       /*may_drop=*/true);
 }
@@ -318,6 +350,8 @@ Instant LeaseDriver::Step() {
   if (is_stopped_) return Instant::Never();
   const std::vector<std::function<void()>> inputs = std::exchange(inputs_, {});
   lock.unlock();
+  const std::shared_ptr<const NodeView> view = host_.view();
+  machine_->set_own_rule(view->rules.CopyRuleOf(view->group));
   // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
   machine_->At(host_.now());
   machine_->set_evicted(host_.is_evicted && host_.is_evicted());
@@ -332,7 +366,12 @@ Instant LeaseDriver::Step() {
     result.is_cut_off = !machine_->list().exists() && !HasReachedCluster(*host_.view());
     const auto found = operations_.find(result.operation);
     if (found == operations_.end()) continue;
-    found->second.done(LeaseStatusOf(result, found->second.name), result);
+    const std::string& name = found->second.name;
+    // A request that a new rule forbids gets no replies.
+    const bool is_unanswered = result.outcome == lease::Outcome::kNoMajority && !name.empty();
+    absl::Status status = is_unanswered ? CheckMayHold(name) : absl::OkStatus();
+    status.Update(LeaseStatusOf(result, name));
+    found->second.done(status, result);
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/base/group_rule.h"
 #include "gossip/base/time.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
@@ -35,11 +37,11 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   struct Host {
     std::string name;
     uint64_t seed = 0;
-    // These two are called from any thread, and must not call the driver.
+    // These three are called from any thread, and must not call the driver.
     std::function<Instant()> now;
     std::function<void()> wake;  // have Step called soon
-    // These are called from Step.
     std::function<std::shared_ptr<const NodeView>()> view;
+    // These are called from Step.
     std::function<void(const std::string& member, std::string payload)> send;
     std::function<void(const lease::StoredState&)> store;  // answer with OnStored
     std::function<void(std::function<void()>)> post;       // runs an application's callback later
@@ -48,6 +50,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     // Whether the host with this name was evicted and has no successor. May be null.
     std::function<bool(const std::string& name)> is_name_evicted;
     std::function<std::set<std::string>()> ephemeral_members;  // may be null
+    // Gets a description of each voter change that this host has asked for. May be null.
+    std::function<void(const std::string& action)> report_change;
   };
   // The voters, as this node last heard from them.
   struct Health {
@@ -56,6 +60,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     bool is_list_lost = false;
     bool is_involved = false;     // this node votes or uses leases
     bool is_unconfirmed = false;  // no working majority has answered since the start
+    std::optional<lease::Usage> usage;
   };
   // Called once from Step, unless the driver stops first. It must not block.
   using Done = std::function<void(const absl::Status&, const lease::Result&)>;
@@ -63,7 +68,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   LeaseDriver(Host host, lease::StoredState state);
   ~LeaseDriver() override;
 
-  void Receive(const std::string& from, const std::string& payload);
+  // `rule` is set if the sender is limited.
+  void Receive(const std::string& from, const std::string& payload, std::optional<GroupRule> rule);
   void OnStored(bool ok);
   // Returns when to call it again.
   Instant Step();
@@ -74,7 +80,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void SetVoters(VoterChange change, std::function<void(absl::Status)> done) override;
 
   // Single steps, for a holder in another process.
-  void Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority, Done done);
+  void Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority, Done done,
+               lease::User user = {});
   void Renew(const lease::Grant& grant, Done done);
   void Release(const lease::Grant& grant, Done done);
   void ChangeVoters(VoterChange change, Done done);
@@ -97,6 +104,7 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void OnStandingResult(const std::shared_ptr<StandingRequest>& standing,
                         const absl::Status& status, const lease::Result& result);
   Duration TimeUntil(Instant deadline) const;
+  absl::Status CheckMayHold(std::string_view name) const;
 
   const ForkGuard fork_;  // a forked child holds no lease
   const Host host_;

@@ -97,7 +97,7 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
                                      result.wait.seconds() + 1, " s"));
     case Outcome::kFull:
       return CodedError(Kind::kResourceExhausted, codes::kLockLimit,
-                        "the cluster holds 256 locks, or this node has 1024 open lock requests");
+                        "too many locks are held, or this node has too many open lock requests");
     case Outcome::kNoVoters:
       return CodedError(Kind::kFailedPrecondition, codes::kLockNoVoters,
                         "no reachable member knows of any lock voters");

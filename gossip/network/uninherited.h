@@ -14,6 +14,8 @@
 #include <boost/system/error_code.hpp>
 #include <cerrno>
 
+#include "gossip/base/fork_watch.h"
+
 namespace sotto {
 
 template <typename Socket>
@@ -34,6 +36,7 @@ void OpenUninherited(Socket& socket, const typename Socket::protocol_type& proto
   TakeDescriptor(socket, protocol,
                  ::socket(protocol.family(), protocol.type() | SOCK_CLOEXEC, protocol.protocol()),
                  ec);
+  if (!ec) MarkParentOnly(socket.native_handle());
 }
 
 // What waits in a non-blocking acceptor; would_block where nothing does.
@@ -46,6 +49,7 @@ inline boost::asio::ip::tcp::socket AcceptUninherited(boost::asio::ip::tcp::acce
     TakeDescriptor(socket, local.protocol(),
                    ::accept4(acceptor.native_handle(), nullptr, nullptr, SOCK_CLOEXEC), ec);
   }
+  if (!ec) MarkParentOnly(socket.native_handle());
   return socket;
 }
 

@@ -1,5 +1,6 @@
 #include "gossip/node/app_events.h"
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/statement_signer.h"
+#include "gossip/protocol/permissions.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -60,10 +62,19 @@ absl::Status StatusOfVerdict(const SayResult& result, std::string_view kind,
                     "the query was already answered, has timed out, or never reached this node");
 }
 
+// An invalid name passes, so that the protocol reports it.
+absl::Status CheckSenderRule(const NodeContext& context, std::optional<Permission> needed,
+                             std::string_view name) {
+  if (!needed || !IsValidSaidName(name)) return absl::OkStatus();
+  const std::string verb = needed == Permission::kAdminister ? "send " : "";
+  return context.CheckOwnRule(*needed, verb + std::string(name));
+}
+
 }  // namespace
 
 absl::Status AppEvents::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
   if (context_.stopped()) return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "event", name);
+  SOTTO_RETURN_IF_ERROR(CheckSenderRule(context_, PermissionForEvent(name), name));
   const Say say = context_.protocol().PrepareEvent(SteadyNow(), name, payload, coalesce);
   if (!say.draft) return StatusOfVerdict(say.result, "event", name);
   SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
@@ -80,6 +91,7 @@ absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback 
   if (params.timeout.count() < 0 || params.timeout.count() > kQueryTimeoutMsMax) {
     return StatusOfVerdict({SayVerdict::kInvalid, {}, 0}, "query", params.name);
   }
+  SOTTO_RETURN_IF_ERROR(CheckSenderRule(context_, PermissionForQuery(params.name), params.name));
   const QueryRequest request{params.name,   params.payload,
                              params.filter, Duration::Millis(params.timeout.count()),
                              params.acks,   params.relays};

@@ -89,6 +89,7 @@ absl::Status AppMessaging::Send(std::string_view member, std::string payload,
                                 std::function<void(absl::Status)> done) {
   const std::optional<MemberInfo> info = context_.protocol().Find(member);
   SOTTO_RETURN_IF_ERROR(CheckSend(member, info, payload.size()));
+  SOTTO_RETURN_IF_ERROR(context_.CheckOwnRule(Permission::kMessage, member));
   if ((info->claims->capabilities & kCapabilityBus) == 0) {
     return outboxes_->Send(std::string(member), std::move(payload), timeout, std::move(done));
   }
@@ -104,6 +105,7 @@ absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_vie
   if (context_.stopped()) return DatagramStatus({.verdict = SayVerdict::kNotReady}, 0);
   if (member == context_.name()) return MemberIsSelfError("send a datagram to");
   if (!context_.protocol().Find(member)) return MemberUnknownError(member);
+  SOTTO_RETURN_IF_ERROR(context_.CheckOwnRule(Permission::kMessage, member));
   const SayResult result = context_.protocol().SendDatagram(SteadyNow(), member, payload);
   context_.RunActions();
   return DatagramStatus(result, payload.size());

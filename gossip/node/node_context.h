@@ -15,11 +15,13 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/time.h"
 #include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
@@ -65,6 +67,10 @@ class NodeContext {
   // The strand. Each of its handlers holds lock().
   const boost::asio::any_io_executor& executor() const { return *executor_; }
   std::recursive_mutex& lock() const { return *lock_; }
+
+  absl::Status CheckOwnRule(Permission permission, std::string_view subject) const {
+    return CheckGroupRule(protocol_.rules(), protocol_.own_group(), permission, subject);
+  }
 
   bool stopped() const { return stopped_; }
   void MarkStopped() { stopped_ = true; }

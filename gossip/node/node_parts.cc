@@ -123,7 +123,9 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       bus(sessions, dialer, joiner, events, options, resources.lock),
       listener(sessions, bus, query_streams, options),
       datagrams(context, *transport, cipher, signer, keys, rtt, dialer),
-      messaging(sessions, dialer, bus, options) {}
+      messaging(sessions, dialer, bus, options) {
+  trust.SetRulesListener([this] { bus.driver().OnRulesChanged(); });
+}
 
 void NodeParts::Stop() {
   views.Flush();
@@ -163,6 +165,7 @@ void NodeParts::DescribeNode(NodeView* view) const {
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
   view->unreachable_for_topics = bus.driver().UnreachableMembers();
+  view->too_old_for_prefixes = bus.driver().TooOldMembers();
 }
 
 }  // namespace sotto

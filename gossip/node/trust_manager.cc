@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -29,9 +30,10 @@ constexpr uint64_t kFirstTrustGeneration = 1;
 
 // Checks the node's own certificate at the time `unix_s`, which may be kAnyTime.
 absl::StatusOr<LoadedTls> MakeLoadedTls(CredentialsRef credentials, TrustStoreRef trust,
-                                        const std::string& name, int64_t unix_s) {
+                                        const std::string& name, int64_t unix_s,
+                                        const TlsContext* previous = nullptr) {
   SOTTO_ASSIGN_OR_RETURN(TlsContextRef context,
-                         TlsContext::Create(credentials, trust, kAlpnSync, unix_s));
+                         TlsContext::Create(credentials, trust, kAlpnSync, unix_s, previous));
   SOTTO_ASSIGN_OR_RETURN(const CertificateIdentity who, credentials->certificate()->Identity());
   if (who.name != name) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertWrongName,
@@ -76,7 +78,10 @@ TrustManager::TrustManager(NodeContext& context, StatementSigner& signer, KeyExc
       material_(options.tls),
       store_(loaded.trust),
       tls_(loaded.context),
-      generation_(kFirstTrustGeneration) {}
+      generation_(kFirstTrustGeneration) {
+  context_.protocol().SetGroupRules(GroupRulesOf(store_->record()),
+                                    MemberGroupOf(signer_.certificate()));
+}
 
 // ---- certificates -------------------------------------------------------------------------------
 
@@ -109,8 +114,11 @@ absl::Status TrustManager::ReloadTls(const TlsMaterial& material) {
 }
 
 absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& material) const {
-  SOTTO_ASSIGN_OR_RETURN(CredentialsRef credentials,
-                         Credentials::FromPem(material.cert_pem, material.key_pem));
+  // Each change of the record comes here. Parsing and testing the same key again would delay locks.
+  CredentialsRef credentials = tls_->credentials();
+  if (material.cert_pem != material_.cert_pem || material.key_pem != material_.key_pem) {
+    SOTTO_ASSIGN_OR_RETURN(credentials, Credentials::FromPem(material.cert_pem, material.key_pem));
+  }
   SOTTO_ASSIGN_OR_RETURN(
       TrustStoreRef trust,
       TrustStore::Create(material.ca_pem, material.crl_pem, context_.cluster(), generation_ + 1,
@@ -123,7 +131,7 @@ absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& mater
       store_->Verify(current, signer_.credentials()->chain(), CertificateRole::kNode, UnixSeconds())
           .ok();
   return MakeLoadedTls(std::move(credentials), std::move(trust), context_.name(),
-                       must_be_valid ? UnixSeconds() : kAnyTime);
+                       must_be_valid ? UnixSeconds() : kAnyTime, tls_.get());
 }
 
 void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
@@ -155,9 +163,19 @@ void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
   signer_.CacheCertificate();
   CloseUntrustedStreams();
   protocol.HandleUntrusted(SteadyNow(), untrusted);
+  UpdateGroupRules();
   if (is_renewed) protocol.Reannounce(SteadyNow(), signer_.advertised());
   context_.RunActions();
   views_.Publish();
+}
+
+void TrustManager::UpdateGroupRules() {
+  Protocol& protocol = context_.protocol();
+  GroupRules rules = GroupRulesOf(store_->record());
+  MemberGroup group = MemberGroupOf(signer_.certificate());
+  if (rules == protocol.rules() && group == protocol.own_group()) return;
+  protocol.SetGroupRules(std::move(rules), std::move(group));
+  on_rules_();
 }
 
 std::string TrustManager::AnswerCertificateQuery(const ReceivedQuery& query) {

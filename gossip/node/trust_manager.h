@@ -7,12 +7,14 @@
 #define SOTTO_GOSSIP_NODE_TRUST_MANAGER_H_
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -54,6 +56,8 @@ class TrustManager {
   std::map<std::string, CertificateRef> MemberCertificates() const;
   absl::Status ReloadTls(const TlsMaterial& material);
 
+  // `listener` is called after the protocol has received changed group rules.
+  void SetRulesListener(std::function<void()> listener) { on_rules_ = std::move(listener); }
   // Adds signed lines to the cluster record and applies them.
   void MergeRecord(std::string_view lines);
   // Starts to write the record if it has changed. Call it periodically, to retry a failed write.
@@ -74,6 +78,7 @@ class TrustManager {
   absl::StatusOr<LoadedTls> LoadReplacement(const TlsMaterial& material) const;
   void Apply(const TlsMaterial& material, const LoadedTls& loaded);
   void CloseUntrustedStreams();
+  void UpdateGroupRules();
   void OnRecordStored(const absl::Status& status);
   void ReportRecordStatus(bool has_changed);
   void UseRenewed(TlsMaterial renewed);
@@ -89,6 +94,7 @@ class TrustManager {
   TlsContextRef tls_;
   uint64_t generation_;  // of store_
   RecordWriter record_writer_;
+  std::function<void()> on_rules_;
   std::list<std::weak_ptr<StreamChannel>> streams_;
 };
 

@@ -67,6 +67,8 @@ void ViewPublisher::Publish() {
   view->members = protocol.Members(true);
   view->leader = LeaderOf(view->members);
   view->standing = protocol.standing();
+  view->rules = protocol.rules();
+  view->group = protocol.own_group();
   view->incarnation = protocol.incarnation();
   view->set_hash = protocol.set_hash();
   view->now = SteadyNow();

@@ -91,6 +91,8 @@ struct ProtocolContext {
   Timers timers;
   std::vector<Action> actions;
   ProtocolCounters counters;
+  GroupRules rules;
+  MemberGroup group;  // this node's
 };
 
 }  // namespace sotto

@@ -77,6 +77,7 @@ class ExtensionHost {
   const ProtocolOptions& options() const { return ctx_.options; }
   const LocalState& self() const { return ctx_.self; }
   const Membership& members() const { return members_; }
+  const GroupRules& rules() const { return ctx_.rules; }
   ProtocolCounters& counters() { return ctx_.counters; }
   // Draws from this stream do not affect membership.
   Rng& rng() { return ctx_.extension_rng; }

@@ -192,6 +192,10 @@ StreamQueryStep Protocol::PollStreamQuery(Instant now, const Hash256& query) {
   return router_->At(now).queries.PollStreamQuery(query);
 }
 
+bool Protocol::AwaitsAnswer(const Hash256& query, std::string_view member) const {
+  return router_->queries.AwaitsAnswer(query, member);
+}
+
 void Protocol::HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
                                   uint64_t clock) {
   router_->At(now).queries.OnStreamAnswer(from.name, answer, clock);
@@ -222,6 +226,28 @@ std::optional<StateExchange> Protocol::ContinueStateExchange(Instant now, const 
   return router_->At(now).state.Continue(from, answer);
 }
 
+// ---- limited groups -----------------------------------------------------------------------------
+
+void Protocol::SetGroupRules(GroupRules rules, MemberGroup own_group) {
+  ProtocolContext& ctx = router_->ctx;
+  ctx.rules = std::move(rules);
+  ctx.group = std::move(own_group);
+  router_->local.AddCapability(kCapabilityGroupRules);
+  router_->state.own().SetRule(ctx.rules.CopyRuleOf(ctx.group));
+  router_->state.OnRulesChanged();
+  router_->events.OnRulesChanged();
+}
+
+const GroupRules& Protocol::rules() const { return router_->ctx.rules; }
+
+const MemberGroup& Protocol::own_group() const { return router_->ctx.group; }
+
+std::optional<GroupRule> Protocol::RuleOf(std::string_view member) const {
+  const MemberEntry* entry = router_->members.FindOther(member);
+  if (!entry || !entry->alive) return GroupRule();
+  return rules().CopyRuleOf(entry->alive->group);
+}
+
 // ---- commands -----------------------------------------------------------------------------------
 
 void Protocol::AddContact(Instant now, ContactId contact) {
@@ -247,7 +273,9 @@ uint64_t Protocol::PingMember(Instant now, std::string_view member) {
   return router_->At(now).detector.prober().PingForApplication(member, kPingsMax);
 }
 
-void Protocol::EnableBus() { router_->local.AddCapability(kCapabilityBus); }
+void Protocol::EnableBus() {
+  router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
+}
 
 void Protocol::EnableLeases() { router_->local.AddCapability(kCapabilityLeases); }
 

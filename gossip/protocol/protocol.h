@@ -165,6 +165,14 @@ class Protocol {
   // Call it before Start if the driver runs a bus::Machine. Other members then dial it.
   void EnableBus();
 
+  // ---- limited groups ---------------------------------------------------------------------------
+  // Call it before Start, and whenever the rules or this node's certificate change.
+  void SetGroupRules(GroupRules rules, MemberGroup own_group);
+  const GroupRules& rules() const;
+  const MemberGroup& own_group() const;
+  // Empty if the other member is not limited. A member without a known certificate may use nothing.
+  std::optional<GroupRule> RuleOf(std::string_view member) const;
+
   // ---- leases -----------------------------------------------------------------------------------
   // Call it before Start if the driver runs a lease::Machine. Other members then send to it.
   void EnableLeases();
@@ -188,6 +196,8 @@ class Protocol {
   StreamQueryStep HandleStreamQuery(Instant now, const Source& from, const StatementRef& query,
                                     std::string_view member);
   StreamQueryStep PollStreamQuery(Instant now, const Hash256& query);
+  // False once the member has answered this node's query, or the query has ended.
+  bool AwaitsAnswer(const Hash256& query, std::string_view member) const;
   // The reply to a SendStreamQuery. `answer` is verified or null. `clock` is the event_clock() of
   // the member.
   void HandleStreamAnswer(Instant now, const Source& from, const StatementRef& answer,
@@ -214,7 +224,7 @@ class Protocol {
   // Sends a datagram of the application's to a living member, best effort. kUnknown: the name is
   // not that of another living member; kTooLarge, kRateLimited, kNotReady.
   SayResult SendDatagram(Instant now, std::string_view member, std::string_view payload);
-  // False if the name is unknown or our own.
+  // False if the name is unknown or our own. A limited member changes only its own table.
   bool Forget(Instant now, std::string_view name);
 
   // Begins a routine sync with some living member now, or with the lost ones where none lives: the

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/permissions.h"
 
 namespace sotto {
 namespace {
@@ -191,7 +192,15 @@ bool ProtocolRouter::Apply(const StatementRef& statement, const MemberEntry* sou
     return false;
   }
   if (statement->subject == self.name()) return local.Apply(statement, source);
-  return peers.Apply(statement, source, quiet);
+  if (!IsPermitted(ctx.rules, *statement)) {
+    ++ctx.counters.forbidden;
+    return false;
+  }
+  const bool has_changed = peers.Apply(statement, source, quiet);
+  // A sync carries the cluster record, which has the missing rule.
+  if (has_changed && self.IsParticipating() && ctx.rules.IsPending(statement->group))
+    sync.SeekSync({});
+  return has_changed;
 }
 
 void ProtocolRouter::OnStatement(const StatementRef& statement) {
@@ -255,7 +264,9 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
   };
   std::vector<Message> acks;
   for (const Message& message : messages) {
-    if (const auto* ping = std::get_if<Ping>(&message)) {
+    if (!IsPermitted(ctx.rules, from.alive->group, message, self.name())) {
+      ++ctx.counters.forbidden;
+    } else if (const auto* ping = std::get_if<Ping>(&message)) {
       if (spend(pings)) acks.emplace_back(MakeAck(ping->nonce));
     } else if (const auto* ack = std::get_if<Ack>(&message)) {
       from.answered = ctx.now;

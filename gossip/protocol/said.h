@@ -140,6 +140,7 @@ struct ReceivedQuery {
   std::string payload;
   Hash256 id;
   Instant deadline;
+  bool is_from_limited = false;  // the sender's group has a rule
 };
 
 struct QueryReply {

@@ -51,6 +51,7 @@ struct ProtocolCounters {
   // deltas and documents that did not match their signed hash; syncs that this node started.
   uint64_t state_signed = 0, state_deltas = 0, state_fetched = 0, state_rejected = 0;
   uint64_t state_syncs = 0;
+  uint64_t forbidden = 0;  // statements and datagrams that the sender's group rule forbids
 };
 
 // Whether other members can reach this node at its advertised addresses.

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "gossip/base/group_rule.h"
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/said.h"
@@ -58,6 +59,9 @@ inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
 inline constexpr uint64_t kCapabilityStreamQueries = 8;
+inline constexpr uint64_t kCapabilityTopicPrefixes = 32;
+// The member enforces the rules of limited groups.
+inline constexpr uint64_t kCapabilityGroupRules = 64;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {
@@ -112,6 +116,7 @@ struct Statement {
   std::shared_ptr<const Said> said = nullptr;  // present exactly for the said kinds
   std::string bytes;  // exactly what was signed, with its signature; opaque to the core
   std::shared_ptr<const StateHead> state = nullptr;  // present exactly for kState
+  MemberGroup group{};                               // from the signer's certificate; never sent
 };
 using StatementRef = std::shared_ptr<const Statement>;
 

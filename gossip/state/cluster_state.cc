@@ -10,6 +10,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/state/placement.h"
+#include "gossip/state/state_update.h"
 
 namespace sotto {
 namespace {
@@ -75,6 +76,30 @@ std::vector<ServiceInstance> InstancesIn(const StateDocument& document) {
     if (instances.size() == kServicesMax) break;
   }
   return instances;
+}
+
+bool IsEntryAllowed(const GroupRule& rule, std::string_view key, const std::string& value) {
+  if (key.starts_with(kServiceKeyPrefix)) {
+    const auto service = DecodeServiceRecord(key.substr(kServiceKeyPrefix.size()), value);
+    return service && rule.Allows(Permission::kService, service->name);
+  }
+  if (key.starts_with(kVipKeyPrefix)) {
+    return rule.Allows(Permission::kLock, key.substr(kVipKeyPrefix.size()));
+  }
+  return !key.starts_with(kReservedStatePrefix);
+}
+
+// All readers use snapshots, so a lookup needs no check of its own.
+StateDocument WithoutForbiddenEntries(StateDocument document) {
+  if (!document.rule || !document.entries) return document;
+  const auto is_forbidden = [&rule = *document.rule](const auto& entry) {
+    return !IsEntryAllowed(rule, entry.first, entry.second);
+  };
+  if (std::ranges::none_of(*document.entries, is_forbidden)) return document;
+  auto allowed = std::make_shared<StateEntries>(*document.entries);
+  std::erase_if(*allowed, is_forbidden);
+  document.entries = std::move(allowed);
+  return document;
 }
 
 bool IsServedStale(const ServiceInstance& instance, const StaleSet& stale) {
@@ -181,11 +206,11 @@ ClusterStateRef ClusterState::With(const Changes& changes, bool ready) const {
     const Member none{};
     const bool existed = held != members_.end() && (*held)->document.member == name;
     const Member& before = existed ? **held++ : none;
-    Member after{document, {}};
-    if (HaveSameInstances(before.document, document)) {
+    Member after{WithoutForbiddenEntries(document), {}};
+    if (HaveSameInstances(before.document, after.document)) {
       after.instances = before.instances;
     } else if (document.entries) {
-      after.instances = InstancesIn(document);
+      after.instances = InstancesIn(after.document);
     }
     services_changed |= after.instances != before.instances ||
                         (!after.instances.empty() && document.visible != before.document.visible);

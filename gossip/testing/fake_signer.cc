@@ -156,6 +156,7 @@ StatementRef FakeSign(const StatementDraft& draft, const FakeProcess& by) {
   s->incarnation = draft.incarnation;
   s->certificate = FakeCertificate(by.name, by.certificate);
   s->evidence = draft.evidence;
+  s->group = by.group;
   if (IsOfItself(draft.kind)) SOTTO_CHECK(draft.subject == by.name);
   SOTTO_CHECK(IsSaidKind(draft.kind) == (draft.said != nullptr));
   s->said = draft.said;

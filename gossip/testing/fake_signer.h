@@ -24,6 +24,7 @@ struct FakeProcess {
   std::vector<Endpoint> addresses;
   int64_t not_after_unix_s = 0;  // 0: the certificate never ends
   uint32_t certificate = 0;      // which of this name's certificates it uses
+  MemberGroup group{};
 };
 
 // A boot id that differs for each (name, life).

@@ -9,6 +9,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_leases.h"
 #include "gossip/testing/world.h"
@@ -149,6 +150,8 @@ class SimCluster::Impl {
     view->members = core.Members(true);
     view->leader = LeaderOf(view->members);
     view->standing = core.standing();
+    view->rules = core.rules();
+    view->group = core.own_group();
     view->incarnation = core.incarnation();
     view->set_hash = core.set_hash();
     view->boot_id = world_.boot_id(node);
@@ -365,6 +368,7 @@ bool SimCluster::running(uint32_t node) const {
 absl::StatusOr<uint64_t> SimCluster::UpdateState(uint32_t node, const StateUpdate& update) {
   sim::World& world = impl_->world();
   const auto version = [&] { return running(node) ? world.core(node).own_state().version : 0; };
+  if (running(node)) SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, world.core(node).standing()));
   SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, version()));
   SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(world.stored_state(node), update));
   if (entries == world.stored_state(node)) return version();
@@ -428,6 +432,19 @@ void SimCluster::BreakStreams(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("break the streams of " + Name(node));
   impl_->bus().BreakStreams(node);
+}
+
+// ---- limited groups -----------------------------------------------------------------------------
+
+void SimCluster::SetGroup(uint32_t node, MemberGroup group) {
+  SOTTO_CHECK(!running(node));
+  impl_->world().SetGroup(node, std::move(group));
+}
+
+void SimCluster::SetRules(uint32_t node, const GroupRules& rules) {
+  impl_->Say(Name(node) + " receives group rules");
+  impl_->world().SetRules(node, rules);
+  if (running(node)) impl_->bus().At(node).OnRulesChanged();
 }
 
 // ---- the network --------------------------------------------------------------------------------

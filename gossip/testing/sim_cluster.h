@@ -103,6 +103,13 @@ class SimCluster {
   // Resets the node's streams for topics and messages, as a key rotation does.
   void BreakStreams(uint32_t node);
 
+  // ---- limited groups ---------------------------------------------------------------------------
+  // Puts a group into the node's certificate. Call it before the node starts.
+  void SetGroup(uint32_t node, MemberGroup group);
+  // The node receives these rules, and keeps them across restarts. For a modified daemon, lift the
+  // limit on that node alone. Only topics() and leases() refuse a call locally.
+  void SetRules(uint32_t node, const GroupRules& rules);
+
   // ---- the network ------------------------------------------------------------------------------
   // Nothing passes between the groups. What was cut before passes again; a node in no group is cut
   // off from nobody.

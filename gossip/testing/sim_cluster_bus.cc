@@ -122,6 +122,13 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
          });
   }
 
+  std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) override {
+    for (uint32_t other = 0; other < world_.size(); ++other) {
+      if (world_.boot_id(other) == boot_id) return world_.group(other);
+    }
+    return std::nullopt;
+  }
+
   void Deliver(const bus::DeliverMessage& message) override {
     runner_->PostCall([this, message] {
       const MessageCallback callback = owner_.on_message_[node_];  // it may set another
@@ -154,7 +161,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
 
   void Accept(const std::shared_ptr<End>& client, const std::string& name, const BootId& boot_id,
               uint64_t session) {
-    const auto accepted = driver_->Accept(name, boot_id, session);
+    const auto accepted = driver_->Accept(name, boot_id, session, world_.group(client->node));
     if (!accepted) return;
     const std::shared_ptr<End> end = AddEnd(accepted->stream);
     end->other = client;

@@ -46,7 +46,9 @@ void SimLeases::Stop(uint32_t node) {
 }
 
 void SimLeases::Receive(uint32_t node, const DeliverLeaseDatagram& datagram) {
-  hosts_[node].driver->Receive(datagram.from, datagram.payload);
+  if (!world_.running(node)) return;
+  hosts_[node].driver->Receive(datagram.from, datagram.payload,
+                               world_.core(node).RuleOf(datagram.from));
 }
 
 void SimLeases::Post(uint32_t node, Duration delay, std::function<void()> work) {

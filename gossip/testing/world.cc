@@ -119,7 +119,19 @@ void World::Boot(Node& node) {
   if (!node.is_old_release) node.core->EnableLeases();
   if (!node.is_old_release) node.core->EnableBus();
   if (!node.is_old_release) node.core->EnableStreamQueries();
+  if (node.rules) node.core->SetGroupRules(*node.rules, node.group);
   Input(node, "start", [](Protocol& core, Instant now) { core.Start(now); });
+}
+
+void World::SetGroup(uint32_t node, MemberGroup group) { At(node).group = std::move(group); }
+
+const MemberGroup& World::group(uint32_t node) const { return At(node).group; }
+
+void World::SetRules(uint32_t node, const GroupRules& rules) {
+  At(node).rules = rules;
+  if (!running(node)) return;
+  Input(At(node), "rules",
+        [&](Protocol& core, Instant) { core.SetGroupRules(rules, group(node)); });
 }
 
 void World::Crash(uint32_t node) {

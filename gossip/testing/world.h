@@ -135,6 +135,11 @@ class World {
 
   // ---- certificates -----------------------------------------------------------------------------
   void RenewCertificate(uint32_t node);
+  // The group in the node's certificates. Call it before the node starts.
+  void SetGroup(uint32_t node, MemberGroup group);
+  // The rules in the node's record. They survive a restart.
+  void SetRules(uint32_t node, const GroupRules& rules);
+  const MemberGroup& group(uint32_t node) const;
   // Stops the node and wipes its disk. Each other node rejects its certificates within `spread`.
   // The next start is a new host with the same name.
   void Evict(uint32_t node, Duration spread);

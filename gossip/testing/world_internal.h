@@ -40,8 +40,9 @@ struct World::Datagram {
 
 struct World::Node {
   StatementRef Sign(const StatementDraft& draft) const {
-    return testing::FakeSign(draft, testing::FakeProcess{identity.name, identity.boot_id,
-                                                         identity.addresses, 0, certificate});
+    return testing::FakeSign(
+        draft, testing::FakeProcess{identity.name, identity.boot_id, identity.addresses, 0,
+                                    certificate, group});
   }
   bool Rejects(const StatementRef& statement) const {
     return revoked.contains(statement->certificate);
@@ -59,6 +60,8 @@ struct World::Node {
   std::unique_ptr<Protocol> core;  // null while no process runs
   uint64_t process = 0;            // unique among all processes of the run
   SelfIdentity identity;
+  MemberGroup group;
+  std::optional<GroupRules> rules;
   StatementRef own_alive;
   Hash256 last_said;
   bool paused = false;

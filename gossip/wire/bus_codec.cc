@@ -11,6 +11,7 @@
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/bus/pattern.h"
 #include "gossip/protocol/bus/topic.h"
 #include "gossip/wire/wire.pb.h"
 
@@ -43,6 +44,8 @@ struct HeaderEncoder {
     wire::BusBatch* header = out->mutable_batch();
     header->set_sequence(batch->sequence);
     header->set_topic(batch->topic);
+    if (!batch->topics.empty()) header->set_topics(batch->topics);
+    header->set_interest(batch->interest);
     header->mutable_sizes()->Add(batch->sizes.begin(), batch->sizes.end());
     if (batch->last_published) {
       header->set_has_published(true);
@@ -51,8 +54,12 @@ struct HeaderEncoder {
     return batch->data;
   }
   std::string_view operator()(const Interest& interest) const {
-    out->mutable_interest()->set_version(interest.version);
-    for (const std::string& topic : interest.topics) out->mutable_interest()->add_topics(topic);
+    wire::BusInterest* header = out->mutable_interest();
+    header->set_version(interest.version);
+    for (const std::string& pattern : interest.topics) {
+      std::string* name = IsPrefixPattern(pattern) ? header->add_prefixes() : header->add_topics();
+      *name = PatternName(pattern);
+    }
     return {};
   }
   std::string_view operator()(const Message& message) const {
@@ -73,6 +80,21 @@ struct HeaderEncoder {
   }
 };
 
+bool HasValidTopics(const wire::BusBatch& in) {
+  std::string_view names = in.topics();
+  if (!in.topic().empty()) {
+    const std::string_view topic = in.topic();
+    return names.empty() && IsValidTopic(in.sizes().empty() ? PatternName(topic) : topic);
+  }
+  for (int i = 0; i < in.sizes_size(); ++i) {
+    if (names.empty()) return false;
+    const size_t length = static_cast<uint8_t>(names.front());
+    if (length >= names.size() || !IsValidTopic(names.substr(1, length))) return false;
+    names.remove_prefix(1 + length);
+  }
+  return names.empty();
+}
+
 absl::Status AddBatch(const wire::BusBatch& in, std::string_view data, std::vector<Frame>* out) {
   const auto count = static_cast<size_t>(in.sizes_size());
   if (count > kBatchMessagesMax) {
@@ -82,13 +104,13 @@ absl::Status AddBatch(const wire::BusBatch& in, std::string_view data, std::vect
   if (std::accumulate(in.sizes().begin(), in.sizes().end(), uint64_t{0}) != data.size()) {
     return BadFrame("a batch whose message sizes do not match its length");
   }
-  if (!IsValidTopic(in.topic()) && (count > 0 || !in.topic().empty())) {
-    return BadFrame("a batch with an invalid topic");
-  }
+  if (!HasValidTopics(in)) return BadFrame("a batch with an invalid topic");
   if (in.sequence() > kNumberMax || in.published_ns_ago() > kNumberMax) {
     return BadFrame("a batch with an invalid sequence number or age");
   }
   Batch batch{in.sequence(), in.topic(), {in.sizes().begin(), in.sizes().end()}, std::string(data)};
+  batch.topics = in.topics();
+  batch.interest = in.interest();
   if (in.has_published()) {
     batch.last_published = Duration::Nanos(static_cast<int64_t>(in.published_ns_ago()));
   }
@@ -97,13 +119,17 @@ absl::Status AddBatch(const wire::BusBatch& in, std::string_view data, std::vect
 }
 
 absl::Status AddInterest(const wire::BusInterest& in, std::vector<Frame>* out) {
-  if (static_cast<size_t>(in.topics_size()) > kTopicsMax) {
-    return BadFrame(absl::StrCat(in.topics_size(), " subscriptions; the limit is ", kTopicsMax));
+  const int count = in.topics_size() + in.prefixes_size();
+  if (static_cast<size_t>(count) > kTopicsMax) {
+    return BadFrame(absl::StrCat(count, " subscriptions; the limit is ", kTopicsMax));
   }
-  if (!std::all_of(in.topics().begin(), in.topics().end(), IsValidTopic)) {
+  if (!std::all_of(in.topics().begin(), in.topics().end(), IsValidTopic) ||
+      !std::all_of(in.prefixes().begin(), in.prefixes().end(), IsValidTopic)) {
     return BadFrame("a subscription to an invalid topic");
   }
-  out->emplace_back(Interest{in.version(), {in.topics().begin(), in.topics().end()}});
+  Interest interest{in.version(), {in.topics().begin(), in.topics().end()}};
+  for (const std::string& prefix : in.prefixes()) interest.topics.insert(PrefixPattern(prefix));
+  out->emplace_back(std::move(interest));
   return absl::OkStatus();
 }
 

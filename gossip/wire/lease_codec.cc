@@ -29,6 +29,24 @@ WaitNames GetWaitNames(const Proto& in, size_t limit) {
   return std::set<uint32_t>(hashes.begin(), hashes.end());
 }
 
+uint64_t EncodeUser(User user) { return user ? uint64_t{*user} + 1 : 0; }
+
+User DecodeUser(uint64_t number) {
+  return number == 0 ? User() : User(static_cast<uint32_t>(number - 1));
+}
+
+void PutUsage(const Usage& usage, wire::LeaseUsage* out) {
+  out->set_held(usage.held);
+  out->set_member(usage.member);
+  out->set_user(EncodeUser(usage.user));
+  out->set_held_by_user(usage.held_by_user);
+}
+
+std::optional<Usage> GetUsage(const wire::LeaseUsage& in) {
+  if (!IsValidMemberName(in.member())) return std::nullopt;
+  return Usage{in.held(), in.member(), DecodeUser(in.user()), in.held_by_user()};
+}
+
 void PutList(const VoterList& list, wire::LeaseVoters* out) {
   out->set_generation(list.rank.generation);
   out->set_epoch(list.rank.epoch);
@@ -111,6 +129,8 @@ std::string EncodeMessage(const Message& message) {
   PutWaitNames(message.wait_names, &out);
   out.set_write_limit_ms(ToMillis(message.write_limit));
   out.set_priority(message.priority);
+  out.set_user(EncodeUser(message.user));
+  if (message.usage) PutUsage(*message.usage, out.mutable_usage());
   for (const GrantInfo& grant : message.grants) {
     wire::LeaseGrant* entry = out.add_grants();
     entry->set_name(grant.name);
@@ -147,7 +167,9 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .had_voters = in.had_voters(),
                   .wait_names = GetWaitNames(in, kWaitNamesPerPage),
                   .write_limit = Duration::Millis(in.write_limit_ms()),
-                  .priority = in.priority()};
+                  .priority = in.priority(),
+                  .user = DecodeUser(in.user()),
+                  .usage = GetUsage(in.usage())};
   const bool is_valid = (in.name().empty() || IsValidLeaseName(in.name())) &&
                         message.time <= kTtlMax && message.priority <= kPriorityMax &&
                         (in.token() | in.ballot()) < kCounterMax &&
@@ -178,6 +200,7 @@ std::string EncodeState(const StoredState& state) {
     entry->set_ttl_ms(ToMillis(grant.ttl));
     entry->set_holder(grant.holder);
     entry->set_highest(grant.highest);
+    entry->set_user(EncodeUser(grant.user));
   }
   return out.SerializeAsString();
 }
@@ -199,8 +222,12 @@ std::optional<StoredState> DecodeState(std::string_view bytes) {
   if (!GetList(in.previous_list(), &state.previous_list)) return std::nullopt;
   if (in.has_accepted() && !GetList(in.accepted(), &state.accepted.emplace())) return std::nullopt;
   for (const wire::LeaseGrant& grant : in.grants()) {
-    state.grants[grant.name()] = {grant.highest(), grant.holder(), grant.member(), grant.token(),
-                                  Duration::Millis(grant.ttl_ms())};
+    state.grants[grant.name()] = {grant.highest(),
+                                  grant.holder(),
+                                  grant.member(),
+                                  grant.token(),
+                                  Duration::Millis(grant.ttl_ms()),
+                                  DecodeUser(grant.user())};
   }
   return state;
 }

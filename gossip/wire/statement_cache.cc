@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/member_trust.h"
 #include "crypto/sha256.h"
 #include "gossip/base/bytes.h"
@@ -64,6 +65,7 @@ StatementResult StatementCache::VerifyNow(UnverifiedStatement parsed,
   const CertificateIdentity identity{trust()->cluster(), CertificateRole::kNode, signer.name};
   const DropReason reason = VerifyStatementBy(parsed, *signer.certificate, identity, *trust());
   if (reason != DropReason::kNone) return StatementDropped{reason, absl::OkStatus()};
+  parsed.statement.group = MemberGroupOf(*signer.certificate);
   const StatementRef statement =
       store_->Remember(std::make_shared<const Statement>(std::move(parsed.statement)));
   return StatementVerified{statement, true};

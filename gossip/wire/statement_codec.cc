@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
@@ -359,6 +360,7 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
   statement.incarnation = draft.incarnation;
   statement.evidence = draft.evidence;
   statement.certificate = context.credentials->certificate()->sha256();
+  statement.group = MemberGroupOf(*context.credentials->certificate());
   statement.said = draft.said;
   statement.state = draft.state;
   if (draft.kind == StatementKind::kAlive) {

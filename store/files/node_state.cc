@@ -17,6 +17,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/checked_file.h"
@@ -127,6 +128,7 @@ absl::StatusOr<std::unique_ptr<NodeState>> NodeState::Open(const std::string& fo
   if (!made.ok()) return Unwritable(made);
   CloseStateFolder(folder);
   SOTTO_ASSIGN_OR_RETURN(state->lock_fd_, TakeLock(folder));
+  MarkParentOnly(state->lock_fd_.get());
 
   const StateDirectory directory(folder);
   state->recovered_ = directory.CheckNotLost(StateFile::kNodeState);
@@ -170,6 +172,10 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
                      std::string(cluster), "\""));
   }
   return memory;
+}
+
+NodeState::~NodeState() {
+  if (lock_fd_.ok()) ForgetParentOnly(lock_fd_.get());
 }
 
 bool NodeState::IsInUse(const std::string& folder) {

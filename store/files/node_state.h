@@ -54,6 +54,7 @@ class NodeState {
                                      std::string_view name);
   // Whether a process holds the folder's lock.
   static bool IsInUse(const std::string& folder);
+  ~NodeState();
   NodeState(const NodeState&) = delete;
   NodeState& operator=(const NodeState&) = delete;
 

@@ -98,6 +98,11 @@ absl::StatusOr<SqlResult> SqlTransaction::Run(std::string_view sql,
   return result;
 }
 
+absl::Status SqlTransaction::CheckOwner() {
+  if (const auto check = std::exchange(owner_check_, nullptr)) owner_ = check(*this);
+  return owner_;
+}
+
 // One call's hold on the connection.
 class Database::Turn {
  public:
@@ -150,6 +155,11 @@ void Database::Suspend(absl::Status reason) {
 void Database::Resume() {
   const std::lock_guard lock(mutex_);
   suspension_ = absl::OkStatus();
+}
+
+void Database::SetOwnerCheck(Body check) {
+  const std::lock_guard lock(mutex_);
+  owner_check_ = std::move(check);
 }
 
 absl::Status Database::CheckNotSuspended() {
@@ -214,6 +224,10 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   status = Begin(mode, is_new, deadline);
   if (status.ok()) {
     SqlTransaction transaction(*connection_, display_url(), deadline, may_have_committed);
+    {
+      const std::lock_guard lock(mutex_);
+      transaction.owner_check_ = owner_check_;
+    }
     status = body(transaction);
     is_read_only = transaction.was_read_only();
     if (status.ok() && mode != SqlMode::kRead) status = CheckStillWritable(deadline);

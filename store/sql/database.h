@@ -54,13 +54,19 @@ class SqlTransaction {
   bool may_have_committed() const { return may_have_committed_; }
   // Whether a statement failed with DB_READ_ONLY, whatever error the body returns for that.
   bool was_read_only() const { return was_read_only_; }
+  // Runs the database's owner check, once. Call it before using a cluster's rows.
+  absl::Status CheckOwner();
 
  private:
+  friend class Database;
+
   SqlConnection& connection_;
   const std::string where_;
   const SqlTime deadline_;
   const bool may_have_committed_;
   bool was_read_only_ = false;
+  std::function<absl::Status(SqlTransaction&)> owner_check_;  // null once it has run
+  absl::Status owner_;
 };
 
 // Whether the error says that no server accepts connections.
@@ -94,6 +100,9 @@ class Database {
   void Suspend(absl::Status reason);
   void Resume();
 
+  // `check` fails if the rows belong to another cluster. Without one, all rows are accepted.
+  void SetOwnerCheck(Body check);
+
  private:
   class Turn;
   struct Attempt {
@@ -115,11 +124,12 @@ class Database {
   const std::chrono::milliseconds default_deadline_;
   // Incremented to close the connections that Connect has returned.
   const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
-  std::mutex mutex_;  // guards is_taken_, suspension_ and last_connect_
+  std::mutex mutex_;  // guards is_taken_, suspension_, last_connect_ and owner_check_
   std::condition_variable free_;
   bool is_taken_ = false;
   absl::Status suspension_;
   absl::Status last_connect_;
+  Body owner_check_;
   // What follows belongs to the call whose turn it is.
   std::unique_ptr<SqlConnection> connection_;
   bool may_create_;

@@ -359,8 +359,9 @@ absl::Status Change::Attempt(SqlTransaction& transaction, Planner plan, std::str
   report_.changed = static_cast<size_t>(std::count_if(
       slots_.begin(), slots_.end(), [](const Slot& slot) { return !slot.wanted.empty(); }));
   report_.as_they_were = slots_.size() - report_.changed;
-  SOTTO_ASSIGN_OR_RETURN(const std::string row, ChooseKeyRow(transaction, params_.cluster,
-                                                             rows_.row, slots_.back().wanted));
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::string row,
+      ChooseKeyRow(transaction, params_.cluster, rows_.row, slots_.back().wanted, has_tables_));
   if (row != rows_.row) report_.new_row = row;
   if (report_.changed == 0 && transaction.may_have_committed()) report_ = before;
   if (params_.dry_run || report_.changed == 0) return absl::OkStatus();

@@ -147,26 +147,26 @@ absl::Status ReadKeys(SqlTransaction& transaction, std::string_view cluster, Key
   return absl::OkStatus();
 }
 
-absl::Status ReadMembers(SqlTransaction& transaction, std::string_view cluster, KeyRows* out) {
+// Appends the rows to `members`. `rest` continues the WHERE clause.
+absl::StatusOr<SqlResult> SelectMembers(SqlTransaction& transaction, const std::string& rest,
+                                        const std::vector<SqlParam>& params,
+                                        std::vector<KeyMember>* members, std::string* malformed) {
   SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult result,
+      SqlResult result,
       transaction.Run(absl::StrCat("SELECT Name, GenerationHeld, GenerationSealing, Trouble, "
-                                   "LastSeenAt FROM ClusterMembers WHERE ClusterName = ? LIMIT ",
-                                   kMemberRowsMax),
-                      {cluster}));
+                                   "LastSeenAt FROM ClusterMembers WHERE ClusterName = ? ",
+                                   rest),
+                      params));
   for (size_t i = 0; i < result.rows.size(); ++i) {
     KeyMember member;
     if (ReadMemberRow(result, i, &member)) {
-      out->members.push_back(std::move(member));
+      members->push_back(std::move(member));
     } else {
-      out->malformed = absl::StrCat("table ClusterMembers, the row of \"",
-                                    absl::CHexEscape(member.name.substr(0, 64)), "\"");
+      *malformed = absl::StrCat("table ClusterMembers, the row of \"",
+                                absl::CHexEscape(member.name.substr(0, 64)), "\"");
     }
   }
-  // By bytes, whatever the collation.
-  std::sort(out->members.begin(), out->members.end(),
-            [](const KeyMember& a, const KeyMember& b) { return a.name < b.name; });
-  return absl::OkStatus();
+  return result;
 }
 
 absl::Status ReadRowInUse(SqlTransaction& transaction, std::string_view cluster, bool lock,
@@ -266,6 +266,7 @@ KeyRows& KeyRows::operator=(KeyRows&& other) noexcept {
   row_status = std::move(other.row_status);
   keys = std::move(other.keys);
   members = std::move(other.members);
+  coverage = std::move(other.coverage);
   moved_to = std::move(other.moved_to);
   malformed = std::move(other.malformed);
   has_own_row_marker = other.has_own_row_marker;
@@ -319,20 +320,64 @@ const KeyRow* KeyRows::FindUpcoming(KeyId id) const {
   return in_use == nullptr || key->generation > in_use->generation ? key : nullptr;
 }
 
-const KeyMember* KeyRows::FindMember(std::string_view name) const {
-  for (const KeyMember& member : members) {
-    if (member.name == name) return &member;
+absl::Status KeyRows::ReadMembers(SqlTransaction& transaction, std::string_view cluster,
+                                  const MemberQuery& query) {
+  const auto select = [&](const std::string& rest, const std::vector<SqlParam>& params) {
+    return SelectMembers(transaction, rest, params, &members, &malformed);
+  };
+  if (query.all) {
+    SOTTO_RETURN_IF_ERROR(select(absl::StrCat("LIMIT ", kMemberRowsMax), {cluster}).status());
+    coverage.is_complete = true;
+  } else if (query.page_rows > 0) {
+    const std::string order = absl::StrCat("ORDER BY Name LIMIT ", query.page_rows);
+    const std::string_view after = query.after;
+    SOTTO_ASSIGN_OR_RETURN(const SqlResult page,
+                           after.empty() ? select(order, {cluster})
+                                         : select("AND Name > ? " + order, {cluster, after}));
+    coverage.is_complete = after.empty() && page.rows.size() < query.page_rows;
+    if (const std::string* last = page.Text(query.page_rows - 1, 0)) coverage.next_page = *last;
   }
-  return nullptr;
+  if (!coverage.is_complete) coverage.names = query.names;
+  for (auto name = coverage.names.begin(); name != coverage.names.end();) {
+    std::vector<SqlParam> params = {cluster};
+    std::string marks;
+    for (; name != coverage.names.end() && params.size() <= MemberQuery::kNamesPerStatement;
+         ++name) {
+      params.emplace_back(std::string_view(*name));
+      marks += marks.empty() ? "?" : ", ?";
+    }
+    SOTTO_RETURN_IF_ERROR(select("AND Name IN (" + marks + ")", params).status());
+  }
+  // By bytes, whatever the collation.
+  std::ranges::sort(members, {}, &KeyMember::name);
+  const auto is_same = [](const KeyMember& a, const KeyMember& b) { return a.name == b.name; };
+  members.erase(std::unique(members.begin(), members.end(), is_same), members.end());
+  return absl::OkStatus();
+}
+
+std::optional<const KeyMember*> KeyRows::LookUpMember(std::string_view name) const {
+  const auto found = std::ranges::lower_bound(members, name, std::less<>(), &KeyMember::name);
+  if (found != members.end() && found->name == name) return &*found;
+  if (coverage.is_complete || coverage.names.contains(name)) return nullptr;
+  return std::nullopt;
+}
+
+std::optional<ClusterRows> ClusterRows::IfComplete(const KeyRows& rows) {
+  if (!rows.has_all_members()) return std::nullopt;
+  return ClusterRows(rows);
+}
+
+const KeyMember* ClusterRows::FindMember(std::string_view name) const {
+  return LookUpMember(name).value_or(nullptr);
 }
 
 uint64_t KeyRows::newest() const { return keys.empty() ? 0 : keys.back().generation; }
 
-void KeyRows::DropMembers(const std::set<std::string>& names) {
+void ClusterRows::DropMembers(const std::set<std::string>& names) {
   std::erase_if(members, [&names](const KeyMember& member) { return names.contains(member.name); });
 }
 
-std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation) {
+std::vector<std::string> NeededBy(const ClusterRows& rows, uint64_t generation) {
   std::vector<std::string> names;
   for (const KeyMember& member : rows.members) {
     if (member.sealing.value_or(0) <= generation) names.push_back(member.name);
@@ -361,7 +406,7 @@ absl::Status CheckWellFormed(const KeyRows& rows) {
                     absl::StrCat(rows.malformed, ": the database row is malformed"));
 }
 
-absl::Status CheckRoom(const KeyRows& rows, size_t keys_max) {
+absl::Status CheckRoom(const ClusterRows& rows, size_t keys_max) {
   const auto live = std::count_if(rows.keys.begin(), rows.keys.end(), [](const KeyRow& key) {
     return key.state != KeyState::kRemoved;
   });
@@ -398,14 +443,23 @@ absl::Status Rollback(const KeyRows& rows, uint64_t generation_seen) {
                                  ". The database was probably restored from an old backup"));
 }
 
-absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_view cluster,
-                                    bool lock, bool tables) {
-  KeyRows out;
+absl::StatusOr<ClusterRows> ReadKeyRows(SqlTransaction& transaction, std::string_view cluster,
+                                        bool lock, bool tables) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows,
+                         ReadKeyRowsWith(transaction, cluster, {.all = true}, lock, tables));
+  return ClusterRows::IfComplete(rows).value();
+}
+
+absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string_view cluster,
+                                        const MemberQuery& members, bool lock, bool tables) {
+  // Without the tables there is no member row to miss.
+  KeyRows out = tables ? KeyRows() : ClusterRows();
   // The lock first: what is read after it has been committed before it.
   SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, lock, &out));
   if (!tables) return out;
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
-  SOTTO_RETURN_IF_ERROR(ReadMembers(transaction, cluster, &out));
+  SOTTO_RETURN_IF_ERROR(out.ReadMembers(transaction, cluster, members));
   SOTTO_ASSIGN_OR_RETURN(out.has_own_row_marker, HasOwnRowMarker(transaction, cluster));
   // A leftover marker must not block a new cluster with the same name.
   if (out.has_own_row_marker && !out.keys.empty()) RequireOwnRow(cluster, &out);
@@ -421,6 +475,13 @@ absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_vie
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster) {
   if (transaction.dialect() != SqlDialect::kPostgres) return absl::OkStatus();
   return transaction.Run("SELECT pg_notify(?, ?)", {kKeysChannel, cluster}).status();
+}
+
+absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster) {
+  KeyRows out;
+  SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, /*lock=*/false, &out));
+  SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
+  return out;
 }
 
 absl::Status InsertKeyRow(SqlTransaction& transaction, std::string_view cluster,
@@ -451,6 +512,7 @@ absl::Status DeleteKeyRow(SqlTransaction& transaction, std::string_view cluster,
 
 absl::Status WriteKeyMember(SqlTransaction& transaction, std::string_view cluster,
                             const KeyMember& member) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   const SqlParam params[] = {cluster,
                              std::string_view(member.name),
                              OrNull(member.held),
@@ -488,6 +550,7 @@ absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluste
 
 absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,
                                                     std::string_view cluster, size_t limit) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
       transaction.Run(

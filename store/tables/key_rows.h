@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -29,6 +30,8 @@ inline constexpr size_t kOwnStoredKeysMax = 8;
 
 // The actor of a key that a member handed over.
 inline constexpr char kActorMember[] = "a member";
+// The actor of the key that `sotto ca rotate --compromised` writes.
+inline constexpr char kActorCaReset[] = "ca rotate";
 
 enum class KeyState : uint8_t { kPrepared, kActive, kRetired, kRemoved };
 // "PREPARED", as it stands in the table.
@@ -55,13 +58,24 @@ struct KeyMember {
   int64_t last_seen_ms = 0;
 };
 
+// Selects member rows by primary key, so the cost does not depend on the table's size.
+struct MemberQuery {
+  // The most names in one statement. PostgreSQL would scan the table for a longer list.
+  static constexpr size_t kNamesPerStatement = 8;
+
+  bool all = false;      // every row; the other fields are then ignored
+  size_t page_rows = 0;  // this many rows that follow `after` in the server's order
+  std::string after = {};
+  std::set<std::string, std::less<>> names = {};
+};
+
 // All of one moment. Its values are overwritten when it goes.
+// It may have only some member rows. A decision that needs all of them takes ClusterRows.
 struct KeyRows {
   std::string row;                    // the name of the Systems row in use
   std::string value;                  // what it holds; empty where `row_status` is not OK
   absl::Status row_status;            // KEY_MISSING, KEY_ROW_TYPE, …
   std::vector<KeyRow> keys;           // oldest first
-  std::vector<KeyMember> members;     // by name
   std::string moved_to;               // the store that took over; empty: none
   std::string malformed;              // a row of ours that is unreadable, and left out; or empty
   bool has_own_row_marker = false;    // see order_rows.h
@@ -74,7 +88,6 @@ struct KeyRows {
   ~KeyRows();
   KeyRows(KeyRows&&) = default;
   KeyRows& operator=(KeyRows&& other) noexcept;
-  KeyRows(const KeyRows&) = delete;
   KeyRows& operator=(const KeyRows&) = delete;
 
   const KeyRow* active() const;
@@ -86,15 +99,51 @@ struct KeyRows {
   const KeyRow* Find(KeyId id) const;          // removed ones too
   const KeyRow* FindLive(KeyId id) const;      // not REMOVED
   const KeyRow* FindUpcoming(KeyId id) const;  // PREPARED, and newer than the ACTIVE one
-  const KeyMember* FindMember(std::string_view name) const;
-  uint64_t newest() const;  // the highest generation, removed ones too; 0: none
+  uint64_t newest() const;                     // the highest generation, removed ones too; 0: none
 
+  // The member rows that were read, sorted by name. A missing name proves nothing.
+  const std::vector<KeyMember>& seen_members() const { return members; }
+  // Nothing if the read did not cover this name. Null if the table has no such row.
+  std::optional<const KeyMember*> LookUpMember(std::string_view name) const;
+  bool has_all_members() const { return coverage.is_complete; }
+  // MemberQuery::after for the next page. Empty at the end of the table.
+  const std::string& next_page() const { return coverage.next_page; }
+  // The part of ReadKeyRows that reads ClusterMembers.
+  absl::Status ReadMembers(SqlTransaction& transaction, std::string_view cluster,
+                           const MemberQuery& query);
+
+ protected:
+  struct Coverage {
+    bool is_complete = false;
+    std::set<std::string, std::less<>> names;  // looked up, whether or not they have a row
+    std::string next_page;
+  };
+
+  KeyRows(const KeyRows&) = default;
+
+  std::vector<KeyMember> members;  // sorted by name
+  Coverage coverage;
+};
+
+// KeyRows with every member row.
+struct ClusterRows : KeyRows {
+  ClusterRows() { coverage.is_complete = true; }
+  ClusterRows(ClusterRows&&) = default;
+  ClusterRows& operator=(ClusterRows&&) = default;
+  // A copy of `rows`, or nothing if they may lack a member row.
+  static std::optional<ClusterRows> IfComplete(const KeyRows& rows);
+
+  using KeyRows::members;
+  const KeyMember* FindMember(std::string_view name) const;
   // Members with another store: what their rows here say came with a copy, or was left behind.
   void DropMembers(const std::set<std::string>& names);
+
+ private:
+  explicit ClusterRows(const KeyRows& rows) : KeyRows(rows) {}
 };
 
 // Who does not seal with a key newer than `generation`, as far as its record says; by name.
-std::vector<std::string> NeededBy(const KeyRows& rows, uint64_t generation);
+std::vector<std::string> NeededBy(const ClusterRows& rows, uint64_t generation);
 
 // If `rows` fell back to the shared Systems row, reports the cluster's own row as missing instead.
 // The shared row may hold the key of another cluster or program.
@@ -106,7 +155,7 @@ absl::Status CheckNotMoved(const KeyRows& rows);
 absl::Status CheckWellFormed(const KeyRows& rows);
 
 // KEY_RING_FULL: `keys_max` keys are not REMOVED; the message says who is in the way.
-absl::Status CheckRoom(const KeyRows& rows, size_t keys_max = kStoredKeysMax);
+absl::Status CheckRoom(const ClusterRows& rows, size_t keys_max = kStoredKeysMax);
 
 // Whether the table was set back: its ACTIVE key is older than `generation_seen`, and that one is
 // not PREPARED either (a member may seal a moment before the table says so).
@@ -125,10 +174,15 @@ inline constexpr std::string_view kKeysChannel = "sotto_keys";
 
 // All rows of the cluster, locked or not. Without `tables`, for a store that no node has used yet:
 // what Systems holds.
-absl::StatusOr<KeyRows> ReadKeyRows(SqlTransaction& transaction, std::string_view cluster,
-                                    bool lock, bool tables = true);
+absl::StatusOr<ClusterRows> ReadKeyRows(SqlTransaction& transaction, std::string_view cluster,
+                                        bool lock, bool tables = true);
+// The same with only the member rows that `members` selects.
+absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string_view cluster,
+                                        const MemberQuery& members, bool lock, bool tables = true);
 // Tells those who listen once the transaction is committed. Nothing on databases without NOTIFY.
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster);
+// Only the Systems row in use and the keys, without a lock or the owner check.
+absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster);
 absl::Status InsertKeyRow(SqlTransaction& transaction, std::string_view cluster, const KeyRow& row);
 absl::Status DeleteKeyRow(SqlTransaction& transaction, std::string_view cluster,
                           uint64_t generation);

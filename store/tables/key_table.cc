@@ -78,7 +78,7 @@ absl::StatusOr<ClusterKeyRef> DrawBeside(const KeyRows& rows, std::string_view c
 }
 
 // A member may seal with a PREPARED key already: without it, its frames are lost.
-absl::Status CheckUnused(const KeyRows& rows, const KeyRow& key) {
+absl::Status CheckUnused(const ClusterRows& rows, const KeyRow& key) {
   std::vector<std::string> users;
   for (const KeyMember& member : rows.members) {
     if (member.sealing == key.generation) users.push_back(member.name);
@@ -125,12 +125,22 @@ absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view clust
   return absl::OkStatus();
 }
 
+// Call it before `key` is retired or removed in favor of another key.
+absl::Status NoteIfManualKeySkipped(SqlTransaction& transaction, std::string_view cluster,
+                                    const KeyRow& key, std::string_view actor, int64_t now_ms) {
+  if (key.state != KeyState::kPrepared || key.actor != "external") return absl::OkStatus();
+  return InsertKeyEvent(
+      transaction, cluster,
+      {now_ms, std::string(actor), "skip",
+       "the manually written key was replaced before its activation", key.generation, key.id});
+}
+
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
   if (!IsBehind(rows, policy.generation_seen)) return absl::OkStatus();
   return Rollback(rows, policy.generation_seen);
 }
 
-absl::Status CheckSpread(const KeyRows& rows, const KeyTable::ActivateParams& params) {
+absl::Status CheckSpread(const ClusterRows& rows, const KeyTable::ActivateParams& params) {
   std::vector<std::string> lacking;
   for (const std::string& name : params.must_hold) {
     const KeyMember* member = rows.FindMember(name);
@@ -156,15 +166,28 @@ KeyTable KeyTable::With(Hook hook) const {
   return table;
 }
 
-absl::Status KeyTable::RunHook() {
-  return Locked(
-      [](SqlTransaction& /*transaction*/, KeyRows& /*rows*/) { return absl::OkStatus(); });
+absl::Status KeyTable::LockAndRunHook(SqlTransaction& transaction) {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows,
+                         ReadKeyRowsWith(transaction, cluster_, {}, /*lock=*/true));
+  return hook_ ? hook_(transaction, rows, /*is_locked=*/true) : absl::OkStatus();
 }
 
-absl::StatusOr<KeyRows> KeyTable::Read() {
+absl::Status KeyTable::RunHook() {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(LockAndRunHook(transaction));
+    return LockAndRunHook(transaction);  // the hook sees what it has written
+  });
+}
+
+absl::StatusOr<ClusterRows> KeyTable::Read() {
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadWith({.all = true}));
+  return ClusterRows::IfComplete(rows).value();
+}
+
+absl::StatusOr<KeyRows> KeyTable::ReadWith(const MemberQuery& members) {
   KeyRows rows;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/false));
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRowsWith(transaction, cluster_, members, /*lock=*/false));
     return hook_ ? hook_(transaction, rows, /*is_locked=*/false) : absl::OkStatus();
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
@@ -173,12 +196,11 @@ absl::StatusOr<KeyRows> KeyTable::Read() {
 
 absl::Status KeyTable::Locked(const Change& change) {
   return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
+    SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
     if (!hook_) return change(transaction, rows);
     SOTTO_RETURN_IF_ERROR(hook_(transaction, rows, /*is_locked=*/true));
     SOTTO_RETURN_IF_ERROR(change(transaction, rows));
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster_, /*lock=*/true));
-    return hook_(transaction, rows, /*is_locked=*/true);
+    return LockAndRunHook(transaction);
   });
 }
 
@@ -191,7 +213,7 @@ absl::Status KeyTable::Note(SqlTransaction& transaction, std::string_view actor,
 }
 
 absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     if (!rows.keys.empty() || !rows.malformed.empty()) return absl::OkStatus();
     SOTTO_RETURN_IF_ERROR(rows.row_status);
     SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, ParseClusterKey(rows.value, cluster_, policy));
@@ -212,8 +234,8 @@ absl::Status KeyTable::Adopt(const KeyPolicy& policy, std::string_view actor) {
   });
 }
 
-absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
-                                size_t keys_max) {
+absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, ClusterRows& rows,
+                                std::string_view actor, size_t keys_max) {
   // Prefer the oldest unused retired key. The Systems row must keep a valid key.
   const auto cost = [&rows](const KeyRow& key) {
     const bool must_stay = key.state == KeyState::kActive || key.state == KeyState::kRemoved;
@@ -231,8 +253,8 @@ absl::Status KeyTable::MakeRoom(SqlTransaction& transaction, KeyRows& rows, std:
   return absl::OkStatus();
 }
 
-absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transaction, KeyRows& rows,
-                                                         const KeyPolicy& policy,
+absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transaction,
+                                                         ClusterRows& rows, const KeyPolicy& policy,
                                                          const PrepareParams& params,
                                                          const ClusterKeyRef& drawn) {
   if (params.own_store || params.makes_room) {
@@ -259,7 +281,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
 
 absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& params,
                                 uint64_t newest) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     if (const KeyRow* same = rows.Find(params.key->id())) {
       if (same->state != KeyState::kRemoved) return absl::OkStatus();
@@ -278,7 +300,7 @@ absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& pa
 absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
                                                      const PrepareParams& params) {
   Prepared out;
-  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     if (params.is_urgent)
       SOTTO_RETURN_IF_ERROR(
           ResetInvalidRow(transaction, cluster_, policy, params.actor, Now(), &rows));
@@ -322,7 +344,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Prepare(const KeyPolicy& policy,
 }
 
 absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& params) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     KeyRow* key = FindRow(rows, params.generation);
     if (key == nullptr) return UnknownKey(params.generation);
@@ -344,6 +366,8 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
       const bool overtaken =
           other.state == KeyState::kPrepared && other.generation < key->generation;
       if (other.state != KeyState::kActive && !overtaken) continue;
+      SOTTO_RETURN_IF_ERROR(
+          NoteIfManualKeySkipped(transaction, cluster_, other, params.actor, now));
       // Frames that are under way under the old key arrive before it may go.
       other.retire_at_ms = now + (overtaken ? 0 : std::max(params.retire_after_ms, kFlightMs));
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &other, KeyState::kRetired));
@@ -363,7 +387,7 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
 }
 
 absl::Status KeyTable::Remove(const RemoveParams& params) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     KeyRow* key = FindRow(rows, params.generation);
     if (key == nullptr) return UnknownKey(params.generation);
@@ -409,7 +433,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
 }
 
 absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
     SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
@@ -448,7 +472,7 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
 absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
                                                      const ReplaceParams& params) {
   Prepared out;
-  const auto change = [&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     SOTTO_RETURN_IF_ERROR(CheckWellFormed(rows));
     if (params.replaces && rows.Find(*params.replaces) != rows.active()) {
@@ -457,7 +481,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     }
     if (params.has_own_row) RequireOwnRow(cluster_, &rows);
     const KeyRow* same = rows.Find(params.key->id());
-    const bool is_active = same != nullptr && same == rows.active();
+    const bool is_active =
+        same != nullptr && same == rows.active() && same->generation > params.above;
     if (same != nullptr && same->state != KeyState::kRemoved) {
       const auto held = KeyOfRow(*same, cluster_, policy);
       if (held.ok() && (*held)->secret() != params.key->secret()) {
@@ -491,6 +516,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     }
     for (KeyRow& old : rows.keys) {
       if (old.state != KeyState::kActive && old.state != KeyState::kPrepared) continue;
+      SOTTO_RETURN_IF_ERROR(
+          NoteIfManualKeySkipped(transaction, cluster_, old, params.actor, Now()));
       old.retire_at_ms = Now() + std::max(params.retire_after_ms, kFlightMs);
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, &old, KeyState::kRetired));
     }
@@ -502,7 +529,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
     return Note(transaction, params.actor, "replace", row,
-                params.before_row ? "a new key" : "the other members' key, imported from a file");
+                params.before_row || params.known ? "a new key"
+                                                  : "the other members' key, imported from a file");
   };
   SOTTO_RETURN_IF_ERROR(Locked(change));
   return out;
@@ -516,6 +544,7 @@ absl::Status KeyTable::Acknowledge(const KeyMember& member) {
 
 absl::Status KeyTable::Record(std::span<const KeyMember> members) {
   return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     for (const KeyMember& member : members) {
       const auto number = [](const std::optional<uint64_t>& value) {
         return value ? SqlParam(static_cast<int64_t>(*value)) : SqlParam();
@@ -539,6 +568,7 @@ absl::Status KeyTable::Record(std::span<const KeyMember> members) {
 absl::StatusOr<bool> KeyTable::ForgetMember(std::string_view name) {
   bool had_row = false;
   const auto remove = [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult result,
         transaction.Run("DELETE FROM ClusterMembers WHERE ClusterName = ? AND Name = ?",
@@ -599,6 +629,7 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     const bool known = FindHeld(held, row.id) != nullptr;
     // Removed everywhere, and brought back by the backup.
     if (!known || row.state == KeyState::kActive) {
+      SOTTO_RETURN_IF_ERROR(NoteIfManualKeySkipped(transaction, cluster_, row, actor, Now()));
       SOTTO_RETURN_IF_ERROR(
           SetState(transaction, cluster_, &row, known ? KeyState::kRetired : KeyState::kRemoved));
     }
@@ -613,7 +644,8 @@ absl::Status KeyTable::PutBack(SqlTransaction& transaction, KeyRows& rows,
     row.automatic = key.automatic;
     row.created_ms = row.activated_ms = Now();
     if (key.state == KeyState::kRetired) row.retire_at_ms = Now() + retire_after_ms;
-    row.actor = std::string(actor);
+    const bool stays_prepared = there != nullptr && key.state == KeyState::kPrepared;
+    row.actor = stays_prepared ? there->actor : std::string(actor);
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key.key, policy));
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
@@ -627,7 +659,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
                                int64_t retire_after_ms, std::string_view actor, bool has_own_row,
                                std::set<KeyId> known) {
   for (const HeldKey& key : held) known.insert(key.key->id());
-  return Locked([&](SqlTransaction& transaction, KeyRows& rows) -> absl::Status {
+  return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     if (has_own_row) RequireOwnRow(cluster_, &rows);
     const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {

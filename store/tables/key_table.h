@@ -71,7 +71,9 @@ class KeyTable {
   // Runs the hook under the lock, and changes no key.
   absl::Status RunHook();
 
-  absl::StatusOr<KeyRows> Read();
+  // Reads every member row. Work that every member repeats must use ReadWith.
+  absl::StatusOr<ClusterRows> Read();
+  absl::StatusOr<KeyRows> ReadWith(const MemberQuery& members);
 
   // Takes over what Systems holds as the first ACTIVE key, where the table has none.
   // KEY_ROLLBACK: this node has used a higher generation, so the table needs Restore.
@@ -177,14 +179,15 @@ class KeyTable {
   absl::StatusOr<std::vector<KeyEvent>> History(size_t limit);
 
  private:
-  using Change = std::function<absl::Status(SqlTransaction&, KeyRows&)>;
+  using Change = std::function<absl::Status(SqlTransaction&, ClusterRows&)>;
   // Runs `change` under the row lock.
   absl::Status Locked(const Change& change);
+  absl::Status LockAndRunHook(SqlTransaction& transaction);
   // Wipes old keys until there are fewer than `keys_max`. Keys that no member uses go first.
-  absl::Status MakeRoom(SqlTransaction& transaction, KeyRows& rows, std::string_view actor,
+  absl::Status MakeRoom(SqlTransaction& transaction, ClusterRows& rows, std::string_view actor,
                         size_t keys_max);
   // Writes `drawn` as the next generation.
-  absl::StatusOr<Prepared> AddPrepared(SqlTransaction& transaction, KeyRows& rows,
+  absl::StatusOr<Prepared> AddPrepared(SqlTransaction& transaction, ClusterRows& rows,
                                        const KeyPolicy& policy, const PrepareParams& params,
                                        const ClusterKeyRef& drawn);
   absl::Status MendValues(SqlTransaction& transaction, const std::vector<KeyRow*>& damaged,

@@ -19,6 +19,7 @@ constexpr std::string_view kOwnRowId = "own-row";
 
 absl::Status WriteOrderRow(SqlTransaction& transaction, std::string_view cluster,
                            std::string_view id, std::string_view text) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
   return transaction
       .Run(SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),

@@ -29,8 +29,9 @@ constexpr std::string_view kMoveColumns[] = {"ClusterName", "MovedTo", "MovedAt"
 
 // What one store holds of the cluster.
 struct Holding {
-  KeyRows rows;
+  ClusterRows rows;
   std::vector<SqlRow> history;  // At, Id, Actor, Action, Generation, KeyId, Detail; oldest first
+  size_t events = 0;
   bool history_cut = false;
 };
 
@@ -38,17 +39,22 @@ absl::StatusOr<Holding> ReadHolding(SqlTransaction& transaction, const std::stri
                                     bool lock) {
   Holding out;
   SOTTO_ASSIGN_OR_RETURN(out.rows, ReadKeyRows(transaction, cluster, lock));
+  constexpr char kSelect[] =
+      "SELECT At, Id, Actor, Action, Generation, KeyId, Detail FROM ClusterKeyHistory WHERE "
+      "ClusterName = ? AND ";
   SOTTO_ASSIGN_OR_RETURN(
-      SqlResult result,
-      transaction.Run(absl::StrCat("SELECT At, Id, Actor, Action, Generation, KeyId, Detail FROM "
-                                   "ClusterKeyHistory WHERE ClusterName = ? ORDER BY At DESC, Id "
-                                   "LIMIT ",
-                                   kCopiedEventsMax + 1),
-                      {cluster}));
+      SqlResult result, transaction.Run(absl::StrCat(kSelect, "At >= 0 ORDER BY At DESC, Id LIMIT ",
+                                                     kCopiedEventsMax + 1),
+                                        {cluster}));
   out.history_cut = result.rows.size() > kCopiedEventsMax;
   if (out.history_cut) result.rows.pop_back();
   out.history = std::move(result.rows);
   result.rows.clear();
+  out.events = out.history.size();
+  // The rows of order_rows.h and note_rows.h are not events, so they are never cut.
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult notes,
+                         transaction.Run(absl::StrCat(kSelect, "At < 0"), {cluster}));
+  out.history.insert(out.history.end(), notes.rows.begin(), notes.rows.end());
   return out;
 }
 
@@ -111,8 +117,8 @@ class Copy {
   void Say(int step) const {
     if (params_.progress) params_.progress(step);
   }
-  absl::Status CheckSource(const KeyRows& rows) const;
-  absl::StatusOr<Found> LookAtTarget(const Holding& from, const KeyRows& held) const;
+  absl::Status CheckSource(const ClusterRows& rows) const;
+  absl::StatusOr<Found> LookAtTarget(const Holding& from, const ClusterRows& held) const;
   absl::Status Refused(std::string_view what) const;
   absl::Status ReadAndWrite(SqlTransaction& source);
   absl::Status Write(SqlTransaction& target, const Holding& from);
@@ -135,7 +141,7 @@ class Copy {
   Found found_ = Found::kNothing;
 };
 
-absl::Status Copy::CheckSource(const KeyRows& rows) const {
+absl::Status Copy::CheckSource(const ClusterRows& rows) const {
   const std::string& url = source_.display_url();
   const bool is_ours = rows.moved_to == target_.display_url();
   if (!is_ours) SOTTO_RETURN_IF_ERROR(WithContext(CheckNotMoved(rows), url));
@@ -149,7 +155,7 @@ absl::Status Copy::Refused(std::string_view what) const {
                                  " for cluster ", params_.cluster, "; nothing was written"));
 }
 
-absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const KeyRows& held) const {
+absl::StatusOr<Copy::Found> Copy::LookAtTarget(const Holding& from, const ClusterRows& held) const {
   const bool points_back = held.moved_to == source_.display_url();
   if (!held.moved_to.empty() && !points_back) {
     return Refused(absl::StrCat("keys that were copied to ", held.moved_to));
@@ -236,7 +242,7 @@ absl::Status Copy::WriteRows(SqlTransaction& target, const Holding& from) const 
 
 absl::Status Copy::Write(SqlTransaction& target, const Holding& from) {
   KeepSourceOpen();
-  SOTTO_ASSIGN_OR_RETURN(KeyRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows held, ReadKeyRows(target, params_.cluster, /*lock=*/true));
   SOTTO_ASSIGN_OR_RETURN(found_, LookAtTarget(from, held));
   const std::string own_row = ClusterKeyRowOf(params_.cluster);
   report_.row = held.row_status.ok() || held.row == own_row ? held.row : from.rows.row;
@@ -309,9 +315,7 @@ absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
   }
   report_.keys = from.rows.keys.size();
   report_.members = from.rows.members.size();
-  // The rows of order_rows.h are copied too, but they are no events.
-  report_.events = static_cast<size_t>(std::ranges::count_if(
-      from.history, [](const SqlRow& row) { return Spelled(row.front()) != "n-1"; }));
+  report_.events = from.events;
   report_.history_cut = from.history_cut;
   Say(2);
   SOTTO_RETURN_IF_ERROR(target_.Transact(

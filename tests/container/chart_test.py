@@ -57,6 +57,13 @@ class Chart(unittest.TestCase):
             self.assertEqual({name: found[name] for name in found if "TAGS" in name},
                              {"SOTTO_NODE__TAGS": "Role=web,app.v=1.5"})
 
+    def test_the_members_rule_reaches_the_issuers(self) -> None:
+        found = variables(render(members={"allow": ["service:web", "lock:web-*"]})["StatefulSet"])
+        self.assertEqual(found["SOTTO_MEMBER_ALLOW"], "service:web,lock:web-*")
+        self.assertNotIn("SOTTO_MEMBER_ALLOW", variables(render()["StatefulSet"]))
+        with self.assertRaisesRegex(ValueError, "allow"):
+            render(members={"allow": ["web"]})
+
     def test_settings_keep_their_values(self) -> None:
         found = variables(render(settings={
             "rotation": {"frames_max": 2**62}, "http.hosts": ["a", "b"], "store.create": False,

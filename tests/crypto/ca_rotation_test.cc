@@ -5,8 +5,10 @@
 #include <string>
 #include <vector>
 
+#include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/removal.h"
 #include "crypto/pki/validity.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/test_pki.h"
 
@@ -80,6 +82,18 @@ TEST_F(CaRotationTest, AHostThatMissedTheStartAcceptsTheCrossCertificate) {
       Certificate::FromDer({reinterpret_cast<const uint8_t*>(der.data()), der.size()}).value();
   EXPECT_EQ(Verdict(away, b), "CERT_UNTRUSTED");
   EXPECT_EQ(Verdict(away, b, {cross}), "");
+}
+
+// OpenSSL 4.0.0 to 4.0.2 need the serial numbers.
+TEST_F(CaRotationTest, CrossCertificatesNameTheSerialOfTheirCaAndFormAChain) {
+  const Host away = host_;
+  const PemPair c = Introduce(&host_, Introduce(&host_, a_));
+  std::vector<CertificateRef> chain;
+  for (const RecordEntry& entry : host_.trust->record().Entries("ca-cross")) {
+    chain.push_back(Certificate::FromDer(internal::BytesOf(entry.value)).value());
+    EXPECT_NE(X509_get0_authority_serial(chain.back()->native().x509.get()), nullptr);
+  }
+  EXPECT_EQ(Verdict(away, c, chain), "");
 }
 
 TEST_F(CaRotationTest, EvictionsAndEntriesKeepTheirContent) {

@@ -60,7 +60,7 @@ TEST_F(CertificateTest, LongestNamesWork) {
 TEST_F(CertificateTest, WhatItSaysOfItself) {
   const CertificateRef leaf = pki_.Node("gw-1")->certificate();
   EXPECT_EQ(leaf->KeyText(), "EC P-256");
-  EXPECT_EQ(leaf->SubjectText(), "O=edge-prod");
+  EXPECT_EQ(leaf->SubjectText(), "OU=node,O=edge-prod");
   EXPECT_EQ(leaf->IssuerText(), "O=edge-prod");
   EXPECT_EQ(leaf->SerialHex().size(), 32u);
   EXPECT_EQ(leaf->not_before_unix_s(), kNow - 300);

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/test_pki.h"
 
@@ -119,6 +120,22 @@ TEST_F(ClusterRecordTest, LimitsTheNumberOfKinds) {
     EXPECT_EQ(Merge(&record, Line({std::string(i, 'k'), "a", 1, ""})),
               i <= ClusterRecord::kKindsMax);
   }
+}
+
+TEST_F(ClusterRecordTest, OnlyAnExplicitEntryLiftsTheLimitOfAGroup) {
+  ClusterRecord record;
+  const auto may_offer = [&record](bool is_marked) {
+    return GroupRulesOf(record).Allows(DecodeGroup(EncodeGroup({"web", is_marked})),
+                                       Permission::kService, "web");
+  };
+  EXPECT_TRUE(may_offer(false));
+  EXPECT_FALSE(may_offer(true));
+  for (const char* unreadable : {"", "\x10\x01\xff"}) {
+    ASSERT_TRUE(Merge(&record, Line({std::string(kGroupRuleKind), "web", 1, unreadable})));
+    EXPECT_FALSE(may_offer(false));
+  }
+  ASSERT_TRUE(Merge(&record, Line(ToRecordEntry({"web", "", 2}))));
+  EXPECT_TRUE(may_offer(true));
 }
 
 }  // namespace

@@ -319,6 +319,21 @@ TEST_F(TlsContextTest, CreateRefusesWhatOthersWould) {
   EXPECT_THAT(create(pki_.Issue(request), pki_.Trust()), HasCode("CERT_WEAK_KEY"));
 }
 
+TEST_F(TlsContextTest, ReusedCredentialsMustPassTheNewTrustStore) {
+  const auto create = [this](TrustStoreRef trust) {
+    return TlsContext::Create(client_->credentials(), std::move(trust), kAlpnSync, kNow,
+                              client_.get());
+  };
+  EXPECT_THAT(create(TestPki("edge-prod", kNow).Trust()), HasCode("CERT_UNTRUSTED"));
+  const auto tls = create(pki_.Trust());
+  SOTTO_ASSERT_OK(tls);
+  End client, server;
+  Ours(**tls, false, &client);
+  Ours(*server_, true, &server);
+  Shake(&client, tls->get(), &server, server_.get());
+  SOTTO_EXPECT_OK(client.first_read);
+}
+
 // A node starts with a certificate that has ended, and with a clock that is behind: the one can be
 // renewed and the other be set while it runs. Until then the others judge.
 TEST_F(TlsContextTest, DatesEndNoStart) {

@@ -21,7 +21,7 @@ from web_traffic import Client, WebServer
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 import doc_commands  # noqa: E402
-from local_cluster import BUILT, free_port  # noqa: E402
+from local_cluster import BUILT, call_api, free_port  # noqa: E402
 from service_cluster import DNS_PORT, HTTP_PORT, ServiceCluster, get  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -377,6 +377,24 @@ class ThreeHosts(DiscoveryCase):
         wait_for("a restart keeps the finding", lambda: "has not reported" in status())
         self.spawn("render", argv)
         wait_for("a new process ends the finding", lambda: "RENDER_HELD" not in status())
+
+    def test_a_held_file_drops_a_replaced_host_whose_name_is_not_evicted(self):
+        cluster = self.cluster
+        template, output = pathlib.Path(self.folder, "t"), f"{self.folder}/out"
+        template.write_text("{{#services.web}}{{member}}{{/services.web}}")
+        self.spawn("render",
+                   cluster.cli(0, "render", "--template", template, "--to", output, "--min", "3"))
+        wait_for("the file is complete", lambda: read(output) == "n1n2n3")
+        cluster.run(0, "--config", cluster.config(0), "issuer", "add",
+                    "--ca-dir", f"{self.folder}/ca")
+        cluster.stop(2)
+        cluster.wait_for_members(0, 1)
+        self.wait_for_log("render", "RENDER_BELOW_MIN")
+        cluster.home(2).rename(f"{self.folder}/lost")
+        cluster.join(2, cluster.invite(0, "n3"), start=False)
+        wait_for("the file drops n3", lambda: read(output) == "n1n2")
+        self.assertEqual(call_api(cluster.socket_path(0), "evictions"),
+                         {"members": [], "replaced": ["n3"]})
 
     def test_an_empty_service_holds_back_no_other(self):
         cluster = self.cluster

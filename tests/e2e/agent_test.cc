@@ -149,6 +149,20 @@ TEST_F(EmbeddedAgent, ListsADeadMemberAfterARestart) {
   }
 }
 
+TEST_F(EmbeddedAgent, InALimitedGroupRefusesWhatTheRuleForbids) {
+  ASSERT_EQ(Sotto({"invite", "--group", "apps", "--valid", "1d", "--allow", "event:done"}), 0);
+  SOTTO_ASSERT_OK(Restart(output_));
+  const std::chrono::seconds timeout(1);
+  for (const absl::Status& status :
+       {agent_->RotateKey(timeout).status(), agent_->Evict("other", timeout).status(),
+        agent_->Invite().status(), agent_->node().SendEvent("deploy", "", true)}) {
+    EXPECT_EQ(ErrorCode(status), "NOT_PERMITTED");
+    EXPECT_THAT(status.ToString(), testing::HasSubstr("event:done"));
+  }
+  ASSERT_TRUE(BecomesMember()) << Views();
+  SOTTO_ASSERT_OK(agent_->node().SendEvent("done", "", true));
+}
+
 TEST_F(EmbeddedAgent, KeepsTheLastBackendOfAServiceWhileItsPortAccepts) {
   AgentOptions options = Options(Invite());
   options.never_stale = {"db"};

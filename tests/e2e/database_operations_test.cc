@@ -127,6 +127,30 @@ TEST_P(DatabaseOperations, AStartIsRetryableWhileTheDatabaseIsBehindOrLost) {
   EXPECT_EQ(Sql("SELECT COUNT(*) FROM Systems"), "0");
 }
 
+TEST_P(DatabaseOperations, MembersLeaveAnotherClustersDumpAloneUntilATakeOver) {
+  ASSERT_NO_FATAL_FAILURE(StartCluster(2));
+  const std::string key = SealsWith(0);
+  SaveTables();
+  // The identity has the id 1 and the CA digest 2.
+  Sql("UPDATE OldClusterKeyHistory SET Detail = 'CQEAAAAAAAAAEQIAAAAAAAAA' WHERE Id = 'identity'");
+  RestoreTables();
+  ASSERT_TRUE(Eventually([&] { return StoreCode(0) == "\"STORE_OTHER_CLUSTER\""; }, Seconds(60)));
+  lab_->Kill(1);
+  EXPECT_EQ(ExitOfStart(1), 78);
+  const std::vector<std::string> commands[] = {{"keys", "rotate"},
+                                               {"keys", "verify", "--repair"},
+                                               {"keys", "export", "--to", lab_->File(0, "key")},
+                                               {"config", "check"}};
+  for (const std::vector<std::string>& command : commands) {
+    EXPECT_NE(Sotto(0, command), 0) << last_;
+    EXPECT_THAT(last_, testing::HasSubstr("STORE_OTHER_CLUSTER"));
+  }
+  ASSERT_EQ(Sotto(1, {"store", "take-over"}), 0) << last_;
+  EXPECT_NE(ActiveId(), key);
+  ASSERT_TRUE(lab_->Start(1).ok());
+  EXPECT_TRUE(Eventually([&] { return AllSealWith({0, 1}, ActiveId()); }, Seconds(60)));
+}
+
 TEST_P(DatabaseOperations, MembersRepairALostDatabase) {
   ASSERT_NO_FATAL_FAILURE(StartCluster(2));
   ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;

@@ -8,25 +8,31 @@ with the sotto and sottod of the four releases.
 Without them, this test builds each release once from its commit, which takes minutes.
 """
 
+import base64
 import functools
 import os
 import pathlib
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
 import unittest
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import BUILT, Programs, temporary_directory  # noqa: E402
+import postgres  # noqa: E402
+from local_cluster import (  # noqa: E402
+    BUILT, Cluster, Programs, call_api, skip_without_root, temporary_directory)
 from service_cluster import ServiceCluster  # noqa: E402
 from source_tree import ROOT  # noqa: E402
-from waiting import wait_for  # noqa: E402
+from waiting import LIMIT_S, Failure, wait_for  # noqa: E402
 sys.path.append(f"{ROOT}/tests/package")
 from first_week import PREVIOUS_RELEASE  # noqa: E402
 from fresh_debian import older_tree  # noqa: E402
+sys.path.append(f"{ROOT}/cmd/python")
+from sotto_client import Client  # noqa: E402
 
 # Neither new node is a seed, so they learn of each other only through old nodes.
 OLD, NEW = [0, 1, 2, 3], [4, 5]
@@ -67,6 +73,27 @@ class MixedCluster(ServiceCluster):
     def create_all(self):
         super().create_all()
         self.upgrade(self.upgraded)
+
+
+class LimitedGroup(unittest.TestCase):
+    def test_an_issuer_of_0_3_keeps_the_limit_at_a_join_and_in_a_ca_rotation(self):
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        cluster.host("old").programs = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
+        cluster.init("new")
+        cluster.join("old", cluster.invite("new"))
+        cluster.wait_for_members()
+        cluster.run("new", "issuer", "add", "old", "--yes")
+        [address] = cluster.data("new", "members", "show", "old")["addresses"]
+        token = cluster.invite("new", "--group", "web", "--valid", "1d", "--allow", "service:web",
+                               "--issuer-address", address)
+        wait_for("old has the token", lambda: "web._rule" in cluster.run("old", "invite", "--list"))
+        cluster.join("worker", token)
+        cluster.wait_for_members()
+        self.assertIn("GROUP_RULES_NOT_ENFORCED", cluster.attempt("new", "status").stdout)
+        cluster.run("old", "ca", "rotate", "--yes", "--recovery", "next.recovery")
+        self.assertEqual(cluster.data("new", "members", "show", "worker")["allow"], "service:web")
+        wait_for("the worker refuses the CA key", lambda: "is limited" in cluster.attempt(
+            "old", "issuer", "add", "worker", "--yes").stdout)
 
 
 class AmongReleasedNodes(unittest.TestCase):
@@ -159,6 +186,38 @@ class BesideRelease020(unittest.TestCase):
         self.assertFalse(list(pathlib.Path(work).rglob("*.corrupt")))
 
 
+class BesideRelease030(unittest.TestCase):
+    def test_topics_work_both_ways_and_a_prefix_reports_the_old_member(self):
+        released = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
+        folder = self.enterContext(temporary_directory())
+        cluster = self.enterContext(MixedCluster(folder, 2, released, [1]))
+        cluster.form()
+        signal.signal(signal.SIGALRM, lambda *_: self.fail("the test timed out"))
+        signal.alarm(2 * LIMIT_S)
+        self.addCleanup(signal.alarm, 0)
+        old, new = (Client(cluster.socket_path(node), LIMIT_S) for node in (0, 1))
+        prefix = self.enterContext(new.subscribe("rooms/", prefix=True))
+        self.assertIn(("gap", "n1", b"", "sender_too_old"), prefix)
+
+        def warns():
+            return "VERSION_MISMATCH" in cluster.attempt(1, "status", "-o", "json").stdout
+
+        wait_for("the warning", warns)
+        for sender, receiver, topic in ((old, new, "rooms/1"), (new, old, "rooms/2")):
+            with receiver.subscribe(topic) as items:
+                self.assertIn("ready", (item.kind for item in items))
+                sender.publish(topic, "hello")
+                self.assertIn(b"hello", (item.payload for item in items))
+        self.assertIn("DAEMON_TOO_OLD", cluster.execute(
+            [BUILT.sotto, *cluster.cli(0, "topic", "subscribe", "--prefix", "r")[1:]]).stderr)
+        cluster.stop_for_restart(0)
+        cluster.upgrade([0, 1])
+        cluster.start(0)
+        old.publish("rooms/3", "upgraded")
+        self.assertIn("rooms/3", (item.topic for item in prefix))
+        wait_for("the end of the warning", lambda: not warns())
+
+
 class StoredState(unittest.TestCase):
     """Each test upgrades both nodes of a cluster that a release has set up."""
 
@@ -237,6 +296,87 @@ class StoredState(unittest.TestCase):
                 1, "state", "ls").stdout)
             self.assertIn("web", cluster.run(0, "services", "local"))
             self.assertEqual([row["id"] for row in cluster.data(0, "invite", "--list")], tokens)
+
+
+class SharedDatabase(unittest.TestCase):
+    """A release sets up three nodes on one PostgreSQL server. They restart one at a time."""
+
+    def start(self, *release):
+        skip_without_root()
+        self.server = self.enterContext(postgres.on_loopback())
+        work = self.enterContext(temporary_directory())
+        self.cluster = cluster = MixedCluster(f"{work}/c", 3, released_programs(*release))
+        self.addCleanup(cluster.close)
+        flags = self.server.store_flags()
+        for node in range(3):
+            cluster.host(node).settings["store.poll"] = "1s"
+            cluster.create(node, *flags, with_key=node == 0)
+            cluster.start(node)
+        self.agreed_key()
+        cluster.run(0, "keys", "rotate", "--yes")
+        return cluster
+
+    def key(self, node):
+        return call_api(self.cluster.socket_path(node), "status")["key"]["id"]
+
+    def agreed_key(self):
+        self.cluster.wait_for_members()
+        wait_for("all are healthy", lambda: all(
+            self.cluster.data(node, "status")["health"] == "healthy" for node in range(3)),
+            interval_s=0.2, retry_on=(Failure,))
+        wait_for("all use one key", lambda: len(set(map(self.key, range(3)))) == 1)
+        return self.key(0)
+
+    def stored_keys(self):
+        return self.server.query("SELECT Generation, KeyId, Value FROM ClusterKeys ORDER BY 1;"
+                                 "SELECT * FROM Systems ORDER BY 1;"
+                                 "SELECT * FROM ClusterKeyHistory WHERE At > 0 ORDER BY At, Id")
+
+    def switch(self, nodes, programs):
+        """The restarts must change neither the keys nor their history."""
+        before = self.agreed_key(), self.stored_keys()
+        for node in nodes:
+            self.cluster.kill(node)
+            self.cluster.host(node).programs = programs
+            self.cluster.start(node)
+            self.assertEqual((self.agreed_key(), self.stored_keys()), before)
+            self.assertNotRegex(self.cluster.log(node), "CORRUPT|DAMAGED|store_repaired")
+
+    def rotate_by_sql(self):
+        old, value = self.agreed_key(), base64.b64encode(os.urandom(32)).decode()
+        self.server.query(f"UPDATE Systems SET Value = '{value}'")
+        wait_for("all use a new key", lambda: old not in map(self.key, range(3)))
+        self.assertEqual(
+            self.server.query("SELECT Value FROM ClusterKeys WHERE State = 'ACTIVE'"), [value])
+
+    def upgrade(self, *release):
+        cluster = self.start(*release)
+        self.switch([0], None)
+        self.rotate_by_sql()
+        self.switch([1, 2], None)
+        cluster.run(1, "keys", "rotate", "--now", "--yes")
+        cluster.run(2, "keys", "verify")
+        return cluster
+
+    def test_first_release(self):
+        self.upgrade("SOTTO_RELEASED_FIRST", "4a81758")
+
+    def test_second_release(self):
+        self.upgrade()
+
+    def test_0_2(self):
+        self.upgrade("SOTTO_RELEASED_0_2", "eec99be")
+
+    def test_0_3_with_a_rollback(self):
+        cluster = self.upgrade("SOTTO_RELEASED_0_3", "d8f4b08")
+        self.switch([0], cluster.released)
+        self.rotate_by_sql()
+        self.switch([1, 2], cluster.released)
+        cluster.run(1, "keys", "rotate", "--now", "--yes")
+        cluster.run(2, "keys", "verify")
+        self.switch([0, 1, 2], None)
+        self.rotate_by_sql()
+        cluster.run(2, "keys", "verify")
 
 
 if __name__ == "__main__":

@@ -58,6 +58,34 @@ class Removal(unittest.TestCase):
         self.cluster.start("x")
         wait_for("x confirms", lambda: self.cluster.attempt(*revoke).returncode == 0)
 
+    def has_ca_key(self, node):
+        return (self.cluster.home(node) / "state/authority/ca.key").exists()
+
+    def test_an_issuer_is_removed_only_while_another_has_the_key(self):
+        cluster = self.cluster
+        self.assertFalse(cluster.data("x", "issuer", "remove")["changed"])
+        cluster.run("a", "issuer", "add", "x")
+        cluster.kill("x")
+        self.assertIn("--yes-last-issuer", cluster.attempt("a", "issuer", "remove").stderr)
+        self.assertTrue(self.has_ca_key("a"))
+        cluster.start("x")
+        wait_for("the removal", lambda: cluster.attempt("a", "issuer", "remove").returncode == 0)
+        self.restart_a()
+        wait_for("the withdrawal", lambda: ["no", "yes"] == [
+            row["ca_key"] for row in call_api(cluster.socket_path("x"), "certs/members")])
+        self.assertFalse(self.has_ca_key("a"))
+        self.assertTrue(cluster.data("x", "issuer", "remove", "--yes-last-issuer")["changed"])
+        self.assertFalse(self.has_ca_key("x"))
+
+    def test_two_issuers_that_are_removed_at_once_keep_one_key(self):
+        cluster = self.cluster
+        cluster.run("a", "issuer", "add", "x")
+        commands = {node: cluster.spawn(f"remove-{node}", cluster.cli(node, "issuer", "remove"))
+                    for node in "ax"}
+        for node, command in commands.items():
+            self.assertEqual(command.wait(cluster.limit_s) != 0, self.has_ca_key(node))
+        self.assertTrue(self.has_ca_key("a") or self.has_ca_key("x"))
+
     def test_only_an_issuer_can_revoke_all_tokens(self):
         self.assertIn("NO_ISSUER", self.cluster.attempt("x", "invite", "--revoke-all").stderr)
 

@@ -41,6 +41,14 @@ class Restart(unittest.TestCase):
             wait_for("the roster is saved", lambda: is_dead == bool(
                 re.search(r"(?m)^n3 0 .* dead\b", self.file(node, "roster").read_text())))
 
+    def test_health_names_the_listeners_that_lack_their_address(self):
+        self.cluster.host(0).settings |= {"dns.bind": "192.0.2.1:7953",
+                                          "consul.bind": "192.0.2.1:8500"}
+        self.restart(0)
+        for setting in ("dns.bind", "consul.bind"):
+            wait_for("the note", lambda: f"ADDRESS_NOT_LOCAL: {setting}" in self.cluster.attempt(
+                0, "status").stdout)
+
     def kill_n3(self):
         self.cluster.kill(2)
         self.wait_until_stored(is_dead=True)

@@ -9,6 +9,7 @@ import re
 import shutil
 import sys
 import unittest
+import zlib
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import call_api, temporary_directory  # noqa: E402
@@ -30,6 +31,13 @@ LOSS = "CORRUPT|DAMAGED"
 
 def truncate(path):
     os.truncate(path, path.stat().st_size // 2)
+
+
+def write_access_removals(path):
+    """Only a node with a database server writes this file, but every node checks it."""
+    header = b"sotto-access-removals 1\n"
+    path.touch(0o600)
+    path.write_bytes(header + b"crc32 %08x\n" % zlib.crc32(header))
 
 
 class StateFiles(unittest.TestCase):
@@ -70,6 +78,7 @@ class StateFiles(unittest.TestCase):
         cluster.local(0, "kek", "generate", "--to", home / "kek")
         for node in (0, 1):
             cluster.stop_for_restart(node)
+            write_access_removals(self.state(node) / "access-removals")
             (cluster.home(node) / "conf.d").mkdir(exist_ok=True)
             (cluster.home(node) / "conf.d/test.toml").write_text(
                 f'[encryption]\nkek = "file:{home}/kek"\n'

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import pickle
 import signal
 import socket
@@ -100,6 +101,48 @@ class Topics(unittest.TestCase):
             for payload in [*payloads, b"{ raw"]:
                 self.assertEqual(next(items), TopicItem("message", "gw-1", payload))
 
+    def test_a_prefix_names_the_topics_and_keeps_their_order(self):
+        items = self.enterContext(self.two.subscribe(f"{self.topic}/", prefix=True))
+        next(item for item in items if item.kind == "ready")
+        words = ("subscribe", "--prefix", f"{self.topic}/", "-c", "1")
+        plain = self.cli("gw-1", *words)
+        tsv, jsonl = (self.cli("gw-1", *words, "-o", form) for form in ("tsv", "jsonl"))
+        next(line for line in plain.stderr if b"subscribed" in line)
+        for process in (tsv, jsonl):
+            next(line for line in process.stdout if b"ready" in line)
+        wait_for("the subscription", lambda: self.post(
+            f"/v1/topics/{self.topic}/?batch=1", b"")[1]["data"]["subscribers"] == 2)
+        rooms = [f"{self.topic}/{number}" for number in range(1100)]
+        for topic in (self.topic, *rooms):
+            self.one.publish(topic, "a b")
+        for room, item in zip(rooms, (item for item in items if item.kind == "message")):
+            self.assertEqual((item.topic, *item), (room, "message", "gw-1", b"a b", ""))
+        self.assertEqual(plain.communicate()[0].decode(), f"{rooms[0]} a b\n")
+        self.assertIn(f"message\tgw-1\ta b\t{rooms[0]}\n".encode(), tsv.stdout)
+        self.assertEqual(json.loads(jsonl.stdout.readlines()[-1])["topic"], rooms[0])
+        with self.assertRaisesRegex(SottoError, "TOPIC_INVALID"):
+            next(self.one.subscribe("a*", prefix=True))
+
+    def test_a_restart_waits_for_a_paused_subscriber_and_serves_other_calls(self):
+        # With this profile, the paused member stays alive for longer than sottod waits.
+        folder = self.enterContext(temporary_directory())
+        cluster = self.enterContext(Cluster(folder, profile="wan"))
+        sender, receiver = (Client(cluster.socket_path(name), LIMIT_S) for name in "ab")
+        cluster.add("a")
+        cluster.add("b", "--join", sender.members()[0]["addresses"][0])
+        cluster.wait_for_members("a", "b")
+        items = self.subscribe(receiver)
+        path = f"/v1/topics/{self.topic}?batch=1"
+        wait_for("the subscription", lambda: sender.call("POST", path, b"")["data"]["subscribers"])
+        cluster.send_signal("b", signal.SIGSTOP)
+        sender.publish_all(self.topic, [bytes(MIB)] * 6 + [b"last"])
+        cluster.send_signal("a", signal.SIGUSR1)
+        self.assertRaises(subprocess.TimeoutExpired, cluster.processes["a"].wait, 2)
+        self.assertEqual(len(sender.members()), 2)
+        cluster.send_signal("b", signal.SIGCONT)
+        self.assertIn(b"last", (item.payload for item in items))
+        self.assertEqual(cluster.processes["a"].wait(), 0)
+
     def test_bad_input_publishes_nothing(self):
         items = self.subscribe(self.two)
         path = f"/v1/topics/{self.topic}"
@@ -129,6 +172,19 @@ class Topics(unittest.TestCase):
         self.assertEqual(next(item for item in slow if item.kind == "gap"),
                          TopicItem("gap", reason="slow_subscriber"))
 
+    def test_memory_returns_after_a_stalled_subscriber_disconnects(self):
+        process = pathlib.Path(f"/proc/{self.cluster.pid('gw-2')}")
+
+        def used_mib():
+            return int((process / "status").read_text().split("RssAnon:")[1].split()[0]) // 1024
+
+        if int((process / "statm").read_text().split()[0]) > 1 << 28:
+            self.skipTest("a sanitizer has replaced the allocator")
+        with self.subscribe(self.two):
+            self.one.publish_all(self.topic, [bytes(1000)] * 30_000)
+            wait_for("a long queue", lambda: used_mib() > 25)
+        wait_for("the release of the memory", lambda: used_mib() < 20)
+
     def test_a_publisher_outlasts_a_frozen_member(self):
         items = self.subscribe(self.three)
         with self.frozen("gw-3"):
@@ -143,6 +199,12 @@ class Topics(unittest.TestCase):
         return connection
 
     def test_an_abandoned_publish_is_dropped(self):
+        wait_for("a publish that the full queue blocks", self.abandon_a_publish)
+
+    def abandon_a_publish(self):
+        """False if the machine was too slow to abandon it while the queue blocked."""
+        self.topic += "x"
+        self.wait_for_members()
         local = self.subscribe(self.one)
         self.subscribe(self.three)
         # A frozen member blocks publishers for only 500 ms, so the uploads happen before that.
@@ -156,12 +218,14 @@ class Topics(unittest.TestCase):
             patient.send(b"!")
             self.one.members()  # sottod has now read both requests
             impatient.sock.shutdown(socket.SHUT_RDWR)
-            self.assertEqual(impatient.sock.recv(100), b"", "the full queue did not block")
+            if impatient.sock.recv(100):
+                return False
             self.assertEqual(patient.getresponse().status, 200)
             self.one.publish(self.topic, "newer")
         payloads = (item.payload[:10] for item in local if item.kind == "message")
         self.assertEqual([next(payloads) for _ in range(10)],
                          [bytes(10)] * 8 + [b"awaited!", b"newer"])
+        return True
 
     def test_a_stopping_daemon_delivers_its_last_messages(self):
         for stop in (signal.SIGTERM, signal.SIGUSR1):

@@ -5,8 +5,7 @@ A step of tools/check --all. Needs micromamba.
   tests/examples/current_libraries.py [--work DIR] [--jobs N] [gcc | clang]
 
 gcc: builds and installs everything, unoptimised. It then runs `sotto init`, `sotto demo`, and
-examples that use the installation through find_package. No node starts with OpenSSL 4.0.0 to
-4.0.2 (docs/building.md), so the demo and the examples do not run with those versions.
+examples that use the installation through find_package.
 clang: checks the syntax of every source of the library and the programs.
 """
 
@@ -66,9 +65,6 @@ def check_gcc(work: str, jobs: int) -> None:
         watcher = build_with_cmake(f"{prefix};{work}/conda", folder,
                                    f"-DCMAKE_CXX_COMPILER={work}/conda/bin/g++")
         run(f"{prefix}/bin/sotto", "init", "edge", "--dir", f"{folder}/node", "--no-start")
-        if re.fullmatch(r"openssl 4\.0\.[0-2]", conda.versions(f"{work}/conda", "openssl")):
-            print("gcc: no cluster was run, because of OpenSSL issue 32793", flush=True)
-            return
         run(f"{prefix}/bin/sotto", "demo", "--once")
         cluster = Cluster(prefix, f"{folder}/cluster")
         try:

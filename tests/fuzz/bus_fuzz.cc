@@ -30,19 +30,29 @@ void CheckRoundTrip(const std::vector<Frame>& frames) {
   SOTTO_CHECK(Encode(again) == bytes);
 }
 
+void CheckDelivery(const Member& from, const DeliverTopic& action) {
+  if (!action.delivery->batch) return;
+  action.delivery->batch->ForEach([&](std::string_view topic, std::string_view) {
+    SOTTO_CHECK(IsValidTopic(topic) && PatternMatches(action.topic, topic));
+    SOTTO_CHECK(!from.may_use_topic || from.may_use_topic(topic));
+  });
+}
+
 void Feed(const std::vector<Frame>& frames) {
-  const Member peer{"b", {{1}}, true};
+  Member peer{"b", {{1}}, true};
+  if (frames.size() % 2 == 0) peer.may_use_topic = [](auto topic) { return topic != "r/2"; };
   const std::string_view payload = "payload";
   Instant now;
   Machine machine({.queue_bytes = 1'024, .batch_bytes = 16, .write_bytes = 512});
   machine.SetJoinState(JoinState::kSearching);
   machine.SetJoinState(JoinState::kJoined);
   machine.SetMembers({peer});
-  machine.Subscribe("t");
+  for (const char* pattern : {"t", "t*", "r/*", "r/1"}) machine.Subscribe(pattern);
   const StreamId inbound = machine.Accept(peer.name, peer.boot_id, 1).value().stream;
   StreamId outbound = 0;
   for (const Frame& frame : frames) {
-    machine.At(now += Duration::Millis(100)).Publish("t", {&payload, 1});
+    machine.At(now += Duration::Millis(100));
+    for (const char* topic : {"t", "r/1", "r/2"}) machine.Publish(topic, {&payload, 1});
     machine.Send(peer, "message", now + Duration::Seconds(1));
     machine.Step();
     for (const Action& action : machine.TakeActions()) {
@@ -51,6 +61,8 @@ void Feed(const std::vector<Frame>& frames) {
         machine.OnOpened(outbound, 1);
       } else if (const auto* message = std::get_if<DeliverMessage>(&action)) {
         machine.FinishMessage(message->ticket, Outcome::kDelivered);
+      } else if (const auto* delivered = std::get_if<DeliverTopic>(&action)) {
+        CheckDelivery(peer, *delivered);
       }
     }
     std::vector<Frame> written;

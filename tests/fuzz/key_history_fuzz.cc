@@ -33,7 +33,7 @@ void CheckLedger(std::string_view bytes) {
 
 // An answer can confirm only the generation that this node's own table gives the key.
 void CheckAnswer(const KeyClaim& claim) {
-  KeyRows rows;
+  ClusterRows rows;
   rows.keys.push_back({.generation = 7, .id = claim.sealing_id, .state = KeyState::kActive});
   rows.members.push_back({.name = "n2"});
   const KeyAnswers answers = {{"n2", {claim, kNowMs}}};

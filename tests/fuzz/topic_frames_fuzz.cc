@@ -34,6 +34,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   std::string frame;
   api::AppendFrame({api::TopicFrame::Kind::kMessage, "gw-1", input}, &frame);
+  api::AppendFrame({api::TopicFrame::Kind::kMessage, "gw-1", input, "rooms/1"}, &frame);
   if (api::CheckMessageSize(size).ok()) SOTTO_CHECK(RewriteFrames(frame, 5) == frame);
   return 0;
 }

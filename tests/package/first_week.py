@@ -14,6 +14,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import Callable, Sequence
 
 import systemd_image
 from debian_host import Failure, run
@@ -23,19 +24,22 @@ from week_steps import EXAMPLE_PACKAGES, STEPS, Week
 
 PREVIOUS_RELEASE = "de741cc"
 
+Steps = Sequence[Callable[[Week], None]]
 
-def arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(description=__doc__,
+
+def arguments(description: str, release: str, steps: Steps) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=description,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--packages", metavar="DIR", help="the output of tools/package/deb")
     parser.add_argument("--old-package", metavar="FILE",
-                        help=f"the package sotto to upgrade from (default: {PREVIOUS_RELEASE})")
+                        help=f"the package sotto to upgrade from (default: {release})")
     parser.add_argument("--config", default="fastbuild", help="passed to tools/package/deb")
     parser.add_argument("--image", metavar="DIR",
                         help="keep the Debian image in this directory, and reuse it")
     parser.add_argument("--skip", action="append", default=[], metavar="STEP",
-                        choices=[step.__name__ for step in STEPS],
+                        choices=[step.__name__ for step in steps],
                         help="omit a step while debugging; the exit status is then 3 at best")
+    parser.set_defaults(release=release, steps=steps)
     return parser.parse_args()
 
 
@@ -43,7 +47,7 @@ def collect_packages(args: argparse.Namespace, work: str) -> str:
     """A directory with old.deb, sotto.deb and sotto-web.deb."""
     share = f"{work}/share"
     os.mkdir(share)
-    shutil.copyfile(args.old_package or pack_older(work, args.config, PREVIOUS_RELEASE),
+    shutil.copyfile(args.old_package or pack_older(work, args.config, args.release),
                     f"{share}/old.deb")
     folder = args.packages or os.path.dirname(pack(ROOT, f"{work}/newer", args.config))
     for name in ("sotto", "sotto-web"):
@@ -76,7 +80,7 @@ def run_week(args: argparse.Namespace, work: str) -> None:
     systemd_image.download(image, [*dependencies(share), *EXAMPLE_PACKAGES])
     with booted_hosts(3, image, work, share) as hosts:
         week = Week(*hosts)
-        for step in STEPS:
+        for step in args.steps:
             if step.__name__ in args.skip:
                 print(f"SKIPPED {step.__name__}", flush=True)
                 continue
@@ -89,10 +93,11 @@ def run_week(args: argparse.Namespace, work: str) -> None:
             print(f"ok {step.__name__} ({time.monotonic() - began:.0f} s)", flush=True)
 
 
-def main() -> int:
-    args = arguments()
+def main(description: str, release: str, steps: Steps) -> int:
+    """Runs `steps` on new hosts. They find the package of `release` in /share/old.deb."""
+    args = arguments(description, release, steps)
     if os.geteuid() != 0:
-        print("first_week: debootstrap and systemd-nspawn need root", file=sys.stderr)
+        print("error: debootstrap and systemd-nspawn need root", file=sys.stderr)
         return 2
     os.umask(0o022)
     try:
@@ -100,10 +105,10 @@ def main() -> int:
             os.chmod(work, 0o755)
             run_week(args, work)
     except (Failure, OSError, subprocess.TimeoutExpired) as error:
-        print(f"first_week: {error}", file=sys.stderr)
+        print(f"error: {error}", file=sys.stderr)
         return 1
     return 3 if args.skip else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(__doc__, PREVIOUS_RELEASE, STEPS))

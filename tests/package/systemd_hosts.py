@@ -13,6 +13,7 @@ from waiting import wait_for as wait_with_options
 
 LIMIT_S = 240
 GATEWAY = "10.77.0.1"
+SWITCH = f"sotto-{os.getpid()}-switch"  # the network namespace of the bridge and the gateway
 
 # Runs in a mount namespace of its own. nspawn gets cgroup v2 and an empty /run/systemd, whatever
 # this machine uses. It filters out mlock without CAP_IPC_LOCK, and networkd needs CAP_NET_ADMIN.
@@ -46,17 +47,17 @@ def wait_for(what: str, condition: Callable[[], object]) -> None:
 class Host:
     """The host gw-N, at first with the address 10.77.0.1N. It sees `share` as /share."""
 
-    def __init__(self, number: int, folder: str, share: str) -> None:
+    def __init__(self, number: int, image: str, folder: str, share: str) -> None:
         self.name, self.address = f"gw-{number}", f"10.77.0.1{number}"
         self.root = f"{folder}/{self.name}"
         self.namespace = f"sotto-{os.getpid()}-{self.name}"
         mounts = run("findmnt", "--noheadings", "--types=cgroup2", "--output=TARGET")
         self._cgroup = f"{mounts.split()[0]}/{self.namespace}"
-        self._share = share
+        self._image, self._share = image, share
         self._nspawn: subprocess.Popen[bytes] | None = None
 
-    def create_disk(self, image: str) -> None:
-        run("cp", "--archive", "--reflink=auto", image, self.root, limit=1200)
+    def create_disk(self) -> None:
+        run("cp", "--archive", "--reflink=auto", self._image, self.root, limit=1200)
         self.write("/etc/hostname", f"{self.name}\n")
         self.write("/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 {self.name}\n")
         self.write("/etc/machine-id", f"{os.urandom(16).hex()}\n")
@@ -101,7 +102,6 @@ class Host:
         return done.returncode, done.stdout
 
     def power_on(self) -> None:
-        run("ip", "-n", self.namespace, "address", "flush", "dev", "eth0")
         os.mkdir(self._cgroup)
         with open(f"{self.root}.console", "ab") as console:
             self._nspawn = subprocess.Popen(
@@ -131,7 +131,16 @@ class Host:
             file.write("1")
         wait_for(f"all processes of {self.name} exit",
                  lambda: "populated 0" in run("cat", f"{self._cgroup}/cgroup.events"))
+        run("ip", "-n", self.namespace, "address", "flush", "dev", "eth0")
         run("find", self._cgroup, "-depth", "-type", "d", "-delete")
+
+    def replace(self) -> None:
+        """Cuts the power, and boots a new disk under the same name and address."""
+        self.power_off()
+        run("rm", "-rf", "--one-file-system", self.root)
+        self.create_disk()
+        self.power_on()
+        self.wait_until_booted()
 
     def reboot(self) -> None:
         assert self._nspawn is not None
@@ -151,17 +160,16 @@ def booted_hosts(count: int, image: str, folder: str, share: str) -> Iterator[li
             run("ip", "netns", "add", name)
             cleanup.callback(run, "ip", "netns", "delete", name)
 
-        switch = f"sotto-{os.getpid()}-switch"
-        add_namespace(switch)
-        run("ip", "-n", switch, "link", "add", "br0", "up", "type", "bridge")
-        run("ip", "-n", switch, "address", "add", f"{GATEWAY}/24", "dev", "br0")
-        hosts = [Host(number, folder, share) for number in range(1, count + 1)]
+        add_namespace(SWITCH)
+        run("ip", "-n", SWITCH, "link", "add", "br0", "up", "type", "bridge")
+        run("ip", "-n", SWITCH, "address", "add", f"{GATEWAY}/24", "dev", "br0")
+        hosts = [Host(number, image, folder, share) for number in range(1, count + 1)]
         for host in hosts:
             add_namespace(host.namespace)
-            run("ip", "-n", switch, "link", "add", host.name, "type", "veth", "peer", "name",
+            run("ip", "-n", SWITCH, "link", "add", host.name, "type", "veth", "peer", "name",
                 "eth0", "netns", host.namespace)
-            run("ip", "-n", switch, "link", "set", host.name, "master", "br0", "up")
-            host.create_disk(image)
+            run("ip", "-n", SWITCH, "link", "set", host.name, "master", "br0", "up")
+            host.create_disk()
             cleanup.callback(host.power_off)
             host.power_on()
         for host in hosts:

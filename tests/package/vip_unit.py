@@ -4,6 +4,7 @@ import contextlib
 import pathlib
 import re
 import subprocess
+from typing import Iterator, Sequence
 
 from debian_host import run
 from fresh_debian import expect
@@ -27,16 +28,28 @@ def _serving_host(hosts: list[Host], former: Host | None = None) -> Host:
     return others[pages[0]]
 
 
-def _check_no_overlap(hosts: list[Host]) -> None:
-    for address in _PAIR:
-        pattern = rf"(?m)^\[(\S+)\] (Deleted)?.* inet6? {address}/"
-        changes = sorted((at, deleted, host.name) for host in hosts
-                         for at, deleted in re.findall(pattern, host.read("/addresses.log")))
-        expect(f"{address} was seen to move", sum(bool(change[1]) for change in changes) >= 5)
-        holders: set[str] = set()
-        for at, deleted, name in changes:
-            holders = holders - {name} if deleted else holders | {name}
-            expect(f"{holders} do not share {address} at {at}", len(holders) <= 1)
+@contextlib.contextmanager
+def record_addresses(hosts: Sequence[Host]) -> Iterator[None]:
+    """Logs the kernel's address changes for check_no_overlap."""
+    with contextlib.ExitStack() as cleanup:
+        for host in hosts:
+            with open(f"{host.root}.addresses", "wb") as log:
+                monitor = subprocess.Popen(
+                    ["ip", "-n", host.namespace, "-ts", "-o", "monitor", "address"], stdout=log)
+            cleanup.enter_context(monitor)
+            cleanup.callback(monitor.kill)
+        yield
+
+
+def check_no_overlap(hosts: Sequence[Host], address: str, moves: int) -> None:
+    pattern = rf"(?m)^\[(\S+)\] (Deleted)?.* inet6? {address}/"
+    changes = sorted((at, deleted, host.name) for host in hosts for at, deleted
+                     in re.findall(pattern, pathlib.Path(f"{host.root}.addresses").read_text()))
+    expect(f"{address} was seen to move", sum(bool(change[1]) for change in changes) >= moves)
+    holders: set[str] = set()
+    for at, deleted, name in changes:
+        holders = holders - {name} if deleted else holders | {name}
+        expect(f"{holders} do not share {address} at {at}", len(holders) <= 1)
 
 
 def _inject_faults(hosts: list[Host]) -> None:
@@ -62,15 +75,12 @@ def _inject_faults(hosts: list[Host]) -> None:
 def check_vip_unit(hosts: list[Host]) -> None:
     """The hosts must be voters, and have nginx and curl. One of them is off afterwards."""
     setup = re.findall(r"(?s)```sh\n(.*?)```", _PAGE.read_text())[0].replace("10.0.3.100", _PAIR[0])
-    with contextlib.ExitStack() as cleanup:
+    with record_addresses(hosts):
         for number, host in enumerate(hosts, 1):
             ip = ("ip", "-n", host.namespace)
-            with open(f"{host.root}/addresses.log", "wb") as log:
-                monitor = subprocess.Popen([*ip, "-ts", "-o", "monitor", "address"], stdout=log)
-            cleanup.enter_context(monitor)
-            cleanup.callback(monitor.kill)
             run(*ip, "address", "add", f"fd00:3::{number}/64", "dev", "eth0", "nodad")
             host.write("/var/www/html/index.html", host.name)
             host.run(_PATH + setup)
         _inject_faults(hosts)
-    _check_no_overlap(hosts)
+    for address in _PAIR:
+        check_no_overlap(hosts, address, moves=5)

@@ -65,8 +65,8 @@ def wait_for_error(host: Host, text: str) -> None:
              lambda: text in host.run("journalctl --priority=err --unit=sottod"))
 
 
-def join(week: Week, host: Host, invite: str = "") -> None:
-    token = re.search(r"sotto1-\S+", week.first.run(f"sotto invite {invite}"))
+def join(issuer: Host, host: Host, invite: str = "") -> None:
+    token = re.search(r"sotto1-\S+", issuer.run(f"sotto invite {invite}"))
     if token is None:
         raise Failure("sotto invite printed no token")
     host.run(f"sotto join {token[0]}")
@@ -91,7 +91,7 @@ def install(week: Week) -> None:
 def init_and_join(week: Week) -> None:
     week.first.run("sotto init edge")
     for host in week[1:]:
-        join(week, host)
+        join(week.first, host)
     wait_for_cluster(*week)
     for host in week:
         expect("sottod is enabled", unit(host, "UnitFileState") == "enabled")
@@ -347,7 +347,7 @@ def reset(week: Week) -> None:
         expect("no key is left", not host.run("find /etc/sotto /var/lib/sotto -name '*.key'"
                                               " -o -name '*.db'"))
         wait_for_state(week.first, host, "left")
-        join(week, host, invite=host.name)
+        join(week.first, host, invite=host.name)
         wait_for_cluster(*week)
 
 

@@ -10,9 +10,10 @@ import os
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import NamedTuple
 
-from history import (EVERY_MACHINE, AddressProbe, Claim, Command, EvictionConfirmed, Exit, Frame,
-                     History, Lease, Lookup, ManualStep, Period, Published, Record, SanitizerReport,
-                     Snapshot, State, StateRead, Usage, VoterChange)
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AccessRemoval, AddressProbe, Claim,
+                     Command, EvictionConfirmed, Exit, Frame, History, Lease, Lookup, ManualStep,
+                     Period, Published, Record, SanitizerReport, Snapshot, State, StateRead, Usage,
+                     VoterChange)
 from schedule import HOSTS
 
 Exemptions = Mapping[State, float]
@@ -83,7 +84,8 @@ def nothing_crashes_or_hangs(history: History) -> Iterator[Violation]:
             yield Violation.of(command, f"`{command.words}` ended with {command.exit_code}")
 
 
-@invariant({State.DISK_FULL: 5, State.NO_DATABASE: 30, State.CLOCK_BEHIND: 5, State.EVICTED: 0})
+@invariant({State.DISK_FULL: 5, State.NO_DATABASE: 30, State.CLOCK_BEHIND: 5, State.EVICTED: 0,
+            State.REMOVAL_LOST: 5})
 def daemons_start(history: History) -> Iterator[Violation]:
     for end in history.all(Exit):
         if end.code == os.EX_TEMPFAIL:
@@ -194,7 +196,10 @@ def _check_stream(frames: Sequence[Frame], sent: Mapping[int, Published]) -> Ite
             has_gap |= frame.sender in ("*", name)
         elif frame.number in sent:
             missed = [number for number in sent
-                      if last < number < frame.number and (last or sent[number].at > ready_at)]
+                      if last < number < frame.number and (last or sent[number].at > ready_at)
+                      and (frame.is_prefix or sent[number].topic == TOPIC)]
+            if frame.topic != sent[frame.number].topic:
+                yield Violation.of(frame, f"got message {frame.number} on the topic {frame.topic}")
             if frame.number <= last:
                 yield Violation.of(frame, f"got message {frame.number} of {name} after {last}")
             if missed and not has_gap:
@@ -216,12 +221,45 @@ def evicted_hosts_stay_out(history: History) -> Iterator[Violation]:
                 yield Violation.of(frame, f"got a message from the evicted {eviction.evicted}")
 
 
+@invariant({})
+def a_limited_host_stays_limited(history: History) -> Iterator[Violation]:
+    limited = {period.machine for period in history.all(Period) if period.state == State.LIMITED}
+    for lease in history.all(Lease):
+        if lease.machine in limited and lease.lock == FORBIDDEN_LOCK:
+            yield Violation.of(lease, "got a lock that its rule forbids")
+    for change in history.all(VoterChange):
+        if change.succeeded and limited & {change.machine, *change.voters}:
+            yield Violation.of(change, f"set the voters {sorted(change.voters)}")
+    for claim in history.all(Claim):
+        if claim.machine in limited and claim.words.startswith("issuer add"):
+            yield Violation.of(claim, "became an issuer")
+        if claim.ran_on in limited and claim.words.startswith(("keys", "forget")):
+            yield Violation([claim.ran_on], claim.at, claim.until, f"ran `{claim.words}`")
+
+
+@invariant({})
+def a_lost_access_removal_needs_a_confirmation(history: History) -> Iterator[Violation]:
+    """A member that runs 0.3.0 writes the key back, but the others must still warn."""
+    periods, removals = history.all(Period), history.all(AccessRemoval)
+    for loss in (period for period in periods if period.state == State.REMOVAL_LOST):
+        earlier = [removal.new_key for removal in removals if removal.at < loss.at]
+        key = earlier[-1] if earlier else set()
+        repeated = next((removal for removal in removals if removal.at > loss.at), None)
+        if key and not repeated:
+            yield Violation.of(loss, "health did not ask for the access removal again")
+        if repeated and key & repeated.stored_keys and not any(
+                old.state == State.OLD_RELEASE and old.at < repeated.at and loss.at < old.until
+                for old in periods):
+            yield Violation.of(loss, "the key was written back without a confirmation")
+
+
 # Availability. A database outage, a busy application or a clock that is ahead excuses nothing.
 
 _SERVICE_EXEMPTIONS = {State.DOWN: 15, State.CUT_OFF: 15, State.CLOCK_BEHIND: 15,
-                       State.RETURNING: 15, State.EVICTED: 0}
+                       State.RETURNING: 15, State.EVICTED: 0, State.KEY_WITHHELD: 15}
 _LOCK_EXEMPTIONS = {State.DOWN: 5, State.CUT_OFF: 5, State.CLOCK_BEHIND: 5, State.RETURNING: 5,
-                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60}
+                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60,
+                    State.KEY_WITHHELD: 5}
 _LONGEST_OUTAGE_S = 10
 
 
@@ -335,6 +373,7 @@ def the_cluster_converges(history: History) -> Iterator[Violation]:
 _CAUSES = {
     "repeat the join": ("evict",),
     "remove database access": ("evict",),
+    "accept the rollback": ("evict",),
     "update the seed nodes": ("evict", "restore", "leave", "forget"),
     "contact a member": ("leave", "restore", "forget"),
     "rejoin": ("keys rotate --now", "ca rotate"),

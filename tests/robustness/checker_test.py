@@ -4,9 +4,9 @@ import dataclasses
 import unittest
 
 import checker
-from history import (EVERY_MACHINE, AddressProbe, Claim, Command, EvictionConfirmed, Exit, Frame,
-                     History, Lease, Lookup, ManualStep, Period, Published, SanitizerReport,
-                     Snapshot, State, StateRead, Usage, VoterChange)
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, AccessRemoval, AddressProbe, Claim, Command,
+                     EvictionConfirmed, Exit, Frame, History, Lease, Lookup, ManualStep, Period,
+                     Published, SanitizerReport, Snapshot, State, StateRead, Usage, VoterChange)
 
 MEMBERS = {"h0", "h1", "h2", "h3", "h4"}
 END = 85
@@ -61,6 +61,15 @@ def reported(*plants):
 
 
 NO_LOCKS = change(Lease, "h3", 10)
+LIMITED = Period("h3", 0, State.LIMITED)
+LOST_REMOVAL = AccessRemoval("h0", 5, {"old"}, {"new"}), Period("*", 6, State.REMOVAL_LOST, NOW)
+
+
+def skipped_topic(is_prefix):
+    return add(Published("h1", END, "h1", 100, "count/other"), Published("h1", END, "h1", 101),
+               Frame("h0", END, 1, "message", "h1", 101, is_prefix=is_prefix))
+
+
 FAULTS = {
     checker.nothing_crashes_or_hangs: [
         add(Exit("h0", NOW, -11)), add(Exit("h0", NOW, 0)), add(Exit("h0", NOW, -9, 15)),
@@ -72,6 +81,7 @@ FAULTS = {
                             for resource in ("descriptors", "threads", "memory_mb")],
     checker.exit_0_is_true: [
         add(Claim("h0", NOW, NOW, "h1", "keys rotate", {"old"}, forbidden={"old"})),
+        add(Claim("b", NOW, NOW, "b", "init", {"a", "b"}, required={"b"}, forbidden={"a"})),
         add(Claim("h0", NOW, NOW, "h0", "lock voters set h1", {"h0"}, required={"h1"}))],
     checker.backups_restore: [add(Command("h0", NOW, NOW, "restore FILE", 1))],
     checker.a_lock_has_one_holder: [add(Lease("h2", NOW + 0.2, NOW + 0.3, "job", 10 * NOW + 1))],
@@ -80,10 +90,17 @@ FAULTS = {
     checker.state_writes_last: [change(StateRead, "h0", value=NOW - 1)],
     checker.messages_arrive_in_order_or_after_a_gap: [
         change(Frame, "h0"), change(Frame, "h0", kind="gap", sender="h2"),
+        change(Frame, "h0", topic="count/other"), skipped_topic(is_prefix=True),
         add(Frame("h0", END, 1, "message", "h1", END - 1))],
     checker.evicted_hosts_stay_out: [
         change(Lookup, "h0", alive=MEMBERS | {"h5"}), change(Lookup, "h0", served=MEMBERS | {"h5"}),
         add(Frame("h0", NOW, 1, "message", "h5", 999))],
+    checker.a_limited_host_stays_limited: [add(LIMITED, record) for record in (
+        Lease("h3", NOW, NOW, FORBIDDEN_LOCK, 1), VoterChange("h0", NOW, NOW, {"h3"}, True),
+        VoterChange("h3", NOW, NOW, {"h0"}, True), Claim("h3", NOW, NOW, "h0", "issuer add", set()),
+        Claim("h0", NOW, NOW, "h3", "keys rotate", set()))],
+    checker.a_lost_access_removal_needs_a_confirmation: [
+        add(*LOST_REMOVAL), add(*LOST_REMOVAL, AccessRemoval("h0", NOW, {"old", "new"}))],
     checker.healthy_backends_are_served: [change(Lookup, "h0", served=MEMBERS - {"h3"})],
     checker.locks_are_granted: [NO_LOCKS],
     checker.the_address_answers: [change(AddressProbe, EVERY_MACHINE, 10, answered=False)],
@@ -103,6 +120,8 @@ FAULTS = {
 class CheckerTest(unittest.TestCase):
     def test_a_correct_history_passes(self):
         self.assertEqual(reported(), set())
+        self.assertEqual(reported(add(LIMITED, *LOST_REMOVAL, AccessRemoval("h0", NOW, {"old"})),
+                                  skipped_topic(is_prefix=False)), set())
 
     def test_each_invariant_reports_its_planted_faults(self):
         for invariant in checker.INVARIANTS:

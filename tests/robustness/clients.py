@@ -9,8 +9,8 @@ import subprocess
 import time
 
 from deployment import Deployment
-from history import (EVERY_MACHINE, AddressProbe, Command, Frame, Lease, Lookup, Published, State,
-                     StateRead)
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AddressProbe, Command, Frame, Lease,
+                     Lookup, Published, State, StateRead)
 from machine import DNS_PORT, NO_ANSWER, Machine
 
 _VIRTUAL_ADDRESS = "10.77.0.100"
@@ -56,6 +56,9 @@ class Clients:
     def __init__(self, deployment: Deployment, machine: Machine) -> None:
         self._deployment, self._history, self._machine = deployment, deployment.history, machine
         self._written, self._written_at = 0, 0.0
+        has_prefixes = "prefix" in deployment.features
+        self._topics = itertools.cycle([TOPIC, f"{TOPIC}/other"] if has_prefixes else [TOPIC])
+        self._is_prefix = has_prefixes and machine.number % 2 == 1
 
     def start(self) -> None:
         """The clients run until the machine is retired."""
@@ -64,6 +67,8 @@ class Clients:
                     self._use_state: 1.5, self._look_up: 1}
         if "vip" in self._deployment.features:
             pauses_s[self._hold_address] = 2
+        if self._machine.is_in(State.LIMITED):
+            pauses_s[lambda: self._hold(FORBIDDEN_LOCK, 0)] = 1
         for work, pause_s in pauses_s.items():
             self._deployment.repeat(work, pause_s, lambda: self._machine.is_retired)
 
@@ -110,20 +115,22 @@ class Clients:
 
     def _publish(self) -> None:
         machine, start, number = self._machine, self._history.now(), next(numbers)
-        if machine.api("topics/count", number):
-            self._history.add(Published(machine.id, start, machine.name, number))
+        topic = next(self._topics)
+        if machine.api(f"topics/{topic}", number):
+            self._history.add(Published(machine.id, start, machine.name, number, topic))
 
     def _subscribe(self) -> None:
         subscription, connection = next(numbers), http.client.HTTPConnection("localhost")
         with contextlib.suppress(*NO_ANSWER), socket.socket(socket.AF_UNIX) as connection.sock:
             connection.sock.connect(self._deployment.cluster.socket_path(self._machine.id))
-            connection.request("GET", "/v1/topics/count")
+            connection.request("GET", f"/v1/topics/{TOPIC}{'?prefix=1' if self._is_prefix else ''}")
             with connection.getresponse() as stream:
                 for line in stream:
-                    kind, sender, *_ = *line.decode().split(), "", ""
+                    kind, sender, word, *_ = *line.decode().split(), "", "", ""
+                    topic = word if self._is_prefix else TOPIC
                     number = int(stream.readline()) if kind == "message" else 0
                     self._history.add(Frame(self._machine.id, self._history.now(), subscription,
-                                            kind, sender, number))
+                                            kind, sender, number, topic, self._is_prefix))
 
     def _use_state(self) -> None:
         machine = self._machine

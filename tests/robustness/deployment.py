@@ -14,7 +14,7 @@ from host_network import HostNetwork
 from local_cluster import GOSSIP_PORT, Cluster, Host, Programs
 from machine import Machine
 from postgres import Postgres
-from schedule import HOSTS
+from schedule import HOSTS, WORKER
 
 MAX_MACHINES = HOSTS + 5
 OUTSIDE = MAX_MACHINES  # the host of the database and of this process
@@ -41,6 +41,8 @@ class Deployment:
         self.members = [self.add_machine() for _ in range(HOSTS)]  # by position in the schedule
         if "old_release" in features:
             self.members[-1].install(old_release)
+        if "worker" in features:
+            self.members[WORKER].enter(State.LIMITED)
 
     def add_machine(self, name: str = "") -> Machine:
         number = len(self.machines)
@@ -56,6 +58,14 @@ class Deployment:
         self.machines.append(machine)
         self.repeat(machine.supervise, 1.5, lambda: machine.is_retired)
         return machine
+
+    def another_cluster(self, name: str) -> Cluster:
+        """Its only node has the same name, and runs on the database's host."""
+        other = Cluster(self.cluster.folder, self.cluster.programs, name=name,
+                        limit_s=100 * self.history.patience)
+        other.environment.update(self.cluster.environment)
+        other.place(name, Host(self.network.ip(OUTSIDE), directory=f"{ROOT}/{name}"))
+        return other
 
     def evicted(self) -> list[Machine]:
         return [machine for machine in self.machines if machine.is_in(State.EVICTED)]

@@ -13,6 +13,8 @@ from dataclasses import dataclass
 from typing import TextIO, TypeVar
 
 EVERY_MACHINE = "*"
+TOPIC = "count"  # also the prefix of the other topic
+FORBIDDEN_LOCK = "forbidden"  # for a limited machine
 
 
 class State(enum.Enum):
@@ -26,6 +28,9 @@ class State(enum.Enum):
     EVICTED = "the machine is evicted"
     OLD_RELEASE = "the machine runs 0.3.0"
     VOTER_RESET = "the operator resets the voters"
+    LIMITED = "the machine is in a limited group"
+    REMOVAL_LOST = "a restore undid an access removal, so the database gets no key"
+    KEY_WITHHELD = "the machine lacks that key, and can get it only from the database"
 
 
 @dataclass
@@ -102,6 +107,7 @@ class Published(Record):
 
     name: str
     number: int
+    topic: str = TOPIC
 
 
 @dataclass
@@ -110,6 +116,8 @@ class Frame(Record):
     kind: str
     sender: str = ""
     number: int = 0
+    topic: str = TOPIC
+    is_prefix: bool = False  # of the subscription
 
 
 @dataclass
@@ -133,6 +141,14 @@ class Lookup(Record):
 @dataclass
 class EvictionConfirmed(Record):
     evicted: str
+
+
+@dataclass
+class AccessRemoval(Record):
+    """The operator changed the database password, because health asked for it."""
+
+    stored_keys: Set[str]  # in the database, just before
+    new_key: Set[str] = frozenset()  # empty unless the confirmation exited 0
 
 
 @dataclass

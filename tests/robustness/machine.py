@@ -151,10 +151,10 @@ class Machine:
 
     # The daemon
 
-    def start(self) -> None:
+    def start(self, *flags: str) -> None:
         with self._mutex:
             if self.set_up_command and not self.is_retired and not self.daemon:
-                self._cluster.launch(self.id)
+                self._cluster.launch(self.id, *flags)
                 daemon = self.daemon = self._cluster.processes[self.id]
                 holds_within(lambda: daemon.poll() is not None or self.api("version"),
                              8 * self._history.patience, 0.1)
@@ -185,9 +185,9 @@ class Machine:
                 daemon.kill()
                 self._record_exit(daemon.wait(), None if has_failed else how)
 
-    def restart(self) -> None:
+    def restart(self, *flags: str) -> None:
         self.stop(signal.SIGUSR1)
-        self.start()
+        self.start(*flags)
 
     def leave_cluster(self) -> None:
         with self._mutex:  # the supervisor must not restart the daemon

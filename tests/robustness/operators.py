@@ -13,13 +13,16 @@ from collections.abc import Callable, Sequence, Set
 from clients import Clients, numbers
 from deployment import MAX_MACHINES, ROOT, Deployment
 from faults import Faults
-from history import EVERY_MACHINE, Claim, EvictionConfirmed, State, VoterChange
+from history import (EVERY_MACHINE, AccessRemoval, Claim, EvictionConfirmed, Period, State,
+                     VoterChange)
 from machine import DNS_PORT, Machine
 from schedule import BACKGROUND_COMMANDS, HOSTS
 from waiting import wait_for
 
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
+_WORKER_INVITATION = ("--group workers --valid 7d "
+                      "--allow service:web,lock:h*,lock:job,lock:vip-web,topic:count*,event:busy")
 
 
 class Operators:
@@ -123,13 +126,15 @@ class Operators:
 
     def _admit(self, machine: Machine, preferred: Machine, flags: str = "") -> bool:
         issuer = self.issuer(preferred, besides=machine)
-        if not issuer or (invitation := issuer.attempt(f"invite {machine.name}")).returncode != 0:
+        is_new_worker = machine.is_in(State.LIMITED) and not machine.set_up_command
+        whom = _WORKER_INVITATION if is_new_worker else machine.name
+        if not issuer or (invitation := issuer.attempt(f"invite {whom}")).returncode != 0:
             return False
         token = json.loads(invitation.stdout)["data"]["token"]
         words = f"join {token} {self._set_up_flags(machine)} {self._timeout}"
-        # The command retries for 20 s. The operator interrupts it on a new machine.
-        done = machine.attempt(f"{words} {machine.new_flags(flags)}",
-                               interrupt_s=0 if machine.set_up_command else 4)
+        # The command retries for 20 s. The operator interrupts it on a new machine under faults.
+        waits = machine.set_up_command or self._timeout_s == _TIMEOUT_S
+        done = machine.attempt(f"{words} {machine.new_flags(flags)}", interrupt_s=0 if waits else 4)
         if has_joined := done.returncode == 0:
             machine.set_up_command = words
         return has_joined
@@ -303,6 +308,8 @@ class Operators:
                 machine.backup.unlink(missing_ok=True)  # its certificate is now revoked
             machine.start()
 
+    # The database
+
     def db_backup(self, *_: Machine) -> None:
         if (database := self._deployment.database) and database.is_running:
             database.back_up()
@@ -312,3 +319,50 @@ class Operators:
             outage = self._history.begin(EVERY_MACHINE, State.NO_DATABASE)
             database.restore()
             self._history.end(outage)
+
+    def remove_access(self, preferred: Machine) -> bool:
+        """Changes the password, and confirms that for each evicted host."""
+        database, issuer = self._deployment.database, self.issuer(preferred)
+        if not (database and database.is_running and issuer):
+            return False
+        removal = self._history.add(AccessRemoval(issuer.id, self._history.now(), set(
+            database.query("SELECT KeyId FROM ClusterKeys WHERE Value IS NOT NULL"))))
+        database.change_password()
+        for member in self._members:
+            member.password.write_text(database.password)
+        codes = [issuer.attempt(f"evict {name} --access-removed {self._timeout}").returncode
+                 for name in sorted({machine.name for machine in self._deployment.evicted()})]
+        if codes[-1:] == [0]:
+            removal.new_key = issuer.active_key()
+            self._history.end(*(period for period in self._history.all(Period)
+                                if period.state in (State.REMOVAL_LOST, State.KEY_WITHHELD)))
+        return True
+
+    def lose_removal(self, preferred: Machine, _: Machine) -> None:
+        """Removes the evicted hosts' access, and then restores an earlier backup."""
+        findings = {note["code"] for note in preferred.api("status").get("notes", [])}
+        if "STORE_EXPOSED" in findings and self.remove_access(preferred):
+            self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
+            self.db_restore()
+            keys = set().union(*(member.active_key() for member in self._members))
+            newest = self._history.all(AccessRemoval)[-1].new_key or keys
+            for member in self._members:
+                can_fetch = "kek" in self._deployment.features and not member.host.programs
+                if not (can_fetch or newest <= member.held_keys()):
+                    self._history.begin(member.id, State.KEY_WITHHELD)
+
+    def other_cluster(self, *_: Machine) -> None:
+        """Another cluster starts on the same database, and rotates. Its keys must be its own."""
+        database, start = self._deployment.database, self._history.now()
+        if not (database and database.is_running):
+            return
+        name = f"other{next(numbers)}"
+        with self._deployment.another_cluster(name) as other:
+            other.init(name, *database.store_flags())
+            other.run(name, "keys", "rotate", "--yes")
+        places = database.query(
+            "SELECT Name FROM (SELECT Name, Value FROM Systems "
+            "UNION SELECT ClusterName, Value FROM ClusterKeys) AS stored "
+            f"WHERE Value IN (SELECT Value FROM ClusterKeys WHERE ClusterName = '{name}')")
+        self._history.add(Claim(name, start, self._history.now(), name, "init", set(places),
+                                required={name}, forbidden={"robustness", "ClusterEncryptionKey"}))

@@ -9,12 +9,14 @@ from functools import partial
 from checker import divergences
 from clients import numbers, resolve
 from deployment import Deployment
-from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Snapshot, State
+from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Period, Snapshot, State
 from machine import Machine
 from operators import Operators
+from schedule import WORKER
 
 _SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
 _BETWEEN_STEPS_S = 6
+_LASTING_S = 5  # a paused host reports voter problems for a moment
 _LIMIT_S = 80  # after the last step; a voter reset and KEY_TROUBLE each last 60 s
 
 Remedy = tuple[str, Machine | None, Callable[[], object]]
@@ -25,7 +27,9 @@ class Recovery:
         self._deployment, self._history, self._operators = deployment, deployment.history, operators
         self._members = deployment.members
         self._start, self._first_number = self._history.now(), next(numbers)
+        self._repairable_since = self._start
         self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
+        self._reported_since: dict[str, float] = {}
 
     def converge(self, with_person: bool = True) -> list[Snapshot]:
         """Returns the last snapshots. Each remedy is tried once."""
@@ -35,6 +39,8 @@ class Recovery:
             for machine in self._deployment.evicted():
                 self._evicted_keys[machine.id] |= machine.held_keys()
             views = {member: self._snapshot(member) for member in self._members}
+            self._reported_since = {code: self._reported_since.get(code, history.now())
+                                    for view in views.values() for code in view.findings}
             problems = [str(problem) for problem in divergences(list(views.values()))]
             quiet_s = (history.now() - last_step) / history.patience
             if not problems or quiet_s > _LIMIT_S:
@@ -78,25 +84,41 @@ class Recovery:
     def _remedies(self, views: dict[Machine, Snapshot]) -> Iterator[Remedy]:
         """The most basic remedy comes first."""
         operators, names = self._operators, {member.name for member in self._members}
-        best = max(views, key=lambda machine: len(views[machine].alive))
+        worker = self._members[WORKER] if "worker" in self._deployment.features else None
+        best = max((machine for machine in views if machine is not worker),
+                   key=lambda machine: len(views[machine].alive))
         findings = {code for view in views.values() for code in view.findings}
-        has_waited = self._history.now() - self._start > _SELF_REPAIR_S * self._history.patience
+        waited_s = self._history.now() - self._repairable_since
+        has_waited = waited_s > _SELF_REPAIR_S * self._history.patience
+        are_all_alive = all(view.alive == names for view in views.values())
+        # A host may need the key from the database to start.
+        if (has_waited or are_all_alive) and "STORE_EXPOSED" in findings:
+            yield from self._database_remedies(views, best)
         if has_waited:
             for machine, view in views.items():
                 yield from self._host_remedies(machine, view, best)
         if not all(member.set_up_command for member in self._members):
             if has_waited or len(views[best].alive) == len(names) - 1:
                 yield "repeat the join", None, partial(operators.join, best)
-        if any(view.alive != names for view in views.values()):
+        if not are_all_alive:
             return
-        if "STORE_EXPOSED" in findings:
-            yield "remove database access", None, partial(self._remove_access, best)
         if "EVICTED_ISSUER" in findings:
             yield "replace the CA", None, partial(operators.ca_rotate, best)
-        if has_waited and "LOCK_VOTER_DOWN" in findings:
+        lasting = {code for code, since in self._reported_since.items()
+                   if self._history.now() - since > _LASTING_S * self._history.patience}
+        if has_waited and "LOCK_VOTER_DOWN" in lasting:
             yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
-        if has_waited and findings & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
+        if has_waited and lasting & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
             yield "reset the voters", None, partial(self._reset_voters, best)
+
+    def _database_remedies(self, views: dict[Machine, Snapshot], best: Machine) -> Iterator[Remedy]:
+        """Only an issuer can confirm the access removal."""
+        if self._operators.issuer(best):
+            yield "remove database access", None, partial(self._remove_access, best)
+            return
+        for machine, view in views.items():
+            if not view.answers and (machine.home / "state/authority/ca.key").exists():
+                yield "accept the rollback", machine, partial(self._accept_rollback, machine)
 
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
         is_apart = best.name not in view.alive and machine.is_in(State.RETURNING)
@@ -119,14 +141,15 @@ class Recovery:
             [member.endpoint for member in self._members if member is not machine]))
         machine.restart()
 
+    def _accept_rollback(self, machine: Machine) -> None:
+        """The machine starts with an old key, like one that was restored from a backup."""
+        machine.enter(State.RETURNING)
+        machine.restart("--accept-rollback")
+
     def _remove_access(self, preferred: Machine) -> None:
-        database, issuer = self._deployment.database, self._operators.issuer(preferred)
-        if database and issuer:
-            database.change_password()
-            for member in self._members:
-                member.password.write_text(database.password)
-            for name in sorted({machine.name for machine in self._deployment.evicted()}):
-                issuer.attempt(f"evict {name} --access-removed --timeout 30s")
+        self._operators.remove_access(preferred)
+        if any(period.state == State.REMOVAL_LOST for period in self._history.all(Period)):
+            self._repairable_since = self._history.now()  # the database had no key until now
 
     def _reset_voters(self, machine: Machine) -> None:
         evicted = self._deployment.evicted()

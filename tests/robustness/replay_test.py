@@ -44,12 +44,14 @@ class ReplayTest(unittest.TestCase):
 
     def test_two_operators_under_faults_need_no_manual_step(self):
         verdict = self.replay(
-            "two_operators vip busy:0:1:0 cut_one_way:0:2:1 rotate:0:1:0 rotate:1:0:0.1 kill:4:0:1 "
+            "two_operators vip prefix worker voters:0:3:0 "
+            "busy:0:1:0 cut_one_way:0:2:1 rotate:0:1:0 rotate:1:0:0.1 kill:4:0:1 "
             "clock_ahead:2:1:1 set_up_again:3:0:0 fill_disk:3:0:0 restart:3:0:1")
         self.assertEqual(verdict.manual_steps, {})
 
-    def test_an_eviction_after_a_database_restore(self):
-        verdict = self.replay("postgres kek rotate:1:0:0 db_restore:0:1:1 evict:3:0:0")
+    def test_an_eviction_between_two_restores_of_a_shared_database(self):
+        verdict = self.replay("postgres kek rotate:1:0:0 db_restore:0:1:1 other_cluster:0:1:0 "
+                              "evict:3:0:0 lose_removal:0:1:1")
         self.assertEqual(verdict.manual_steps["remove database access"], 1)
 
     def test_restarts_with_a_wrong_clock_or_a_lost_disk_need_no_manual_step(self):
@@ -66,9 +68,10 @@ class ReplayTest(unittest.TestCase):
         for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):
             (self.directory / name).write_text(script)
             (self.directory / name).chmod(0o700)
+        # A command is not checked on a member that is suspected meanwhile, so each is repeated.
         verdict = self.replay(
-            "rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
-            "voters:0:3:0 join:0:1:0 restart:3:0:0", Programs.at(self.directory),
+            3 * ("rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
+                 "voters:0:3:1 ") + "join:0:1:0 restart:3:0:0", Programs.at(self.directory),
             {"exit_0_is_true", "a_lock_has_one_holder", "fencing_tokens_rise", "nothing_leaks",
              "nothing_crashes_or_hangs", "sanitizers_report_nothing", "state_writes_last"})
         for words in "keys rotate`", "--now", "ca rotate", "reload", "issuer add", "lock voters":

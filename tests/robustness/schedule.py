@@ -10,15 +10,18 @@ import random
 from typing import NamedTuple
 
 HOSTS = 5
+WORKER = 3  # the position of the limited host
 
 # Each feature, with the actions that need it.
 FEATURES = {
-    "postgres": ("db_stop", "db_cut", "db_backup", "db_restore"),
+    "postgres": ("db_stop", "db_cut", "db_backup", "db_restore", "lose_removal", "other_cluster"),
     "kek": (),
     "old_release": ("switch_release",),
     "clock_jumps": ("clock_ahead", "clock_behind"),
     "two_operators": (),
     "vip": (),
+    "prefix": (),
+    "worker": (),
 }
 # The methods of Faults. "heal" ends the oldest fault.
 FAULTS = ("kill", "terminate", "restart", "freeze", "fill_disk", "isolate", "partition", "no_udp",
@@ -28,7 +31,7 @@ FAULTS = ("kill", "terminate", "restart", "freeze", "fill_disk", "isolate", "par
 BACKGROUND_COMMANDS = ("rotate", "rotate_now", "issuer_add", "ca_rotate", "voters", "forget",
                        "reload", "backup")
 FOREGROUND_COMMANDS = ("evict", "evict_again", "join", "set_up_again", "rejoin", "leave", "restore",
-                       "switch_release", "db_backup", "db_restore")
+                       "switch_release", "db_backup", "db_restore", "lose_removal", "other_cluster")
 COMMANDS = BACKGROUND_COMMANDS + FOREGROUND_COMMANDS
 
 _STEPS = 22
@@ -75,6 +78,8 @@ class Schedule(NamedTuple):
         """A seed uses only some of the actions, so that rare combinations recur within a run."""
         rng = random.Random(seed)
         features = [name for name in FEATURES if rng.random() < 0.4]
+        if "old_release" in features:  # health rightly warns that 0.3.0 lacks these
+            features = [name for name in features if name not in ("prefix", "worker")]
         actions = ["heal", "heal", "voters", "evict"]
         actions += rng.sample([name for name in FAULTS if name not in _NEEDS], 6)
         actions += rng.sample([name for name in COMMANDS if name not in _NEEDS], 7)

@@ -125,6 +125,8 @@ def _judge(history: History, logs: pathlib.Path) -> Verdict:
 
 def _main(trial: Trial) -> None:
     os.umask(0o022)
+    with contextlib.suppress(OSError):  # a new session does not inherit the effect of `nice`
+        pathlib.Path("/proc/self/autogroup").write_text(str(os.nice(0)))
     history = History(trial.patience, open(trial.logs / "steps.log", "w", 1, encoding="utf-8"))
     history.log(trial.schedule)
     cluster = Cluster(str(trial.logs), trial.programs, limit_s=100 * trial.patience)

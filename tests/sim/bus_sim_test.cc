@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -25,14 +26,25 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::array<const char*, 2> kChaosTopics = {"a", "b"};
+struct ChaosPattern {
+  bool Matches(std::string_view topic) const {
+    return is_prefix ? topic.starts_with(name) : topic == name;
+  }
+
+  const char* name;
+  bool is_prefix;
+};
+
+constexpr std::array<const char*, 4> kChaosTopics = {"a/1", "a/12", "a/2", "b"};
+constexpr std::array<ChaosPattern, 5> kChaosPatterns = {
+    {{"a/1", false}, {"a/2", false}, {"b", false}, {"a/", true}, {"a/1", true}}};
 constexpr bus::Limits kSmallLimits{.queue_bytes = 4'096, .batch_bytes = 64, .write_bytes = 1'024};
 constexpr size_t kChaosNodesMax = 4;
 
 using Coverage = std::map<std::string, uint64_t>;
 
-// What one subscription has got from one sender. Messages are numbered per sender and topic, across
-// the sender's restarts.
+// What one subscription has got from one sender. Messages are numbered per sender and pattern,
+// across the sender's restarts.
 struct Received {
   size_t first = 0;      // the first message that was published after Subscribe()
   size_t last = 0;       // the last message that it got, plus one
@@ -42,7 +54,7 @@ struct Received {
 
 struct Reader {
   uint32_t node = 0;
-  size_t topic = 0;
+  size_t pattern = 0;
   bool is_slow = false;
   int ready_notices = 0;
   size_t messages = 0;
@@ -50,6 +62,14 @@ struct Reader {
   std::array<Received, kChaosNodesMax> from{};
   // The sender's last process did not look alive here when it ended, so no gap can follow.
   std::array<bool, kChaosNodesMax> was_unseen{};
+};
+
+using PatternCounts = std::array<size_t, kChaosPatterns.size()>;
+
+struct PublishedMessage {
+  uint32_t sender = 0;
+  std::string_view topic;
+  PatternCounts numbers{};
 };
 
 struct SentMessage {
@@ -166,33 +186,36 @@ class ChaosRun {
   }
 
   void Subscribe() {
-    auto reader = std::make_unique<Reader>(Reader{AnyNode(), rng_.Below(kChaosTopics.size())});
+    auto reader = std::make_unique<Reader>(Reader{AnyNode(), rng_.Below(kChaosPatterns.size())});
     if (!IsActive(reader->node)) return;
     reader->is_slow = !is_calm_ && rng_.Chance(1, 3);
     for (uint32_t node = 0; node < cluster_.size(); ++node) {
-      reader->from[node].first = published_[node][reader->topic];
+      reader->from[node].first = published_[node][reader->pattern];
     }
     Topics::Callback callback = [this, &to = *reader](const TopicItem& item) { OnItem(to, item); };
-    SubscribeOptions options;
+    const ChaosPattern& pattern = kChaosPatterns[reader->pattern];
+    SubscribeOptions options{.prefix = pattern.is_prefix};
     if (reader->is_slow) callback = nullptr, options.queue_bytes_max = 4'096;
-    reader->subscription = cluster_.topics(reader->node)
-                               .Subscribe(kChaosTopics[reader->topic], callback, options)
-                               .value();
+    reader->subscription =
+        cluster_.topics(reader->node).Subscribe(pattern.name, callback, options).value();
     readers_.push_back(std::move(reader));
   }
 
   void Publish(uint32_t node) {
     if (!IsActive(node)) return;
     for (uint64_t left = rng_.Chance(1, 4) ? 150 : 1 + rng_.Below(3); left > 0; --left) {
-      const size_t topic = rng_.Chance(1, 8) ? 1 : 0;
-      size_t& count = published_[node][topic];
-      const std::string payload = absl::StrCat(count, " ", topic, " ", node);
-      const absl::Status status = cluster_.topics(node).Publish(kChaosTopics[topic], payload, 0ms);
+      const char* topic = kChaosTopics[rng_.Chance(1, 3) ? rng_.Below(kChaosTopics.size()) : 0];
+      const std::string payload = std::to_string(history_.size());
+      history_.push_back({node, topic, published_[node]});
+      const absl::Status status = cluster_.topics(node).Publish(topic, payload, 0ms);
       if (!status.ok()) {
+        history_.pop_back();
         ++coverage_["back-pressure"];
         return Check(ErrorCode(status) == "MESSAGES_EXHAUSTED", Describe(status));
       }
-      ++count;
+      for (size_t i = 0; i < kChaosPatterns.size(); ++i) {
+        if (kChaosPatterns[i].Matches(topic)) ++published_[node][i];
+      }
     }
     Check(
         cluster_.topics(node).Stats().queued_bytes <= 2 * kSmallLimits.queue_bytes * kChaosNodesMax,
@@ -208,13 +231,16 @@ class ChaosRun {
         ++coverage_[std::string(ToString(item.reason))];
         Check(!is_calm_, "a gap in a calm run");
         received.has_gap = true;
-        received.covered = published_[node][reader.topic];
+        received.covered = published_[node][reader.pattern];
         continue;
       }
-      ++coverage_["published and received"];
+      const ChaosPattern& pattern = kChaosPatterns[reader.pattern];
+      ++coverage_[pattern.is_prefix ? "received by prefix" : "published and received"];
       ++reader.messages;
-      const size_t number = std::stoul(std::string(item.payload));
-      Check(item.payload == absl::StrCat(number, " ", reader.topic, " ", node), "a wrong payload");
+      const PublishedMessage& message = history_.at(std::stoul(std::string(item.payload)));
+      Check(message.sender == node && message.topic == item.topic && pattern.Matches(item.topic),
+            "a wrong sender or topic");
+      const size_t number = message.numbers[reader.pattern];
       Check(number >= received.last, "a duplicate or a reordering");
       // Messages from before the subscription may arrive too, but also without a hole.
       const size_t expected = received.last > 0 ? received.last : received.first;
@@ -272,7 +298,7 @@ class ChaosRun {
         if (node == ended_ && reader->was_unseen[node]) continue;
         const Received& received = reader->from[node];
         Check(std::max({received.first, received.last, received.covered}) ==
-                  published_[node][reader->topic],
+                  published_[node][reader->pattern],
               absl::StrCat("n", reader->node, " lost the last messages of n", node, " silently"));
       }
     }
@@ -306,7 +332,7 @@ class ChaosRun {
     cluster_.RunFor(100ms);
     for (const auto& reader : readers_) {
       ++coverage_[leaves ? "a job left" : "a job flushed"];
-      Check(reader->messages == published_[node][reader->topic] - before[reader->topic],
+      Check(reader->messages == published_[node][reader->pattern] - before[reader->pattern],
             "a job's messages were lost");
     }
   }
@@ -327,7 +353,8 @@ class ChaosRun {
   std::set<uint32_t> paused_;
   std::optional<uint32_t> ended_;  // for good
   std::vector<std::unique_ptr<Reader>> readers_;
-  std::array<std::array<size_t, kChaosTopics.size()>, kChaosNodesMax> published_{};
+  std::array<PatternCounts, kChaosNodesMax> published_{};
+  std::vector<PublishedMessage> history_;  // a payload is an index into it
   std::deque<SentMessage> sent_;
   std::array<size_t, kChaosNodesMax> last_message_{};
   std::string violation_;
@@ -341,9 +368,9 @@ TEST(BusSimulationTest, NothingIsReorderedRepeatedOrLostSilently) {
   }
   if (seeds.count < 100) return;
   for (const char* outcome :
-       {"published and received", "back-pressure", "overflow", "sender_gone", "sender_restarted",
-        "late_subscription", "slow_subscriber", "sender_unreachable", "a job left", "a job flushed",
-        "OK", "MEMBER_UNREACHABLE", "MESSAGE_UNCONFIRMED"}) {
+       {"published and received", "received by prefix", "back-pressure", "overflow", "sender_gone",
+        "sender_restarted", "late_subscription", "slow_subscriber", "sender_unreachable",
+        "a job left", "a job flushed", "OK", "MEMBER_UNREACHABLE", "MESSAGE_UNCONFIRMED"}) {
     EXPECT_GT(coverage[outcome], 0u) << outcome;
   }
 }

@@ -330,6 +330,7 @@ TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {
   ASSERT_TRUE(cluster_.SendEvent(2, "last", ""));
   cluster_.Leave(2);
   EXPECT_FALSE(cluster_.SendEvent(2, "late", ""));
+  EXPECT_EQ("NODE_NOT_READY", ErrorCode(cluster_.Offer(2, {.name = "late", .port = 80})));
   ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.View(2)->standing.left; }, 5s));
   cluster_.Crash(2);
   cluster_.RunFor(3s);
@@ -345,6 +346,38 @@ TEST_F(SimTopicsTest, FlushFailsWhileALivingMemberHasNotToldItsSubscriptions) {
   cluster_.Heal();
   cluster_.RunFor(6s);
   EXPECT_TRUE(cluster_.topics(0).Flush(0ms).ok());
+}
+
+TEST_F(SimTopicsTest, OverlappingSubscriptionsEachGetAMessageOnce) {
+  const auto exact = Subscribe(1);
+  const auto prefix = Subscribe(1, {.prefix = true});
+  const auto own = Subscribe(0, {.prefix = true});
+  EXPECT_EQ((Lines{"n0", "n1"}), cluster_.topics(0).Subscribers("t/9"));
+  const std::string longest(kTopicNameBytesMax, 't');
+  for (const std::string& topic : Lines{"t/2", "t", "u", longest, "t"}) {
+    ASSERT_TRUE(cluster_.topics(0).Publish(topic, topic, 0ms).ok());
+  }
+  cluster_.RunFor(100ms);
+  const Lines all{"n0:t/2", "n0:t", "n0:" + longest, "n0:t"};
+  EXPECT_EQ(all, Read(*prefix));
+  EXPECT_EQ(all, Read(*own));
+  EXPECT_EQ((Lines{"n0:t", "n0:t"}), Read(*exact));
+  EXPECT_EQ(4u, cluster_.topics(1).Stats().received);
+  EXPECT_EQ("TOPIC_INVALID", ErrorCode(cluster_.topics(1).Subscribe("t*", nullptr).status()));
+}
+
+TEST_F(SimTopicsTest, APublisherWithManyTopicsStillReportsALateSubscription) {
+  cluster_.RunFor(30s);
+  for (int i = 0; i < 5'000; ++i) {
+    ASSERT_TRUE(cluster_.topics(0).Publish(absl::StrCat("u/", i), "", 0ms).ok());
+  }
+  cluster_.RunFor(500ms);
+  const auto subscription = cluster_.topics(1).Subscribe("t", nullptr, {.prefix = true}).value();
+  ASSERT_TRUE(cluster_.topics(0).Publish("t/1", "", 0ms).ok());
+  cluster_.RunFor(100ms);
+  Lines lines = Read(*subscription);
+  std::erase(lines, "ready");
+  EXPECT_EQ(Lines{"n0:late_subscription"}, lines);
 }
 
 }  // namespace

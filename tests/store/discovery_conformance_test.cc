@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
@@ -93,6 +94,35 @@ TEST_F(DiscoveryConformance, NodesOfOneHostFindEachOther) {
   ASSERT_TRUE(rows.ok() && rows->own.has_value());
   EXPECT_EQ(rows->own->address(), "10.0.3.11:7950");
   EXPECT_EQ(rows->own->last_ping_ms, kNow);
+}
+
+TEST_F(DiscoveryConformance, PagesCoverTheTableAndSkipUnusableRows) {
+  DiscoveryTable table = Table("gw-1");
+  SOTTO_ASSERT_OK(table.Register("10.0.3.11", 7950, Soon()));
+  InsertSound("a", "10.0.4.1", kNow);
+  InsertSound("zz", "10.0.4.2", kNow);
+  InsertSound("stale", "10.0.4.3", kNow - kDay);
+  InsertSound("future", "10.0.4.4", kNow + kDay);
+  InsertSound("long", std::string(300, 'a'), kNow);
+  Insert("other", absl::StrCat("'sotto', 'core', '10.0.4.5', 7950, ", kNow));
+  DiscoveryPage page = table.ReadNextPage(Soon()).value();
+  EXPECT_THAT(page.others, SizeIs(2));
+  EXPECT_TRUE(page.is_whole_table);
+  EXPECT_FALSE(page.has_expired);
+
+  InsertSound("expired", "10.0.4.6", kNow - 8 * kDay);
+  for (int i = 1; i <= 50; ++i) InsertSound(absl::StrCat("n", i), absl::StrCat("10.0.5.", i), kNow);
+  std::set<std::string> hosts;
+  bool has_expired = false;
+  for (int i = 0; i < 2; ++i) {
+    page = table.ReadNextPage(Soon()).value();
+    EXPECT_FALSE(page.is_whole_table);
+    EXPECT_LE(page.others.size(), kDiscoveryPageRows);
+    for (const DiscoveryRow& row : page.others) hosts.insert(row.host);
+    has_expired = has_expired || page.has_expired;
+  }
+  EXPECT_THAT(hosts, SizeIs(52));
+  EXPECT_TRUE(has_expired);
 }
 
 TEST_F(DiscoveryConformance, ARestartedNodeGoesOnWithItsRow) {

@@ -53,11 +53,11 @@ class KeyTableConformance : public testing::Test {
   KeyTable Table() {
     return KeyTable(OpenBase(database_), kCluster, [this] { return now_ms_.load(); });
   }
-  KeyRows Read() {
+  ClusterRows Read() {
     KeyTable table = Table();
-    absl::StatusOr<KeyRows> rows = table.Read();
+    absl::StatusOr<ClusterRows> rows = table.Read();
     SOTTO_EXPECT_OK(rows);
-    return rows.ok() ? *std::move(rows) : KeyRows();
+    return rows.ok() ? *std::move(rows) : ClusterRows();
   }
   std::string States() {
     std::string out;
@@ -76,7 +76,7 @@ class KeyTableConformance : public testing::Test {
   }
   // The invariant of key_table.h.
   void ExpectMirrored() {
-    const KeyRows rows = Read();
+    const ClusterRows rows = Read();
     ASSERT_NE(rows.active(), nullptr) << States();
     EXPECT_EQ(rows.value, rows.active()->value);
   }
@@ -339,7 +339,7 @@ TEST_F(KeyTableConformance, WrapsUnderAKek) {
 TEST_F(KeyTableConformance, RefusesWhatAnOldBackupSays) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   SOTTO_ASSERT_OK(Table().Prepare(policy_, {}));
-  const KeyRows rows = Read();
+  const ClusterRows rows = Read();
   const auto old_key = KeyOfRow(*rows.Find(1), kCluster, policy_);
   const auto new_key = KeyOfRow(*rows.Find(2), kCluster, policy_);
   SOTTO_ASSERT_OK(new_key);
@@ -393,7 +393,7 @@ TEST_F(KeyTableConformance, RecordsAnswersOnlyOfThoseWhoShareIt) {
   const KeyMember late{"gw-1", 1, 1, "", now_ms_ + 5};
   const KeyMember outsider{"gw-9", 2, 2, "", now_ms_ + 10};
   SOTTO_ASSERT_OK(Table().Record(std::vector<KeyMember>{of_row, outsider, late}));
-  const KeyRows rows = Read();
+  const ClusterRows rows = Read();
   ASSERT_EQ(rows.members.size(), 1u);
   EXPECT_EQ(rows.members[0].held, 2u);
   EXPECT_EQ(rows.members[0].trouble, "KEK_MISSING");
@@ -404,7 +404,7 @@ TEST_F(KeyTableConformance, LeavesOutWhatItCannotRead) {
   Run("INSERT INTO ClusterKeys (ClusterName, Generation, KeyId, State, Value, CreatedAt, "
       "Automatic) "
       "VALUES ('edge', 2, 'nonsense', 'ACTIVE', 'x', 1, 0)");
-  const KeyRows rows = Read();
+  const ClusterRows rows = Read();
   EXPECT_EQ(rows.malformed, "table ClusterKeys, the row of generation 2");
   EXPECT_EQ(rows.keys.size(), 1u);
   EXPECT_THAT(Table().Prepare(policy_, {}), HasCode("KEY_TABLE_MALFORMED"));
@@ -424,7 +424,7 @@ TEST_F(KeyTableConformance, OneIdIsOneKeys) {
         absl::StrCat("INSERT INTO ClusterKeys (ClusterName, Generation, KeyId, State, Value, "
                      "CreatedAt, Automatic) VALUES ('edge', ",
                      generation, ", '", id, "', 'REMOVED', NULL, 1, 0)"));
-    const KeyRows rows = Read();
+    const ClusterRows rows = Read();
     EXPECT_THAT(rows.malformed, HasSubstr(generation));
     ASSERT_NE(rows.active(), nullptr);
     EXPECT_EQ(rows.keys.size(), 1u);
@@ -435,7 +435,7 @@ TEST_F(KeyTableConformance, OneIdIsOneKeys) {
 TEST_F(KeyTableConformance, RestoresADamagedValueAndNeverSpreadsIt) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   const std::string good = Value();
-  const KeyRows before = Read();
+  const ClusterRows before = Read();
   const ClusterKeyRef key = *KeyOfRow(*before.active(), kCluster, policy_);
   const KeyTable::HeldKey held[] = {{key, KeyState::kActive}};
   EXPECT_THAT(Table().Restore(policy_, held, 1, "uid 0"), HasCode("KEY_STATE"));
@@ -444,7 +444,7 @@ TEST_F(KeyTableConformance, RestoresADamagedValueAndNeverSpreadsIt) {
   SetValue("junk");
   Run("UPDATE ClusterKeys SET Value = 'zzz' WHERE Generation = 1");
   SOTTO_ASSERT_OK(Table().Restore(policy_, held, 1, "uid 0"));
-  const KeyRows after = Read();
+  const ClusterRows after = Read();
   for (const std::string& value : {after.active()->value, Value()}) {
     const auto again = ParseClusterKey(value, kCluster, policy_);
     SOTTO_ASSERT_OK(again);
@@ -456,7 +456,7 @@ TEST_F(KeyTableConformance, ARemovedKeyIsNotRestored) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
   const auto prepared = Table().Prepare(policy_, {});
   SOTTO_ASSERT_OK(prepared);
-  const KeyRows rows = Read();
+  const ClusterRows rows = Read();
   const ClusterKeyRef key = *KeyOfRow(*rows.next(), kCluster, policy_);
   // A member seals with it before it is ACTIVE: it is not given up under its feet.
   SOTTO_ASSERT_OK(Table().Acknowledge({"gw-2", 2, 2, "", 1}));
@@ -495,6 +495,32 @@ TEST_F(KeyTableConformance, AWordOfTheFutureIsReplaced) {
   const KeyMember late[] = {{"gw-2", 1, 1, "", 900}};
   SOTTO_ASSERT_OK(Table().Record(late));
   EXPECT_EQ(Read().FindMember("gw-2")->held, 2u);
+}
+
+TEST_F(KeyTableConformance, APartialReadTellsUnreadRowsFromMissingOnes) {
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  // A server may sort these names differently from their bytes.
+  const std::multiset<std::string> names = {"B", "Z.1", "a", "a-2", "a1", "b", "c"};
+  for (const std::string& name : names) SOTTO_ASSERT_OK(Table().Acknowledge({name, 1, 1, "", 1}));
+  std::multiset<std::string> paged;
+  MemberQuery query{.page_rows = 3};
+  for (int page = 0; page < 3; ++page) {
+    const KeyRows rows = Table().ReadWith(query).value();
+    EXPECT_FALSE(ClusterRows::IfComplete(rows).has_value());
+    for (const KeyMember& row : rows.seen_members()) paged.insert(row.name);
+    query.after = rows.next_page();
+  }
+  EXPECT_EQ(paged, names);
+  EXPECT_EQ(query.after, "");
+  EXPECT_FALSE(Table().ReadWith({.page_rows = 7})->has_all_members());
+  EXPECT_TRUE(Table().ReadWith({.page_rows = 8})->has_all_members());
+
+  const KeyRows rows =
+      Table().ReadWith({.names = {"1", "2", "3", "4", "5", "6", "7", "B", "c"}}).value();
+  EXPECT_EQ(rows.seen_members().size(), 2u);
+  EXPECT_NE(rows.LookUpMember("c").value(), nullptr);
+  EXPECT_EQ(rows.LookUpMember("7").value(), nullptr);
+  EXPECT_FALSE(rows.LookUpMember("b").has_value());
 }
 
 TEST_F(KeyTableConformance, RefusesOnceItHasMoved) {

@@ -217,7 +217,8 @@ TEST(ServerConformance, AHostIsAdmittedOnlyIfItCanReadTheCurrentKey) {
   SOTTO_ASSERT_OK(agent.Look(table).status);
   AgentConfig config;
   config.store.url = "postgres://db.invalid/app";  // only parsed
-  const auto admit = [&] { return CollectJoinSecrets(config, agent, *base).status(); };
+  const Roster roster(Roster::Options{});
+  const auto admit = [&] { return CollectJoinSecrets(config, agent, *base, roster).status(); };
   SOTTO_ASSERT_OK(table.Prepare({}, {.actor = "test"}));
   SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
   SOTTO_EXPECT_OK(admit());  // the table may be ahead of the issuer

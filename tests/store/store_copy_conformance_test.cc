@@ -87,11 +87,11 @@ class StoreCopyConformance : public testing::Test {
     return CopyStore(from, to, params);
   }
 
-  KeyRows Rows(const std::shared_ptr<Database>& database) {
+  ClusterRows Rows(const std::shared_ptr<Database>& database) {
     KeyTable table(database, kCluster);
     auto rows = table.Read();
     SOTTO_EXPECT_OK(rows);
-    return rows.ok() ? *std::move(rows) : KeyRows();
+    return rows.ok() ? *std::move(rows) : ClusterRows();
   }
   absl::Status Rotate(const std::shared_ptr<Database>& database) {
     return KeyTable(database, kCluster).Prepare(policy_, {.actor = "uid 7"}).status();
@@ -105,8 +105,8 @@ class StoreCopyConformance : public testing::Test {
     return Rows(database).moved_to.empty() && !Rows(database).keys.empty();
   }
   void ExpectSameKeys() {
-    const KeyRows a = Rows(File());
-    const KeyRows b = Rows(Server());
+    const ClusterRows a = Rows(File());
+    const ClusterRows b = Rows(Server());
     EXPECT_EQ(a.value, b.value);
     ASSERT_EQ(a.keys.size(), b.keys.size());
     for (size_t i = 0; i < a.keys.size(); ++i) {
@@ -130,6 +130,20 @@ class StoreCopyConformance : public testing::Test {
   const std::string file_;
   const std::string server_;
 };
+
+TEST_F(StoreCopyConformance, KeepsOrdersAndNotesWhenItCutsTheHistory) {
+  Fill(File());
+  RawSqlite(file_).Run(
+      "WITH RECURSIVE n(i) AS (SELECT -2 UNION ALL SELECT i + 1 FROM n WHERE i < 10000) "
+      "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action) SELECT 'edge', i, 'x', 'x' FROM "
+      "n");
+  const std::string target = dir_.File("target.db");
+  const auto report = Copy(*File(), *OpenDatabase("sqlite:" + target, {.create = true}).value());
+  SOTTO_ASSERT_OK(report);
+  EXPECT_TRUE(report->history_cut);
+  EXPECT_EQ(report->events, kCopiedEventsMax);
+  EXPECT_EQ(RawSqlite(target).Run("SELECT COUNT(*) FROM ClusterKeyHistory WHERE At < 0"), "2");
+}
 
 TEST_F(StoreCopyConformance, GoesFromAFileToTheDatabaseAndTheFileIsChangedNoMore) {
   Fill(File());

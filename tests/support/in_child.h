@@ -6,6 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <cstdio>
 #include <functional>
 
@@ -22,6 +23,17 @@ inline bool PassesInChild(const std::function<void()>& work) {
   }
   int status = -1;
   return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+// Runs `work` in this process while a forked child exists.
+inline void WithIdleChild(const std::function<void()>& work) {
+  const pid_t child = fork();
+  if (child == 0) _exit(raise(SIGSTOP));
+  ASSERT_GT(child, 0);
+  EXPECT_EQ(child, waitpid(child, nullptr, WUNTRACED));
+  work();
+  kill(child, SIGKILL);
+  waitpid(child, nullptr, 0);
 }
 
 }  // namespace sotto

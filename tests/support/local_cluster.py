@@ -289,10 +289,10 @@ class Cluster(Processes):
         return [(host.programs or self.programs).sottod, "--config", self.config(node),
                 *(word for item in host.settings.items() for word in ("--set", "=".join(item)))]
 
-    def launch(self, node: Node) -> None:
+    def launch(self, node: Node, *flags: str) -> None:
         """Starts the daemon, and returns at once."""
         host = self.host(node)
-        self.spawn(self.name(node), [*host.prefix, *self.argv(node)], host.environment)
+        self.spawn(self.name(node), [*host.prefix, *self.argv(node), *flags], host.environment)
 
     def start(self, node: Node) -> None:
         """Starts the daemon, and waits until its API answers."""

@@ -163,7 +163,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
   if (options_.own_stores) return RotateApart(number, key);
   KeyReconciler& keys = keepers_[0]->keys;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows before, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows before, table->Read());
   if (before.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const uint64_t old = before.active()->generation;
   const KeyId old_id = before.active()->id;
@@ -175,7 +175,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
   const auto ask = [&](uint64_t generation) {
     if (Clock::now() - asked < kAskAgain) return;
     keys.context().Wake(KeyWake::kNow);
-    const absl::StatusOr<KeyRows> rows = table->Read();
+    const absl::StatusOr<ClusterRows> rows = table->Read();
     if (!rows.ok()) return;
     KeyQuery query = keys.survey().QueryFor(*rows);
     query.generation = generation;
@@ -214,7 +214,7 @@ absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
                                                 const ClusterKeyRef& key) {
   KeyReconciler& keys = keepers_[0]->keys;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   SOTTO_RETURN_IF_ERROR(Await(number + ", knowing all", [&] {
     return keys.CheckReach(rows).ok() && keys.context().has_separate_stores;
   }));
@@ -227,7 +227,7 @@ absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
 }
 
 bool RotationLab::AllHold(KeyTable& table, uint64_t generation) const {
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<ClusterRows> rows = table.Read();
   if (!rows.ok()) return false;
   std::vector<LivingMember> members;
   for (size_t i = 0; i < n(); ++i) {
@@ -237,7 +237,7 @@ bool RotationLab::AllHold(KeyTable& table, uint64_t generation) const {
 }
 
 bool RotationLab::NobodyNeeds(KeyTable& table, uint64_t generation) const {
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<ClusterRows> rows = table.Read();
   if (!rows.ok()) return false;
   const std::vector<std::string> names = NeededBy(*rows, generation);
   return std::all_of(names.begin(), names.end(), [this](const std::string& name) {
@@ -247,7 +247,7 @@ bool RotationLab::NobodyNeeds(KeyTable& table, uint64_t generation) const {
 
 std::string RotationLab::OnRecord(KeyTable& table) const {
   std::string out = "the key did not spread in time; on record is held, sealing, trouble:";
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<ClusterRows> rows = table.Read();
   if (!rows.ok()) return out;
   for (const KeyMember& row : rows->members) {
     absl::StrAppend(&out, " ", row.name, " ", row.held.value_or(0), " ", row.sealing.value_or(0),
@@ -295,7 +295,7 @@ absl::Status RotationLab::Cut() {
 absl::StatusOr<double> RotationLab::Heal() {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
                          keepers_[0]->keys.context().Table());
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   if (rows.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const KeyId active = rows.active()->id;
   const std::vector<KeyId> held = lab_->node(n() - 1).View()->keys;

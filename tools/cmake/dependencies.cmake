@@ -25,8 +25,8 @@ find_package(OpenSSL 3 QUIET)
 sotto_require(OpenSSL_FOUND "OpenSSL 3 or later" libssl-dev)
 if(OPENSSL_VERSION MATCHES "^4\\.0\\.[0-2]$")
   message(WARNING
-    "OpenSSL ${OPENSSL_VERSION} takes sotto's node certificates for self-signed ones (OpenSSL "
-    "issue 32793), so nodes will not start. Use OpenSSL 3, or a version after 4.0.2.")
+    "OpenSSL ${OPENSSL_VERSION} rejects node certificates that sotto issued before 0.4.0 "
+    "(OpenSSL issue 32793). See docs/building.md before you join an existing cluster.")
 endif()
 
 # Only protobuf's own package knows that it needs Abseil from version 22. Debian does not ship it.

@@ -146,8 +146,12 @@ void StaleProber::DropRestored(const ClusterState& state, Instant now) {
         IsRemoved(one.member)) {
       return true;
     }
-    if (!state.ready()) return false;
     const MemberInfo* owner = OwnerIn(*view_, one.member);
+    if (owner != nullptr && owner->owner != nullptr &&
+        !view_->rules.Allows(owner->owner->group, Permission::kService, one.service.name)) {
+      return true;
+    }
+    if (!state.ready()) return false;
     if (owner != nullptr && owner->state == MemberState::kAlive) {
       // The member's document is on its way, unless the member no longer has one.
       return !state.stale()->accepting.contains({one.member, one.service.name, one.endpoint}) ||

@@ -43,14 +43,15 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
 
 CaKeeper::Prepared::~Prepared() { WipeText(&ca.key_pem); }
 
-CaKeeper::CaKeeper(CertContext context, CaReset::Parts host, const Roster* roster,
+CaKeeper::CaKeeper(CertContext context, CaReset::Parts host, Roster* roster,
                    std::function<void()> renew_soon)
     : context_(std::move(context)),
       host_(std::move(host)),
       roster_(*roster),
       renew_soon_(std::move(renew_soon)),
+      admitted_(context_, roster),
       reset_(&env_, host_),
-      rotator_(context_, renew_soon_),
+      rotator_(context_, &admitted_, renew_soon_),
       to_rejoin_(context_.state_dir, StateFile::kCaRejoin),
       to_renew_(context_.state_dir, StateFile::kCaRenew),
       summarized_(TrustedCas(*env_.Trust())),
@@ -132,6 +133,8 @@ absl::Status CaKeeper::UpdateAwaited(const CaHosts& hosts) {
 }
 
 CaHosts CaKeeper::Hosts() {
+  // This list is read first, because a host moves from it to the census.
+  const std::vector<Roster::Newcomer> newcomers = admitted_.List();
   const Roster::Census census = roster_.Get();
   CaHosts hosts;
   for (const std::set<std::string>* names : {&census.dead, &census.left, &to_renew_.names()}) {
@@ -158,6 +161,9 @@ CaHosts CaKeeper::Hosts() {
     CertificateRef signer = FindCa(*trust, known[host.certificate->sha256()]);
     if (signer == nullptr) signer = SignerOf(*host.certificate, trust->authorities());
     if (signer != nullptr) host.ca = signers_[host.certificate->sha256()] = CaFingerprint(*signer);
+  }
+  for (const Roster::Newcomer& host : newcomers) {
+    hosts.try_emplace(host.name, CaHost{false, false, nullptr, host.ca});
   }
   return hosts;
 }

@@ -29,11 +29,13 @@ class CaKeeper final : public CaAdmin, public Reconciler {
   static constexpr std::chrono::milliseconds kPause{500};  // between steps
 
   // `renew_soon` is IssuerService::Wake.
-  CaKeeper(CertContext context, CaReset::Parts host, const Roster* roster,
+  CaKeeper(CertContext context, CaReset::Parts host, Roster* roster,
            std::function<void()> renew_soon);
 
   bool IsDue() override;
   bool Step() override;
+
+  AdmittedHosts& admitted() { return admitted_; }
 
   // Does not block.
   std::vector<HealthNote> Notes() const;
@@ -69,6 +71,7 @@ class CaKeeper final : public CaAdmin, public Reconciler {
   const CaReset::Parts host_;
   const Roster& roster_;
   const std::function<void()> renew_soon_;
+  AdmittedHosts admitted_;
 
   Mutex work_mutex_;  // held while a step or a command blocks
   CaReset reset_ ABSL_GUARDED_BY(work_mutex_);

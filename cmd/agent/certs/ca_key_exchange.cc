@@ -9,8 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_announcement.h"
 #include "cmd/agent/certs/staged_ca.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
 #include "store/files/file_rules.h"
@@ -46,6 +48,15 @@ std::string AnswerOf(const absl::StatusOr<std::string>& result) {
 }
 
 }  // namespace
+
+absl::Status CheckMayBecomeIssuer(const ClusterRecord& record, const std::string& name,
+                                  const Certificate& certificate) {
+  if (!IsLimitedHost(record, certificate)) return absl::OkStatus();
+  return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
+                      absl::StrCat(name, " cannot become an issuer, because its group \"",
+                                   MemberGroupOf(certificate).name,
+                                   "\" is limited. Choose a host that is not limited"));
+}
 
 void CaKeyExchange::Serve(AgentQueries* queries) {
   queries->RegisterDiskWork(kOfferTopic,
@@ -134,6 +145,7 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   if (certificate == nullptr || AdmittedMs(*certificate) != receiver.admitted_ms) {
     return Pending("another host now uses the name " + receiver.name);
   }
+  SOTTO_RETURN_IF_ERROR(CheckMayBecomeIssuer(env_.Trust()->record(), receiver.name, *certificate));
   SOTTO_ASSIGN_OR_RETURN(const std::string encrypted,
                          EncryptCaKey(issuer.authority(), *certificate, offer));
   // From here on, evicting the receiver must warn that it may have the key.
@@ -158,6 +170,16 @@ absl::StatusOr<std::string> CaKeyExchange::SendKey(const Issuer& issuer,
   return answer;
 }
 
+bool CaKeyExchange::KeepsKey(const std::string& name, const std::string& ca) {
+  const absl::StatusOr<std::string> answer = Ask(name, kOfferTopic, ca);
+  if (!answer.ok() || answer->front() != kConfirmation) return false;
+  // The entry in the answer can be a withdrawal.
+  const TrustStoreRef trust = env_.Trust();
+  ClusterRecord entry;
+  entry.Merge(answer->substr(1), trust->cluster(), trust->authorities());
+  return !Issuers(entry).empty();
+}
+
 std::string CaKeyExchange::HeldCa() const {
   const auto issuer = context_.OpenIssuer();
   return issuer.ok() ? CaKeyId(*issuer->credentials()->certificate()) : std::string();
@@ -170,7 +192,10 @@ absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
+  if (is_removing_) return Pending("it is deleting its CA key");
   if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
+  SOTTO_RETURN_IF_ERROR(
+      CheckMayBecomeIssuer(env_.Trust()->record(), context_.name, *keeper_.InUse()->certificate()));
   if (FindTrustedCa(*env_.Trust(), ca) == nullptr) {
     return Pending("it does not trust this CA");
   }

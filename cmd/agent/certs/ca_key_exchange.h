@@ -6,6 +6,7 @@
 #ifndef SOTTO_CMD_AGENT_CERTS_CA_KEY_EXCHANGE_H_
 #define SOTTO_CMD_AGENT_CERTS_CA_KEY_EXCHANGE_H_
 
+#include <atomic>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -21,6 +22,10 @@
 
 namespace sotto {
 
+// NOT_PERMITTED if the host belongs to a limited group.
+absl::Status CheckMayBecomeIssuer(const ClusterRecord& record, const std::string& name,
+                                  const Certificate& certificate);
+
 class CaKeyExchange {
  public:
   // `announce` puts this node's issuer entry into its record.
@@ -35,6 +40,10 @@ class CaKeyExchange {
   // OK: `receiver` has the key on disk. CA_KEY_REJECTED, ISSUER_PENDING, and the codes of Record.
   // The status is ABORTED if the receiver has withdrawn.
   absl::Status Send(const Issuer& issuer, const IssuerEntry& receiver);
+  // Asks the member whether it has the key of this CA and is not about to delete it.
+  bool KeepsKey(const std::string& name, const std::string& ca);
+  // While this is set, the node neither confirms nor requests a CA key.
+  void set_removing(bool is_removing) { is_removing_ = is_removing; }
 
  private:
   absl::StatusOr<std::string> Sign(const Issuer& issuer, const IssuerEntry& entry) const;
@@ -58,6 +67,7 @@ class CaKeyExchange {
   AgentEnv& env_ = *context_.env;
   CertificateKeeper& keeper_;
   const std::function<void()> announce_;
+  std::atomic<bool> is_removing_{false};
   CaKeyReceiver receiver_;  // used by handlers only, which run one at a time
 };
 

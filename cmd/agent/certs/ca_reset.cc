@@ -6,6 +6,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/groups/stored_rules.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/status_macros.h"
@@ -35,6 +36,7 @@ absl::Status CaReset::Begin(const PemPair& ca) {
   WipeText(&configured.key_pem);
   SOTTO_ASSIGN_OR_RETURN(PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
   const absl::Cleanup wipe = [&own] { WipeText(&own.key_pem); };
+  SOTTO_RETURN_IF_ERROR(StageGroupRules(env_, parts_.config.node.state_dir, ca));
   are_secrets_replaced_ = false;
   if (absl::Status written = staged_.Write(ca); !written.ok()) {
     staged_.Discard();
@@ -65,6 +67,7 @@ absl::Status CaReset::Finish() {
   StagedCa(parts_.config.node.state_dir, CaChange::kPlanned).Discard();
   if (!are_secrets_replaced_) SOTTO_RETURN_IF_ERROR(parts_.replace_secrets());
   are_secrets_replaced_ = true;
+  SOTTO_RETURN_IF_ERROR(InstallStagedGroupRules(env_, parts_.config.node.state_dir));
   return staged_.Install();
 }
 

@@ -11,10 +11,12 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
@@ -49,8 +51,9 @@ void AwaitStoredCa(const CertContext& context, const std::string& fingerprint) {
   }
 }
 
-CaRotator::CaRotator(CertContext context, std::function<void()> renew_soon)
+CaRotator::CaRotator(CertContext context, AdmittedHosts* admitted, std::function<void()> renew_soon)
     : context_(std::move(context)),
+      admitted_(*admitted),
       renew_soon_(std::move(renew_soon)),
       staged_(context_.state_dir, CaChange::kPlanned) {}
 
@@ -159,13 +162,32 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
     next_round_ = now + kRoundPause;
     renew_soon_();
   }
-  if (!is_ready || !lagging_.empty()) return absl::OkStatus();
+  if (!is_ready || !lagging_.empty() || !HasAllAdmitted(hosts)) return absl::OkStatus();
   // A line that arrived in the meantime may have only the old CA's signature.
   if (env_.Trust()->record().Digest() != trust->record().Digest()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRetirement(**ca, *trust));
   SOTTO_RETURN_IF_ERROR(env_.MergeRecord(lines));
   is_retiring_ = true;
   return Spread().status();
+}
+
+bool CaRotator::HasAllAdmitted(const CaHosts& hosts) {
+  for (const std::string& issuer : admitted_.Collect()) lagging_[issuer] = CaStep::kStoring;
+  const std::string newest = CaFingerprint(*NewestCa(*env_.Trust()));
+  const auto is_covered = [&](const Roster::Newcomer& host) {
+    return host.ca == newest || hosts.contains(host.name);
+  };
+  if (!lagging_.empty() || !std::ranges::all_of(admitted_.List(), is_covered)) return false;
+  // A host that has connected during this step is no longer a newcomer.
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const std::map<std::string, CertificateRef> certificates = env_.MemberCertificates();
+  return std::ranges::all_of(view->members, [&](const MemberInfo& member) {
+    const auto used = certificates.find(member.name);
+    if (!IsLiving(member.state) || used == certificates.end() || hosts.contains(member.name))
+      return true;
+    const CertificateRef signer = SignerOf(*used->second, env_.Trust()->authorities());
+    return signer != nullptr && CaFingerprint(*signer) == newest;
+  });
 }
 
 // Gossip can miss a member, which then still holds statements under old certificates. After the
@@ -260,6 +282,7 @@ absl::StatusOr<std::vector<std::string>> CaRotator::CarryIssuers(const Credentia
     if (issuer.ca == key_id || issuer.name == context_.name || host == hosts.end()) continue;
     const CertificateRef& used = host->second.certificate;
     if (used != nullptr && AdmittedMs(*used) != issuer.admitted_ms) continue;
+    if (used != nullptr && IsLimitedHost(trust->record(), *used)) continue;
     const RecordEntry* old = trust->record().Find(kIssuerKind, SubjectOf(issuer));
     issuer.ca = key_id;
     const TrustStoreRef current = env_.Trust();

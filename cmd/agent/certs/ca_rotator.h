@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/certs/admitted_hosts.h"
 #include "cmd/agent/certs/ca_admin.h"
 #include "cmd/agent/certs/ca_progress.h"
 #include "cmd/agent/certs/cert_context.h"
@@ -27,8 +28,8 @@ class CaRotator {
   // An agent query. The answer is a digest of the member's lists of members and state documents.
   static constexpr char kViewTopic[] = "view";
 
-  // `renew_soon` starts a round of certificate renewals.
-  CaRotator(CertContext context, std::function<void()> renew_soon);
+  // `renew_soon` starts a round of certificate renewals. `admitted` is borrowed.
+  CaRotator(CertContext context, AdmittedHosts* admitted, std::function<void()> renew_soon);
 
   // The CA that this issuer signs with. NO_ISSUER, also if that CA is not trusted.
   absl::StatusOr<CredentialsRef> OwnCa() const;
@@ -61,12 +62,15 @@ class CaRotator {
   // Whether all live members have stored this node's record.
   absl::StatusOr<bool> Spread();
   bool HaveRenewalsSpread(const CaHosts& hosts);
+  // Whether `hosts` has every host that an issuer has admitted under an old CA.
+  bool HasAllAdmitted(const CaHosts& hosts);
   // Makes the old CA's issuers issuers of `ca`. Returns those that must still get its key.
   absl::StatusOr<std::vector<std::string>> CarryIssuers(const Credentials& ca,
                                                         const CaHosts& hosts);
 
   const CertContext context_;
   AgentEnv& env_ = *context_.env;
+  AdmittedHosts& admitted_;
   const std::function<void()> renew_soon_;
   const StagedCa staged_;
   bool is_retiring_ = false;

@@ -16,6 +16,7 @@
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -205,8 +206,15 @@ absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
 absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
                                              const Certificate& present, std::string_view request,
                                              int64_t now_unix_s) const {
-  return SignFor(member, request, {}, &present, {AdmittedMs(present), GroupMarkOf(present)},
-                 now_unix_s);
+  GroupMark mark = GroupMarkOf(present);
+  if (!mark.group.empty() && !mark.is_limited) {
+    SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,
+                           Certificate::AllFromPem(authority_.certificate_pem));
+    ClusterRecord record;
+    record.Merge(RecordLinesFor(evicted_, mark.group), member.cluster, authorities);
+    mark.is_limited = HasGroupRule(record, mark.group);
+  }
+  return SignFor(member, request, {}, &present, {AdmittedMs(present), mark}, now_unix_s);
 }
 
 absl::StatusOr<std::string> Issuer::Evict(const CertificateIdentity& member, int64_t admitted_ms,

@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
+#include <system_error>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -10,6 +12,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "gossip/base/coded_error.h"
 #include "store/files/file_info.h"
 #include "store/files/state_directory.h"
 
@@ -45,6 +48,20 @@ absl::Status WriteIssuerContact(const std::string& state_dir, const IssuerContac
 
 bool MayHaveCaKey(const std::string& state_dir) {
   return access(CaKeyPathIn(state_dir).c_str(), F_OK) == 0 || errno != ENOENT;
+}
+
+absl::Status DeleteAuthority(const std::string& state_dir) {
+  const std::string directory = AuthorityFolderIn(state_dir);
+  const AuthorityLock lock(directory);
+  std::error_code error;
+  // A link can lead to the operator's own copy of the CA.
+  if (!std::filesystem::is_symlink(directory, error)) {
+    std::filesystem::remove(CaKeyPathIn(state_dir), error);
+  }
+  if (!error) std::filesystem::remove_all(directory, error);
+  if (!error) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
+                    absl::StrCat("cannot delete ", directory, ": ", error.message()));
 }
 
 std::string CertificateFilesStamp(const std::string& state_dir) {

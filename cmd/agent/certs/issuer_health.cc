@@ -161,11 +161,13 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   const ClusterRecord& record = facts.trust->record();
   std::vector<HealthNote> out;
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
-    out.push_back({codes::kEvictedIssuer, NoteLevel::kYellow,
-                   absl::StrCat("an evicted host still has the CA key (", ListOf(names),
-                                "). Its copy can still sign certificates that this "
-                                "cluster accepts. Replace the CA: `sotto ca rotate --compromised`"),
-                   names});
+    out.push_back(
+        {codes::kEvictedIssuer, NoteLevel::kYellow,
+         absl::StrCat(
+             "an evicted or replaced host still has the CA key (", ListOf(names),
+             "). Its copy can still sign certificates that this cluster accepts. Run `sotto ca "
+             "rotate`, or `sotto ca rotate --compromised` if someone else may have its disk"),
+         names});
   }
   const Presence presence = PresenceOf(facts);
   AddAbsence(facts, presence, &out);

@@ -4,10 +4,14 @@
 #include <chrono>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_announcement.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/certs/renewal_rules.h"
+#include "cmd/agent/certs/staged_ca.h"
+#include "cmd/agent/events/change_report.h"
+#include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -242,6 +246,7 @@ absl::StatusOr<IssuerEntry> IssuerService::AdmissionOf(const Issuer& issuer,
   const absl::Status verdict =
       trust->Verify(*certificate, {}, CertificateRole::kNode, kAnyTime).status();
   if (ErrorCode(verdict) == codes::kCertRevoked) return verdict;
+  SOTTO_RETURN_IF_ERROR(CheckMayBecomeIssuer(trust->record(), name, *certificate));
   const CredentialsRef& authority = issuer.credentials();
   const std::string ca = CaKeyId(*authority->certificate());
   if (FindTrustedCa(*trust, ca) == nullptr || !authority->Sign(name).ok()) {
@@ -288,6 +293,58 @@ absl::StatusOr<IssuerOutcome> IssuerService::Add(const std::string& name) {
     }
   }
   return IssuerOutcome{false, ExplainPending(Facts(), receiver)};
+}
+
+absl::Status IssuerService::CheckMayRemove(bool allow_last) {
+  const TrustStoreRef trust = env_.Trust();
+  if (IsRotatingCa(*trust) || StagedCa(context_.state_dir, CaChange::kPlanned).Exists() ||
+      StagedCa(context_.state_dir, CaChange::kCompromised).Exists()) {
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationPending,
+                      "the CA key was not deleted, because a CA rotation is in progress");
+  }
+  // Without a stored withdrawal, the other issuers would send the key again after a restart.
+  if (const MutexLock lock(mutex_); !write_problem_.ok()) {
+    return WithContext(write_problem_, "the CA key was not deleted");
+  }
+  if (allow_last) return absl::OkStatus();
+  const std::string ca = CaKeyId(*NewestCa(*trust));
+  const IssuerFacts facts = Facts();
+  for (const IssuerEntry& other : PossibleIssuers(trust->record())) {
+    if (other.name == context_.name || !CanReceiveKey(facts, other)) continue;
+    if (exchange_.KeepsKey(other.name, ca)) return absl::OkStatus();
+  }
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kNoIssuer,
+                      "the CA key was not deleted, because no other issuer confirmed that it keeps "
+                      "the key. Start one, or run `sotto issuer add NAME`. If you have a copy of "
+                      "the key and want no issuer, add --yes-last-issuer");
+}
+
+absl::StatusOr<bool> IssuerService::Remove(bool allow_last) {
+  const MutexLock removing(remove_mutex_);
+  // Two issuers that are removed at the same time must not rely on each other.
+  exchange_.set_removing(true);
+  const absl::Cleanup finish = [this] { exchange_.set_removing(false); };
+  Maintain();
+  const bool had_key = MayHaveCaKey(context_.state_dir);
+  if (had_key) {
+    SOTTO_RETURN_IF_ERROR(CheckMayRemove(allow_last));
+    SOTTO_RETURN_IF_ERROR(DeleteAuthority(context_.state_dir));
+    Maintain();
+    ReportChange(env_, "deleted its CA key");
+  }
+  // A member that misses this gets the record at its next TLS connection.
+  env_.SpreadRecord("", kSpreadTimeout).IgnoreError();
+  const int64_t admitted_ms = AdmittedMs(*keeper_.InUse()->certificate());
+  for (const IssuerEntry& entry : IssuerEntries(env_.Trust()->record())) {
+    const bool is_own = entry.name == context_.name && entry.admitted_ms == admitted_ms;
+    if (!is_own || entry.state > IssuerState::kActive) continue;
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kIssuerPending,
+        absl::StrCat(
+            "this node has no CA key now, but is still listed as an issuer. Run `sotto issuer add ",
+            context_.name, "` on an issuer, then repeat this command"));
+  }
+  return had_key;
 }
 
 void IssuerService::MarkIssuers(std::vector<MemberCertificate>* members) const {

@@ -55,8 +55,12 @@ class IssuerService final : public Reconciler {
   // Records that `name` is to be an issuer, and tries the transfer once.
   // NO_ISSUER, ISSUER_NOT_TRUSTED, MEMBER_UNKNOWN, CERT_REVOKED, ISSUER_UNSUPPORTED.
   absl::StatusOr<IssuerOutcome> Add(const std::string& name);
+  // Deletes this node's CA key, and tells the members. Returns whether it had one.
+  // NO_ISSUER, CA_ROTATION_PENDING, ISSUER_PENDING, STATE_UNWRITABLE.
+  absl::StatusOr<bool> Remove(bool allow_last);
 
  private:
+  absl::Status CheckMayRemove(bool allow_last);
   IssuerFacts Facts() const;
   // Only for NextContact. It lists just the issuers, and reads no certificate.
   IssuerFacts ContactFacts() const;
@@ -86,6 +90,7 @@ class IssuerService final : public Reconciler {
   std::string fingerprint_;
   Instant next_check_;
 
+  Mutex remove_mutex_;    // held during Remove
   Mutex maintain_mutex_;  // held during Maintain, and never while waiting for a member
   // Stops the other issuers from sending a deleted CA key again while the disk is unwritable.
   std::string unwritten_withdrawal_ ABSL_GUARDED_BY(maintain_mutex_);

@@ -19,6 +19,7 @@ struct MemberCertificate {
   CertificateSummary certificate;
   int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
   std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
+  std::string group = {};
 };
 
 struct IssuerOutcome {

@@ -210,6 +210,17 @@ void AddFlapping(const AgentStatus& s, Notes& notes) {
   }
 }
 
+void AddTopicPrefixes(const NodeView& view, Notes& notes) {
+  const std::vector<std::string>& names = view.too_old_for_prefixes;
+  if (names.empty()) return;
+  Add(notes, NoteLevel::kYellow, codes::kVersionMismatch,
+      absl::StrCat(
+          "prefix subscriptions on this node get no messages from ", names.front(),
+          names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "",
+          ". A sender needs sotto 0.4.0 or later. Upgrade, or subscribe to each topic by name"),
+      names);
+}
+
 void AddTopicDelivery(const NodeView& view, Notes& notes) {
   std::vector<std::string> names;
   for (const MemberInfo& member : view.members) {
@@ -230,6 +241,7 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
 
 void AddStore(const AgentStatus& s, Notes& notes) {
   if (s.store.ok) return;
+  if (s.store.code == codes::kStoreExposed && HasNote(notes, codes::kStoreExposed)) return;
   if (s.store.code == codes::kEvicted) {
     if (HasNote(notes, codes::kEvicted)) return;
     Add(notes, NoteLevel::kRed, s.store.code, s.store.message + RejoinAdvice(s.node));
@@ -351,6 +363,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddAwaited(status, notes);
   AddFlapping(status, notes);
   AddTopicDelivery(*status.view, notes);
+  AddTopicPrefixes(*status.view, notes);
   AddStore(status, notes);
   AddCertificates(status, notes);
   AddRefusals(status, notes);

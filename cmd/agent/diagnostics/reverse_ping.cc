@@ -85,9 +85,11 @@ absl::StatusOr<std::string> AwaitAnswer(AgentEnv& env, const std::string& member
 
 void ServeReversePings(PingFunction ping, AgentQueries* queries) {
   const auto pinger = std::make_shared<Pinger>(std::move(ping));
-  queries->Register(kTopic, [pinger](const std::string& from, const std::string& id) {
+  const auto handler = [pinger](const std::string& from, const std::string& id) {
     return pinger->Answer(from, id);
-  });
+  };
+  queries->Register(kTopic, handler);
+  queries->RegisterForLimited(kTopic, handler);
 }
 
 absl::StatusOr<PingResult> AskForReversePing(AgentEnv& env, std::string_view member,

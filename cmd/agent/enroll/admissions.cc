@@ -15,6 +15,7 @@
 #include "cmd/agent/enroll/replacement.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -117,6 +118,7 @@ struct Admissions::Applicant {
   Invitations::Guest guest;
   std::string key, previous_key;  // public keys; the second is empty unless it was proved
   Invitations::Grant grant;
+  GroupMark mark;                     // for the certificate
   std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
   NameReuse reuse;
   uint64_t record_digest = 0;  // before the token was checked
@@ -228,6 +230,22 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
                                                  name, "` can reuse it"));
 }
 
+// A limited host stays in its group when it rejoins or is replaced with a token that has no group.
+absl::StatusOr<GroupMark> Admissions::MarkFor(const Applicant& applicant) {
+  GroupMark mark = applicant.grant.mark;
+  const bool inherits =
+      mark.group.empty() && (applicant.grant.is_for_name || !applicant.previous_key.empty());
+  if (inherits) {
+    SOTTO_ASSIGN_OR_RETURN(
+        mark,
+        invitations_.LastMarkOf(applicant.guest.name, {applicant.in_use, applicant.last_issued}));
+    mark.ephemeral_s = 0;
+  }
+  mark.is_limited = !GroupRulesOf(env_.Trust()->record())
+                         .Allows({mark.group, mark.is_limited}, Permission::kAdminister);
+  return inherits && !mark.is_limited ? GroupMark() : mark;
+}
+
 // The host gets no certificate unless this event is sent, so a stolen token is not used unseen.
 absl::Status Admissions::Announce(const std::string& name, const Certificate& certificate) const {
   const std::string text = absl::StrCat(name, " ", certificate.SerialHex());
@@ -271,6 +289,7 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
   applicant.in_use = env_.MemberCertificates()[request.name()];
   SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
   applicant.guest.reuses_name = applicant.reuse.is_own;
+  SOTTO_ASSIGN_OR_RETURN(applicant.mark, MarkFor(applicant));
   SOTTO_RETURN_IF_ERROR(
       invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
   return applicant;
@@ -344,7 +363,7 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
       SOTTO_RETURN_IF_ERROR(CheckTokenIsNew(applicant.grant, member.name, env_.Trust()->record()));
     }
   }
-  const Admission admission{applicant.guest.admitted_ms, applicant.grant.mark,
+  const Admission admission{applicant.guest.admitted_ms, applicant.mark,
                             applicant.reuse.is_own && !is_repeat};
   SOTTO_ASSIGN_OR_RETURN(
       CertificateRef certificate,
@@ -367,14 +386,23 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
     WipeText(&gift.key);
     WipeText(&gift.kek);
   };
+  if (!gift.withheld.empty() && !request.takes_withheld_key()) {
+    return CodedError(
+        absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
+        "the cluster's database was restored, and lacks the current key. Upgrade this host, or "
+        "resolve STORE_EXPOSED on the issuer. The token is still valid");
+  }
   invite::JoinAnswer answer;
   answer.set_is_check(request.check_only());
   if (!request.check_only()) {
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                            Admit(request, session, applicant, answer.mutable_certificate()));
     SOTTO_RETURN_IF_ERROR(Announce(request.name(), *certificate));
+    if (options_.on_admitted) options_.on_admitted(request.name(), *certificate);
     AddContacts(env_, &answer);
     answer.set_key(gift.key);
+    answer.set_withheld(gift.withheld);
+    answer.set_key_generation(gift.generation);
     answer.set_kek(gift.kek);
   }
   const TlsMaterial trust = env_.Tls();

@@ -36,6 +36,8 @@ class Admissions final : public JoinHandler {
     // LeaseService::VoterStatesFor. May be null.
     std::function<std::map<std::string, std::string>(const std::string& name, bool ask)>
         lock_voters = nullptr;
+    // Called before a host receives its certificate. May be null, and may block.
+    std::function<void(const std::string& name, const Certificate&)> on_admitted = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}
@@ -62,6 +64,7 @@ class Admissions final : public JoinHandler {
   void NoteAdmission(const std::string& name) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<int64_t> AdmittedAgoMs(const std::string& name) const;
   absl::StatusOr<Issuer> OpenIssuer() const;
+  absl::StatusOr<GroupMark> MarkFor(const Applicant& applicant);
   absl::Status Announce(const std::string& name, const Certificate& certificate) const;
 
   AgentEnv& env_;

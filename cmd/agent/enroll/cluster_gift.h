@@ -2,6 +2,7 @@
 #ifndef SOTTO_CMD_AGENT_ENROLL_CLUSTER_GIFT_H_
 #define SOTTO_CMD_AGENT_ENROLL_CLUSTER_GIFT_H_
 
+#include <cstdint>
 #include <string>
 
 namespace sotto {
@@ -12,6 +13,10 @@ struct ClusterGift {
   std::string key, kek;
   // Settings. None of them may name a program or a file.
   std::string profile, store_url;
+  // Set while the members withhold the key from the database: the content of the state file
+  // `access-removals`, and the generation of `key`. The host must not store that key there either.
+  std::string withheld = {};
+  uint64_t generation = 0;
 };
 
 // The version of the messages in invite.proto.

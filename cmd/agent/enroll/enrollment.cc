@@ -312,6 +312,15 @@ absl::Status CompleteOptions(AgentOptions* options) {
   config.node.state_dir = StateFolderIn(named);
   config.store.url = StoreUrlIn(config.node.state_dir, named, config.store.url);
   if (HasOwnCertificates(*options)) {
+    // Applying the profile would change the timers of existing programs.
+    if (options->log && config.gossip.profile != "lan" &&
+        config.gossip.protocol.probe_interval == ProtocolOptions().probe_interval) {
+      options->log(
+          {LogLevel::kWarn,
+           "profile_ignored",
+           {{"message",
+             "gossip.profile sets no timers without a token. Set gossip.protocol instead"}}});
+    }
     if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
     return absl::OkStatus();
   }

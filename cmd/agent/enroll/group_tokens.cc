@@ -15,10 +15,12 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/ca_secret.h"
 #include "crypto/pki/guest_channel.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -76,6 +78,11 @@ void MarkRevoked(invite::GroupToken* token) {
 }
 
 absl::Status CheckParams(const InviteParams& params) {
+  if (DecodeGroup(params.group).requires_rule) {
+    return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kInvitationInvalid,
+                        absl::StrCat("group names that end in ", std::string(kLimitedGroupSuffix),
+                                     " are reserved. Choose another name"));
+  }
   if (IsValidClusterName(params.group) && params.name.empty() && params.valid_s >= 1 &&
       params.valid_s <= kGroupTokenValidMaxS && params.ephemeral_s >= 0 &&
       params.ephemeral_s <= kEphemeralMaxS) {
@@ -123,7 +130,8 @@ absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std:
   const Hash256 hash = Sha256(std::string(token->secret.begin(), token->secret.end()));
   invite::GroupToken entry;
   entry.set_secret_hash(std::string(hash.bytes.begin(), hash.bytes.end()));
-  entry.set_group(params.group);
+  const bool is_limited = !params.allow.empty() || HasGroupRule(trust.record(), params.group);
+  entry.set_group(EncodeGroup({params.group, is_limited}));
   entry.set_created_unix_ms(now_unix_ms);
   entry.set_ends_unix_s(now_s + params.valid_s);
   entry.set_ephemeral_s(params.ephemeral_s);
@@ -217,6 +225,12 @@ absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const 
     return issuer.SignEntry(trust.cluster(), EntryOf(token));
   }
   return "";
+}
+
+bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group) {
+  return std::ranges::any_of(TokensIn(record), [&](const invite::GroupToken& token) {
+    return DecodeGroup(token.group()).name == group;
+  });
 }
 
 int64_t LongestEphemeralDelay(const ClusterRecord& record) {

@@ -48,6 +48,9 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
 absl::StatusOr<std::string> GroupTokenRevocation(const TrustStore& trust, const Issuer& issuer,
                                                  const std::string& id);
 
+// Revoked and expired tokens count too.
+bool HasTokenOfGroup(const ClusterRecord& record, const std::string& group);
+
 // The longest delay of any group token's ephemeral hosts, in seconds. 0: there is none.
 int64_t LongestEphemeralDelay(const ClusterRecord& record);
 

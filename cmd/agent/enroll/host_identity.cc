@@ -307,6 +307,7 @@ absl::Status InstallIdentity(const AgentConfig& config, const Joined& joined,
     if (info.rejoin != StateFileInfo::Rejoin::kDelete) continue;
     SOTTO_RETURN_IF_ERROR(DeleteStateFile(directory, info.file));
   }
+  SOTTO_RETURN_IF_ERROR(StoreWithheldKey(config, joined));
   SOTTO_RETURN_IF_ERROR(SetUntrustedCaAside(config, joined));
   SOTTO_RETURN_IF_ERROR(AddPeers(config, joined));
   // This also syncs the directory. The former record is dropped: an evicted issuer may have signed

@@ -5,9 +5,13 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 
+#include "cmd/agent/keys/database/cluster_identity.h"
+#include "cmd/agent/keys/keyring/key_cache.h"
 #include "cmd/agent/settings.h"
 #include "crypto/kek/kek.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -18,6 +22,8 @@
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
+#include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -59,7 +65,8 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
                              const KeyPolicy& policy) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
   KeyTable table(database, config.node.cluster);
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<ClusterRows> rows = table.Read();
+  const bool had_keys = rows.ok() && !rows->keys.empty();
   if (ErrorCode(rows.status()) != codes::kDbTableMissing) {
     SOTTO_RETURN_IF_ERROR(rows.status());
     // Several nodes on one machine can share a file or a local server.
@@ -72,10 +79,11 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
       for (const KeyRow& row : rows->keys) {
         SOTTO_RETURN_IF_ERROR(DeleteKeyRow(transaction, config.node.cluster, row.generation));
       }
-      return absl::OkStatus();
+      return DeleteNoteRow(transaction, config.node.cluster, kIdentityNote);
     };
     SOTTO_RETURN_IF_ERROR(database->Transact(SqlMode::kLocked, delete_keys));
   }
+  if (!had_keys) SOTTO_RETURN_IF_ERROR(AddRowBesideOtherClusters(*database, key, policy).status());
   SystemsTable systems(database);
   SOTTO_RETURN_IF_ERROR(ImportClusterKey(systems, key, policy, /*replace=*/true).status());
   return true;
@@ -87,6 +95,10 @@ bool DeleteDefaultStore(const AgentConfig& config) {
   if (config.store.url != "sqlite:" + path) return false;
   for (const char* suffix : {"-wal", "-shm", "-journal", ""}) unlink((path + suffix).c_str());
   return true;
+}
+
+bool IsKeyWithheld(const AgentConfig& config, const Joined& joined) {
+  return !joined.gift.withheld.empty() && IsServerStore(config);
 }
 
 }  // namespace
@@ -103,10 +115,18 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer) {
   }
   if (!offer.gift.store_url.empty() || IsRemoteStore(config)) return absl::OkStatus();
   if (!offer.uses_kek) SOTTO_RETURN_IF_ERROR(OwnKeks(config).status());
-  return IsServerStore(config) ? OpenOrCreate(config).status() : absl::OkStatus();
+  if (!IsServerStore(config)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenOrCreate(config));
+  // The join replaces the keys there, so they must be this host's or its new cluster's.
+  IdentityEvidence evidence = ReadIdentityEvidence(config, offer.authority_pem);
+  evidence.accepts_unknown_keys = true;
+  const auto rows = KeyTable(database, config.node.cluster).Read();
+  if (!rows.ok() || rows->members.empty()) return absl::OkStatus();
+  return CheckStoreOwner(config, std::move(evidence), *database);
 }
 
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined) {
+  if (IsKeyWithheld(config, joined)) return true;
   if (!joined.gift.store_url.empty() || IsRemoteStore(config)) return false;
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, KeksFor(config, joined));
   const KeyPolicy policy = KeyPolicyOf(config, std::move(keks));
@@ -116,6 +136,19 @@ absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined&
   const std::string code = ErrorCode(replaced.status());
   const bool is_damaged = code == codes::kDbCorrupt || code == codes::kDbNotADatabase;
   return is_damaged && DeleteDefaultStore(config) ? Replace(config, key, policy) : replaced;
+}
+
+absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined) {
+  if (!IsKeyWithheld(config, joined)) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const KekRingRef keks, KeksFor(config, joined));
+  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKeyText(joined.gift.key, joined.cluster,
+                                                                KeyPolicyOf(config, keks)));
+  SOTTO_ASSIGN_OR_RETURN(key, WithGeneration(key, joined.gift.generation));
+  const AgentConfig::Node& node = config.node;
+  SOTTO_RETURN_IF_ERROR(WriteKeyCache({node.state_dir, node.cluster, node.name},
+                                      keks ? *keks : *PlainCacheKeks(),
+                                      {UnixSeconds(), {{key, KeyState::kActive}}}));
+  return StateDirectory(node.state_dir).Write(StateFile::kAccessRemovals, joined.gift.withheld);
 }
 
 }  // namespace sotto

@@ -19,6 +19,9 @@ absl::Status CheckStoreFits(const AgentConfig& config, const Joined& offer);
 // if it is missing. Returns false, and changes nothing, if other members use the same store.
 absl::StatusOr<bool> ReplaceClusterKeys(const AgentConfig& config, const Joined& joined);
 
+// If the members withhold the key from their database server, stores it in the key cache.
+absl::Status StoreWithheldKey(const AgentConfig& config, const Joined& joined);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_ENROLL_HOST_STORE_H_

@@ -8,6 +8,7 @@
 #include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/invite.pb.h"
 #include "crypto/pki/guest_channel.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
@@ -120,7 +121,8 @@ bool IsUsedUp(const invite::Invitation& invitation) {
 
 // Whether the two share their hosts' names: they are one token, or tokens of one group.
 bool ShareNames(const invite::Invitation& a, const invite::Invitation& b) {
-  return &a == &b || (!a.group().empty() && a.group() == b.group());
+  return &a == &b ||
+         (!a.group().empty() && DecodeGroup(a.group()).name == DecodeGroup(b.group()).name);
 }
 
 // Returns false if the token was already expired or revoked.
@@ -223,6 +225,12 @@ void SetGuest(const Invitations::Guest& guest, invite::Invitation::Guest* stored
   stored->set_admitted_unix_ms(guest.admitted_ms);
   stored->set_name(guest.name);
   stored->set_key_hash(guest.key_hash);
+}
+
+GroupMark MarkOfToken(const invite::Invitation& token) {
+  if (token.group().empty()) return {};
+  const MemberGroup group = DecodeGroup(token.group());
+  return {group.name, TokenIdOfHash(token.secret_hash()), token.ephemeral_s(), group.requires_rule};
 }
 
 // Returns the copies by token id.
@@ -382,7 +390,7 @@ absl::StatusOr<std::vector<TokenInfo>> Invitations::List(int64_t now_unix_s) {
   for (const invite::Invitation& one : book.invitations()) {
     TokenInfo& token = tokens.emplace_back();
     token.id = TokenIdOfHash(one.secret_hash());
-    token.group = one.group();
+    token.group = DecodeGroup(one.group()).name;
     token.name = one.name();
     token.state = StateOf(one, now_unix_s);
     token.created_unix_s = one.created_unix_s();
@@ -442,9 +450,7 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
   guest.reuses_name = true;
   SOTTO_ASSIGN_OR_RETURN(const invite::Invitation* found, Find(&book, secret, guest, now_unix_s));
   Grant grant;
-  if (!found->group().empty()) {
-    grant.mark = {found->group(), TokenIdOfHash(found->secret_hash()), found->ephemeral_s()};
-  }
+  grant.mark = MarkOfToken(*found);
   grant.is_for_name = !found->name().empty();
   grant.is_revocable_elsewhere =
       grant.is_for_name || !found->group().empty() || found->guests_size() > 0;
@@ -522,6 +528,29 @@ absl::StatusOr<std::map<std::string, Invitations::GroupCopy>> Invitations::Group
     copies[TokenIdOfHash(one.secret_hash())] = {one.revoked_ends_unix_s() != 0, one.host_key()};
   }
   return copies;
+}
+
+absl::StatusOr<GroupMark> Invitations::LastMarkOf(const std::string& name,
+                                                  const std::vector<CertificateRef>& known) {
+  GroupMark mark;
+  int64_t newest_ms = -1;
+  for (const CertificateRef& certificate : known) {
+    if (certificate == nullptr || AdmittedMs(*certificate) <= newest_ms) continue;
+    newest_ms = AdmittedMs(*certificate);
+    mark = GroupMarkOf(*certificate);
+  }
+  const MutexLock lock(mutex_);
+  SOTTO_ASSIGN_OR_RETURN(const invite::InvitationBook book, ReadBook(directory_));
+  for (const invite::Invitation& one : book.invitations()) {
+    if (one.group().empty()) continue;
+    for (const invite::Invitation::Guest& guest : one.guests()) {
+      const bool has_name = guest.name() == name || guest.evicted_name() == name;
+      if (!has_name || guest.admitted_unix_ms() <= newest_ms) continue;
+      newest_ms = guest.admitted_unix_ms();
+      mark = MarkOfToken(one);
+    }
+  }
+  return mark;
 }
 
 std::string Invitations::Stamp() const {

@@ -126,6 +126,9 @@ class Invitations {
   };
   // By token id.
   absl::StatusOr<std::map<std::string, GroupCopy>> GroupCopies();
+  // The mark of the name's latest host, from the group tokens and the non-null ones of `known`.
+  absl::StatusOr<GroupMark> LastMarkOf(const std::string& name,
+                                       const std::vector<CertificateRef>& known);
 
   // Changes whenever the file does; empty if there is none. It does not wait for a write.
   std::string Stamp() const;

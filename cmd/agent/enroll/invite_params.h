@@ -17,6 +17,9 @@ struct InviteParams {
   int64_t ephemeral_s = 0;  // for a group token, as in GroupMark
   // Where hosts find an issuer, as "host:port". Empty: the issuer's advertised addresses.
   std::vector<std::string> addresses = {};
+  // Sets the rule for all hosts of `group`, such as "service:web,lock:web-*" or "none".
+  // Empty: the group keeps its current rule, if it has one.
+  std::string allow = {};
 };
 
 }  // namespace sotto

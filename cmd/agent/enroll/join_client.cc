@@ -59,6 +59,8 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->evicted = std::move(*answer.mutable_evicted());
   joined->gift = {std::move(*answer.mutable_key()), std::move(*answer.mutable_kek()),
                   std::move(*answer.mutable_profile()), std::move(*answer.mutable_store_url())};
+  joined->gift.withheld = answer.withheld();
+  joined->gift.generation = answer.key_generation();
 }
 
 absl::Status CheckClock(const invite::JoinAnswer& answer) {

@@ -63,7 +63,8 @@ absl::StatusOr<PresharedToken> PresharedToken::Derive(std::string_view secret, J
                       "the secret is too short or is not random");
   }
   const std::span<const uint8_t> bytes = BytesOf(std::string_view(text.data(), text.size()));
-  const std::string group = role == JoinRole::kIssuer ? "preshared-issuers" : "preshared-members";
+  const std::string group =
+      role == JoinRole::kIssuer ? kPresharedIssuersGroup : kPresharedMembersGroup;
   PresharedToken out;
   out.role_ = role;
   out.token_.is_for_group = true;

@@ -17,6 +17,8 @@
 namespace sotto {
 
 enum class JoinRole : uint8_t { kMember, kIssuer };
+inline constexpr char kPresharedMembersGroup[] = "preshared-members";
+inline constexpr char kPresharedIssuersGroup[] = "preshared-issuers";
 
 class PresharedToken {
  public:

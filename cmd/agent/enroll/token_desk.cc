@@ -115,7 +115,8 @@ std::vector<Invitations::GroupHost> GroupMembers(const AgentEnv& env) {
 
 }  // namespace
 
-absl::StatusOr<InviteToken> TokenDesk::Create(const InviteParams& params) {
+absl::StatusOr<InviteToken> TokenDesk::Create(const InviteParams& params,
+                                              const std::string& rule_line) {
   SOTTO_RETURN_IF_ERROR(CheckMayAdmit());
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir_, env_.Tls().ca_pem));
   SOTTO_ASSIGN_OR_RETURN(InviteToken token, AddressedToken(env_, params));
@@ -132,10 +133,10 @@ absl::StatusOr<InviteToken> TokenDesk::Create(const InviteParams& params) {
   SOTTO_ASSIGN_OR_RETURN(const std::string line,
                          CreateGroupToken(*env_.Trust(), OwnNameIn(*env_.View()), issuer, params,
                                           env_.UnixMs(), &token));
-  SOTTO_RETURN_IF_ERROR(env_.MergeRecord(line));
+  SOTTO_RETURN_IF_ERROR(env_.MergeRecord(rule_line + line));
   absl::Status status = Reconcile();
   // An issuer that does not confirm gets the token at its next TLS connection.
-  if (status.ok()) status = ConfirmRecord(env_, line).status();
+  if (status.ok()) status = ConfirmRecord(env_, rule_line + line).status();
   if (status.ok()) status = env_.View()->record_status;
   if (status.ok()) return token;
   // The record cannot drop the entry, and nobody will ever have this token.

@@ -31,7 +31,8 @@ class TokenDesk {
   absl::Status CheckMayAdmit() const { return may_admit_ ? may_admit_() : absl::OkStatus(); }
 
   // NO_ISSUER; codes of Invitations::Add and CreateGroupToken; STATE_UNWRITABLE.
-  absl::StatusOr<InviteToken> Create(const InviteParams& params);
+  // `rule_line` is the record line for params.allow. It is published with the token.
+  absl::StatusOr<InviteToken> Create(const InviteParams& params, const std::string& rule_line = {});
   // This issuer's own tokens and all group tokens. NO_ISSUER.
   absl::StatusOr<std::vector<TokenInfo>> List();
   // NO_ISSUER; NOT_FOUND TOKEN_UNKNOWN.

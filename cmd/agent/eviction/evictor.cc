@@ -50,7 +50,7 @@ bool SharesStore(KeyContext& keys, const std::string& name) {
   if (!keys.options.sharing.one_machine) return true;
   if (keys.sharing.IsApart(name)) return false;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.Table();
-  const absl::StatusOr<KeyRows> rows = table.ok() ? (*table)->Read() : table.status();
+  const absl::StatusOr<ClusterRows> rows = table.ok() ? (*table)->Read() : table.status();
   return !rows.ok() || rows->FindMember(name) != nullptr;
 }
 
@@ -94,7 +94,10 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   Evictions signed_now;
   signed_now.Add(lines, trust->cluster(), trust->authorities());
   const int64_t until_ms = signed_now.UntilMs(order.name);
-  if (order.rekey) removal.rekey = std::max(former.rekey + 1, until_ms);
+  // Only a new order replaces a confirmation that the database has lost.
+  const bool confirms_again =
+      order.access_removed && std::ranges::count(keys.access.Lost(), order.name) > 0;
+  if (order.rekey || confirms_again) removal.rekey = std::max(former.rekey + 1, until_ms);
   if (removal == former) return lines;
   removal.until_ms = until_ms;
   SOTTO_ASSIGN_OR_RETURN(const std::string entry,
@@ -147,7 +150,7 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
     if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
   }
   UpdateRoster(env, *view, &keys.roster);
-  outcome.down = keys.Down(KeyRows());
+  outcome.down = keys.Down(ClusterRows());
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
   outcome.has_store_access = removal && removal->has_store_access;
@@ -203,12 +206,15 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
 
 absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   const int64_t margin_ms = UnseenAdmissionMarginMs(env_, order.name);
+  const bool was_withheld = !parts_.keys.context().access.Lost().empty();
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts_.tokens.Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
                          RecordEviction(env_, parts_.keys.context(), parts_.state_dir, order));
   // If only the evicted host rejected this node, the key change needs the database back.
   parts_.guard.Update();
+  // The key change that follows needs a repaired table.
+  if (was_withheld) parts_.keys.AwaitRepair();
   if (order.access_removed) return outcome;
   const TokenRevocation tokens = AskTokenRevocation(env_, order.name, std::chrono::seconds(1));
   outcome.ended_invitations = tokens.tokens;

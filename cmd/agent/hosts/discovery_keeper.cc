@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/secure_random.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -123,7 +124,9 @@ DiscoveryKeeper::~DiscoveryKeeper() { Stop(false); }
 
 absl::Status DiscoveryKeeper::Report() const {
   const std::lock_guard lock(mutex_);
-  return write_status_.ok() ? read_status_ : write_status_;
+  const absl::Status& status = write_status_.ok() ? read_status_ : write_status_;
+  // Key management reports this, and notices sooner when it has ended.
+  return ErrorCode(status) == codes::kStoreOtherCluster ? absl::OkStatus() : status;
 }
 
 void DiscoveryKeeper::Stop(bool remove) {
@@ -166,14 +169,17 @@ milliseconds DiscoveryKeeper::Turn() {
         std::uniform_int_distribution<int64_t>(time.count() * 4 / 5, time.count())(random_));
   };
   const bool urgent = IsUrgent(*view);
-  if (!urgent) pause_ = kUrgentPauseMin;
+  if (!urgent) {
+    pause_ = kUrgentPauseMin;
+    urgent_rows_.reset();
+  }
   if (Clock::now() >= write_at_) {
     Write(*view);
     write_at_ = Clock::now() + jittered(options_.interval);
   }
   if (Clock::now() >= look_at_ || (urgent && Clock::now() >= looked_at_ + pause_)) {
     if (urgent) pause_ = std::min({pause_ * 2, kUrgentPauseMax, options_.interval});
-    Look(*view, urgent ? kUrgentJoins : 1);
+    Look(*view, urgent);
     looked_at_ = Clock::now();
     look_at_ = looked_at_ + jittered(options_.interval);
   }
@@ -208,24 +214,43 @@ void DiscoveryKeeper::Write(const NodeView& view) {
     return absl::OkStatus();
   });
   Note("write", status, &write_status_);
-  if (!status.ok() || Clock::now() < clean_at_) return;
+  if (!status.ok() || !may_have_expired_rows_ || Clock::now() < clean_at_) return;
   const absl::StatusOr<size_t> cleaned = table_.CleanUp(In(kCallDeadline));
   if (cleaned.ok() && *cleaned == kDiscoveryCleanedMax) return;  // the rest at the next refresh
   clean_at_ = Clock::now() + kCleanInterval;
+  may_have_expired_rows_ = false;
 }
 
-void DiscoveryKeeper::Look(const NodeView& view, int dials) {
-  DiscoveryRows rows;
+absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadRows(bool urgent) {
+  SOTTO_ASSIGN_OR_RETURN(DiscoveryPage page, table_.ReadNextPage(In(kCallDeadline)));
+  may_have_expired_rows_ = page.has_expired;
+  if (!urgent) return std::move(page.others);
+  if (page.is_whole_table) return urgent_rows_.emplace(std::move(page.others));
+  // Pages could take long to reach the few fresh rows of a large table. A node that starts later
+  // finds this one by its own complete read.
+  if (!urgent_rows_) {
+    SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline)));
+    urgent_rows_ = std::move(rows.others);
+  }
+  const int64_t stale_ms = UnixMillis() - kDiscoveryStaleMs;
+  for (const DiscoveryRow& row : *urgent_rows_) {
+    if (row.last_ping_ms > stale_ms) page.others.push_back(row);
+  }
+  return std::move(page.others);
+}
+
+void DiscoveryKeeper::Look(const NodeView& view, bool urgent) {
+  int dials = urgent ? kUrgentJoins : 1;
+  std::vector<DiscoveryRow> rows;
   const absl::Status status = WithTable([&]() -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, table_.Read(In(kCallDeadline)));
+    SOTTO_ASSIGN_OR_RETURN(rows, ReadRows(urgent));
     return absl::OkStatus();
   });
   Note("read", status, &read_status_);
   if (!status.ok()) return;
   std::vector<Endpoint> own = view.bound;
   own.insert(own.end(), view.advertised.begin(), view.advertised.end());
-  std::vector<std::string> candidates =
-      JoinCandidates(rows.others, own, AddressesOfLiving(view), random_);
+  std::vector<std::string> candidates = JoinCandidates(rows, own, AddressesOfLiving(view), random_);
   if (candidates.size() > kOfferedMax) candidates.resize(kOfferedMax);
   for (const std::string& address : candidates) {
     if (dials == 0) return;

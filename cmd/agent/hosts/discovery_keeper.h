@@ -5,6 +5,7 @@
 // addresses; any other looks as often as it refreshes its row, and dials one: two halves that
 // never met find each other so, and a table full of junk costs a failed dial now and then. Where a
 // living member is at home nobody dials.
+// Each look reads one page of the table. A node reads all rows once when it begins to miss members.
 // Threads: Report from any; Stop by the owner. Ownership: the node is borrowed until Stop.
 #ifndef SOTTO_CMD_AGENT_HOSTS_DISCOVERY_KEEPER_H_
 #define SOTTO_CMD_AGENT_HOSTS_DISCOVERY_KEEPER_H_
@@ -15,6 +16,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <random>
 #include <string>
 #include <thread>
@@ -55,7 +57,8 @@ class DiscoveryKeeper {
   // How long the thread may sleep now.
   std::chrono::milliseconds Turn();
   void Write(const NodeView& view);
-  void Look(const NodeView& view, int dials);
+  void Look(const NodeView& view, bool urgent);
+  absl::StatusOr<std::vector<DiscoveryRow>> ReadRows(bool urgent);
   // Runs `work`, once more where the table was missing and could be made.
   absl::Status WithTable(const std::function<absl::Status()>& work);
   void Note(std::string_view doing, const absl::Status& status, absl::Status* held);
@@ -73,6 +76,9 @@ class DiscoveryKeeper {
   // By the thread alone.
   std::mt19937_64 random_;
   bool written_ = false;
+  bool may_have_expired_rows_ = true;
+  // The result of one complete read, while this node misses members.
+  std::optional<std::vector<DiscoveryRow>> urgent_rows_;
   Clock::time_point write_at_, look_at_, clean_at_, looked_at_;
   std::chrono::milliseconds pause_;  // between looks while it is urgent
   std::thread thread_;

@@ -7,6 +7,7 @@
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/name_reuse.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -29,9 +30,9 @@ std::vector<std::string> DueToForget(const NodeView& view,
   };
   const auto self = std::ranges::find_if(view.members, &MemberInfo::is_self);
   if (self == view.members.end() || HasStopped(*self) || delay_of(*self) > 0) return {};
-  if (MayBeCutOff(view, delays_s)) return {};
+  if (IsLimitedMember(view, *self) || MayBeCutOff(view, delays_s)) return {};
   const bool is_first = std::none_of(view.members.begin(), self, [&](const MemberInfo& member) {
-    return IsLiving(member.state) && delay_of(member) == 0;
+    return IsLiving(member.state) && delay_of(member) == 0 && !IsLimitedMember(view, member);
   });
   std::vector<std::string> names;
   for (const MemberInfo& member : view.members) {
@@ -77,7 +78,10 @@ bool EphemeralReaper::Step() {
 void EphemeralReaper::ForgetOneAbsent() {
   const std::shared_ptr<const NodeView> view = env_.View();
   const auto self = std::ranges::find_if(view->members, &MemberInfo::is_self);
-  if (self == view->members.end() || env_.EphemeralDelays()[self->name] > 0) return absent_.clear();
+  if (self == view->members.end() || IsLimitedMember(*view, *self) ||
+      env_.EphemeralDelays()[self->name] > 0) {
+    return absent_.clear();
+  }
   const std::string name = absent_.extract(absent_.begin()).value();
   if (std::ranges::find(view->members, name, &MemberInfo::name) != view->members.end()) return;
   const absl::Status status = forget_(name);

@@ -10,6 +10,7 @@
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -71,6 +72,10 @@ MemberState StateInTable(const NodeView& view, const std::string& name) {
   const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
   return member == view.members.end() || member->name != name ? MemberState::kForgotten
                                                               : member->state;
+}
+
+void DropLimitedAnswers(const NodeView& view, AgentEnv::Answers& answers) {
+  std::erase_if(answers, [&view](const auto& answer) { return MayBeLimited(view, answer.first); });
 }
 
 }  // namespace
@@ -136,15 +141,17 @@ void KnownHosts::CheckRevocation() {
 // ---- comparing verdicts -------------------------------------------------------------------------
 
 // The members on one side of a partition have the same verdicts, so only one of them compares.
+// A limited member cannot do that for the others, because nobody adopts its verdicts.
 void KnownHosts::NoteArrivals(const NodeView& view) {
   std::vector<std::string> live;
   bool has_arrival = false, is_first = true, is_below_self = true;
+  const bool is_limited = view.rules.RuleOf(view.group) != nullptr;
   for (const MemberInfo& member : view.members) {
     is_below_self &= !member.is_self;
     if (member.is_self || !IsLiving(member.state)) continue;
     const bool was_live = std::ranges::binary_search(live_, member.name);
     has_arrival |= !was_live;
-    is_first &= !(was_live && is_below_self);
+    is_first &= !(was_live && is_below_self && (is_limited || !IsLimitedMember(view, member)));
     live.push_back(member.name);
   }
   live_ = std::move(live);
@@ -168,6 +175,7 @@ std::set<std::string> KnownHosts::Compare(const NodeView& view) {
     must_compare_ |= answers.empty();
     const bool are_all_earlier =
         std::ranges::all_of(answers, [](const auto& answer) { return answer.second.empty(); });
+    DropLimitedAnswers(*env_.View(), answers);
     for (const auto& [member, answer] : answers) {
       const std::vector<HostVerdict> theirs = DecodeVerdicts(answer);
       for (const HostVerdict& verdict : theirs) {
@@ -212,10 +220,15 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
 
 std::string KnownHosts::Answer(const std::string& sender, const std::string& body) {
   const std::shared_ptr<const NodeView> view = env_.View();
+  std::string answer = Report(body);
+  for (const HostVerdict& verdict : DecodeVerdicts(body)) Merge(verdict, sender, *view);
+  return answer;
+}
+
+std::string KnownHosts::Report(const std::string& body) const {
   std::vector<HostVerdict> own;
   for (const HostVerdict& verdict : DecodeVerdicts(body)) {
     if (auto known = roster_.VerdictOn(verdict.name)) own.push_back(*std::move(known));
-    Merge(verdict, sender, *view);
   }
   return EncodeVerdicts(own, true);
 }
@@ -230,6 +243,7 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
     has_unannounced_ = true;
     return {.is_understood = false};
   }
+  DropLimitedAnswers(*env_.View(), *answers);
   for (const auto& [member, answer] : *answers) {
     result.is_understood &= !answer.empty();
     for (const HostVerdict& theirs : DecodeVerdicts(answer)) {

@@ -68,6 +68,8 @@ class KnownHosts final : public Reconciler {
 
   // The handler of kTopic. It does not block.
   std::string Answer(const std::string& sender, const std::string& body);
+  // The same answer, without adopting the sender's verdicts.
+  std::string Report(const std::string& body) const;
   struct Announced {
     bool was_known = false;     // another member counted the host
     bool is_understood = true;  // false: it was not sent, or a member runs an earlier release

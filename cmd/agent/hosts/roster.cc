@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -23,6 +24,8 @@ constexpr int64_t kAbsenceStepMs = 600'000;
 // One such host is enough to pause the schedule, and the key history must fit into one message.
 constexpr size_t kLegacyBytesMax = 1'024;
 constexpr size_t kTombstonesMax = 1'024;
+constexpr size_t kNewcomersMax = 1'024;
+constexpr size_t kCaFingerprintBytesMax = 64;
 constexpr ptrdiff_t kUnverifiedMax = 256;
 constexpr size_t kLeftAddressesMax = 2;  // enough for a dual-stack host
 
@@ -49,6 +52,7 @@ Roster::Roster(Options options) : options_(std::move(options)) {
 // Each line is "NAME STATE KEYS ABSENT READMITTED ASKED_BOOT", and " ephemeral" for such a host.
 // More marks can follow. A tombstone is "NAME forgotten BOOT AGE TIME". 0.2.0 ignores those marks
 // and the tombstones. It also skips an unverified host, because its STATE starts with "?".
+// A newcomer is "NAME admitted TIME CA", which releases before 0.4.0 skip.
 void Roster::Parse(const std::string& body) {
   on_disk_ = body;
   for (const absl::string_view line : absl::StrSplit(body, '\n', absl::SkipEmpty())) {
@@ -59,6 +63,10 @@ void Roster::Parse(const std::string& body) {
                              absl::SimpleAtoi(words[3], &tombstone.age_ms) &&
                              absl::SimpleAtoi(words[4], &tombstone.forgotten_unix_ms)) {
       tombstones_[words[0]] = tombstone;
+    }
+    if (int64_t time = 0; words.size() == 4 && words[1] == "admitted" &&
+                          IsValidMemberName(words[0]) && absl::SimpleAtoi(words[2], &time)) {
+      newcomers_[words[0]] = {words[0], time, words[3]};
     }
     Host host;
     uint32_t state = 0, keys = 0;
@@ -116,11 +124,11 @@ HostFate Roster::FateOf(const std::string& name) const {
   return FateLocked(name);
 }
 
-std::vector<std::string> Roster::Revoked() const {
+std::vector<std::string> Roster::NamesWith(HostFate fate) const {
   const std::lock_guard lock(mutex_);
   std::vector<std::string> names;
   for (const auto& [name, history] : histories_) {
-    if (IsRevokedLocked(name)) names.push_back(name);
+    if (FateLocked(name) == fate) names.push_back(name);
   }
   return names;
 }
@@ -194,6 +202,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
     entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
+  std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
                 [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
@@ -284,12 +293,13 @@ void Roster::NoteAnswer(const std::string& name, bool takes_keys) {
 
 bool Roster::Forget(const std::string& name) {
   const std::lock_guard lock(mutex_);
+  const bool was_newcomer = ForgetNewcomer(name);
   const auto host = hosts_.find(name);
-  if (host == hosts_.end()) return false;
+  if (host == hosts_.end()) return was_newcomer;
   AddTombstone(name, host->second, 0, options_.unix_ms());
   host->second.is_alive = false;
   host->second.is_awaited = false;
-  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten;
+  return std::exchange(host->second.state, State::kForgotten) != State::kForgotten || was_newcomer;
 }
 
 bool Roster::IsGone(const std::string& name, const Host& host) const {
@@ -423,6 +433,7 @@ std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const 
                    tombstone->second.forgotten_unix_ms};
   }
   const auto host = hosts_.find(name);
+  if (host == hosts_.end() && newcomers_.contains(name)) return Verdict{name};
   return host == hosts_.end() ? std::nullopt : VerdictOnHost(name, host->second);
 }
 
@@ -448,7 +459,13 @@ std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
 bool Roster::Merge(const Verdict& verdict) {
   const std::lock_guard lock(mutex_);
   const auto found = hosts_.find(verdict.name);
-  if (found == hosts_.end() || verdict.boot < found->second.last_boot) return false;
+  const auto newcomer = newcomers_.find(verdict.name);
+  const bool forgets_newcomer = newcomer != newcomers_.end() &&
+                                verdict.kind == Verdict::kForgotten &&
+                                (verdict.boot == Verdict::kAnyBoot ||
+                                 verdict.forgotten_unix_ms >= newcomer->second.admitted_ms);
+  if (forgets_newcomer) ForgetNewcomer(verdict.name);
+  if (found == hosts_.end() || verdict.boot < found->second.last_boot) return forgets_newcomer;
   Host& host = found->second;
   const bool is_command = verdict.boot == Verdict::kAnyBoot;
   if (verdict.kind == Verdict::kForgotten) {
@@ -499,6 +516,50 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   return true;
 }
 
+bool Roster::IsStillNew(const Newcomer& host) const {
+  const auto history = histories_.find(host.name);
+  if (history != histories_.end() && IsRevoked(history->second.FateOf(host.admitted_ms)))
+    return false;
+  const auto tombstone = tombstones_.find(host.name);
+  if (tombstone != tombstones_.end() && tombstone->second.forgotten_unix_ms >= host.admitted_ms)
+    return false;
+  const auto known = hosts_.find(host.name);
+  return known == hosts_.end() || known->second.is_unverified || IsGone(host.name, known->second);
+}
+
+// The tombstone keeps another issuer from adding the host again.
+bool Roster::ForgetNewcomer(const std::string& name) {
+  const auto host = newcomers_.extract(name);
+  if (host) AddTombstone(name, Host(), 0, std::max(options_.unix_ms(), host.mapped().admitted_ms));
+  return !host.empty();
+}
+
+void Roster::AddNewcomer(const Newcomer& host) {
+  if (!IsValidMemberName(host.name) || host.ca.size() > kCaFingerprintBytesMax ||
+      !std::ranges::all_of(host.ca, absl::ascii_isgraph)) {
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  if (host.admitted_ms <= 0 || !IsStillNew(host)) return;
+  Newcomer& stored = newcomers_[host.name];
+  if (host.admitted_ms > stored.admitted_ms) stored = host;
+  if (newcomers_.size() <= kNewcomersMax) return;
+  newcomers_.erase(std::ranges::min_element(
+      newcomers_, {}, [](const auto& entry) { return entry.second.admitted_ms; }));
+}
+
+std::vector<Roster::Newcomer> Roster::Newcomers() const {
+  const std::lock_guard lock(mutex_);
+  // Expired hosts stay stored, because the clock may be wrong.
+  const int64_t oldest_ms = options_.unix_ms() - options_.keep_dead_ms;
+  std::vector<Newcomer> hosts;
+  for (const auto& [name, host] : newcomers_) {
+    if (host.admitted_ms >= oldest_ms && IsStillNew(host)) hosts.push_back(host);
+  }
+  std::ranges::stable_sort(hosts, {}, &Newcomer::admitted_ms);
+  return hosts;
+}
+
 std::string Roster::ExportLegacy() const {
   std::string text;
   for (const std::string& name : Get().take_none) {
@@ -542,6 +603,9 @@ absl::Status Roster::Save() {
       absl::StrAppend(&text, name, " forgotten ", tombstone.boot, " ",
                       tombstone.age_ms / kAbsenceStepMs * kAbsenceStepMs, " ",
                       tombstone.forgotten_unix_ms, "\n");
+    }
+    for (const auto& [name, host] : newcomers_) {
+      absl::StrAppend(&text, name, " admitted ", host.admitted_ms, " ", host.ca, "\n");
     }
   }
   if (text == on_disk_) return absl::OkStatus();

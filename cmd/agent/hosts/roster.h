@@ -81,6 +81,12 @@ class Roster {
     int64_t forgotten_unix_ms = 0;
     int64_t dead_ms = 0;  // for how long a dead host has been dead
   };
+  // A permanent host that has a certificate, and that this node has not met.
+  struct Newcomer {
+    std::string name;
+    int64_t admitted_ms = 0;
+    std::string ca;  // the fingerprint of its certificate's CA
+  };
   // When the host behind a member's certificate was admitted; 0 if that is unknown.
   using AdmittedAt = std::function<int64_t(const std::string& name)>;
 
@@ -101,8 +107,8 @@ class Roster {
   // Judges the latest host with this name that the node has seen.
   HostFate FateOf(const std::string& name) const;
   bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
-  // The names of the evicted and the replaced hosts, sorted.
-  std::vector<std::string> Revoked() const;
+  // Sorted. Only names with a revocation in the record are considered.
+  std::vector<std::string> NamesWith(HostFate fate) const;
   Census Get() const;
   // Census::gone alone, which is much cheaper in a large cluster.
   std::set<std::string> Gone() const;
@@ -131,6 +137,12 @@ class Roster {
   // member's verdict, so the host is listed as dead but is not part of the census. An evicted
   // host is not added.
   bool AddUnverified(const Verdict& verdict);
+
+  // A newcomer is not part of the census, so only a CA replacement waits for it. It drops out when
+  // it is met, forgotten or revoked, or after the retention time of dead hosts.
+  void AddNewcomer(const Newcomer& host);
+  // The oldest come first.
+  std::vector<Newcomer> Newcomers() const;
 
   // Lines for the key history that name the hosts which cannot receive keys. The member table may
   // have dropped such a host before a new node joins.
@@ -187,6 +199,8 @@ class Roster {
   std::map<std::string, int64_t> AdmissionsOfRevoked(const NodeView& view,
                                                      const AdmittedAt& admitted_at) const;
   bool HasExpired(const Host& host) const;
+  bool IsStillNew(const Newcomer& host) const;
+  bool ForgetNewcomer(const std::string& name);
 
   const Options options_;
   absl::Status damage_;
@@ -194,6 +208,7 @@ class Roster {
   std::map<std::string, Host> hosts_;
   std::map<std::string, Tombstone> tombstones_;
   std::map<std::string, NameHistory> histories_;  // of the names with a revocation
+  std::map<std::string, Newcomer> newcomers_;
   std::set<std::string> gone_;
   bool has_met_member_ = false;
   bool is_self_ephemeral_ = false;

@@ -79,6 +79,24 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyContext::Table() {
   return table;
 }
 
+void KeyContext::UpdateIdentity() const {
+  if (options.identity == nullptr) return;
+  IdentityEvidence evidence;
+  evidence.cas = env.Trust()->authorities();
+  for (const KeyId id : keyring->lineage().ids()) evidence.keys.insert(id);
+  for (const auto& [generation, id] : keyring->removed()) evidence.keys.insert(id);
+  evidence.keys.insert(keyring->ring().sealing);
+  evidence.generation = keyring->generation_seen();
+  evidence.has_own_row = ledger.has_own_row();
+  evidence.has_peers = !options.sharing.known.empty() || env.View()->members.size() > 1;
+  options.identity->SetEvidence(std::move(evidence));
+}
+
+absl::Status KeyContext::RecordIdentity(bool is_forced) const {
+  if (options.identity == nullptr) return absl::OkStatus();
+  return options.identity->Record(*database, is_forced);
+}
+
 bool KeyContext::IsJoining() const {
   if (ledger.had_history()) return false;
   const StoreSharing seen = sharing.Get();
@@ -116,7 +134,7 @@ StoreSharing KeyContext::Sharing(bool for_operator) const {
   return out;
 }
 
-std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
+std::set<std::string> KeyContext::Uncounted(const ClusterRows& rows) const {
   std::set<std::string> names = sharing.Get().apart;
   names.merge(roster.Gone());
   for (const KeyMember& row : rows.members) {
@@ -125,7 +143,7 @@ std::set<std::string> KeyContext::Uncounted(const KeyRows& rows) const {
   return names;
 }
 
-void KeyContext::DropUncounted(KeyRows* rows) const {
+void KeyContext::DropUncounted(ClusterRows* rows) const {
   const std::set<std::string> gone = roster.Gone();
   std::erase_if(rows->members, [&](const KeyMember& row) {
     return gone.contains(row.name) || sharing.IsApart(row.name) ||
@@ -133,7 +151,7 @@ void KeyContext::DropUncounted(KeyRows* rows) const {
   });
 }
 
-std::vector<std::string> KeyContext::Down(const KeyRows& rows) const {
+std::vector<std::string> KeyContext::Down(const ClusterRows& rows) const {
   Roster::Census census = roster.Get();
   std::set<std::string> down = std::move(census.dead);
   down.merge(census.left);
@@ -160,7 +178,7 @@ void KeyContext::WarnIfRowShared(const KeyRows& rows) const {
 }
 
 void KeyContext::ForgetUnstored(KeyId id, KeyTable& table) const {
-  const absl::StatusOr<KeyRows> rows = table.Read();
+  const absl::StatusOr<KeyRows> rows = table.ReadWith({});
   if (rows.ok() && rows->Find(id) == nullptr) keyring->ForgetSecretOf(id);
 }
 

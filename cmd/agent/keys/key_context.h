@@ -18,6 +18,7 @@
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/hosts/roster_inputs.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/keys/database/evicted_rows.h"
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/database/table_orders.h"
@@ -50,6 +51,8 @@ struct KeyOptions {
   std::shared_ptr<Database> database;  // may be down
   std::shared_ptr<LocalKeyring> keyring;
   std::shared_ptr<NodeState> state;
+  std::shared_ptr<ClusterIdentity> identity =
+      nullptr;                            // the owner check of `database`; may be null
   std::shared_ptr<KeyCacheKeeper> cache;  // may be null
   SharingWatch::Options sharing;
   bool may_create_tables = false;  // store.create
@@ -73,6 +76,11 @@ struct KeyContext {
   // Every step and command gets the key table here. SCHEMA_NOT_ALLOWED, DB_*. It may block.
   absl::StatusOr<std::shared_ptr<KeyTable>> Table();
 
+  // Tells the owner check which CAs and keys this node has by now.
+  void UpdateIdentity() const;
+  // As ClusterIdentity::Record.
+  absl::Status RecordIdentity(bool is_forced = false) const;
+
   // Whether this is a new host that has not reached a member yet.
   bool IsJoining() const;
   // Brings the roster and the sharing watch up to date, and stores them. STATE_UNWRITABLE.
@@ -81,11 +89,11 @@ struct KeyContext {
   // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
   StoreSharing Sharing(bool for_operator = false) const;
   // Removes the rows of hosts that use another store, were evicted, or were forgotten.
-  void DropUncounted(KeyRows* rows) const;
+  void DropUncounted(ClusterRows* rows) const;
   // The hosts that DropUncounted removes from `rows`.
-  std::set<std::string> Uncounted(const KeyRows& rows) const;
+  std::set<std::string> Uncounted(const ClusterRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
-  std::vector<std::string> Down(const KeyRows& rows) const;
+  std::vector<std::string> Down(const ClusterRows& rows) const;
   // Whether most known members are live.
   bool SeesMajority() const;
   // Call it after a change of the Systems row. Another program may read that row.
@@ -104,7 +112,10 @@ struct KeyContext {
   const std::shared_ptr<Database> database = options.database;
   const std::shared_ptr<LocalKeyring> keyring = options.keyring;
   KeyLedger ledger;
-  TableOrders orders{&env, options.node, database.get(), keyring.get(), &ledger};
+  // An SQLite file has no logins.
+  AccessRemovals access{options.cluster,
+                        options.sharing.one_machine ? "" : options.sharing.state_dir};
+  TableOrders orders{&env, options.node, database.get(), keyring.get(), &ledger, &access};
   EvictedRows evicted_rows{&ledger};
   SharingWatch sharing;
 

@@ -13,7 +13,7 @@ namespace sotto {
 std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
                                  const NodeView& view, std::vector<Unmet>* unmet) {
   std::vector<HealthNote> notes;
-  if (report.from_cache) {
+  if (report.from_cache && ErrorCode(report.status) != codes::kStoreExposed) {
     notes.push_back({codes::kKeyFromCache, NoteLevel::kYellow,
                      "this node started with its cached keys and has not been able to "
                      "read the database since"});

@@ -13,6 +13,7 @@
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
@@ -44,7 +45,7 @@ void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
   if (table.database().dialect() == SqlDialect::kSqlite) return;
   const Instant end = env.Now() + kRowsWithin;
   while (env.Now() < end) {
-    const absl::StatusOr<KeyRows> rows = table.Read();
+    const absl::StatusOr<ClusterRows> rows = table.Read();
     if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
     if (!env.Sleep(std::chrono::milliseconds(100))) return;
   }
@@ -62,7 +63,7 @@ absl::Status CheckNotLockedOut(const KeyContext& context) {
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
 }
 
-absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
+absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster,
                              const KeyPolicy& policy) {
   SOTTO_RETURN_IF_ERROR(rows.row_status);
   SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster, policy));
@@ -78,11 +79,11 @@ absl::Status CheckSystemsRow(const KeyRows& rows, const std::string& cluster,
 void KeyOperations::Ask(KeyTable* table, bool is_news, Instant deadline) {
   const std::lock_guard lock(ask_mutex_);
   const auto read = [table] {
-    absl::StatusOr<KeyRows> rows = table == nullptr ? KeyRows() : table->Read();
-    return rows.ok() ? *std::move(rows) : KeyRows();
+    absl::StatusOr<ClusterRows> rows = table == nullptr ? ClusterRows() : table->Read();
+    return rows.ok() ? *std::move(rows) : ClusterRows();
   };
   if (is_news) context_.Wake(KeyWake::kNow);
-  const KeyRows rows = read();
+  const ClusterRows rows = read();
   const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
   const std::pair table_state(active, rows.newest());
   // Answers from before a change of the table would show members as lagging.
@@ -118,7 +119,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   if (is_away) context_.Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
-  absl::StatusOr<KeyRows> rows = table.ok() ? ReadShared(**table) : table.status();
+  absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
   if (ask) {
     Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
     if (rows.ok()) rows = ReadShared(**table);
@@ -136,14 +137,14 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   } else {
     out.store = rows.status();
     AddHeldKeys(&out);
-    AddMembers(KeyRows(), &out);
+    AddMembers(ClusterRows(), &out);
   }
-  const KeyRows none;
+  const ClusterRows none;
   AddUnmet(rows.ok() ? *rows : none, &out);
   return out;
 }
 
-void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
+void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
   out->unmet = keys_.FindUnmet(rows);
   const KeyLedger& ledger = context_.ledger;
   const KeyAnswers answers = keys_.survey().Answers();
@@ -172,7 +173,7 @@ void KeyOperations::AddUnmet(const KeyRows& rows, KeyOverview* out) const {
 }
 
 // Reports what would block the next rotation, even before it is due.
-void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
+void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& report,
                                  KeyOverview* out) const {
   const absl::Status own_table = CheckOwnTable(rows);
   out->remark = own_table.ok() ? report.remark : own_table;
@@ -188,7 +189,7 @@ void KeyOperations::AddObstacles(const KeyRows& rows, const KeyReport& report,
   if (out->blocked.ok()) out->blocked = standing;
 }
 
-void KeyOperations::AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const {
+void KeyOperations::AddKeys(const ClusterRows& rows, bool removed, KeyOverview* out) const {
   const NodeKeys ring = context_.keyring->ring();
   const uint64_t sealed = env_.CountFrames().frames_sealed;
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
@@ -241,7 +242,7 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
   return heard_;
 }
 
-void KeyOperations::AddMembers(const KeyRows& rows, KeyOverview* out) {
+void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   const KeyClaim own = keys_.gossip().OwnClaim(env_.View()->sealing_key);
   const Roster::Census census = context_.roster.Get();
   const int64_t now_ms = env_.UnixMs();
@@ -307,15 +308,16 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   return context_.Table();
 }
 
-absl::StatusOr<KeyRows> KeyOperations::ReadShared(KeyTable& table) const {
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
-  keys_.Adjust(&rows);
+absl::StatusOr<ClusterRows> KeyOperations::ReadShared(KeyTable& table) const {
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
+  context_.DropUncounted(&rows);
+  keys_.CorrectKeyTimes(&rows);
   return rows;
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
                                                        KeyTable& table, Instant deadline) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table.Read());
   PrepareOutcome out;
   out.generation = prepared.generation;
   out.id = prepared.id;
@@ -335,7 +337,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
   SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(context_));
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   // The answers tell who cannot receive keys.
   Ask(table.get(), /*is_news=*/false, deadline);
   if (!keys_.CheckReach(rows, order.skip).ok()) {
@@ -370,7 +372,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
 }
 
 // Members with a store of their own have no row here; what they say counts, by the key's id.
-absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
+absl::Status KeyOperations::CheckUnsharedHold(const ClusterRows& rows,
                                               const std::vector<LivingMember>& living,
                                               const ActivateOrder& order,
                                               std::vector<std::string>* must) const {
@@ -392,7 +394,7 @@ absl::Status KeyOperations::CheckUnsharedHold(const KeyRows& rows,
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadShared(*table));
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadShared(*table));
   ActivateOrder order = asked;
   // If two databases got a key at the same time, the newer key wins.
   if (const KeyRow* next = rows.next(); next != nullptr && context_.has_separate_stores) {
@@ -422,7 +424,8 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
 
 // Known members that have no row here: they have another store, and only their own word tells what
 // they seal with.
-absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const {
+absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
+                                              const RemoveOrder& order) const {
   const KeyAnswers answers = keys_.survey().Answers();
   std::vector<std::string> needed;
   std::vector<std::string> known = context_.Down(rows);
@@ -444,7 +447,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const KeyRows& rows, const RemoveO
 }
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table.Read());
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
   const std::set<std::string> uncounted = context_.Uncounted(rows);
   rows.DropMembers(uncounted);
   const KeyRow* row = rows.Find(order.generation);
@@ -517,7 +520,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   }
   // A member with another database reports its keys by id.
   Ask(table.get(), /*is_news=*/false, deadline);
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
   std::vector<KeyCheck> checks;
   const auto add = [&](std::string name, absl::Status status) {
     checks.push_back({std::move(name), std::move(status), false});
@@ -545,8 +548,10 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // SQLite files are separate by design.
-  if (table->database().dialect() != SqlDialect::kSqlite) {
-    add("every live member shares this store", CheckShared(rows, living));
+  if (!context_.options.sharing.one_machine) {
+    const absl::Status reach = keys_.CheckReach(rows);
+    checks.push_back(ProbeStore(context_, living, NotSharing(rows, living), deadline));
+    if (checks.back().status.ok() && !reach.ok()) checks.back() = {kSharedStoreCheck, reach};
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {
     const std::vector<std::string> names =

@@ -37,16 +37,16 @@ class KeyOperations final : public KeyAdmin {
   void Ask(KeyTable* table, bool is_news, Instant deadline);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
                                           Instant deadline);
-  void AddUnmet(const KeyRows& rows, KeyOverview* out) const;
-  void AddObstacles(const KeyRows& rows, const KeyReport& report, KeyOverview* out) const;
-  void AddKeys(const KeyRows& rows, bool removed, KeyOverview* out) const;
+  void AddUnmet(const ClusterRows& rows, KeyOverview* out) const;
+  void AddObstacles(const ClusterRows& rows, const KeyReport& report, KeyOverview* out) const;
+  void AddKeys(const ClusterRows& rows, bool removed, KeyOverview* out) const;
   void AddHeldKeys(KeyOverview* out) const;
-  absl::StatusOr<KeyRows> ReadShared(KeyTable& table) const;
+  absl::StatusOr<ClusterRows> ReadShared(KeyTable& table) const;
   KeyAnswers Heard(const NodeView& view);
-  void AddMembers(const KeyRows& rows, KeyOverview* out);
-  absl::Status CheckUnsharedNeed(const KeyRows& rows, const RemoveOrder& order) const;
+  void AddMembers(const ClusterRows& rows, KeyOverview* out);
+  absl::Status CheckUnsharedNeed(const ClusterRows& rows, const RemoveOrder& order) const;
   absl::Status TryRemove(KeyTable& table, const RemoveOrder& order);
-  absl::Status CheckUnsharedHold(const KeyRows& rows, const std::vector<LivingMember>& living,
+  absl::Status CheckUnsharedHold(const ClusterRows& rows, const std::vector<LivingMember>& living,
                                  const ActivateOrder& order, std::vector<std::string>* must) const;
   absl::Status CheckNotSplit() const;
   // Fails quickly if this node is evicted or the database is known to be down.

@@ -18,6 +18,7 @@ namespace {
 constexpr int64_t kFutureMs = 3'600'000;
 // A live member writes its row at least this often.
 constexpr int64_t kRowLifeMs = 180'000;
+constexpr int64_t kRepairWithinMs = 5'000;
 constexpr int64_t kDestroyWithinMs = 10'000;
 
 std::string KekOf(const NodeKeys& ring) {
@@ -62,6 +63,7 @@ KeyReport KeyReconciler::Report() const {
 void KeyReconciler::Step() {
   const Instant begun = context_.env.Now();
   write_status_ = absl::OkStatus();
+  context_.UpdateIdentity();
   refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
   const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.Table();
   absl::StatusOr<TableRead> loaded =
@@ -70,8 +72,9 @@ void KeyReconciler::Step() {
   const bool has_rows = loaded.ok() && loaded->read;
   bool is_read = has_rows;
   if (has_rows) {
-    Reconcile(&loaded->rows, **table);
+    Reconcile(&*loaded, **table);
   } else {
+    sampler_.set_reads_all(false);  // no key can change
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadSystemsRowOnly();
     context_.keyring->NoteTrouble(status);
@@ -79,10 +82,23 @@ void KeyReconciler::Step() {
       context_.options.cache->Prune(context_.keyring->ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
+    // The key change after the confirmation needs a row of every member.
+    if (loaded.ok() && ErrorCode(status) == codes::kStoreExposed)
+      Acknowledge(loaded->rows, **table);
   }
   context_.is_store_down = !is_read;
+  if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
+    identity_log_.Report(context_.env, "identity_not_recorded", context_.RecordIdentity(),
+                         LogLevel::kInfo);
+  }
   // This also stores what the node learned from members while the database was down.
-  const absl::Status saved = context_.ledger.Save();
+  absl::Status saved = context_.ledger.Save();
+  if (context_.options.cache != nullptr) {
+    const bool is_withheld =
+        !context_.access.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
+    context_.options.cache->SetWithheld(is_withheld, context_.keyring->ring());
+  }
+  saved.Update(context_.access.Save());
   state_log_.Report(context_.env, "state_not_kept", saved, LogLevel::kWarn);
   write_status_.Update(saved);
   if (!write_status_.ok()) context_.Wake(KeyWake::kHint);
@@ -98,22 +114,20 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   using IfForeign = TableOrders::IfForeign;
   TableOrders& orders = context_.orders;
   TableRead loaded;
-  absl::StatusOr<KeyRows> rows = orders.Attach(table, IfForeign::kSkip).Read();
+  absl::StatusOr<KeyRows> rows =
+      orders.AttachForOrders(table, IfForeign::kSkip).ReadWith(sampler_.NextQuery());
   if (!rows.ok()) {
     loaded.status = rows.status();
     return loaded;
   }
+  sampler_.OnRead(*rows);
   repair_.KeepOwnRow(&*rows, table);
   if (orders.is_table_behind()) {
-    // A member that lacked the eviction may have updated these rows, so they prove no access.
-    for (const KeyMember& row : rows->members) {
-      if (row.name != context_.options.node && IsRevoked(context_.roster.FateOf(row.name)))
-        table.ForgetMember(row.name).IgnoreError();
-    }
+    ForgetRevoked(*rows, table);
     // A node that sees a majority knows every CA of the cluster.
     const IfForeign if_foreign =
         context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
-    write_status_.Update(orders.Attach(table, if_foreign).RunHook());
+    write_status_.Update(orders.AttachForOrders(table, if_foreign).RunHook());
   } else {
     context_.evicted_rows.Observe(*rows, context_.roster, context_.env.UnixMs());
   }
@@ -130,6 +144,23 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   return loaded;
 }
 
+// A member that lacked the eviction may have updated these rows, so they prove no access.
+void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
+  std::vector<KeyMember> members = rows.seen_members();
+  MemberQuery unread;
+  for (const std::string& name : context_.evicted_rows.Names()) {
+    if (!rows.LookUpMember(name).has_value()) unread.names.insert(name);
+  }
+  if (!unread.names.empty()) {
+    const KeyRows more = table.ReadWith(unread).value_or(KeyRows());
+    members.insert(members.end(), more.seen_members().begin(), more.seen_members().end());
+  }
+  for (const KeyMember& row : members) {
+    if (row.name != context_.options.node && IsRevoked(context_.roster.FateOf(row.name)))
+      table.ForgetMember(row.name).IgnoreError();
+  }
+}
+
 TableRead KeyReconciler::ReadTable(KeyTable& table) {
   TableRead loaded = LoadKeys(table);
   if (repair_.AwaitsDataLoad(&loaded, table)) return loaded;
@@ -139,16 +170,21 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
     loaded.status = table.Adopt(context_.keyring->policy(), context_.options.node);
     if (loaded.status.ok()) read_again();
   }
-  if (repair_.Run(loaded, table)) read_again();
-  if (!loaded.read) return loaded;
+  // After the last confirmation all members repair at once, so another one may have been faster.
+  const bool is_confirmed =
+      store_log_.code() == codes::kStoreExposed && context_.access.Lost().empty();
+  if (repair_.Run(loaded, table) || is_confirmed) read_again();
+  if (repair_.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
   ObserveMembers(loaded.rows);
   if (context_.own_store && StoreTakenKeys(loaded.rows.newest(), table)) read_again();
-  if (loaded.read && survey_.RecordAnswers(loaded.rows, table)) read_again();
+  const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded.rows);
+  if (loaded.read && all && survey_.RecordAnswers(*all, table)) read_again();
   if (loaded.read && loaded.status.ok()) {
     const absl::StatusOr<bool> removed = cleanup_.RemoveDestroyed(loaded.rows, table);
     write_status_.Update(removed.status());
     if (removed.value_or(false)) read_again();
   }
+  if (loaded.read && loaded.status.ok()) repair_.LogSkippedKeys(loaded.rows);
   if (loaded.read && loaded.external) FollowSystemsRow(&loaded, table);
   return loaded;
 }
@@ -201,8 +237,9 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
 // Somebody has written a new key into the Systems row.
 void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
   if (context_.sharing.WantsAnswers(context_.env.SteadyMs())) survey_.Ask({});
-  if (survey_.AnyOpen() != 0) return;
-  if (const absl::Status reach = CheckReach(loaded->rows); !reach.ok()) {
+  const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded->rows);
+  if (!all || survey_.AnyOpen() != 0) return;
+  if (const absl::Status reach = CheckReach(*all); !reach.ok()) {
     loaded->status = WithContext(
         reach, absl::StrCat("the row ", loaded->rows.row, " holds a new key, which is not used"));
     return;
@@ -236,9 +273,10 @@ absl::Status KeyReconciler::ReadSystemsRowOnly() {
                    ". The key cannot be changed while the database lacks sotto's own tables"));
 }
 
-void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
+void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
+  KeyRows* rows = &loaded->rows;
   DropExpiredRows(*rows, table);
-  Adjust(rows);
+  CorrectKeyTimes(rows);
   const std::optional<KeyGossip::Sighting> in_use = gossip_.reports().in_use;
   if (removals_.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
     refresh_due_ = true;
@@ -250,8 +288,7 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
   RefreshNode();
   if (context_.options.cache != nullptr) context_.options.cache->Note(context_.keyring->ring());
   if (!refresh_due_) Acknowledge(*rows, table);
-  const std::optional<RotationPlan> plan = driver_.Drive(*rows, table);
-  cleanup_.Finish(*rows);
+  const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
   if (context_.ledger.ApplyToKeyring()) {
     refresh_due_ = true;
@@ -267,8 +304,35 @@ void KeyReconciler::Reconcile(KeyRows* rows, KeyTable& table) {
   report_.remark = RemarkOn(*rows);
 }
 
-void KeyReconciler::Adjust(KeyRows* rows) {
-  context_.DropUncounted(rows);
+// Work that needs every member row is left to the next step, if this one has read only some.
+std::optional<RotationPlan> KeyReconciler::DriveKeyChange(const TableRead& loaded,
+                                                          KeyTable& table) {
+  const KeyRows& rows = loaded.rows;
+  const std::optional<ClusterRows> all = CountedRows(rows);
+  const bool drives = driver_.NeedsAllMembers(rows);
+  std::optional<RotationPlan> plan;
+  if (all) {
+    plan = driver_.Drive(*all, table);
+  } else if (!drives) {
+    plan = driver_.StandBy(rows);
+  }
+  const bool cleans = cleanup_.Finish(rows, all ? &*all : nullptr);
+  // A malformed row stays reported, although the next page would not include it.
+  const bool needs_all = drives || cleans || loaded.external || !rows.malformed.empty() ||
+                         survey_.HasAnswersToRecord();
+  sampler_.set_reads_all(needs_all);
+  if (needs_all && !all) context_.Wake(KeyWake::kNow);
+  return plan;
+}
+
+// The rows without uncounted members. Nothing if some member rows were not read.
+std::optional<ClusterRows> KeyReconciler::CountedRows(const KeyRows& rows) const {
+  std::optional<ClusterRows> all = ClusterRows::IfComplete(rows);
+  if (all) context_.DropUncounted(&*all);
+  return all;
+}
+
+void KeyReconciler::CorrectKeyTimes(KeyRows* rows) {
   if (rows->active() == nullptr) return;
   const int64_t now_ms = context_.env.UnixMs();
   const int64_t since_ms = context_.ledger.ActiveSince(*rows->active(), now_ms);
@@ -290,10 +354,11 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
   const auto is_expired = [&](const KeyMember& row) {
     return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
   };
-  if (context_.env.View()->leader != node || std::ranges::none_of(rows.members, is_expired)) return;
+  if (context_.env.View()->leader != node || std::ranges::none_of(rows.seen_members(), is_expired))
+    return;
   const Roster::Census census = context_.roster.Get();
   if (!census.has_met_member) return;
-  for (const KeyMember& row : rows.members) {
+  for (const KeyMember& row : rows.seen_members()) {
     // On failure the next step tries again.
     if (is_expired(row) && !census.Knows(row.name)) table.ForgetMember(row.name).IgnoreError();
   }
@@ -337,8 +402,7 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
                              ? write_status_
                              : CodedError(write_status_.code(), codes::kStateUnwritable,
                                           std::string(write_status_.message())));
-  const KeyRows none;
-  std::vector<Unmet> unmet = FindUnmet(rows != nullptr ? *rows : none);
+  std::vector<Unmet> unmet = rows != nullptr ? FindUnmet(*rows) : FindUnmet(ClusterRows());
   const std::lock_guard lock(mutex_);
   report_.status = status;
   report_.unmet = std::move(unmet);
@@ -360,27 +424,33 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   const KeyGossip::Reports reports = gossip_.reports();
   const KeyReport report = Report();
   const KeyId key = context_.keyring->ring().sealing;
+  // Without the member rows, the roster alone says which hosts are down.
+  const ClusterRows counted = CountedRows(rows).value_or(ClusterRows());
   const KeyMark tolerated = AwaitsFirstLabel() ? KeyMark::kExposed : KeyMark::kNone;
   if (const KeyMark mark = context_.ledger.Verdict(key); mark > tolerated) {
     unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
   } else if (context_.ledger.HasLeak()) {
-    const std::set<std::string> absent = cleanup_.DownAnywhere(rows);
+    const std::set<std::string> absent = cleanup_.DownAnywhere(counted);
     std::vector<std::string> down;
-    for (std::string& name : cleanup_.Needing(rows)) {
-      if (absent.contains(name)) down.push_back(std::move(name));
+    for (std::string& name : cleanup_.Needing(counted)) {
+      // A host with a row needs no old key, so only a complete read can name a host.
+      if (rows.has_all_members() && absent.contains(name)) down.push_back(std::move(name));
     }
     std::vector<std::string> behind = reports.waits_for;
     std::erase(behind, context_.options.node);  // its own key is fresh
     std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
     unmet.push_back(KeysStillNeeded(down, behind));
-  } else if (std::vector<std::string> names = cleanup_.Uninformed(rows); !names.empty()) {
+  } else if (std::vector<std::string> names = cleanup_.Uninformed(counted); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
   std::vector<std::string> writers = context_.evicted_rows.Writing(context_.roster);
   // A node cannot load its own eviction, so this one has rejoined under an evicted name.
   std::erase(writers, context_.options.node);
+  if (auto hosts = context_.access.Lost(); !hosts.empty()) {
+    unmet.push_back(StoreLoginsRestored(std::move(hosts)));
+  }
   if (!writers.empty()) unmet.push_back(StoreUsedByEvicted(std::move(writers)));
   if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));
@@ -397,7 +467,8 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
 
 // ---- for operators ------------------------------------------------------------------------------
 
-absl::Status KeyReconciler::CheckReach(const KeyRows& rows, const std::vector<std::string>& skip) {
+absl::Status KeyReconciler::CheckReach(const ClusterRows& rows,
+                                       const std::vector<std::string>& skip) {
   // A member may have joined since the last step. That step reports a failed write.
   Roster::Census census;
   context_.ObserveMembers(rows, &census).IgnoreError();
@@ -419,6 +490,14 @@ absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
   return had_row || was_apart;
 }
 
+void KeyReconciler::AwaitRepair() {
+  context_.Wake(KeyWake::kNow);
+  context_.scheduler.Await(kRepairWithinMs, [this] {
+    const absl::Status status = Report().status;
+    return status.ok() || status == context_.access.CheckNoneLost();
+  });
+}
+
 void KeyReconciler::SetKeks(const KekRingRef& keks, bool accept_plain) {
   context_.keyring->SetKeks(keks, accept_plain);
   if (context_.options.cache != nullptr) context_.options.cache->SetKeks(keks);
@@ -430,12 +509,14 @@ absl::Status KeyReconciler::ResetKey() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   // The evictions in the table were signed by the former CA.
   KeyTable attached = context_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, "ca rotate"}));
+  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  context_.UpdateIdentity();
+  context_.RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);
 }
 
 absl::Status KeyReconciler::DestroyOlderKeys(KeyTable& table) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.Read());
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
   const KeyRow* active = rows.active();
   context_.Wake(KeyWake::kNow);
   bool is_done = active != nullptr && context_.scheduler.Await(kDestroyWithinMs, [&] {

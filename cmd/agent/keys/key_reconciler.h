@@ -12,10 +12,12 @@
 #include <chrono>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/keys/database/member_sampler.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
@@ -50,17 +52,20 @@ class KeyReconciler {
   void Step();
   KeyReport Report() const;
 
-  // The table's rows as planning sees them: without uncounted members, with the key's true age.
-  void Adjust(KeyRows* rows);
+  // Gives the keys their true ages, which planning needs.
+  void CorrectKeyTimes(KeyRows* rows);
   // What the orders require and the members' answers do not confirm.
   std::vector<Unmet> FindUnmet(const KeyRows& rows) const;
   // Whether a key made in this store reaches every live member except the programs in `skip`.
-  absl::Status CheckReach(const KeyRows& rows, const std::vector<std::string>& skip = {});
+  absl::Status CheckReach(const ClusterRows& rows, const std::vector<std::string>& skip = {});
   // This node leaves the cluster: its row is deleted and not written again.
   absl::Status DeleteOwnRow();
   // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
   // anything.
   absl::StatusOr<bool> Forget(const std::string& name);
+  // Waits a few seconds until the table is repaired, or the report names the access removals
+  // that are still unconfirmed.
+  void AwaitRepair();
   // Applies the key-encryption keys of a reload.
   void SetKeks(const KekRingRef& keks, bool accept_plain);
   // After a CA compromise: replaces the key at once, and destroys all older ones on this node.
@@ -72,6 +77,7 @@ class KeyReconciler {
   KeySurvey& survey() { return survey_; }
   RotationDriver& driver() { return driver_; }
   LeakCleanup& cleanup() { return cleanup_; }
+  MemberSampler& sampler() { return sampler_; }
   TableRepair& repair() { return repair_; }
 
  private:
@@ -84,7 +90,10 @@ class KeyReconciler {
   bool AwaitsFirstLabel() const;
   void RefreshNode();
   void Acknowledge(const KeyRows& rows, KeyTable& table);
-  void Reconcile(KeyRows* rows, KeyTable& table);
+  void Reconcile(TableRead* loaded, KeyTable& table);
+  std::optional<RotationPlan> DriveKeyChange(const TableRead& loaded, KeyTable& table);
+  std::optional<ClusterRows> CountedRows(const KeyRows& rows) const;
+  void ForgetRevoked(const KeyRows& rows, KeyTable& table);
   void ObserveMembers(const KeyRows& rows);
   void DropExpiredRows(const KeyRows& rows, KeyTable& table);
   void Publish(const absl::Status& status, const KeyRows* rows);
@@ -104,10 +113,11 @@ class KeyReconciler {
   bool has_left_ = false;
 
   // By Step alone.
+  MemberSampler sampler_{&context_};
   bool refresh_due_ = false;  // the node does not have the keyring's ring yet
   const std::vector<std::string> known_at_start_ = context_.roster.Down();
   absl::Status write_status_;  // the first write of this step that failed
-  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_;
+  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_;
 };
 
 }  // namespace sotto

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/keyring/key_cache.h"
@@ -23,6 +26,7 @@
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
 #include "store/tables/local_server.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -86,6 +90,18 @@ std::shared_ptr<LocalKeyring> MakeKeyring(const KeyStartup& start, const KeyPoli
       std::move(ring));
 }
 
+void UseCachedKeys(const KeyStartup& start, const absl::Status& table_status, NodeKeys ring,
+                   FirstKeys* keys) {
+  keys->table_status = table_status;
+  keys->from_cache = true;
+  start.log({LogLevel::kWarn,
+             "started_from_key_cache",
+             {{"code", ErrorCode(table_status)},
+              {"message", std::string(table_status.message())},
+              {"key", ToString(ring.sealing)}}});
+  keys->keyring = MakeKeyring(start, keys->policy, std::move(ring));
+}
+
 // Starts from the key cache after the database failed with `table_status`. Returns that error if
 // the cache is unusable or the failure needs an operator.
 absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
@@ -103,15 +119,33 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
          {{"code", ErrorCode(ring.status())}, {"message", std::string(ring.status().message())}}});
     return table_status;
   }
-  keys->table_status = table_status;
-  keys->from_cache = true;
-  log({LogLevel::kWarn,
-       "started_from_key_cache",
-       {{"code", ErrorCode(table_status)},
-        {"message", std::string(table_status.message())},
-        {"key", ToString(ring->sealing)}}});
-  keys->keyring = MakeKeyring(start, keys->policy, *std::move(ring));
+  UseCachedKeys(start, table_status, *std::move(ring), keys);
   return absl::OkStatus();
+}
+
+// Starts from the key cache if the members withhold the keys from the database. Returns whether it
+// did. `probes`: also look for a restore that happened while this node was down.
+bool StartWithWithheldKeys(const KeyStartup& start, bool probes, FirstKeys* keys) {
+  const AgentConfig& config = start.config;
+  // A new host has the key from its issuer in the cache.
+  const bool may_use_cache = UsesKeyCache(config) || keys->policy.generation_seen == 0;
+  if (!IsServerStore(config) || !may_use_cache || start.accept_rollback) return false;
+  const std::string& state_dir = start.state->folder();
+  AccessRemovals access(config.node.cluster, state_dir);
+  if (probes) access.Probe(*keys->database);
+  const absl::Status why = access.CheckNoneLost();
+  if (why.ok()) return false;
+  const absl::StatusOr<NodeKeys> ring =
+      ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
+  if (!ring.ok()) return false;
+  const bool is_known = KeyLineage::Load(state_dir).Knows(ring->sealing);
+  if (!is_known && ReadStoredLabels(state_dir).Judge(ring->sealing) == KeyMark::kDestroyed) {
+    return false;
+  }
+  UseCachedKeys(start, why, *ring, keys);
+  // If this fails, the first read of the repaired table adds the key to the lineage.
+  if (!is_known) keys->keyring->NoteStored(*ring->Find(ring->sealing)).IgnoreError();
+  return true;
 }
 
 // Reads the key from the Systems row. Creates a missing key if this node is allowed to.
@@ -119,10 +153,12 @@ absl::StatusOr<StoredKey> KeyOfSystems(const KeyStartup& start, const FirstKeys&
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
   SystemsTable systems(keys.database);
+  KeyPolicy policy = keys.policy;
+  if (start.accept_rollback) policy.generation_seen = 0;  // an encrypted key has a generation
   SOTTO_ASSIGN_OR_RETURN(StoredKey key,
                          start.is_read_only
-                             ? LoadClusterKey(systems, config.node.cluster, keys.policy)
-                             : LoadOrCreateClusterKey(systems, config.node.cluster, keys.policy));
+                             ? LoadClusterKey(systems, config.node.cluster, policy)
+                             : LoadOrCreateClusterKey(systems, config.node.cluster, policy));
   const std::string& state_dir = start.state->folder();
   if (key.row == kClusterKeyRow && !start.accept_rollback && ReadStoredOwnRow(state_dir) &&
       !KeyLineage::Load(state_dir).Knows(key.key->id())) {
@@ -190,6 +226,41 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
   return absl::OkStatus();
 }
 
+void GuardAgainstOtherClusters(const KeyStartup& start, FirstKeys* keys) {
+  IdentityEvidence evidence = ReadIdentityEvidence(start.config, start.ca_pem);
+  evidence.has_peers = !start.peers.empty();
+  evidence.accepts_unknown_keys = start.accept_rollback;
+  keys->identity =
+      std::make_shared<ClusterIdentity>(start.config, std::move(evidence), start.unix_ms);
+  keys->database->SetOwnerCheck(std::bind_front(&ClusterIdentity::Check, keys->identity));
+}
+
+absl::Status RenumberAfterMove(const KeyStartup& start, FirstKeys* keys) {
+  uint64_t& seen = keys->policy.generation_seen;
+  const uint64_t generation = GenerationAfterMove(start.config, *keys->database, seen);
+  if (generation == std::exchange(seen, generation)) return absl::OkStatus();
+  const auto removed = start.state->removed_keys();  // they must not return
+  SOTTO_RETURN_IF_ERROR(start.state->AcceptRollbackTo(generation));
+  return start.state->BumpWithKeys(generation, removed).status();
+}
+
+// The identity is stored before the first key, so that two new clusters notice each other.
+absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys) {
+  if (!keys.policy.may_create) return absl::OkStatus();
+  const absl::Status recorded = keys.identity->Record(*keys.database);
+  if (ErrorCode(recorded) == codes::kStoreOtherCluster) return recorded;
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(start.config.node.cluster, 1));
+  SOTTO_ASSIGN_OR_RETURN(const bool is_added,
+                         AddRowBesideOtherClusters(*keys.database, key, keys.policy));
+  if (!is_added) return absl::OkStatus();
+  start.log({LogLevel::kInfo,
+             "key_created",
+             {{"key", ToString(key->id())},
+              {"row", ClusterKeyRowOf(key->cluster())},
+              {"store", keys.database->display_url()}}});
+  return absl::OkStatus();
+}
+
 // Reads the key table for the first time. If it has no row for this cluster, it adopts the key from
 // the Systems row.
 absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
@@ -200,6 +271,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   keys->keyring = MakeKeyring(start, keys->policy, NodeKeys());
   TableRead look = keys->keyring->Look(*table);
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
+    SOTTO_RETURN_IF_ERROR(BeginCluster(start, *keys));
     SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
     KeyPolicy policy = keys->policy;
     if (start.accept_rollback) policy.generation_seen = 0;
@@ -227,6 +299,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
     SOTTO_RETURN_IF_ERROR(CheckKeyAtStart(*keys->keyring, start.state->folder(), *table));
   }
   keys->table_status = look.status;
+  keys->identity->Record(*keys->database).IgnoreError();  // each step tries again
   // Write the row before this node appears alive, so that members know that it shares the database.
   const absl::Status acknowledged = table->Acknowledge(keys->keyring->Ack(table->Now()));
   if (!acknowledged.ok()) {
@@ -250,13 +323,21 @@ absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& 
   return CodedError(
       absl::StatusCode::kUnavailable, code,
       absl::StrCat(status.message(),
-                   ". This node can start once a running member has repaired the database"));
+                   ". This node can start once a running member has repaired the database. If that "
+                   "takes longer than a minute, run `sotto status` on a member",
+                   MayHaveCaKey(start.state->folder())
+                       ? ". If it reports STORE_EXPOSED and no other issuer runs, start this node "
+                         "once with `sottod --accept-rollback`, and confirm the access removal here"
+                       : ""));
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
   const bool allows_plain = AllowsPlainCache(start.config);
-  const absl::Status removed =
-      allows_plain ? absl::OkStatus() : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
+  const bool is_withheld =
+      UsesKeyCache(start.config) && ErrorCode(keys.table_status) == codes::kStoreExposed;
+  const absl::Status removed = allows_plain || is_withheld
+                                   ? absl::OkStatus()
+                                   : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
   if (!removed.ok()) {
     start.log({LogLevel::kWarn,
                "key_cache_not_removed",
@@ -266,6 +347,7 @@ std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const Firs
   auto cache =
       std::make_unique<KeyCacheKeeper>(KeyCachePlaceOf(start.config), start.log, allows_plain);
   cache->SetKeks(keys.policy.keks);
+  cache->SetWithheld(is_withheld, keys.keyring->ring());
   if (!keys.from_cache) cache->Note(keys.keyring->ring());
   return cache;
 }
@@ -297,8 +379,11 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   if (keys.database == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
   }
+  GuardAgainstOtherClusters(start, &keys);
+  if (StartWithWithheldKeys(start, /*probes=*/false, &keys)) return keys;
   absl::Status status = CheckNoDataLoad(start, *keys.database);
   if (status.ok()) status = CheckStore(*keys.database, options.create);
+  if (status.ok()) status = RenumberAfterMove(start, &keys);
   if (start.is_read_only) {
     SOTTO_RETURN_IF_ERROR(status);
     status = PeekAtTable(start, &keys);
@@ -306,6 +391,9 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
     status = ReadTable(start, &keys);
   }
   if (status.ok()) return keys;
+  const bool is_behind =
+      ErrorCode(status) == codes::kKeyRollback || ErrorCode(status) == codes::kKeyReturns;
+  if (is_behind && StartWithWithheldKeys(start, /*probes=*/true, &keys)) return keys;
   SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
                                              : StartWithoutTable(start, status, &keys));
   return keys;
@@ -329,6 +417,7 @@ KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
   options.database = keys.database;
   options.keyring = keys.keyring;
   options.state = start.state;
+  options.identity = keys.identity;
   options.cache = MakeKeyCache(start, keys);
   options.may_create_tables = StoreOptionsOf(config).create;
   options.sharing.one_machine = !IsServerStore(config);

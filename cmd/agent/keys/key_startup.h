@@ -30,11 +30,13 @@ struct KeyStartup {
   bool is_read_only = false;
   std::shared_ptr<Database> database = nullptr;  // null: the one in `config`
   KeyTable::Clock unix_ms = nullptr;             // null: the system clock
+  std::string ca_pem = {};                       // the trusted CAs; empty: those in `config`
 };
 
 struct FirstKeys {
   std::shared_ptr<Database> database;  // may be down
   KeyPolicy policy;
+  std::shared_ptr<ClusterIdentity> identity;
   std::shared_ptr<LocalKeyring> keyring;
   absl::Status table_status;  // what is wrong with the database, although there are keys to use
   bool from_cache = false;

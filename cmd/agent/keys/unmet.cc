@@ -91,6 +91,16 @@ Unmet StoreUsedByEvicted(std::vector<std::string> hosts) {
   return {codes::kStoreExposed, std::move(text), std::move(hosts)};
 }
 
+Unmet StoreLoginsRestored(std::vector<std::string> hosts) {
+  std::string text = absl::StrCat(
+      "The database was restored or replaced, so the evicted ",
+      hosts.size() == 1 ? "host " : "hosts ", NameList(hosts),
+      " may be able to log in again. This node writes no key to it, so the key cannot change. "
+      "Remove the access again (see `sotto explain STORE_EXPOSED`), then run `sotto evict ",
+      hosts.front(), " --access-removed` on an issuer");
+  return {codes::kStoreExposed, std::move(text), std::move(hosts)};
+}
+
 Unmet StateNotWritten(const std::string& node, const absl::Status& why) {
   return {codes::kStateUnwritable,
           absl::StrCat(node, " cannot store security state: ", why.message(),

@@ -30,6 +30,8 @@ Unmet KeysNotConfirmed(std::vector<std::string> members);
 Unmet StoreStillReadable(std::vector<std::string> hosts);
 // STORE_EXPOSED: evicted hosts wrote to the database after `evict --access-removed`.
 Unmet StoreUsedByEvicted(std::vector<std::string> hosts);
+// STORE_EXPOSED: the database has lost the confirmation that these hosts have no access.
+Unmet StoreLoginsRestored(std::vector<std::string> hosts);
 // The steps that remove an evicted host's database access.
 std::string RemoveAccessAdvice(const std::string& host);
 // STATE_UNWRITABLE and STATE_CORRUPT, on `node`.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/lease/boot_clock.h"
@@ -71,6 +72,14 @@ std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health)
   return warn(codes::kLockVoterDown, "locks still work, but " + problems);
 }
 
+HealthNote LockUsageNote(const lease::Usage& usage) {
+  const std::string user = usage.user ? absl::StrCat("user ", *usage.user, " on ") : "";
+  return {codes::kLockLimit, NoteLevel::kYellow,
+          absl::StrCat(usage.held, " locks are held, ", usage.held_by_user, " of them by ", user,
+                       usage.member, ". The limit is ", lease::kApplicationNamesMax,
+                       " for applications and ", lease::kNamesMax, " in total")};
+}
+
 }  // namespace
 
 bool IsStoredLockVoter(const std::string& state_dir, const std::string& name) {
@@ -97,6 +106,7 @@ LeaseService::LeaseService(Options options)
       .on_change = std::bind_front(&LeaseService::OnHolderChange, this),
       .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
       .ephemeral_members = [this] { return EphemeralMembers(); }};
+  host.report_change = options_.report_change;
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists();
   logged_rank_ = state.list.rank;
@@ -104,6 +114,10 @@ LeaseService::LeaseService(Options options)
     state.handle_key.assign(options_.new_handle_key.begin(), options_.new_handle_key.end());
   }
   driver_ = std::make_shared<LeaseDriver>(std::move(host), std::move(state));
+}
+
+void LeaseService::Receive(const std::string& from, const std::string& payload) {
+  driver_->Receive(from, payload, node_->RuleOf(from));
 }
 
 void LeaseService::Begin() {
@@ -248,6 +262,7 @@ std::vector<HealthNote> LeaseService::Notes() const {
   const LeaseDriver::Health health = driver_->health();
   std::vector<HealthNote> notes = LockAvailabilityNotes(health);
   if (health.list.voters.empty()) return notes;
+  if (health.usage) notes.push_back(LockUsageNote(*health.usage));
   Roster::Census census = options_.roster->Get();
   if (census.is_self_ephemeral) census.ephemeral.insert(options_.name);
   // Only permanent members warn, because a cluster without any has no better list.

@@ -44,6 +44,7 @@ class LeaseService {
     std::function<bool()> is_evicted;
     const Roster* roster = nullptr;
     std::function<std::map<std::string, int64_t>()> ephemeral_delays;  // see AgentEnv
+    std::function<void(const std::string& action)> report_change;      // must not block
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
@@ -52,6 +53,8 @@ class LeaseService {
 
   // Call it before any use of the driver.
   void SetNode(Node* node) { node_ = node; }
+  // For NodeOptions::on_lease_datagram.
+  void Receive(const std::string& from, const std::string& payload);
   // Call it when the node begins to run.
   void Begin();
   // Sends the releases that are pending, and ends the threads.

@@ -131,7 +131,8 @@ struct LocalInstance {
   std::string check;   // "none", "http", "tcp", "run" or "ttl"
   std::string detail;  // the result of the last check
   Strings tags{};
-  std::optional<bool> changed{};  // only in the response to an addition
+  std::optional<bool> changed{};        // only in the response to an addition
+  std::optional<uint64_t> owner_uid{};  // of an application; unset for the operator
   static const Type& Describe();
 };
 
@@ -144,7 +145,8 @@ struct RenderReport {
 };
 
 struct EvictedMembers {
-  Strings members;  // sorted, without the names that a later host has taken
+  Strings members;   // sorted, without the names that a later host has taken
+  Strings replaced;  // sorted; a new host has the name, and this node does not know that host
   static const Type& Describe();
 };
 

@@ -31,6 +31,8 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<Member>, "certificate_not_after", "When that certificate expires."},
     {TypeOf<Member>, "version", "The member's sotto version."},
     {TypeOf<Member>, "cases", "Recent suspicions. Only in the response about one member."},
+    {TypeOf<Member>, "group", "The group in the member's certificate, if it has one."},
+    {TypeOf<Member>, "allow", "The rule of the member's group, if the member is limited."},
     {TypeOf<MembersRequest>, "all", "Also list members that died or left long ago."},
     {TypeOf<Note>, "code", "A health code. `sotto explain CODE` describes it."},
     {TypeOf<Note>, "level", "The severity. The level `note` leaves the node healthy."},
@@ -173,6 +175,7 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<Published>, "published", "The number of messages that the node has queued."},
     {TypeOf<Published>, "subscribers", "The number of members that subscribe to the topic."},
     {TypeOf<SubscribeRequest>, "name", "The topic."},
+    {TypeOf<SubscribeRequest>, "prefix", "Whether to get every topic that starts with the name."},
 };
 
 }  // namespace

@@ -71,6 +71,7 @@ void AppendFrame(const TopicFrame& frame, std::string* out) {
   switch (frame.kind) {
     case TopicFrame::Kind::kMessage:
       out->append("message ").append(frame.from).push_back(' ');
+      if (!frame.topic.empty()) out->append(frame.topic).push_back(' ');
       return AppendBatchRecord(frame.text, out);
     case TopicFrame::Kind::kGap:
       out->append("gap ").append(frame.from.empty() ? kAnySender : frame.from).push_back(' ');
@@ -92,11 +93,14 @@ absl::Status TopicFrameReader::Feed(std::string_view bytes,
     const std::string_view kind = TakeUntil(' ', &line);
     const std::string_view from = TakeUntil(' ', &line);
     if (kind == "message") {
+      const bool has_topic = line.find(' ') != std::string_view::npos;
+      const std::string_view topic = has_topic ? TakeUntil(' ', &line) : std::string_view();
+      if (has_topic && !IsValidTopic(topic)) return BadFrame();
       const std::optional<uint64_t> length = ParseLength(line);
       if (!length || *length > kTopicMessageBytesMax) return BadFrame();
       if (rest.size() <= *length) break;
       if (rest[*length] != '\n') return BadFrame();
-      on_frame({TopicFrame::Kind::kMessage, from, rest.substr(0, *length)});
+      on_frame({TopicFrame::Kind::kMessage, from, rest.substr(0, *length), topic});
       rest.remove_prefix(*length + 1);
     } else if (kind == "gap") {
       on_frame({TopicFrame::Kind::kGap, from == kAnySender ? "" : from, line});

@@ -29,8 +29,9 @@ absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch)
 struct TopicFrame {
   enum class Kind : uint8_t { kMessage, kGap, kReady };
   Kind kind = Kind::kMessage;
-  std::string_view from;  // empty if a gap has no single sender
-  std::string_view text;  // the payload of a message, or the reason for a gap
+  std::string_view from;     // empty if a gap has no single sender
+  std::string_view text;     // the payload of a message, or the reason for a gap
+  std::string_view topic{};  // of a message; only a subscription to a prefix names it
 };
 
 void AppendFrame(const TopicFrame& frame, std::string* out);

@@ -8,6 +8,6 @@ SOTTO_MESSAGE(PublishRequest, "", SOTTO_FIELD(name, kInPath), SOTTO_FIELD(batch,
 
 SOTTO_MESSAGE(Published, "", SOTTO_FIELD(published), SOTTO_FIELD(subscribers));
 
-SOTTO_MESSAGE(SubscribeRequest, "", SOTTO_FIELD(name, kInPath));
+SOTTO_MESSAGE(SubscribeRequest, "", SOTTO_FIELD(name, kInPath), SOTTO_FIELD(prefix, kOmitIfEmpty));
 
 }  // namespace sotto::api

@@ -25,6 +25,7 @@ struct Published {
 
 struct SubscribeRequest {
   std::string name;
+  bool prefix = false;  // every topic that starts with `name`
   static const Type& Describe();
 };
 

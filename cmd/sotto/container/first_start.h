@@ -18,7 +18,7 @@ namespace sotto::cli {
 struct RunFlags {
   HostOptions host;
   AccessFlags access;
-  std::string cluster, token_file;
+  std::string cluster, token_file, member_allow;
   bool bootstrap = false;
 };
 

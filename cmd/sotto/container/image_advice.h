@@ -4,12 +4,12 @@
 #ifndef SOTTO_CMD_SOTTO_CONTAINER_IMAGE_ADVICE_H_
 #define SOTTO_CMD_SOTTO_CONTAINER_IMAGE_ADVICE_H_
 
-#include <string>
+#include <string_view>
 
 namespace sotto::cli {
 
-// Returns `advice` unchanged if it needs no program other than sotto.
-std::string AdviceForImage(const std::string& advice);
+// Empty if the usual advice for this error code applies.
+std::string_view AdviceForImage(std::string_view code);
 
 }  // namespace sotto::cli
 

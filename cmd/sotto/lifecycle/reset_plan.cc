@@ -89,7 +89,7 @@ bool HasOtherUsers(const Config& config) {
   const auto database =
       OpenDatabase(config.store.url, StoreOptionsOf(config, ServiceOwner(config)));
   if (!database.ok()) return false;
-  const absl::StatusOr<KeyRows> rows = KeyTable(*database, config.node.cluster).Read();
+  const absl::StatusOr<ClusterRows> rows = KeyTable(*database, config.node.cluster).Read();
   return rows.ok() &&
          std::any_of(rows->members.begin(), rows->members.end(),
                      [&](const KeyMember& member) { return member.name != config.node.name; });

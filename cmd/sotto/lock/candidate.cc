@@ -35,18 +35,22 @@ bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) 
   return code == codes::kLockHeld || code == codes::kLockNoMajority || code == codes::kLockLost ||
          code == codes::kLockNotEligible || code == codes::kApiBusy ||
          code == codes::kDaemonTimeout || code == codes::kDaemonGone ||
-         code == codes::kStateNotReady;
+         code == codes::kStateNotReady || (code == codes::kLockLimit && terms.wait > Duration());
 }
 
-// The statuses of this node's instances of the service.
+// The statuses of this node's instances of the service. The instances of applications count only
+// if the operator has none.
 absl::StatusOr<std::set<std::string>> LocalStatuses(const ApiClient& client,
                                                     const std::string& service) {
   std::set<std::string> statuses;
+  std::set<std::string> of_applications;
   SOTTO_ASSIGN_OR_RETURN(const auto local, client.Call(api::kGetLocalServices));
   for (const api::LocalInstance& instance : local.data) {
-    if (instance.service == service) statuses.insert(instance.status);
+    if (instance.service != service) continue;
+    (instance.owner_uid ? of_applications : statuses).insert(instance.status);
   }
   if (!statuses.empty()) return statuses;
+  if (!of_applications.empty()) return of_applications;
   // An application's local list has only the instances that it has added.
   SOTTO_ASSIGN_OR_RETURN(const auto cluster,
                          client.Call(api::kGetServices, {.name = service, .all = true}));
@@ -222,6 +226,7 @@ bool LockCandidate::RenewNow(Instant limit) {
 }
 
 std::string LockCandidate::ReasonToYield(Instant limit) {
+  if (ErrorCode(renewal_) == codes::kLockNotEligible) return std::string(renewal_.message());
   // Other errors mean that sottod does not answer. The lease's deadline covers that.
   const absl::Status service = CheckService(std::min(kServiceTimeout, limit - BootNow()));
   if (ErrorCode(service) == codes::kLockNotEligible) return std::string(service.message());

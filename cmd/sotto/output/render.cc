@@ -21,6 +21,7 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
                   std::vector<const Field*>* chosen) {
   if (view.columns.empty()) {
     for (const Field& field : view.fields) {
+      if (field.hidden || (!field.in_tsv && context.format() == Format::kTsv)) continue;
       if (all || !field.wide) chosen->push_back(&field);
     }
     return true;

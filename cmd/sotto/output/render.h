@@ -3,6 +3,7 @@
 #ifndef SOTTO_CMD_SOTTO_OUTPUT_RENDER_H_
 #define SOTTO_CMD_SOTTO_OUTPUT_RENDER_H_
 
+#include <algorithm>
 #include <boost/json/value.hpp>
 #include <functional>
 #include <iosfwd>
@@ -35,8 +36,18 @@ struct Field {
   bool wide = false;  // not in the plain table
   bool right = false;
   bool cut = false;
-  RowText color;  // null: none
+  RowText color;        // null: none
+  bool in_tsv = true;   // false: TSV has it only with --columns, which keeps a released layout
+  bool hidden = false;  // only with --columns
 };
+
+// The GROUP column of members. Tables show it if a member has a group.
+template <typename Row>
+Field GroupField(const std::vector<Row>& rows) {
+  const bool is_unused =
+      std::ranges::all_of(rows, [](const Row& row) { return row.group.empty(); });
+  return {.name = "GROUP", .text = Cells(rows, &Row::group), .in_tsv = false, .hidden = is_unused};
+}
 
 struct ListView {
   std::vector<Field> fields;

@@ -324,7 +324,9 @@ class RenderLoop {
   // A held list must not send requests to an evicted host. Returns whether a list has changed.
   bool DropEvicted() {
     const auto evicted = calls_.Call(api::kGetEvictions);
-    return evicted.ok() && lists_.DropMembers(evicted->data.members);
+    if (!evicted.ok()) return false;
+    const bool had_replaced = lists_.DropMembers(evicted->data.replaced);
+    return lists_.DropMembers(evicted->data.members) || had_replaced;
   }
 
   void Report(const std::string& problem) {

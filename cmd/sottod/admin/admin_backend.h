@@ -64,6 +64,7 @@ struct EventParams {
 };
 
 class ServiceRegistry;
+class StateGuard;
 class VipMonitor;
 
 // What the routes for state and services act on.
@@ -73,8 +74,10 @@ struct StateAdmin {
   std::string self;  // this node's name
   StateAccess access;
   std::function<std::vector<std::string>()> evicted = [] { return std::vector<std::string>(); };
+  std::function<std::vector<std::string>()> replaced = [] { return std::vector<std::string>(); };
   std::shared_ptr<ProcessReports> reports;
   VipMonitor* vips = nullptr;
+  StateGuard* guard = nullptr;
 };
 
 struct TagsOutcome {

@@ -13,11 +13,13 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
+#include "cmd/config/services/service_findings.h"
 #include "cmd/sottod/admin/api_ca.h"
 #include "cmd/sottod/admin/api_json.h"
 #include "cmd/sottod/admin/api_keys_json.h"
 #include "cmd/sottod/admin/api_talk_json.h"
 #include "cmd/sottod/admin/api_tokens.h"
+#include "cmd/sottod/apps/state_guard.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/services/service_json.h"
@@ -269,6 +271,12 @@ Answer PostIssuer(const Call& call, const api::NameRequest& request) {
                  {request.name, outcome.waiting_for, !outcome.was_issuer}, outcome.is_done);
 }
 
+Answer PostIssuerRemove(const Call& call, const api::RemoveIssuerRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const bool had_key,
+                         call.backend.cluster().RemoveIssuer(request.allow_last));
+  return Respond(api::kPostIssuerRemove, CurrentObserver(call.backend), {had_key});
+}
+
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
   SOTTO_ASSIGN_OR_RETURN(CaAdmin* const ca, CaOf(call));
   return CaJson(CurrentObserver(call.backend), ca->Status());
@@ -298,9 +306,28 @@ Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const InviteParams params, InviteParamsOf(request));
+  SOTTO_ASSIGN_OR_RETURN(InviteParams params, InviteParamsOf(request));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.cluster().Invite(params));
+  for (const GroupEntry& entry : call.backend.cluster().ListGroupRules()) {
+    if (entry.group == params.group) params.allow = entry.allow;
+  }
   return InviteJson(CurrentObserver(call.backend), params, token);
+}
+
+Answer GetGroups(const Call& call, const api::EmptyRequest&) {
+  return GroupsJson(CurrentObserver(call.backend), call.backend.cluster().ListGroupRules());
+}
+
+Answer PostGroup(const Call& call, const api::GroupRuleRequest& request) {
+  if (request.allow.empty() != request.unlimited) {
+    return api::BadRequest("set exactly one of \"allow\" and \"unlimited\"");
+  }
+  SOTTO_ASSIGN_OR_RETURN(const RuleOutcome outcome,
+                         call.backend.cluster().SetGroupRule(request.group, request.allow));
+  return Respond(api::kPostGroup, CurrentObserver(call.backend),
+                 {request.group, outcome.entry.allow, outcome.is_changed, outcome.unconfirmed,
+                  outcome.not_enforcing},
+                 outcome.unconfirmed.empty());
 }
 
 Answer GetTokens(const Call& call, const api::EmptyRequest&) {
@@ -329,11 +356,13 @@ Answer GetState(const StateAdmin& state, const api::StateRequest& request) {
   return Respond(api::kGetState, StateObserver(state), list);
 }
 
-Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request) {
+Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request, AppUser user) {
   SOTTO_ASSIGN_OR_RETURN(const StateUpdate update, StateUpdateOf(request));
+  SOTTO_RETURN_IF_ERROR(state.guard->Check(update, user));
   const ClusterStateRef before = state.node->State();
   const StateDocument* own = before->StateOf(state.self);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
+  state.guard->Record(update, user);
   return Respond(api::kPostState, StateObserver(state),
                  {version, version != (own == nullptr ? 0 : own->version)});
 }
@@ -363,7 +392,7 @@ Answer GetVips(const StateAdmin& state, const api::EmptyRequest&) {
 }
 
 Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
-  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted()});
+  return Respond(api::kGetEvictions, StateObserver(state), {state.evicted(), state.replaced()});
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&, AppUser user) {
@@ -381,9 +410,11 @@ Answer ServiceAnswer(const StateAdmin& state, const absl::StatusOr<LocalService>
 }
 
 Answer PostService(const StateAdmin& state, const api::AddServiceRequest& request, AppUser user) {
+  const ServiceConfig config = ServiceConfigOf(request);
+  SOTTO_RETURN_IF_ERROR(CheckServiceConfig(config));
+  SOTTO_RETURN_IF_ERROR(state.guard->Check({.offer = {RecordOf(config)}}, user));
   const LocalServices before = state.services->List();
-  SOTTO_ASSIGN_OR_RETURN(const LocalService added,
-                         state.services->Add(ServiceConfigOf(request), user));
+  SOTTO_ASSIGN_OR_RETURN(const LocalService added, state.services->Add(config, user));
   const auto old = before.find(added.config.id);
   api::LocalInstance instance = ToApi(added);
   instance.changed = old == before.end() ||
@@ -476,6 +507,7 @@ constexpr Binding kBindings[] = {
     kBind<api::kGetCerts, GetCerts>,
     kBind<api::kGetMemberCerts, GetMemberCerts>,
     kBind<api::kPostIssuer, PostIssuer>,
+    kBind<api::kPostIssuerRemove, PostIssuerRemove>,
     kBind<api::kGetCa, GetCa>,
     kBind<api::kPostCaPrepare, PostCaPrepare>,
     kBind<api::kPostCaRotate, PostCaRotate>,
@@ -484,6 +516,8 @@ constexpr Binding kBindings[] = {
     kBind<api::kGetTokens, GetTokens>,
     kBind<api::kPostTokenRevoke, PostTokenRevoke>,
     kBind<api::kPostInviteEnd, PostInviteEnd>,
+    kBind<api::kGetGroups, GetGroups>,
+    kBind<api::kPostGroup, PostGroup>,
     kBind<api::kGetState, kOnState<GetState>>,
     kBind<api::kPostState, kOnState<PostState>>,
     kBind<api::kGetServices, kOnState<GetServices>>,

@@ -14,6 +14,7 @@
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/admin/api_json.h"
+#include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/monitor_handler.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/services/state_streams.h"
@@ -47,6 +48,13 @@ HttpResponse TooManySlowCalls() {
 
 HttpResponse TooManyStreams() {
   return Problem(503, codes::kApiBusy, "too many event streams are open");
+}
+
+// The result owns both.
+std::shared_ptr<HttpStream> WithSlot(const std::shared_ptr<HttpStream>& stream,
+                                     const StreamQuota::Slot& slot) {
+  using Both = std::pair<std::shared_ptr<HttpStream>, StreamQuota::Slot>;
+  return {std::make_shared<Both>(stream, slot), stream.get()};
 }
 
 // The ring's events for one client: a snapshot, then each change.
@@ -183,6 +191,11 @@ class AdminServer::Impl final {
     for (WorkerPool* pool : {&app_pool_, &state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
+  void RefusePublishers() {
+    operators_.topics.RefusePublishers();
+    applications_.topics.RefusePublishers();
+  }
+
   bool Stop(std::chrono::milliseconds grace) {
     events_->SetListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
@@ -205,13 +218,26 @@ class AdminServer::Impl final {
   void Listen(AdminSocket* socket, Clients* clients) {
     if (socket == nullptr) return;
     clients->group = socket->group();
-    http_.Listen(socket->TakeListener(), options_, clients);
+    HttpLimits limits = static_cast<const HttpLimits&>(options_);
+    if (clients == &applications_ && options_.app_streams != nullptr) {
+      limits.connections_max += StreamQuota::kTotalMax - limits.streams_max;
+      limits.streams_max = StreamQuota::kTotalMax;
+    }
+    http_.Listen(socket->TakeListener(), limits, clients);
+  }
+  // An application's stream must keep `slot`.
+  bool ReserveStream(const ApiRequest& request, HttpCall& call, StreamQuota::Slot* slot) const {
+    if (request.is_application && options_.app_streams != nullptr) {
+      *slot = options_.app_streams->Take(request.peer_uid);
+      if (*slot == nullptr) return false;
+    }
+    return call.ReserveStream();
   }
   WorkerPool& CommandPoolOf(const Clients& clients) {
     return &clients == &applications_ ? app_pool_ : pool_;
   }
   void Serve(Clients& clients, HttpRequest http, Call call);
-  void StreamState(const StateAdmin& state, const api::Target& target, Call call);
+  void StreamState(const StateAdmin& state, const ApiRequest& request, Call call);
   void ServeLeases(const Clients& clients, LeaseDriver& leases, const ApiRequest& request,
                    Call call);
   WorkerPool* OwnPoolOf(const api::Route* route);
@@ -257,8 +283,11 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   if (!peer.ok()) return;
   ApiRequest request{api::ParseTarget(http.method, http.target), std::move(http.body), peer->uid,
                      peer->pid, &clients == &applications_};
-  const absl::Status refusal =
+  absl::Status refusal =
       CheckAccess({clients.level, clients.group, options_.app_triggers}, *peer, request);
+  if (const StateAdmin* state = backend_->state(); refusal.ok() && state != nullptr) {
+    refusal = CheckGroupAccess(*state->node->View(), request);
+  }
   if (!refusal.ok()) {
     backend_->Audit("admin", peer->uid, peer->pid, refusal);
     HttpResponse reply = Problem(refusal, options_.real_values);
@@ -269,13 +298,14 @@ void AdminServer::Impl::Serve(Clients& clients, HttpRequest http, Call call) {
   if (route == &api::kGetStream && !http.is_head) {
     const auto since = StreamStartOf(request, http.last_event_id);
     if (!since.ok()) return call->Answer(Problem(since.status()));
-    if (!call->ReserveStream()) return call->Answer(TooManyStreams());
-    return call->Stream(
-        std::make_shared<EventStream>(*events_, *backend_, *since, &watch_clients_));
+    StreamQuota::Slot slot;
+    if (!ReserveStream(request, *call, &slot)) return call->Answer(TooManyStreams());
+    return call->Stream(WithSlot(
+        std::make_shared<EventStream>(*events_, *backend_, *since, &watch_clients_), slot));
   }
   const bool is_state_stream = route == &api::kGetStateStream || route == &api::kGetServicesStream;
   if (is_state_stream && !http.is_head && backend_->state() != nullptr) {
-    return StreamState(*backend_->state(), request.target, std::move(call));
+    return StreamState(*backend_->state(), request, std::move(call));
   }
   if (route == &api::kPostTopic && backend_->state() != nullptr) {
     return clients.topics.Publish(*backend_->state(), std::move(request), std::move(call));
@@ -329,20 +359,23 @@ void AdminServer::Impl::Dispatch(Clients& clients, ApiRequest request, Call call
         [&clients](const HttpResponse&) { --clients.commands; });
 }
 
-void AdminServer::Impl::StreamState(const StateAdmin& state, const api::Target& target, Call call) {
-  if (!call->ReserveStream()) return call->Answer(TooManyStreams());
+void AdminServer::Impl::StreamState(const StateAdmin& state, const ApiRequest& request, Call call) {
+  StreamQuota::Slot slot;
+  if (!ReserveStream(request, *call, &slot)) return call->Answer(TooManyStreams());
   if (state_watch_ == nullptr) {
     state_watch_ = state.node->WatchState([this](const ClusterStateRef&) { http_.WakeStreams(); });
   }
   ++running_;
-  const bool is_taken = state_reads_.Post([this, &state, target, call]() mutable {
-    auto stream = OpenStateStream(target, *state.node, state.self, state.access);
-    --running_;
-    http_.loop()->Post([call = std::move(call), stream = std::move(stream)] {
-      if (stream.ok()) return call->Stream(*stream);
-      call->Answer(Problem(stream.status()));
-    });
-  });
+  const bool is_taken =
+      state_reads_.Post([this, &state, target = request.target, call, slot]() mutable {
+        auto stream = OpenStateStream(target, *state.node, state.self, state.access);
+        --running_;
+        http_.loop()->Post(
+            [call = std::move(call), stream = std::move(stream), slot = std::move(slot)] {
+              if (stream.ok()) return call->Stream(WithSlot(*stream, slot));
+              call->Answer(Problem(stream.status()));
+            });
+      });
   if (is_taken) return;
   --running_;
   call->Answer(NoThread());
@@ -367,20 +400,27 @@ void AdminServer::Impl::ServeLeases(const Clients& clients, LeaseDriver& leases,
       !clients.ReserveSlowCall(*call, is_waiter ? kLockWaitersMax : kSlowCallsMax)) {
     return call->Answer(TooManySlowCalls());
   }
+  LeaseClient client;
+  if (request.is_application) {
+    client.user = static_cast<uint32_t>(request.peer_uid);
+    if (const StateAdmin* state = backend_->state()) client.vips = state->vips;
+  }
   const uint64_t number = ++last_lease_call_;
   lease_calls_[number] = std::move(call);
-  const auto finish = [this, &leases, number, route, uid = request.peer_uid,
+  const auto finish = [this, &leases, number, route, client, uid = request.peer_uid,
                        pid = request.peer_pid](const absl::StatusOr<std::string>& answer) {
     if (route == &api::kPostLeaseVoters) backend_->Audit(route->path, uid, pid, answer.status());
     const auto waiting = lease_calls_.extract(number);
     if (waiting.empty()) return;
     if (route == &api::kPostLeaseAcquire && answer.ok()) {
+      const absl::Status confirmed = ConfirmGrant(leases, client, *answer);
+      if (!confirmed.ok()) return waiting.mapped()->Answer(Problem(confirmed));
       ReleaseIfAbandoned(leases, waiting.mapped()->socket(), *answer);
     }
     waiting.mapped()->Answer(answer.ok() ? HttpResponse{.body = *answer}
                                          : Problem(answer.status(), options_.real_values));
   };
-  AnswerLeaseRequest(leases, request.target, request.body,
+  AnswerLeaseRequest(leases, request.target, request.body, client,
                      [loop = http_.loop(), finish](const absl::StatusOr<std::string>& answer) {
                        loop->Post(std::bind_front(finish, answer));
                      });
@@ -470,6 +510,8 @@ AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
     : impl_(std::make_unique<Impl>(std::move(options), backend, events, std::move(socket))) {}
 
 AdminServer::~AdminServer() = default;
+
+void AdminServer::RefusePublishers() { impl_->RefusePublishers(); }
 
 bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
 

@@ -19,6 +19,7 @@
 #include "cmd/sottod/admin/admin_backend.h"
 #include "cmd/sottod/admin/admin_socket.h"
 #include "cmd/sottod/advice.h"
+#include "cmd/sottod/apps/stream_quota.h"
 #include "cmd/sottod/event_ring.h"
 
 namespace sotto {
@@ -35,6 +36,7 @@ class AdminServer {
     std::shared_ptr<AdminSocket> view_socket;  // where one can only look; may be null
     std::shared_ptr<AdminSocket> app_socket;   // for applications; may be null
     std::vector<std::string> app_triggers;     // admin.app_triggers
+    StreamQuota* app_streams = nullptr;        // borrowed; null: applications share streams_max
   };
 
   // Begins to accept on `socket`, which others may have connected to before.
@@ -45,6 +47,8 @@ class AdminServer {
   AdminServer(const AdminServer&) = delete;
   AdminServer& operator=(const AdminServer&) = delete;
 
+  // Publishers of topic messages get API_BUSY from now on. Everything else is still served.
+  void RefusePublishers();
   // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then cuts
   // all. False if a command still runs.
   bool Stop(std::chrono::milliseconds grace);

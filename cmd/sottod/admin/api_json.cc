@@ -54,6 +54,10 @@ api::Member ToApi(const DaemonSnapshot& s, const MemberInfo& member) {
   if (member.rtt) out.rtt_s = Seconds(*member.rtt);
   if (member.dies_at) out.dies_in_s = std::max(0.0, Seconds(*member.dies_at - s.now));
   if (member.owner) out.certificate_sha256 = Hex(member.owner->certificate.bytes);
+  if (member.owner) {
+    out.group = member.owner->group.name;
+    if (const GroupRule* rule = s.view->rules.RuleOf(member.owner->group)) out.allow = rule->Text();
+  }
   if (member.claims->not_after_unix_s != 0)
     out.certificate_not_after = UtcSeconds(member.claims->not_after_unix_s);
   return out;
@@ -319,7 +323,8 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
   std::vector<api::MemberCertificate> rows;
   for (const MemberCertificate& one : all) {
     rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self,
-                    std::string(ToString(one.state)), UtcSeconds(one.renewal_unix_s), one.ca_key});
+                    std::string(ToString(one.state)), UtcSeconds(one.renewal_unix_s), one.ca_key,
+                    one.group});
   }
   return Respond(api::kGetMemberCerts, observer, rows);
 }

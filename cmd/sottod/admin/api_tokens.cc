@@ -22,6 +22,8 @@ absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
   }
   params.ephemeral_s = request.ephemeral_s.value_or(0);
   params.addresses = request.addresses;
+  if (request.allow == "") return api::BadRequest("\"allow\" is empty; \"none\" allows nothing");
+  params.allow = request.allow.value_or("");
   return params;
 }
 
@@ -38,7 +40,8 @@ std::string InviteJson(const Observer& observer, const InviteParams& params,
                       .valid_s = params.valid_s,
                       .name = params.name,
                       .group = params.group,
-                      .ephemeral_s = params.ephemeral_s};
+                      .ephemeral_s = params.ephemeral_s,
+                      .allow = params.allow};
   if (const absl::StatusOr<InviteToken> parsed = ParseToken(token); parsed.ok())
     out.id = TokenIdOf(*parsed);
   return Respond(api::kPostInvite, observer, out);
@@ -60,6 +63,15 @@ std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& t
     if (token.ephemeral_s != 0) rows.back().ephemeral_s = token.ephemeral_s;
   }
   return Respond(api::kGetTokens, observer, rows);
+}
+
+std::string GroupsJson(const Observer& observer, const std::vector<GroupEntry>& entries) {
+  std::vector<api::Group> rows;
+  rows.reserve(entries.size());
+  for (const GroupEntry& entry : entries) {
+    rows.push_back({entry.group, entry.allow, entry.changed_by, UtcSeconds(entry.changed_unix_s)});
+  }
+  return Respond(api::kGetGroups, observer, rows);
 }
 
 }  // namespace sotto

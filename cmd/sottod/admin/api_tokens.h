@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/sottod/admin/json_parts.h"
+#include "crypto/pki/limited_groups.h"
 
 namespace sotto {
 
@@ -19,6 +20,7 @@ absl::Status CheckTokenId(std::string_view id);
 std::string InviteJson(const Observer& observer, const InviteParams& params,
                        std::string_view token);
 std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens);
+std::string GroupsJson(const Observer& observer, const std::vector<GroupEntry>& entries);
 
 }  // namespace sotto
 

@@ -15,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sottod/admin/json_parts.h"
+#include "cmd/sottod/leases/vip_monitor.h"
 #include "crypto/hkdf.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/clock.h"
@@ -32,6 +33,7 @@ struct LeaseCall {
   const api::Target& target;
   std::string_view body;
   const LeaseAnswer& answer;
+  const LeaseClient& client;
 
   template <typename R>
   absl::StatusOr<typename R::Request> Parse(const R& route) const {
@@ -137,6 +139,15 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
   return overview;
 }
 
+absl::Status CheckClientMayHold(const LeaseClient& client, const std::string& lock) {
+  return client.vips == nullptr ? absl::OkStatus() : client.vips->CheckApplicationMayHold(lock);
+}
+
+absl::StatusOr<lease::Grant> GrantIn(const std::string& response, const LeaseDriver& leases) {
+  const std::string handle(boost::json::parse(response).at("data").at("handle").as_string());
+  return GrantOf(handle, leases.handle_key());
+}
+
 absl::Status BeginLeaseCall(const LeaseCall& call) {
   const api::Route* const route = call.target.route;
   if (route == &api::kGetLeases) {
@@ -144,13 +155,14 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
     call.leases.ListLeases(call.Reply(api::kGetLeases, OverviewOf));
   } else if (route == &api::kPostLeaseAcquire) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseAcquire));
+    SOTTO_RETURN_IF_ERROR(CheckClientMayHold(call.client, request.name));
     const Duration ttl =
         request.ttl_s ? api::LeaseDuration(*request.ttl_s) : Duration(kDefaultLeaseTtl);
     // The waiter may reach other voters than the holder. Before its first request, it knows none.
     const bool can_win = CanGrantLease(call.leases) || call.leases.health().voters.empty();
     call.leases.Acquire(request.name, ttl, api::LeaseDuration(request.wait_s.value_or(0)),
                         can_win ? static_cast<uint32_t>(request.priority.value_or(0)) : 0,
-                        ReplyWithLease(call));
+                        ReplyWithLease(call), call.client.user);
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
     call.leases.ChangeVoters(
@@ -161,9 +173,10 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
         }));
   } else {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));
-    SOTTO_ASSIGN_OR_RETURN(const lease::Grant grant,
-                           GrantOf(request.handle, call.leases.handle_key()));
+    SOTTO_ASSIGN_OR_RETURN(lease::Grant grant, GrantOf(request.handle, call.leases.handle_key()));
     if (route == &api::kPostLeaseRenew) {
+      SOTTO_RETURN_IF_ERROR(CheckClientMayHold(call.client, grant.name));
+      grant.user = call.client.user;
       call.leases.Renew(grant, ReplyWithLease(call));
     } else {
       call.leases.Release(grant, call.Reply(api::kPostLeaseRelease, [grant](const auto&) {
@@ -189,17 +202,25 @@ bool CanGrantLease(const LeaseDriver& leases, std::string_view without) {
   return static_cast<size_t>(working) >= health.list.majority();
 }
 
+absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client,
+                          const std::string& response) {
+  if (client.vips == nullptr) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const lease::Grant grant, GrantIn(response, leases));
+  absl::Status status = CheckClientMayHold(client, grant.name);
+  if (!status.ok()) leases.Release(grant, [](const absl::Status&, const lease::Result&) {});
+  return status;
+}
+
 void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response) {
   pollfd client{socket, 0, 0};
   if (poll(&client, 1, 0) != 1 || (client.revents & POLLHUP) == 0) return;
-  const std::string handle(boost::json::parse(response).at("data").at("handle").as_string());
-  const absl::StatusOr<lease::Grant> grant = GrantOf(handle, leases.handle_key());
+  const absl::StatusOr<lease::Grant> grant = GrantIn(response, leases);
   if (grant.ok()) leases.Release(*grant, [](const absl::Status&, const lease::Result&) {});
 }
 
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
-                        const LeaseAnswer& answer) {
-  const absl::Status status = BeginLeaseCall({leases, leases.name(), target, body, answer});
+                        const LeaseClient& client, const LeaseAnswer& answer) {
+  const absl::Status status = BeginLeaseCall({leases, leases.name(), target, body, answer, client});
   if (!status.ok()) answer(status);
 }
 

@@ -12,10 +12,17 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/api/request_parser.h"
+#include "gossip/protocol/lease/values.h"
 
 namespace sotto {
 
 class LeaseDriver;
+class VipMonitor;
+
+struct LeaseClient {
+  lease::User user;
+  VipMonitor* vips = nullptr;  // set for an application, which must yield to `sotto vip`
+};
 
 bool IsLeaseRoute(const api::Route* route);
 
@@ -27,7 +34,12 @@ bool CanGrantLease(const LeaseDriver& leases, std::string_view without = {});
 using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&)>;
 
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
-                        const LeaseAnswer& answer);
+                        const LeaseClient& client, const LeaseAnswer& answer);
+
+// Checks a grant after its wait, during which a `sotto vip` may have become ready. After an error,
+// the lease in this response is released.
+absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client,
+                          const std::string& response);
 
 // Releases the lease in this response if the client has closed its Unix socket. Otherwise the other
 // hosts would skip a scheduled job that nobody runs.

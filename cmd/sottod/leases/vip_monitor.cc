@@ -8,6 +8,7 @@
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/renders.pb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_driver.h"
@@ -104,6 +105,16 @@ void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
                         absl::StrCat("some hosts cannot take over ", vip.lock, causes)});
     }
   }
+}
+
+absl::Status VipMonitor::CheckApplicationMayHold(const std::string& lock) {
+  const api::VipStatus vip = StatusOf({.lock = lock}, OwnRecords());
+  if (vip.holder.empty() && vip.standbys.empty()) return absl::OkStatus();
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kLockNotEligible,
+                      absl::StrCat("an application cannot hold lock ", lock,
+                                   ", because the operator's `sotto vip` on ",
+                                   vip.holder.empty() ? vip.standbys.front() : vip.holder,
+                                   " uses it. Choose another name"));
 }
 
 StateEntries VipMonitor::OwnRecords() {

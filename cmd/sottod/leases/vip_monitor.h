@@ -38,6 +38,9 @@ class VipMonitor {
   std::vector<api::VipStatus> List();
   void AddNotes(const std::vector<api::VipStatus>& vips, std::vector<HealthNote>* notes) const;
 
+  // LOCK_NOT_ELIGIBLE while an operator's candidate on any host holds the lock or is ready to.
+  absl::Status CheckApplicationMayHold(const std::string& lock);
+
   // Whether a candidate runs here, or one elsewhere may need this node's vote.
   bool TakesPartInHandover();
   // Tells the candidates that sottod is about to exit, and waits until they are prepared.

@@ -68,6 +68,10 @@ Limit LimitOf(const LogRecord& record) {
   if (const std::string* code = FindField(record, "code"); code != nullptr) {
     return {absl::StrCat(record.event, " info ", *code), DaemonLog::kCodedLinesMax};
   }
+  // By route, so that a busy application cannot hide who changed the cluster.
+  if (const std::string* call = FindField(record, "call"); call != nullptr) {
+    return {absl::StrCat(record.event, " ", *call), DaemonLog::kLinesMax};
+  }
   return {record.event, DaemonLog::kLinesMax};
 }
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/sottod/apps/users.h"
 #include "cmd/sottod/renders.pb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
@@ -91,8 +92,9 @@ void ProcessReports::AddNotes(Clock::time_point now, std::vector<HealthNote>* no
     const std::string state = is_overdue
                                   ? "is not updated: its `sotto render` " + report.OverdueCause()
                                   : "is out of date: " + report.problem;
-    notes->push_back({codes::kRenderHeld, NoteLevel::kYellow,
-                      Escape(absl::StrCat("the file ", key.name, " ", state))});
+    const std::string owner = key.user ? " (" + DescribeAppUser(key.user) + ")" : "";
+    notes->push_back({codes::kRenderHeld, key.user ? NoteLevel::kNote : NoteLevel::kYellow,
+                      Escape(absl::StrCat("the file ", key.name, " ", state, owner))});
   }
   Save(now);
 }

@@ -8,6 +8,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "cmd/api/codec.h"
@@ -20,6 +21,10 @@ namespace {
 
 constexpr std::string_view kWrapperStart =
     R"(config serving - 0 {"name":"sotto-wrapped","port":1,"line":)";
+
+constexpr char kOperatorDrainsStart[] =
+    R"(config serving - 0 {"name":"sotto-drains","port":1,"ids":")";
+constexpr char kOperatorDrainsEnd[] = R"("})";
 
 constexpr char kHostDrainedMark[] = " drained";
 
@@ -70,13 +75,19 @@ StoredServices ServiceFile::Load(const LogSink& log) {
   const auto parse = [&](const std::string& body) {
     const std::vector<std::string> lines = absl::StrSplit(body, '\n', absl::SkipEmpty());
     LocalServices parsed;
+    std::vector<std::string> drains;
     for (size_t i = 1; i < lines.size(); ++i) {
+      if (absl::string_view ids = lines[i]; absl::ConsumePrefix(&ids, kOperatorDrainsStart)) {
+        drains = absl::StrSplit(absl::StripSuffix(ids, kOperatorDrainsEnd), ' ');
+        continue;
+      }
       const auto service =
           ParseServiceLine(UnwrapServiceLine(lines[i]), IsRecentRestart(lines.front()));
       if (!service) return false;
       parsed[service->config.id] = *service;
     }
-    services = {std::move(parsed), !lines.empty() && lines.front().ends_with(kHostDrainedMark)};
+    services = {std::move(parsed), !lines.empty() && lines.front().ends_with(kHostDrainedMark),
+                std::move(drains)};
     return true;
   };
   file_.Load(parse, log);
@@ -84,10 +95,16 @@ StoredServices ServiceFile::Load(const LogSink& log) {
 }
 
 absl::Status ServiceFile::Save(const StoredServices& services, bool with_health) {
-  if (services.instances.empty() && !services.is_host_drained) return file_.Save("");
+  if (services.instances.empty() && !services.is_host_drained && services.operator_drains.empty()) {
+    return file_.Save("");
+  }
   std::string body =
       with_health ? absl::StrCat("restart ", boot_.id, " ", boot_.uptime_s()) : "running";
   absl::StrAppend(&body, services.is_host_drained ? kHostDrainedMark : "", "\n");
+  if (!services.operator_drains.empty()) {
+    absl::StrAppend(&body, kOperatorDrainsStart, absl::StrJoin(services.operator_drains, " "),
+                    kOperatorDrainsEnd, "\n");
+  }
   for (const auto& [id, service] : services.instances) {
     ServiceConfig stored = service.config;
     if (service.IsFromConfig()) stored.check.reset();

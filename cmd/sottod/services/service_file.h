@@ -9,6 +9,7 @@
 // The definition of an application's instance has the field "owner", which 0.2.0 ignores.
 // Release 0.2.0 rejects the whole file for a name that it does not accept. Such a line is therefore
 // wrapped in that of a configured instance, which that release drops as no longer configured.
+// The ids that the operator has drained are in a line of the same kind.
 //
 // Threads: as RecoverableFile. Errors: STATE_UNWRITABLE.
 #ifndef SOTTO_CMD_SOTTOD_SERVICES_SERVICE_FILE_H_
@@ -35,6 +36,9 @@ HostBoot ReadHostBoot();
 struct StoredServices {
   LocalServices instances;
   bool is_host_drained = false;
+  // The ids of applications' instances that the operator has drained, oldest first. An id stays
+  // after its application has removed the instance.
+  std::vector<std::string> operator_drains{};
 };
 
 class ServiceFile {

@@ -192,7 +192,8 @@ api::LocalInstance ToApi(const LocalService& service) {
           .reason = std::string(ToString(service.failure)),
           .check = std::string(ToString(service.config.KindOfCheck())),
           .detail = service.detail,
-          .tags = record.tags};
+          .tags = record.tags,
+          .owner_uid = CastIfSet<uint64_t>(service.owner)};
 }
 
 }  // namespace sotto

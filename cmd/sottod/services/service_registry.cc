@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/config/services/service_findings.h"
+#include "cmd/sottod/apps/users.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/error_details.h"
@@ -17,6 +18,7 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::seconds kDrainSaveTimeout{2};
+constexpr size_t kOperatorDrainsMax = 4 * kServicesMax;
 // Until its first status, an instance is checked at least this often.
 constexpr std::chrono::nanoseconds kStartingInterval = std::chrono::seconds(1);
 
@@ -41,7 +43,7 @@ absl::Status CheckInstanceOwner(const LocalService& service, AppUser user) {
   return AdvisedError(
       absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
       absl::StrCat("the instance ", service.config.id, " belongs to ",
-                   service.owner ? absl::StrCat("user ", *service.owner) : "the operator",
+                   DescribeAppUser(service.owner),
                    ". An application can change only the instances that its user has added. Choose "
                    "another id"));
 }
@@ -97,6 +99,7 @@ ServiceSummary Summarize(const LocalServices& services, bool is_host_drained) {
   }
   ServiceSummary summary{.failing = failing.size() + starting.size(), .draining = draining.size()};
   summary.passing = services.size() - summary.failing - summary.draining;
+  for (const auto& [id, service] : services) summary.owners[id] = service.owner;
   const auto note = [&summary](const char* code, NoteLevel level, const char* text,
                                const std::vector<std::string>& ids) {
     if (!ids.empty()) summary.notes.push_back({code, level, text + absl::StrJoin(ids, ", ")});
@@ -119,6 +122,8 @@ ServiceRegistry::ServiceRegistry(const std::string& state_dir,
   StoredServices stored = file_.Load(log_);
   services_ = std::move(stored.instances);
   is_host_drained_ = stored.is_host_drained;
+  operator_drains_ = std::move(stored.operator_drains);
+  PruneOperatorDrains();
   for (const auto& entry : services_) stored_ids_.insert(entry.first);
   services_ =
       Edited(services_, [&configured](LocalServices& next) { DefineConfigured(configured, next); });
@@ -235,6 +240,10 @@ absl::StatusOr<LocalService> ServiceRegistry::Remove(const std::string& id, AppU
   SOTTO_RETURN_IF_ERROR(CheckNotConfigured(old));
   SOTTO_RETURN_IF_ERROR(CheckInstanceOwner(old, user));
   SOTTO_RETURN_IF_ERROR(StoreAndCommit([&id](LocalServices& next) { next.erase(id); }));
+  if (std::unique_lock lock(mutex_); !user && std::erase(operator_drains_, id) > 0) {
+    lock.unlock();
+    SaveNow().IgnoreError();  // it becomes a finding, and Tick retries
+  }
   return old;
 }
 
@@ -247,6 +256,11 @@ absl::StatusOr<LocalService> ServiceRegistry::SetDraining(const std::string& id,
     return AdvisedError(
         absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
         "this host is drained until an operator runs `sotto services undrain --all`");
+  }
+  if (const std::lock_guard lock(mutex_); user && IsDrainedByOperator(id)) {
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kServiceDraining,
+        absl::StrCat(id, " is drained until an operator runs `sotto services undrain ", id, "`"));
   }
   return Undrain(service);
 }
@@ -281,7 +295,10 @@ absl::Status ServiceRegistry::UndrainHost() {
   if (!saved.ok()) return WithContext(saved, "the services were not changed");
   lock.lock();
   absl::Status committed = drains_ == drains_before ? Commit(undrain) : DrainedAgain("an instance");
-  if (committed.ok()) is_host_drained_ = false;
+  if (committed.ok()) {
+    is_host_drained_ = false;
+    operator_drains_.clear();
+  }
   lock.unlock();
   SaveNow().IgnoreError();  // takes a refused change back
   return committed;
@@ -298,6 +315,8 @@ absl::StatusOr<LocalService> ServiceRegistry::Drain(const std::string& id, AppUs
       ++found->second.drains;
     }));
     ++drains_;
+    if (!user && !IsDrainedByOperator(id)) operator_drains_.push_back(id);
+    PruneOperatorDrains();
   }
   SOTTO_RETURN_IF_ERROR(ExplainUnsavedDrain(id, SaveWithTimeout()));
   return Find(id);
@@ -369,7 +388,8 @@ void ServiceRegistry::RecheckLoss() {
 
 absl::Status ServiceRegistry::StoreAndCommit(const Edit& edit) {
   std::unique_lock lock(mutex_);
-  const StoredServices next{Edited(ServicesToStore().instances, edit), is_host_drained_};
+  const StoredServices next{Edited(ServicesToStore().instances, edit), is_host_drained_,
+                            operator_drains_};
   lock.unlock();
   const absl::Status saved = file_.Save(next);
   if (!saved.ok()) return WithContext(saved, "the service was not changed");
@@ -494,9 +514,25 @@ void ServiceRegistry::RemoveExpired() {
 LocalServices ServiceRegistry::Edited(LocalServices services, const Edit& edit) const {
   edit(services);
   for (auto& [id, service] : services) {
-    if (is_host_drained_ && !services_.contains(id)) service.draining = true;
+    const bool starts_drained = is_host_drained_ || (service.owner && IsDrainedByOperator(id));
+    if (starts_drained && !services_.contains(id)) service.draining = true;
   }
   return services;
+}
+
+bool ServiceRegistry::IsDrainedByOperator(const std::string& id) const {
+  return std::ranges::find(operator_drains_, id) != operator_drains_.end();
+}
+
+void ServiceRegistry::PruneOperatorDrains() {
+  std::erase_if(operator_drains_, [this](const std::string& id) {
+    const auto found = services_.find(id);
+    return found != services_.end() && !(found->second.owner && found->second.draining);
+  });
+  if (operator_drains_.size() <= kOperatorDrainsMax) return;
+  const auto oldest_removed = std::ranges::find_if(
+      operator_drains_, [this](const std::string& id) { return !services_.contains(id); });
+  if (oldest_removed != operator_drains_.end()) operator_drains_.erase(oldest_removed);
 }
 
 absl::Status ServiceRegistry::Commit(const Edit& edit) {
@@ -513,6 +549,7 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
   }
   if (!update.offer.empty() || !update.withdraw.empty()) SOTTO_RETURN_IF_ERROR(publish_(update));
   services_ = std::move(next);
+  PruneOperatorDrains();
   for (const std::string& id : update.withdraw) unpublished_.erase(id);
   for (const auto& [id, service] : services_) {
     if (unpublished_.contains(id)) Offer(service);
@@ -530,7 +567,7 @@ StoredServices ServiceRegistry::ServicesToStore() const {
     return service.IsFromConfig() && !service.draining && unpublished_.contains(id) &&
            !stored_ids_.contains(id);
   });
-  return {std::move(services), is_host_drained_};
+  return {std::move(services), is_host_drained_, operator_drains_};
 }
 
 void ServiceRegistry::CountResult(LocalService& service, const CheckResult& result) {

@@ -63,6 +63,7 @@ class ServiceRegistry {
   absl::StatusOr<LocalService> Remove(const std::string& id, AppUser user = {});
   // A drain waits at most 2 s for the disk. If the flag is not stored by then, it still takes
   // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
+  // An application cannot end the operator's drain, even by removing and adding the instance.
   absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining, AppUser user = {});
   // The same for all instances. Between the two calls, new instances start drained, and only an
   // operator can undrain one.
@@ -110,6 +111,8 @@ class ServiceRegistry {
   StoredServices ServicesToStore() const;
   void CountResult(LocalService& service, const CheckResult& result);
   void Offer(const LocalService& service);
+  bool IsDrainedByOperator(const std::string& id) const;
+  void PruneOperatorDrains();
   void SyncChecks();
   void UpdateSummary();
 
@@ -130,6 +133,7 @@ class ServiceRegistry {
   absl::Status save_status_;
   uint64_t checks_passed_ = 0, checks_failed_ = 0;
   bool is_host_drained_ = false;
+  std::vector<std::string> operator_drains_;  // as in StoredServices
   uint64_t drains_ = 0;  // counts all drain requests, so that UndrainHost can notice a later one
   bool is_stopped_ = false;
 

@@ -6,9 +6,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <vector>
 
 #include "cmd/agent/health_note.h"
+#include "cmd/sottod/services/local_service.h"
 
 namespace sotto {
 
@@ -16,6 +19,7 @@ struct ServiceSummary {
   size_t passing = 0, failing = 0, draining = 0;
   uint64_t checks_passed = 0, checks_failed = 0;
   std::vector<HealthNote> notes;  // without check output, because the read-only socket shows them
+  std::map<std::string, AppUser> owners;  // by instance id
 };
 
 }  // namespace sotto

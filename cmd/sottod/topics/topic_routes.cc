@@ -19,9 +19,11 @@ constexpr size_t kSubscribersMax = 64;
 constexpr size_t kWaitingPublishersMax = 256;
 constexpr size_t kWaitingPublishBytesMax = size_t{128} << 20;
 
-api::TopicFrame FrameOf(const TopicItem& item) {
+api::TopicFrame FrameOf(const TopicItem& item, bool names_topic) {
   using Kind = api::TopicFrame::Kind;
-  if (item.kind == TopicItem::kMessage) return {Kind::kMessage, item.from, item.payload};
+  if (item.kind == TopicItem::kMessage) {
+    return {Kind::kMessage, item.from, item.payload, names_topic ? item.topic : std::string_view()};
+  }
   if (item.kind == TopicItem::kGap) return {Kind::kGap, item.from, ToString(item.reason)};
   return {Kind::kReady, "", ""};
 }
@@ -30,24 +32,29 @@ api::TopicFrame FrameOf(const TopicItem& item) {
 class SubscriberStream final : public HttpStream {
  public:
   // Counts itself in `count`.
-  SubscriberStream(std::unique_ptr<TopicSubscription> subscription, std::shared_ptr<size_t> count)
-      : subscription_(std::move(subscription)), count_(std::move(count)) {
+  SubscriberStream(std::unique_ptr<TopicSubscription> subscription, bool names_topics,
+                   std::shared_ptr<size_t> count)
+      : subscription_(std::move(subscription)),
+        names_topics_(names_topics),
+        count_(std::move(count)) {
     ++*count_;
   }
   ~SubscriberStream() override { --*count_; }
 
   std::string Take() override {
-    constexpr size_t kHeaderBytes = 32;  // without the sender
+    constexpr size_t kHeaderBytes = 32;  // without the sender and the topic
     const absl::StatusOr<TopicItems> taken = subscription_->Take(std::chrono::milliseconds(0));
     // The server looks at state() again after it has written this comment.
     if (!taken.ok()) return std::exchange(is_stopped_, true) ? "" : ": ended\n";
     std::string out;
     size_t bytes = 0;
     for (const TopicItem& item : taken->items) {
-      bytes += kHeaderBytes + item.from.size() + item.payload.size();
+      bytes += kHeaderBytes + item.from.size() + item.topic.size() + item.payload.size();
     }
     out.reserve(bytes);
-    for (const TopicItem& item : taken->items) api::AppendFrame(FrameOf(item), &out);
+    for (const TopicItem& item : taken->items) {
+      api::AppendFrame(FrameOf(item, names_topics_), &out);
+    }
     return out;
   }
   State state() const override { return is_stopped_ ? State::kOver : State::kOpen; }
@@ -57,6 +64,7 @@ class SubscriberStream final : public HttpStream {
 
  private:
   const std::unique_ptr<TopicSubscription> subscription_;
+  const bool names_topics_;
   const std::shared_ptr<size_t> count_;
   bool is_stopped_ = false;
 };
@@ -80,9 +88,9 @@ bool HasClientGone(HttpCall& call) {
 
 }  // namespace
 
-void FlushTopics(Node& node) {
-  // A subscriber that is not reached in time gets a gap. A longer wait would delay lock renewals.
-  node.topics().Flush(std::chrono::seconds(1)).IgnoreError();
+void TopicRoutes::RefusePublishers() {
+  const std::lock_guard lock(publish_mutex_);
+  is_refusing_ = true;
 }
 
 void TopicRoutes::Publish(const StateAdmin& state, ApiRequest request,
@@ -110,7 +118,12 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
                              const std::shared_ptr<Publication>& publication) {
   Topics& topics = state.node->topics();
   HttpCall& call = *publication->call;
-  const absl::Status status = topics.PublishBatch(publication->topic, publication->payloads);
+  std::unique_lock lock(publish_mutex_);
+  const absl::Status status = is_refusing_
+                                  ? CodedError(absl::StatusCode::kFailedPrecondition,
+                                               codes::kNodeNotReady, "sottod is stopping")
+                                  : topics.PublishBatch(publication->topic, publication->payloads);
+  lock.unlock();
   if (status.ok()) {
     const api::Published published{publication->payloads.size(),
                                    topics.Subscribers(publication->topic).size()};
@@ -149,9 +162,11 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
     if (const std::shared_ptr<HttpCall> open = weak.lock()) open->Pump();
   };
   auto subscription = state.node->topics().Subscribe(
-      parameters.name, nullptr, {.on_available = [loop = loop_, pump] { loop->Post(pump); }});
+      parameters.name, nullptr,
+      {.on_available = [loop = loop_, pump] { loop->Post(pump); }, .prefix = parameters.prefix});
   if (!subscription.ok()) return call->Answer(TopicProblem(subscription.status()));
-  call->Stream(std::make_shared<SubscriberStream>(*std::move(subscription), subscribers_));
+  call->Stream(std::make_shared<SubscriberStream>(*std::move(subscription), parameters.prefix,
+                                                  subscribers_));
 }
 
 void TopicRoutes::Stop() {

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <list>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -20,9 +21,6 @@
 
 namespace sotto {
 
-// Gives the published messages time to reach their subscribers before a restart.
-void FlushTopics(Node& node);
-
 class TopicRoutes {
  public:
   explicit TopicRoutes(std::shared_ptr<HttpLoop> loop) : loop_(std::move(loop)) {}
@@ -30,6 +28,8 @@ class TopicRoutes {
   void Publish(const StateAdmin& state, ApiRequest request, std::shared_ptr<HttpCall> call);
   void Subscribe(const StateAdmin& state, const ApiRequest& request,
                  const std::shared_ptr<HttpCall>& call);
+  // No message is accepted after it returns. Any thread may call it.
+  void RefusePublishers();
   // Refuses the publishers that wait.
   void Stop();
   // The connections for which it has called HttpCall::ReserveWait.
@@ -47,6 +47,8 @@ class TopicRoutes {
   bool HasRoomToWait(const Publication& publication) const;
 
   const std::shared_ptr<HttpLoop> loop_;
+  std::mutex publish_mutex_;  // guards is_refusing_, and is held during a publish
+  bool is_refusing_ = false;
   std::list<std::shared_ptr<Publication>> waiting_;
   // Shared with the streams, which end with the server.
   const std::shared_ptr<size_t> subscribers_ = std::make_shared<size_t>(0);

@@ -13,6 +13,7 @@ const PHRASES = {
   announced: "announced itself", accused: "was suspected by others", isolated: "is isolated",
   minority: "sees a minority of the members", paused: "was paused",
   name_conflict: "has a name conflict", sends_refused: "cannot send UDP packets",
+  cluster_changed: "changed the cluster",
   lock_acquired: "acquired a lock", lock_released: "released a lock", lock_expired: "lost a lock",
   service_passing: "has a passing instance", service_failing: "has a failing instance",
   service_draining: "drained an instance", service_removed: "removed an instance",

@@ -117,6 +117,8 @@ function certificatesCard() {
         cell: (row) => stateBadge(row.state)},
       {title: "Role", sort: (row) => roles[row.ca_key],
         cell: (row) => (roles[row.ca_key] ? h("span.chip", {}, roles[row.ca_key]) : muted(NONE))},
+      ...rows.some((row) => row.group) ? [{title: "Group", class: "wide", sort: (row) => row.group,
+        cell: (row) => row.group ?? muted(NONE)}] : [],
       {title: "Issued by", class: "wider wrap", sort: (row) => row.issuer,
         cell: (row) => row.issuer},
       {title: "Renews from", class: "wide", sort: (row) => row.renewal,

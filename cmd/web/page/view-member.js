@@ -25,6 +25,8 @@ function detailsCard(member) {
     ["Addresses", mono(member.addresses.join(" "))],
     ["Tags", chips(member.tags, (tag) => href("members", "", {tag}))],
     ["Round-trip time", roundTrip(liveRoundTrip(member))],
+    member.group && ["Group", member.group],
+    member.allow && ["Limited to", member.allow.replaceAll(",", ", ")],
     ["Version", member.version],
     ["Incarnation", `${member.incarnation.boot_number}.${member.incarnation.counter}`]]));
 }

@@ -21,11 +21,12 @@ export function expiryDate(name, end) {
 
 const current = (name) => (!partError(name) && part(name)) || [];
 
-function roles({name}) {
+function roles({name, group, allow}) {
   const isIssuer =
     current("certificates").some((one) => one.member === name && one.ca_key === "yes");
   const isVoter = currentLocks()?.voters?.some((voter) => voter.name === name);
-  return [isIssuer && "issuer", isVoter && "voter"].filter(Boolean).join(", ");
+  const inGroup = group && `${allow ? "limited group" : "group"} ${group}`;
+  return [isIssuer && "issuer", isVoter && "voter", inGroup].filter(Boolean).join(", ");
 }
 
 function failingServices(member) {
@@ -59,7 +60,7 @@ export function membersView({parameters: {q, state, tag}}) {
   const rows = members().filter((member) => (!state || member.state === state) &&
     (!tag || tagTexts(member).includes(tag)) &&
     (!q || matchesSearch(q, [member.name, member.state, member.version, ...member.addresses,
-      ...tagTexts(member)])));
+      member.group ?? "", ...tagTexts(member)])));
   rows.sort((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
   const states = ["alive", "suspect", "dead", "left"].map((one) =>
     [one, capitalize(one), inState(one).length]);

@@ -1,18 +1,52 @@
 #include "gossip/node/state/state_writer.h"
 
 #include <memory>
+#include <string>
 #include <utility>
 
+#include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
+#include "gossip/state/service.h"
 
 namespace sotto {
+namespace {
+
+// An instance from before a rule change may still be updated, so a drain of all instances works.
+absl::Status CheckNewOffers(const NodeContext& context, const StateDocument& current,
+                            const StateUpdate& update) {
+  if (!current.rule) return absl::OkStatus();
+  for (const Service& service : update.offer) {
+    const std::string& id = service.id.empty() ? service.name : service.id;
+    if (const auto held = current.entries->find(ServiceKey(id)); held != current.entries->end()) {
+      const auto before = DecodeServiceRecord(id, held->second);
+      if (before && before->name == service.name) continue;
+    }
+    const std::lock_guard turn(context.lock());
+    SOTTO_RETURN_IF_ERROR(context.CheckOwnRule(Permission::kService, service.name));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CheckNotLeft(const StateUpdate& update, const Standing& standing) {
+  const bool adds = !update.set.empty() || !update.offer.empty();
+  if (!adds || (!standing.leaving && !standing.left)) return absl::OkStatus();
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
+      "this node is leaving or has left the cluster, so it cannot publish state or services");
+}
 
 StateWriter::StateWriter(NodeContext& context,
                          std::function<absl::Status(const StateEntries&)> persist)
     : context_(context), persist_(std::move(persist)) {}
 
 absl::StatusOr<uint64_t> StateWriter::Update(const StateUpdate& update) {
+  {
+    const std::lock_guard turn(context_.lock());
+    SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, context_.protocol().standing()));
+  }
   const bool changes_keys = !update.set.empty() || !update.unset.empty();
   return persist_ && changes_keys ? PersistAndCommit(update) : Commit(update);
 }
@@ -29,6 +63,7 @@ absl::StatusOr<uint64_t> StateWriter::Commit(const StateUpdate& update) {
   const StateDocument current = Current();
   SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, current.version));
   SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(*current.entries, update));
+  SOTTO_RETURN_IF_ERROR(CheckNewOffers(context_, current, update));
   if (entries == *current.entries) return current.version;
   auto shared = std::make_shared<const StateEntries>(std::move(entries));
   const std::lock_guard turn(context_.lock());
@@ -43,6 +78,7 @@ absl::StatusOr<uint64_t> StateWriter::PersistAndCommit(StateUpdate update) {
   const StateDocument current = Current();
   SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, current.version));
   SOTTO_ASSIGN_OR_RETURN(const StateEntries entries, ApplyStateUpdate(*current.entries, update));
+  SOTTO_RETURN_IF_ERROR(CheckNewOffers(context_, current, update));
   const StateEntries keys = SelectStateKeys(entries);
   const StateEntries previous_keys = SelectStateKeys(*current.entries);
   const bool is_changed = keys != previous_keys;

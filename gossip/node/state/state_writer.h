@@ -18,6 +18,10 @@
 namespace sotto {
 
 class NodeContext;
+struct Standing;
+
+// FAILED_PRECONDITION NODE_NOT_READY if the update adds something that no member would see.
+absl::Status CheckNotLeft(const StateUpdate& update, const Standing& standing);
 
 class StateWriter {
  public:

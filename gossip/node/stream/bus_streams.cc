@@ -9,6 +9,7 @@
 #include <variant>
 #include <vector>
 
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/pipelined_channel.h"
@@ -130,7 +131,8 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
 
 boost::asio::awaitable<bool> BusStreams::Adopt(std::shared_ptr<Conversation> talk,
                                                uint64_t session) {
-  const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session);
+  const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session,
+                                        MemberGroupOf(*talk->channel().peer().certificate));
   if (!accepted) co_return false;
   streams_.try_emplace(accepted->stream);
   StreamMessage answer = BusOpen{accepted->session};
@@ -231,6 +233,14 @@ absl::StatusOr<size_t> BusStreams::OnInput(bus::StreamId id, std::string_view by
   }
   frames_.clear();
   return consumed;
+}
+
+std::optional<MemberGroup> BusStreams::GroupOfDialer(const BootId& boot_id) {
+  for (const auto& [id, stream] : streams_) {
+    if (stream.talk == nullptr || stream.talk->peer().boot_id != boot_id) continue;
+    return MemberGroupOf(*stream.talk->channel().peer().certificate);
+  }
+  return std::nullopt;
 }
 
 void BusStreams::Deliver(const bus::DeliverMessage& message) {

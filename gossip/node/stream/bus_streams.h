@@ -68,6 +68,7 @@ class BusStreams final : private BusHost {
   bool CanWrite(bus::StreamId id) override;
   void Write(bus::StreamId id, std::span<const bus::Frame> frames) override;
   void Deliver(const bus::DeliverMessage& message) override;
+  std::optional<MemberGroup> GroupOfDialer(const BootId& boot_id) override;
 
   boost::asio::awaitable<absl::Status> Connect(SessionPartsRef parts, bus::DialStream dial);
   absl::Status Attach(bus::StreamId id, const std::shared_ptr<Conversation>& talk);

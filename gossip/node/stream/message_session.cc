@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/bus/bus_driver.h"
 
@@ -84,8 +85,10 @@ awaitable<absl::Status> SendMessage(std::shared_ptr<Conversation> talk, std::str
 awaitable<absl::Status> ReceiveMessage(std::shared_ptr<Conversation> talk, MessageInbox* inbox,
                                        AppMessage message) {
   NodeContext& context = talk->context();
+  const bool is_allowed = context.protocol().rules().Allows(
+      MemberGroupOf(*talk->channel().peer().certificate), Permission::kMessage, context.name());
   // Who has stolen our own certificate is no member that speaks to us.
-  if (!inbox->is_open() || talk->peer().name == context.name()) {
+  if (!is_allowed || !inbox->is_open() || talk->peer().name == context.name()) {
     ++context.stats().messages_refused;
     co_return co_await SendReceipt(talk, Verdict::kRefused);
   }

@@ -111,8 +111,10 @@ void QueryStreams::Perform(const SendStreamQuery& action) {
 }
 
 void QueryStreams::StartWaiting() {
-  waiting_.remove_if(
-      [now = SteadyNow()](const SendStreamQuery& one) { return one.deadline <= now; });
+  waiting_.remove_if([this, now = SteadyNow()](const SendStreamQuery& one) {
+    return one.deadline <= now ||
+           !sessions_.context.protocol().AwaitsAnswer(one.query->hash, one.member);
+  });
   while (open_.size() < kQueryStreamsMax) {
     const auto next = std::ranges::find_if(waiting_, [this](const SendStreamQuery& one) {
       return open_.count(one.to->subject) < kQueryStreamsPerPeerMax;

@@ -27,7 +27,7 @@ class QueryStreams {
   QueryStreams(const SessionParts& sessions, const Dialer& dialer)
       : sessions_(sessions), dialer_(dialer) {}
 
-  // While too many streams are open, the action waits until its deadline.
+  // While too many streams are open, the action waits for as long as its answer is needed.
   void Perform(const SendStreamQuery& action);
   // Replies to a request on an incoming stream. An error ends that stream.
   boost::asio::awaitable<absl::Status> Serve(std::shared_ptr<Conversation> talk,

@@ -12,6 +12,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -37,21 +38,52 @@ struct Limits {
   size_t subscriber_bytes = size_t{128} << 20;  // unread by all local subscriptions together
 };
 
-// Consecutive messages of one topic. A batch without messages only advances the sequence.
+// Consecutive messages. A batch without messages only advances the sequence.
 struct Batch {
   uint64_t sequence = 0;  // per receiver, from 1
-  std::string topic{};
+  std::string topic{};    // of all messages; empty if `topics` names them
   std::vector<uint32_t> sizes{};
   std::string data{};  // the payloads, concatenated
   // Answers a new subscription: how long before it arrived the sender last published to `topic`.
+  // In such a batch, `topic` is the subscription's pattern.
   std::optional<Duration> last_published{};
+  // Only a receiver that subscribes to a prefix gets these two.
+  std::string topics{};   // for each message, one byte of length and the topic
+  uint64_t interest = 0;  // the version of the receiver's Interest that selected the messages
+
+  void Add(std::string_view message_topic, std::string_view payload) {
+    if (topic.empty()) {
+      topics.push_back(static_cast<char>(message_topic.size()));
+      topics.append(message_topic);
+    }
+    sizes.push_back(static_cast<uint32_t>(payload.size()));
+    data.append(payload);
+  }
+
+  // Calls `visit(topic, payload)` for each message.
+  template <typename Visit>
+  void ForEach(const Visit& visit) const {
+    std::string_view names = topics;
+    std::string_view payloads = data;
+    std::string_view name = topic;
+    for (const uint32_t size : sizes) {
+      if (!names.empty()) {
+        name = names.substr(1, static_cast<uint8_t>(names.front()));
+        names.remove_prefix(1 + name.size());
+      }
+      visit(name, payloads.substr(0, size));
+      payloads.remove_prefix(size);
+    }
+  }
 
   // What the batch counts against a queue's limit.
-  size_t cost() const { return 256 + topic.size() + 4 * sizes.size() + data.size(); }
+  size_t cost() const {
+    return 256 + topic.size() + topics.size() + 4 * sizes.size() + data.size();
+  }
 };
 using BatchRef = std::shared_ptr<const Batch>;
 
-// All topics that the sender subscribes to.
+// All patterns that the sender subscribes to (pattern.h).
 struct Interest {
   uint64_t version = 0;
   std::set<std::string> topics{};

@@ -23,6 +23,20 @@ constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
 constexpr Duration kAckDelay = Duration::Millis(10);
 constexpr size_t kOutcomesKept = 8 * kWindowMessages;
+constexpr Duration kTooOldGapEvery = Duration::Seconds(10);
+// With more old members than this, one gap without a sender stands for all of them.
+constexpr size_t kTooOldNamedMax = 4;
+
+// The batch without the messages of topics that the peer may not use.
+BatchRef PermittedPart(const Peer& peer, BatchRef batch) {
+  if (!peer.may_use_topic || batch->sizes.empty()) return batch;
+  if (!batch->topic.empty() && peer.MayUse(batch->topic)) return batch;
+  Batch part{.sequence = batch->sequence, .interest = batch->interest};
+  batch->ForEach([&](std::string_view topic, std::string_view payload) {
+    if (peer.MayUse(topic)) part.Add(topic, payload);
+  });
+  return std::make_shared<const Batch>(std::move(part));
+}
 
 }  // namespace
 
@@ -69,6 +83,17 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
   Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
 }
 
+// A subscriber can learn of a wider rule first. It then needs a gap for the withheld messages.
+void Machine::SetRule(Peer& peer, TopicRule rule) {
+  const TopicRule before = std::exchange(peer.may_use_topic, std::move(rule));
+  if (!before) return;
+  for (const std::string& pattern : peer.in.interest.topics) {
+    if (before(pattern) || !peer.MayUse(pattern)) continue;
+    peer.out.log.AppendLastPublished(now_, pattern, {});
+    Activate(peer);
+  }
+}
+
 void Machine::SetMembers(const std::vector<Member>& members) {
   std::map<std::string_view, BootId> listed;
   for (const Member& member : members) listed.emplace(member.name, member.boot_id);
@@ -85,8 +110,15 @@ void Machine::SetMembers(const std::vector<Member>& members) {
     if (!is_listed && peer.status == Peer::kLiving) ReportGap(peer, GapReason::kSenderGone);
     RemovePeer(peer);
   }
+  const std::set<std::string> reported = std::exchange(without_prefixes_, {});
   for (const Member& member : members) {
     Peer& peer = AddPeer(member.name, member.boot_id);
+    SetRule(peer, member.may_use_topic);
+    peer.serves_prefixes = member.serves_prefixes;
+    if (member.is_living && !member.serves_prefixes) {
+      without_prefixes_.insert(member.name);
+      if (!reported.contains(member.name)) next_too_old_gap_ = now_;
+    }
     // The earlier process may have published even if this node never saw it.
     if (replaced.contains(peer.name) || (peer.status == Peer::kUnlisted && member.has_restarted)) {
       ReportGap(peer, GapReason::kSenderRestarted);
@@ -131,6 +163,8 @@ bool Machine::NoteSession(Peer& peer, uint64_t session) {
 // ---- subscribing --------------------------------------------------------------------------------
 
 void Machine::Subscribe(const std::string& topic) {
+  // GapsBeforeReady() has the first gap.
+  if (!subscriptions_.has_prefixes()) next_too_old_gap_ = now_ + kTooOldGapEvery;
   subscriptions_.Add(now_, topic);
   for (auto& [boot_id, peer] : peers_) Activate(peer);
 }
@@ -156,6 +190,29 @@ Instant Machine::StepReady() {
   return subscriptions_.ready_deadline();
 }
 
+// The gaps repeat, because this node cannot know when such a member publishes.
+Instant Machine::StepTooOld() {
+  if (without_prefixes_.empty() || !subscriptions_.has_prefixes()) return Instant::Never();
+  if (now_ < next_too_old_gap_) return next_too_old_gap_;
+  const Interest interest = subscriptions_.AsInterest();
+  const std::set<std::string> any_sender{""};
+  const bool names_each = without_prefixes_.size() <= kTooOldNamedMax;
+  for (const std::string& name : names_each ? without_prefixes_ : any_sender) {
+    const auto gap =
+        std::make_shared<const Delivery>(Delivery{name, nullptr, GapReason::kSenderTooOld});
+    for (const std::string& pattern : interest.topics) {
+      if (IsPrefixPattern(pattern)) actions_.emplace_back(DeliverTopic{pattern, gap});
+    }
+  }
+  next_too_old_gap_ = now_ + kTooOldGapEvery;
+  return next_too_old_gap_;
+}
+
+std::vector<std::string> Machine::TooOldMembers() const {
+  if (!subscriptions_.has_prefixes()) return {};
+  return {without_prefixes_.begin(), without_prefixes_.end()};
+}
+
 std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) const {
   std::vector<DeliveryRef> gaps;
   const uint64_t version = subscriptions_.VersionOf(topic);
@@ -163,8 +220,11 @@ std::vector<DeliveryRef> Machine::GapsBeforeReady(const std::string& topic) cons
     const bool is_dead = peer.status == Peer::kGone && !peer.has_left;
     const bool is_unaware =
         peer.status == Peer::kLiving && peer.out.interest_acknowledged < version;
-    if (!is_dead && !is_unaware) continue;
-    const GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
+    const bool is_too_old =
+        peer.status == Peer::kLiving && !peer.serves_prefixes && IsPrefixPattern(topic);
+    if (!is_dead && !is_unaware && !is_too_old) continue;
+    GapReason reason = is_dead ? GapReason::kSenderGone : GapReason::kLateSubscription;
+    if (is_too_old) reason = GapReason::kSenderTooOld;
     gaps.push_back(std::make_shared<const Delivery>(Delivery{peer.name, nullptr, reason}));
   }
   return gaps;
@@ -190,18 +250,36 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
     return;
   }
   if (has_hole) ReportGap(peer, GapReason::kOverflow);
-  std::string topic = batch->topic;
-  if (!subscriptions_.contains(topic)) return;
-  if (const std::optional<Duration> age = batch->last_published) {
+  const std::string& topic = batch->topic;
+  if (const auto age = batch->last_published; age && subscriptions_.contains(topic)) {
     // Messages that were in flight for an earlier subscription can also precede a loss.
     if (subscriptions_.MayPrecede(topic, now_, *age) || peer.heard_topics.contains(topic)) {
       ReportGap(peer, GapReason::kLateSubscription, topic);
     }
   }
+  const size_t count = batch->sizes.size();
+  const BatchRef permitted = PermittedPart(peer, std::move(batch));
+  // The sender may have accepted the other messages before it knew its rule.
+  if (permitted->sizes.size() < count) ReportGap(peer, GapReason::kOverflow);
+  Deliver(peer, permitted);
+}
+
+void Machine::Deliver(Peer& peer, const BatchRef& batch) {
   if (batch->sizes.empty()) return;
-  peer.heard_topics.insert(topic);
-  actions_.emplace_back(DeliverTopic{
-      std::move(topic), std::make_shared<const Delivery>(Delivery{peer.name, std::move(batch)})});
+  Subscriptions::Routed routed = subscriptions_.Route(batch);
+  received_ += routed.messages;
+  for (auto& [pattern, part] : routed.parts) {
+    // The sender chose these messages for other subscriptions, and may have left out some between.
+    const bool may_overlap = IsPrefixPattern(pattern) || batch->interest != 0;
+    if (may_overlap && batch->interest < subscriptions_.VersionOf(pattern)) {
+      if (peer.serves_prefixes) ReportGap(peer, GapReason::kLateSubscription, pattern);
+      continue;
+    }
+    peer.heard_topics.insert(pattern);
+    actions_.emplace_back(
+        DeliverTopic{std::move(pattern),
+                     std::make_shared<const Delivery>(Delivery{peer.name, std::move(part)})});
+  }
 }
 
 // ---- publishing ---------------------------------------------------------------------------------
@@ -377,7 +455,7 @@ Peer* Machine::FindPeer(StreamId stream) const {
 }
 
 std::optional<Machine::Accepted> Machine::Accept(const std::string& name, const BootId& boot_id,
-                                                 uint64_t session) {
+                                                 uint64_t session, TopicRule rule) {
   // One certificate must not create any number of peers. Unlisted peers are always active.
   const auto other = std::ranges::find_if(active_, [&](const auto& entry) {
     const Peer& peer = *entry.second;
@@ -385,6 +463,7 @@ std::optional<Machine::Accepted> Machine::Accept(const std::string& name, const 
   });
   if (other != active_.end()) RemovePeer(*other->second);
   Peer& peer = AddPeer(name, boot_id);
+  if (peer.status == Peer::kUnlisted) SetRule(peer, std::move(rule));
   if (!NoteSession(peer, session)) return std::nullopt;
   EndStream(peer, peer.in.stream);
   peer.in.stream = next_id_++;
@@ -558,7 +637,7 @@ Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
 
 Instant Machine::Step() {
   writable_.clear();
-  Instant next = std::min(StepReady(), StepStart());
+  Instant next = std::min({StepReady(), StepStart(), StepTooOld()});
   NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
     Peer& peer = *(it++)->second;
@@ -600,7 +679,12 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   }
   out.has_carried_data |= out.sends.CanPull() || out.log.has_unwritten();
   out.sends.Pull(frames);
+  const size_t first_batch = frames->size();
   out.log.Pull(limits_.write_bytes, frames);
+  // The log can be older than the peer's rule.
+  for (Frame& frame : std::span(*frames).subspan(first_batch)) {
+    frame = PermittedPart(*peer, std::get<BatchRef>(std::move(frame)));
+  }
   out.log.MeasurePace(now_, limits_.queue_bytes);
   return out.log.has_unwritten();
 }

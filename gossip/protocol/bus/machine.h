@@ -40,6 +40,8 @@ struct Member {
   bool is_living = false;
   bool has_restarted = false;  // an earlier process had this name
   bool has_left = false;
+  bool serves_prefixes = true;
+  TopicRule may_use_topic{};
 };
 
 // Identifies a received Message.
@@ -60,7 +62,7 @@ struct CloseStream {
   StreamId stream = 0;
 };
 struct DeliverTopic {
-  std::string topic;  // empty: to every subscription
+  std::string topic;  // a pattern; empty: to every subscription
   DeliveryRef delivery;
 };
 // Answer with FinishMessage.
@@ -107,10 +109,10 @@ class Machine {
   // Whether published messages may have subscribers that this node does not know yet.
   bool AwaitsSubscriptions() const;
 
-  // Call them for the first and the last subscription to a topic.
+  // Call them for the first and the last subscription to a pattern.
   void Subscribe(const std::string& topic);
   void Unsubscribe(const std::string& topic);
-  // A gap for each member that is dead or does not know of the subscription to `topic`.
+  // A gap for each member that is dead or does not serve the subscription to `topic`.
   std::vector<DeliveryRef> GapsBeforeReady(const std::string& topic) const;
   // The member whose queue is full, or null if the topic has room.
   const std::string* FindBlocker(std::string_view topic) const;
@@ -121,13 +123,18 @@ class Machine {
   size_t QueuedBytes() const;
   // The living members that have not answered topic messages or subscriptions for 5 s, sorted.
   std::vector<std::string> UnreachableMembers() const;
+  // The living members that cannot serve this node's prefix subscriptions, sorted.
+  std::vector<std::string> TooOldMembers() const;
+  // The number of messages from other members that matched a subscription.
+  uint64_t received() const { return received_; }
 
   // Returns the message's id, or 0 if too many messages wait.
   uint64_t Send(const Member& to, std::string payload, Instant deadline);
   void FinishMessage(const Ticket& ticket, Outcome outcome);
 
   // Another node has dialed. Nothing: close the stream.
-  std::optional<Accepted> Accept(const std::string& name, const BootId& boot_id, uint64_t session);
+  std::optional<Accepted> Accept(const std::string& name, const BootId& boot_id, uint64_t session,
+                                 TopicRule rule = {});
   void OnOpened(StreamId stream, uint64_t session);
   void OnClosed(StreamId stream, const std::string& why);
   void OnFrame(StreamId stream, Frame frame);
@@ -146,6 +153,7 @@ class Machine {
   Peer& AddPeer(const std::string& name, const BootId& boot_id);
   void RemovePeer(Peer& peer);
   void SetStatus(Peer& peer, Peer::Status status);
+  void SetRule(Peer& peer, TopicRule rule);
   // False if `session` is out of date.
   bool NoteSession(Peer& peer, uint64_t session);
   void Activate(Peer& peer) { active_.try_emplace(peer.session, &peer); }
@@ -167,6 +175,8 @@ class Machine {
 
   void ReportGap(const Peer& peer, GapReason reason, std::string topic = {});
   Instant StepReady();
+  Instant StepTooOld();
+  void Deliver(Peer& peer, const BatchRef& batch);
   void Receive(Peer& peer, BatchRef batch);
   void Receive(Peer& peer, Interest interest);
   void Receive(Peer& peer, Message message);
@@ -186,6 +196,9 @@ class Machine {
   bool has_forgotten_subscribers_ = false;
 
   Subscriptions subscriptions_;
+  uint64_t received_ = 0;
+  std::set<std::string> without_prefixes_;  // living members of release 0.3.0
+  Instant next_too_old_gap_;
   Publisher publisher_;
   StartPhase start_;
   const std::string unknown_subscribers_ = "the members that this node has not reached yet";

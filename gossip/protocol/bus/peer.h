@@ -10,6 +10,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
@@ -20,6 +21,8 @@
 namespace sotto::bus {
 
 using StreamId = uint64_t;  // 0: none
+// Whether a member may publish to a topic and receive its messages. Null allows every topic.
+using TopicRule = std::function<bool(std::string_view topic)>;
 
 // The stream that this node dials.
 struct Outbound {
@@ -72,6 +75,8 @@ struct Peer {
   uint64_t session = 0;
   uint64_t remote_session = 0;  // 0: not known yet
   bool has_left = false;
+  bool serves_prefixes = true;
+  TopicRule may_use_topic;
   // An earlier Peer had its subscriptions. It repeats them when it sees the new session.
   bool must_see_session = false;
   bool has_missed = false;  // its batches were discarded while it was not living
@@ -83,6 +88,7 @@ struct Peer {
   Outbound out;
   Inbound in;
 
+  bool MayUse(std::string_view topic) const { return !may_use_topic || may_use_topic(topic); }
   // Whether published messages are queued for it. Otherwise it gets a gap if it returns.
   bool takes_messages() const { return status == kLiving || (status == kUnlisted && !in.is_idle); }
 };

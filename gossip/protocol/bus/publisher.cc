@@ -9,6 +9,9 @@ namespace sotto::bus {
 namespace {
 
 constexpr size_t kPublishedTopicsKept = 4'096;
+// A publisher with more topics keeps one time for all of them for this long. Refilling the table
+// at once would cost an allocation per message.
+constexpr Duration kUntrackedFor = Duration::Seconds(1);
 
 }  // namespace
 
@@ -18,35 +21,57 @@ void Publisher::SetInterest(Peer& peer, Interest interest) {
     const auto it = subscribers_.find(topic);
     std::erase(it->second, &peer);
     if (it->second.empty()) subscribers_.erase(it);
+    index_.Remove(topic);
   }
   for (const std::string& topic : interest.topics) {
-    if (!peer.in.interest.topics.contains(topic)) subscribers_[topic].push_back(&peer);
+    if (peer.in.interest.topics.contains(topic)) continue;
+    subscribers_[topic].push_back(&peer);
+    index_.Add(topic);
   }
+  const bool has_prefix = std::ranges::any_of(interest.topics, IsPrefixPattern);
+  peer.out.log.SetInterest(has_prefix ? interest.version : 0);
   peer.in.interest = std::move(interest);
 }
 
 void Publisher::OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog) {
   if (interest.version <= peer.in.interest.version) return;
   if (backlog != nullptr) {
-    peer.out.log.AppendFrom(now, *backlog, interest);
-    return SetInterest(peer, std::move(interest));
+    SetInterest(peer, std::move(interest));
+    const auto is_wanted = [&](std::string_view topic) {
+      return std::ranges::count(Subscribers(topic), &peer) > 0;
+    };
+    return peer.out.log.AppendFrom(now, *backlog, is_wanted);
   }
-  for (const std::string& topic : interest.topics) {
+  for (const std::string& pattern : interest.topics) {
     // A topic that this node already serves has lost nothing.
-    if (peer.in.interest.topics.contains(topic)) continue;
-    const auto it = last_published_.find(topic);
-    const std::optional<Instant> last =
-        it != last_published_.end() ? it->second : last_published_cleared_;
-    if (last) peer.out.log.AppendLastPublished(now, topic, now - *last);
+    if (peer.in.interest.topics.contains(pattern)) continue;
+    const std::optional<Instant> last = LastPublished(peer, pattern);
+    if (last) peer.out.log.AppendLastPublished(now, pattern, now - *last);
   }
   peer.out.log.Trim(limits_.queue_bytes + kPublishBytesMax);
   SetInterest(peer, std::move(interest));
 }
 
+std::optional<Instant> Publisher::LastPublished(const Peer& peer, std::string_view pattern) const {
+  std::optional<Instant> last = last_published_cleared_;
+  for (auto it = last_published_.lower_bound(PatternName(pattern));
+       it != last_published_.end() && PatternMatches(pattern, it->first); ++it) {
+    if (peer.MayUse(it->first)) last = std::max(last.value_or(it->second), it->second);
+  }
+  return last;
+}
+
 std::span<Peer* const> Publisher::Subscribers(std::string_view topic) const {
-  const auto it = subscribers_.find(topic);
-  if (it == subscribers_.end()) return {};
-  return it->second;
+  matches_.clear();
+  index_.ForEachMatch(subscribers_, topic,
+                      [&](const std::string&, const std::vector<Peer*>& peers) {
+                        const bool may_repeat = !matches_.empty();
+                        for (Peer* peer : peers) {
+                          if (may_repeat && std::ranges::count(matches_, peer) > 0) continue;
+                          if (peer->MayUse(topic)) matches_.push_back(peer);
+                        }
+                      });
+  return matches_;
 }
 
 const Peer* Publisher::FindBlocker(Instant now, std::string_view topic) const {
@@ -69,9 +94,13 @@ void Publisher::NotePublished(Instant now, std::string_view topic) {
   }
   if (last_published_.size() == kPublishedTopicsKept) {
     last_published_.clear();
-    last_published_cleared_ = now;
+    untracked_until_ = now + kUntrackedFor;
   }
-  last_published_.emplace(topic, now);
+  if (now < untracked_until_) {
+    last_published_cleared_ = now;
+  } else {
+    last_published_.emplace(topic, now);
+  }
 }
 
 std::span<Peer* const> Publisher::Publish(Instant now, std::string_view topic,

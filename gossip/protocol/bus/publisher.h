@@ -14,6 +14,7 @@
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
+#include "gossip/protocol/bus/pattern.h"
 #include "gossip/protocol/bus/peer.h"
 
 namespace sotto::bus {
@@ -30,6 +31,7 @@ class Publisher {
   void OnInterest(Instant now, Peer& peer, Interest interest, const TopicLog* backlog);
   void Forget(Peer& peer) { SetInterest(peer, {}); }
 
+  // Each peer that subscribes to the topic and may use it, once. Valid until the next call.
   std::span<Peer* const> Subscribers(std::string_view topic) const;
   // A subscriber whose queue is full, or null. A stalled one does not count. Neither does a slow
   // one while another has room.
@@ -41,11 +43,15 @@ class Publisher {
  private:
   void SetInterest(Peer& peer, Interest interest);
   void NotePublished(Instant now, std::string_view topic);
+  std::optional<Instant> LastPublished(const Peer& peer, std::string_view pattern) const;
 
   const Limits limits_;
-  std::map<std::string, std::vector<Peer*>, std::less<>> subscribers_;
+  std::map<std::string, std::vector<Peer*>, std::less<>> subscribers_;  // by pattern
+  PatternIndex index_;
+  mutable std::vector<Peer*> matches_;  // reused
   std::map<std::string, Instant, std::less<>> last_published_;
   std::optional<Instant> last_published_cleared_;  // used for every topic that was dropped
+  Instant untracked_until_;                        // until then, last_published_ stays empty
 };
 
 }  // namespace sotto::bus

@@ -1,22 +1,69 @@
 #include "gossip/protocol/bus/subscriptions.h"
 
+#include <memory>
+#include <optional>
+
 namespace sotto::bus {
 namespace {
 
 // The clocks of two nodes differ in speed by less than one part in this many.
 constexpr int64_t kClockDriftDivisor = 256;
 
+std::string_view CommonTopicPrefix(const Batch& batch) {
+  if (!batch.topic.empty()) return batch.topic;
+  std::optional<std::string_view> common;
+  batch.ForEach([&](std::string_view topic, std::string_view) {
+    if (!common) common = topic;
+    while (!topic.starts_with(*common)) common->remove_suffix(1);
+  });
+  return common.value_or("");
+}
+
 }  // namespace
 
 void Subscriptions::Add(Instant now, const std::string& topic) {
   topics_[topic] = {++version_, now};
+  index_.Add(topic);
   unready_.push_back(topic);
 }
 
 void Subscriptions::Remove(const std::string& topic) {
   topics_.erase(topic);
+  index_.Remove(topic);
   std::erase(unready_, topic);
   ++version_;
+}
+
+bool Subscriptions::HasPatternUnder(std::string_view prefix) const {
+  auto it = topics_.lower_bound(prefix);
+  if (it != topics_.end() && it->first == PrefixPattern(prefix)) ++it;
+  return it != topics_.end() && it->first.starts_with(prefix);
+}
+
+Subscriptions::Routed Subscriptions::Route(const BatchRef& batch) const {
+  Routed routed;
+  // Usually all messages match the same patterns, which then share the batch.
+  const std::string_view common = CommonTopicPrefix(*batch);
+  if (!batch->topic.empty() || !HasPatternUnder(common)) {
+    index_.ForEachMatch(topics_, common, [&](const std::string& pattern, const Added&) {
+      routed.parts.emplace_back(pattern, batch);
+      routed.messages = batch->sizes.size();
+    });
+    return routed;
+  }
+  std::map<std::string_view, Batch> parts;
+  batch->ForEach([&](std::string_view topic, std::string_view payload) {
+    bool is_wanted = false;
+    index_.ForEachMatch(topics_, topic, [&](const std::string& pattern, const Added&) {
+      parts[pattern].Add(topic, payload);
+      is_wanted = true;
+    });
+    routed.messages += is_wanted ? 1 : 0;
+  });
+  for (auto& [pattern, part] : parts) {
+    routed.parts.emplace_back(pattern, std::make_shared<const Batch>(std::move(part)));
+  }
+  return routed;
 }
 
 Interest Subscriptions::AsInterest() const {

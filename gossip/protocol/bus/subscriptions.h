@@ -1,16 +1,20 @@
-// The topics that this node subscribes to, and which of them are not ready yet.
+// The patterns that this node subscribes to, and which of them are not ready yet.
 //
 // Ownership: values. Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_SUBSCRIPTIONS_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_SUBSCRIPTIONS_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 #include "gossip/base/time.h"
 #include "gossip/protocol/bus/frames.h"
+#include "gossip/protocol/bus/pattern.h"
 
 namespace sotto::bus {
 
@@ -18,11 +22,19 @@ inline constexpr Duration kReadyTimeout = Duration::Seconds(1);
 
 class Subscriptions {
  public:
+  struct Routed {
+    std::vector<std::pair<std::string, BatchRef>> parts;  // each pattern with its messages
+    size_t messages = 0;                                  // that match any pattern
+  };
+
   void Add(Instant now, const std::string& topic);
   void Remove(const std::string& topic);
 
   bool empty() const { return topics_.empty(); }
   bool contains(const std::string& topic) const { return topics_.contains(topic); }
+  bool has_prefixes() const { return index_.has_prefixes(); }
+  // `batch` has at least one message.
+  Routed Route(const BatchRef& batch) const;
   // Rises with each change.
   uint64_t version() const { return version_; }
   // The version that added the topic.
@@ -42,7 +54,11 @@ class Subscriptions {
     Instant time;
   };
 
-  std::map<std::string, Added> topics_;
+  // Whether the topics that start with `prefix` can differ in the patterns that they match.
+  bool HasPatternUnder(std::string_view prefix) const;
+
+  std::map<std::string, Added, std::less<>> topics_;
+  PatternIndex index_;
   std::vector<std::string> unready_;  // the oldest first
   uint64_t version_ = 0;
 };

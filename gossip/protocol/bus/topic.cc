@@ -33,6 +33,8 @@ std::string_view ToString(GapReason reason) {
       return "callback_failed";
     case GapReason::kNotMember:
       return "not_member";
+    case GapReason::kSenderTooOld:
+      return "sender_too_old";
   }
   return "unknown";
 }

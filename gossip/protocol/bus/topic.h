@@ -11,7 +11,7 @@
 namespace sotto {
 
 inline constexpr size_t kTopicNameBytesMax = 128;
-inline constexpr size_t kTopicsMax = 1'024;  // that one node subscribes to
+inline constexpr size_t kTopicsMax = 1'024;  // topics and prefixes that one node subscribes to
 inline constexpr size_t kTopicMessageBytesMax = size_t{1} << 20;
 // The limits of one PublishBatch call.
 inline constexpr size_t kPublishBytesMax = size_t{4} << 20;
@@ -30,6 +30,7 @@ enum class GapReason : uint8_t {
   kSenderUnreachable,  // the sender is alive, but topic traffic between it and this node is stuck
   kCallbackFailed,     // this subscription's callback threw an exception
   kNotMember,          // this node has left, was evicted or lost its name; nothing more comes
+  kSenderTooOld,       // the sender runs release 0.3.0, which sends nothing to a prefix
 };
 
 // The name in snake case, such as "sender_gone".

@@ -18,6 +18,7 @@ Batch& TopicLog::Add(Instant now, Batch batch) {
     is_slow_ = false;
   }
   batch.sequence = next_++;
+  batch.interest = interest_;
   bytes_ += batch.cost();
   is_last_open_ = true;
   return *batches_.emplace_back(std::make_shared<Batch>(std::move(batch)));
@@ -33,24 +34,26 @@ void TopicLog::DropOldest() {
 void TopicLog::Append(Instant now, std::string_view topic, std::string_view payload,
                       size_t batch_bytes) {
   Batch* batch = is_last_open_ ? batches_.back().get() : nullptr;
-  if (batch == nullptr || batch->sizes.empty() || batch->topic != topic) {
+  if (batch == nullptr || batch->sizes.empty() || batch->interest != interest_) {
     batch = &Add(now, {.topic = std::string(topic)});
-  } else if (batch->data.size() + payload.size() > batch_bytes ||
+  } else if (!batch->topic.empty() && batch->topic != topic) {
+    batch = &Add(now, {.topic = interest_ == 0 ? std::string(topic) : std::string()});
+  } else if (batch->data.size() + batch->topics.size() + payload.size() > batch_bytes ||
              batch->sizes.size() == kBatchMessagesMax) {
     // The next batch will probably be as large, so it is allocated once.
-    const size_t expected = std::min(batch->data.size(), batch_bytes);
-    batch = &Add(now, {.topic = std::string(topic)});
+    const size_t expected = std::min(batch->data.size() + batch->topics.size(), batch_bytes);
+    batch = &Add(now, {.topic = batch->topic});
     batch->data.reserve(std::max(expected, payload.size()));
   }
   bytes_ -= batch->cost();
-  batch->sizes.push_back(static_cast<uint32_t>(payload.size()));
-  batch->data.append(payload);
+  batch->Add(topic, payload);
   bytes_ += batch->cost();
 }
 
-void TopicLog::AppendFrom(Instant now, const TopicLog& other, const Interest& interest) {
+void TopicLog::AppendFrom(Instant now, const TopicLog& other,
+                          const std::function<bool(std::string_view)>& is_wanted) {
   for (const auto& batch : other.batches_) {
-    if (interest.topics.contains(batch->topic)) Add(now, *batch);
+    if (is_wanted(batch->topic)) Add(now, *batch);
   }
 }
 
@@ -64,7 +67,7 @@ void TopicLog::Trim(size_t bytes_max) {
 
 void TopicLog::Skip(Instant now) {
   // The receiver has not seen this hole yet, so it also covers the new loss.
-  if (is_last_open_ && batches_.back()->topic.empty()) return;
+  if (is_last_open_ && batches_.back()->topic.empty() && batches_.back()->sizes.empty()) return;
   while (!batches_.empty()) DropOldest();
   ++next_;
   Add(now, {});

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -20,9 +21,12 @@ namespace sotto::bus {
 
 class TopicLog {
  public:
+  // Sets Batch::interest for the following messages. Unless it is 0, a batch can mix topics.
+  void SetInterest(uint64_t version) { interest_ = version; }
   void Append(Instant now, std::string_view topic, std::string_view payload, size_t batch_bytes);
-  // Appends those messages of `other` that `interest` subscribes to.
-  void AppendFrom(Instant now, const TopicLog& other, const Interest& interest);
+  // Appends the batches of `other` whose topic is wanted. `other` must not mix topics.
+  void AppendFrom(Instant now, const TopicLog& other,
+                  const std::function<bool(std::string_view)>& is_wanted);
   void AppendLastPublished(Instant now, std::string_view topic, Duration age);
   // Drops the oldest batches until at most `bytes_max` or a single batch is left.
   void Trim(size_t bytes_max);
@@ -55,6 +59,7 @@ class TopicLog {
   size_t written_ = 0;         // on the current stream
   bool is_last_open_ = false;  // the last batch has never been written, so it can grow
   size_t bytes_ = 0;
+  uint64_t interest_ = 0;
   uint64_t next_ = 1;
   uint64_t acknowledged_ = 1;
   Instant waiting_since_;

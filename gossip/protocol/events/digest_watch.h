@@ -54,6 +54,12 @@ class DigestWatch {
   // How the exchange that `with` asked for ended; `own_before` is what our digest was.
   void Finished(Instant now, const Due& with, uint64_t own_before, Exchange exchange);
 
+  // Allows the exchanges again that brought nothing.
+  void RetryAll() {
+    fruitless_.clear();
+    back_offs_.clear();
+  }
+
   Instant changed_at() const { return changed_at_; }
 
  private:

@@ -9,6 +9,7 @@
 #include "gossip/base/check.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/fixed_point.h"
+#include "gossip/protocol/permissions.h"
 #include "gossip/protocol/reach.h"
 
 namespace sotto {
@@ -213,6 +214,10 @@ void Queries::EndQueries() {
 void Queries::OnQuery(const StatementRef& statement, const MemberEntry* source) {
   const LocalState& self = host_.self();
   if (statement->signer == self.name()) return;
+  if (!IsPermitted(host_.rules(), *statement)) {
+    ++host_.counters().forbidden;
+    return;
+  }
   const auto& query = std::get<SaidQuery>(*statement->said);
   if (query.lamport <= gate_.query_start() || gate_.IsFromPreviousRun(*statement)) {
     ++host_.counters().queries_old;
@@ -257,8 +262,8 @@ void Queries::Deliver(const StatementRef& statement, Instant deadline) {
     SaidAnswer ack{KeyOfQuery(statement->hash), statement->signer, true, {}};
     host_.Output(SignStatement{gate_.Draft(StatementKind::kAnswer, std::move(ack))});
   }
-  host_.Output(
-      DeliverQuery{{statement->signer, query.name, query.payload, statement->hash, deadline}});
+  host_.Output(DeliverQuery{{statement->signer, query.name, query.payload, statement->hash,
+                             deadline, host_.rules().RuleOf(statement->group) != nullptr}});
 }
 
 // ---- answers ------------------------------------------------------------------------------------

@@ -32,6 +32,9 @@ class Queries final : public Extension {
   StreamQueryStep OnStreamQuery(std::string_view peer, const StatementRef& query,
                                 std::string_view member);
   StreamQueryStep PollStreamQuery(const Hash256& query);
+  bool AwaitsAnswer(const Hash256& query, std::string_view member) const {
+    return own_.AwaitsAnswer(query, member);
+  }
   void OnStreamAnswer(std::string_view peer, const StatementRef& statement, uint64_t clock);
 
   bool OnStatement(const StatementRef& statement, const MemberEntry* source) override;

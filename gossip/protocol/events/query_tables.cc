@@ -62,6 +62,13 @@ std::vector<std::string> OwnQueries::Silent(const Hash256& query) const {
   return SummaryOf(open_.at(KeyOfQuery(query))).silent;
 }
 
+bool OwnQueries::AwaitsAnswer(const Hash256& query, std::string_view member) const {
+  const auto open = open_.find(KeyOfQuery(query));
+  if (open == open_.end()) return false;
+  const auto asked = open->second.members.find(member);
+  return asked != open->second.members.end() && asked->second != kAnswered;
+}
+
 std::vector<OwnQueries::Ended> OwnQueries::TakeEnded(Instant now) {
   std::vector<Ended> ended;
   std::erase_if(open_, [&](const auto& entry) {

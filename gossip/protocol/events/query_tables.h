@@ -64,6 +64,7 @@ class OwnQueries {
   Heard Hear(const QueryKey& query, std::string_view from, bool is_ack, Hash256* id);
   // The members that have not replied to this open query.
   std::vector<std::string> Silent(const Hash256& query) const;
+  bool AwaitsAnswer(const Hash256& query, std::string_view member) const;
   // Takes out those that are answered by all or whose time is over.
   std::vector<Ended> TakeEnded(Instant now);
   // At most kAskedAgainMax of each query, and others the next time.

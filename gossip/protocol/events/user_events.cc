@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/permissions.h"
 
 namespace sotto {
 namespace {
@@ -74,10 +75,17 @@ bool UserEvents::Receive(const StatementRef& statement, Origin origin) {
     case UserEventStore::Verdict::kNew:
       break;
   }
+  // A later sync brings the event again, after the sender's rule.
+  if (host_.rules().IsPending(statement->group)) return false;
   if (origin != Origin::kOwn && !gate_.Admit(*statement, said.lamport)) return false;
   gaps_.OnNew(host_.now(), statement->signer, said.lamport, is_expected ? said.previous : 0);
   store_.Insert(statement);
   OnStoreChanged();
+  // A forbidden event stays in the store, so the digests agree and no sync fetches it again.
+  if (!IsPermitted(host_.rules(), *statement)) {
+    ++host_.counters().forbidden;
+    return true;
+  }
   // This sends nothing before the node has announced itself, so a joiner repeats no history.
   host_.Broadcast(statement);
   Deliver(*statement, origin);

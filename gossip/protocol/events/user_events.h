@@ -27,6 +27,8 @@ class UserEvents final : public Extension {
 
   Say Prepare(std::string_view name, std::string_view payload, bool coalesce);
   const UserEventStore& store() const { return store_; }
+  // Earlier syncs may have dropped events whose sender's rule was missing.
+  void OnRulesChanged() { digests_.RetryAll(); }
   // Applies the events that a sync brought. `clock` is the peer's Lamport time.
   void ApplyDelta(const Source& from, SyncSide side, std::span<const StatementRef> events,
                   uint64_t clock);

@@ -50,8 +50,8 @@ Holder::Session* Holder::Add(uint64_t operation, const Grant& grant) {
 }
 
 void Holder::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait,
-                     uint32_t priority) {
-  Session* session = Add(operation, {.name = name, .ttl = ttl});
+                     uint32_t priority, User user) {
+  Session* session = Add(operation, {.name = name, .ttl = ttl, .user = user});
   if (session == nullptr) return;
   session->give_up = ctx_.now + wait;
   session->priority = priority;
@@ -123,7 +123,8 @@ void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
                        .holder = grant.holder,
                        .token = grant.token,
                        .time = grant.ttl,
-                       .priority = priority},
+                       .priority = priority,
+                       .user = grant.user},
                       list.Names(),
                       kind == Kind::kAcquire ? grant.ttl / 2 : kRoundLength);  // it needs the disk
 }

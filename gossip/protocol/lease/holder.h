@@ -24,7 +24,7 @@ class Holder {
 
   // These three have one result each. `wait` is how long Acquire retries after its first attempt.
   void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait,
-               uint32_t priority = 0);
+               uint32_t priority = 0, User user = {});
   void Renew(uint64_t operation, const Grant& grant);
   void Release(uint64_t operation, const Grant& grant);
   // Acquires the lease, renews it, and acquires it again after a loss. Each grant, renewal, loss

@@ -162,6 +162,22 @@ void ListChanger::OnReply(const std::string& from, const Message& reply) {
   }
 }
 
+// A limited host may have voted before it got its rule, and it may be the last holder of a lost
+// list's lease. A first list and a reset therefore ask it too. It cannot set the token floor or the
+// wait, and it cannot exhaust the ballots.
+void ListChanger::OnLimitedReply(const std::string& from, const Message& reply) {
+  constexpr uint64_t kLimitedBallotMax = uint64_t{1} << 52;
+  const bool asks_all = (phase_ == Phase::kIdentify && IsBootstrapping()) ||
+                        phase_ == Phase::kSetMinGeneration || phase_ == Phase::kConfirm;
+  if (!asks_all) return;
+  OnReply(from, {.kind = Kind::kReply,
+                 .round = reply.round,
+                 .ballot = std::min(reply.ballot, kLimitedBallotMax),
+                 .verdict = reply.verdict == Verdict::kWaiting ? Verdict::kSilent : reply.verdict,
+                 .voter_id = reply.voter_id,
+                 .had_voters = reply.had_voters || (reply.list && reply.list->exists())});
+}
+
 void ListChanger::OnYes(const std::string& from, const Message& reply) {
   if (phase_ == Phase::kIdentify) {
     ids_[from] = reply.voter_id;

@@ -44,6 +44,7 @@ class ListChanger {
   // Schedules a restoration of these voters, or cancels it if there are none.
   void SetRestorable(std::vector<std::string> names);
   void OnReply(const std::string& from, const Message& reply);
+  void OnLimitedReply(const std::string& from, const Message& reply);
   void OnNewList();
   void OnTime();
   Instant NextWake() const;

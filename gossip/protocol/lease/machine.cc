@@ -24,6 +24,31 @@ std::vector<uint64_t> JoinLineages(const VoterList& a, const VoterList& b) {
   return all;
 }
 
+bool MayLimitedHostSend(const GroupRule& rule, const Message& message) {
+  switch (message.kind) {
+    case Kind::kQuery:
+    case Kind::kAcquire:
+    case Kind::kRenew:
+    case Kind::kHandOver:
+      return rule.Allows(Permission::kLock, message.name);
+    case Kind::kStatus:
+    case Kind::kGrants:
+    case Kind::kRelease:  // of its own grants
+    case Kind::kList:     // as a request for the receiver's list
+    case Kind::kReply:    // when a first list or a reset asks all members
+      return true;
+    case Kind::kFreed:
+    case Kind::kIdentify:
+    case Kind::kPrepare:
+    case Kind::kAccept:
+    case Kind::kSetMinGeneration:
+    case Kind::kInstall:
+    case Kind::kHeldNames:
+      break;
+  }
+  return false;
+}
+
 }  // namespace
 
 Machine::Machine(std::string self, std::function<std::vector<Peer>()> peers, StoredState state,
@@ -60,11 +85,24 @@ void Machine::OnMessage(const std::string& from, const Message& message) {
   }
 }
 
+// Voter lists are not signed, so a list in such a message is never adopted.
+void Machine::OnLimitedMessage(const std::string& from, const Message& message,
+                               const GroupRule& rule) {
+  if (is_evicted_ || !MayLimitedHostSend(rule, message)) return;
+  if (message.kind == Kind::kReply) return changer_.OnLimitedReply(from, message);
+  if (message.kind != Kind::kList) return voter_.OnLimitedRequest(from, message);
+  if (own_rule_ || !message.list) return;
+  if (message.list->rank < list().rank || AreInConflict(*message.list, list()))
+    voter_.SendList(from);
+}
+
 void Machine::Learn(const VoterList& list) {
   if (!AreInConflict(list, voter_.list())) {
     if (list.rank > voter_.list().rank) Adopt(list);
     return;
   }
+  // No member would learn of the conflict from a limited host, so no reset could end it there.
+  if (own_rule_ && list.Find(ctx_.self) == nullptr) return Adopt(list);
   // A list without voters outranks both, and stops them until a reset.
   Adopt({.rank = {std::max(list.rank, voter_.list().rank).generation + 1, 0},
          .floor = std::max(list.floor, voter_.list().floor),
@@ -94,11 +132,14 @@ Machine::Output Machine::Run() {
     has_input = false;
     if (is_evicted_) ctx_.sends.clear();
     for (Outgoing& send : std::exchange(ctx_.sends, {})) {
-      if (send.to == ctx_.self) {
-        OnMessage(send.to, send.message);
-        has_input = true;
-      } else {
+      if (own_rule_ && !MayLimitedHostSend(*own_rule_, send.message)) continue;
+      has_input |= send.to == ctx_.self;
+      if (send.to != ctx_.self) {
         output.sends.push_back(std::move(send));
+      } else if (own_rule_) {
+        OnLimitedMessage(send.to, send.message, *own_rule_);
+      } else {
+        OnMessage(send.to, send.message);
       }
     }
   }

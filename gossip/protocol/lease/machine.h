@@ -13,8 +13,10 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "gossip/base/group_rule.h"
 #include "gossip/base/time.h"
 #include "gossip/protocol/lease/holder.h"
 #include "gossip/protocol/lease/list_changer.h"
@@ -45,6 +47,10 @@ class Machine {
   // Sets the time for the next inputs. It must not go back.
   Machine& At(Instant now);
   void OnMessage(const std::string& from, const Message& message);
+  // The same for a sender with this rule. It may only hold the locks that the rule names.
+  void OnLimitedMessage(const std::string& from, const Message& message, const GroupRule& rule);
+  // A lease that this host's rule forbids is no longer renewed, and ends at its deadline.
+  void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }
   void OnStored(bool ok) { voter_.OnStored(ok); }
   // An evicted host exchanges no messages, not even with itself. It neither votes nor renews.
   void set_evicted(bool is_evicted) { is_evicted_ = is_evicted; }
@@ -67,6 +73,7 @@ class Machine {
   Monitor monitor_;
   NameFetcher fetcher_;
   bool is_evicted_ = false;
+  std::optional<GroupRule> own_rule_;
 };
 
 }  // namespace sotto::lease

@@ -81,6 +81,13 @@ std::vector<VoterStatus> Monitor::Statuses() const {
   return statuses;
 }
 
+std::optional<Usage> Monitor::HighUsage() const {
+  for (const auto& [name, polled] : polled_) {
+    if (polled.usage && polled.unanswered < kUnansweredMax) return polled.usage;
+  }
+  return std::nullopt;
+}
+
 // ---- listings -----------------------------------------------------------------------------------
 
 void Monitor::ListLeases(uint64_t operation) {
@@ -128,7 +135,7 @@ void Monitor::EndListing() {
 void Monitor::OnReply(const std::string& from, const Message& reply) {
   const VoterStatus status{from, reply.verdict, reply.time};
   if (reply.round == poll_round_ && polled_.contains(from)) {
-    polled_[from] = {status};
+    polled_[from] = {.status = status, .usage = reply.usage};
     polled_[from].status.delays_all_names =
         reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
     if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;

@@ -28,6 +28,8 @@ class Monitor {
   void NoteUse();
   // As of the last polls. Empty if there are no voters.
   std::vector<VoterStatus> Statuses() const;
+  // Set while a voter reports that a limit is nearly used up.
+  std::optional<Usage> HighUsage() const;
   // This host has lost its list, and has asked other members for it without success.
   bool IsListLost() const;
   // This host is a voter, or has used a lease recently.
@@ -46,6 +48,7 @@ class Monitor {
   struct Polled {
     VoterStatus status;
     int unanswered = 0;
+    std::optional<Usage> usage{};
   };
   struct Reading {
     VoterStatus status;

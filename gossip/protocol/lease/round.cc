@@ -17,7 +17,7 @@ std::vector<std::string> Context::NextPeers(size_t count) {
   std::vector<std::string> names;
   for (size_t tried = 0; tried < all.size() && names.size() < count; ++tried) {
     const Peer& peer = all[next_peer++ % all.size()];
-    if (!peer.has_left && !peer.is_forgotten) names.push_back(peer.name);
+    if (!peer.has_left && !peer.is_forgotten && !peer.is_limited) names.push_back(peer.name);
   }
   return names;
 }

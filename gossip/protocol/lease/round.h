@@ -25,7 +25,7 @@ struct Outgoing {
 struct Context {
   void Send(const std::string& to, Message message) { sends.push_back({to, std::move(message)}); }
   uint64_t NewId() { return rng.Next() | 1; }
-  // Up to `count` other members. Successive calls go through all of them.
+  // Up to `count` other members that are not limited. Successive calls go through all of them.
   std::vector<std::string> NextPeers(size_t count);
 
   std::string self;

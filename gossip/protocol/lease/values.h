@@ -22,13 +22,18 @@ inline constexpr Duration kTtlMax = Duration::Seconds(60);
 inline constexpr int kRenewalsPerTtl = 5;
 inline constexpr uint64_t kTokenFloorMax = uint64_t{1} << 52;  // JSON readers keep 53 bits
 inline constexpr size_t kNameBytesMax = 64;
-inline constexpr size_t kNamesMax = 256;  // held at one time
+inline constexpr size_t kNamesMax = 320;  // held at one time
+// Applications and limited hosts together get this many. The rest is reserved for the operator.
+inline constexpr size_t kApplicationNamesMax = 256;
 inline constexpr size_t kVotersMax = 5;
 inline constexpr size_t kLineagesMax = 8;
 inline constexpr size_t kGrantsPerPage = 4;       // this many fit into one datagram
 inline constexpr size_t kWaitNamesMax = 12;       // two sets and a list fit into one datagram
 inline constexpr size_t kWaitNamesPerPage = 200;  // in a reply to kHeldNames
 inline constexpr uint32_t kPriorityMax = 255;
+
+// The user ID of an application on its host. Unset: an operator, or a release before 0.4.0.
+using User = std::optional<uint32_t>;
 
 // Hashes of the lease names that a wait applies to. Unset: it applies to all names.
 using WaitNames = std::optional<std::set<uint32_t>>;
@@ -108,7 +113,7 @@ enum class Verdict : uint8_t {
   kYes = 1,
   kHeld = 2,         // another holder has the lease, or has had this token
   kWaiting = 3,      // leases of an earlier list may still be valid
-  kFull = 4,         // kNamesMax leases are held
+  kFull = 4,         // too many leases are held
   kNotVoter = 5,     // the list does not have this host's name and ID
   kChanging = 6,     // a change of the list is in progress
   kResetting = 7,    // a reset is in progress, or was interrupted
@@ -125,6 +130,14 @@ struct GrantInfo {
   Duration age;  // since the voter first saw the grant, or last started
   // The voter read it from disk and has seen no renewal, so the holder may be gone.
   bool is_restored = false;
+};
+
+// How full a voter's table is, and who holds the most leases in it.
+struct Usage {
+  uint32_t held = 0;
+  std::string member;
+  User user;
+  uint32_t held_by_user = 0;
 };
 
 // Each kind uses a few of the fields.
@@ -149,6 +162,8 @@ struct Message {
   // In kIdentify, unless zero: say yes only after a write that was this fast.
   Duration write_limit;
   uint32_t priority = 0;  // of a waiter; in a reply: the highest of another member's waiters
+  User user{};
+  std::optional<Usage> usage{};  // in a reply to kStatus, if a limit is nearly used up
 };
 
 struct StoredGrant {
@@ -157,6 +172,7 @@ struct StoredGrant {
   std::string member;
   uint64_t token = 0;
   Duration ttl;
+  User user{};
 };
 
 // What a host keeps on its disk. It must be stored whole or not at all, and never be restored.
@@ -187,6 +203,7 @@ struct Grant {
   Duration ttl;
   ListRank rank;  // of the list that last granted or renewed it
   Instant deadline;
+  User user{};
 };
 
 // A member that supports leases.
@@ -194,6 +211,7 @@ struct Peer {
   std::string name;
   bool has_left = false;
   bool is_forgotten = false;  // by `sotto forget` or an eviction
+  bool is_limited = false;    // its copy of the voter list does not count
 };
 
 struct VoterStatus {

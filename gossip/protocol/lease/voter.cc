@@ -3,10 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/protocol/nearly_full.h"
+
 namespace sotto::lease {
 namespace {
 
 constexpr size_t kWaitersMax = 16;  // other waiters find a released lease by polling
+// No user has this ID. It makes all leases of a limited host count as an application's.
+constexpr uint32_t kLimitedHostUser = UINT32_MAX;
 constexpr size_t kHeldBackMax = 4'096;
 constexpr Duration kSweepInterval = Duration::Seconds(1);
 constexpr Duration kStoreRetry = Duration::Millis(500);
@@ -84,6 +88,22 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
 }
 
+void Voter::OnLimitedRequest(const std::string& from, Message request) {
+  // All locks share the token floor, so one huge token could exhaust the tokens of all.
+  constexpr uint64_t kTokenStepMax = uint64_t{1} << 20;
+  const bool records_grant = (request.kind == Kind::kAcquire || request.kind == Kind::kRenew) &&
+                             request.rank == list().rank;
+  if (records_grant && request.token > std::max(HighestOfAll(), limited_token_) + kTokenStepMax) {
+    // Another voter may be far ahead of this one, so each repetition may go one step further.
+    limited_token_ = std::max(HighestOfAll(), limited_token_) + kTokenStepMax;
+    return;
+  }
+  const StoredGrant* grant = FindLive(request.name);
+  if (grant != nullptr && grant->holder == request.holder && grant->member != from) return;
+  request.user = request.user.value_or(kLimitedHostUser);
+  OnRequest(from, request);
+}
+
 // kSilent: the two hosts have different lists, and must exchange them first.
 Verdict Voter::Decide(const std::string& from, const Message& request, Message* reply) {
   const bool is_same_list = request.rank == list().rank;
@@ -139,7 +159,8 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
     return Verdict::kHeld;
   }
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
-  return has_room && !IsRoomReserved() ? Verdict::kYes : Verdict::kFull;
+  if (ExceedsApplicationLimit(request)) return Verdict::kFull;
+  return has_room && !IsRoomReserved(request) ? Verdict::kYes : Verdict::kFull;
 }
 
 Verdict Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {
@@ -151,7 +172,7 @@ Verdict Voter::OnAcquire(const std::string& from, const Message& request, Messag
     return Verdict::kHeld;
   }
   if (request.token <= HighestToken(request.name)) return Verdict::kHeld;
-  return IsRoomReserved() ? Verdict::kFull : RecordGrant(from, request);
+  return IsRoomReserved(request) ? Verdict::kFull : RecordGrant(from, request);
 }
 
 // The sender held the lease when it sent this, so a rival with a token up to its own cannot win.
@@ -174,7 +195,7 @@ Verdict Voter::OnRenew(const std::string& from, const Message& request, Message*
 }
 
 Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
-  if (!MakeRoom(request.name)) return Verdict::kFull;
+  if (ExceedsApplicationLimit(request) || !MakeRoom(request.name)) return Verdict::kFull;
   StoredGrant& grant = state_.grants[request.name];
   Running& running = running_[request.name];
   if (running.released == request.holder) return Verdict::kHeld;
@@ -187,6 +208,7 @@ Verdict Voter::RecordGrant(const std::string& member, const Message& request) {
              request.time};
     running.version = ++version_;
   }
+  grant.user = request.user;
   running.expires = ctx_.now + grant.ttl;
   ArmSweep();
   return Verdict::kYes;
@@ -216,6 +238,7 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
   }
   reply->time = WaitLeft();
   if (VotingState() != Verdict::kYes) return VotingState();
+  if (request.kind == Kind::kStatus) reply->usage = HighUsage();
   Duration shortest = kTtlMax;
   for (const auto& [name, grant] : state_.grants) {
     if (FindLive(name)) shortest = std::min(shortest, grant.ttl);
@@ -363,13 +386,44 @@ WaitNames Voter::NamesInUse() const {
 }
 
 // A new grant must not take the last free entry from a holder that has yet to move to this list.
-bool Voter::IsRoomReserved() const {
+bool Voter::IsRoomReserved(const Message& request) const {
   WaitNames names = UnmovedNames();
   if (!names || names->empty()) return false;
   for (const auto& [name, grant] : state_.grants) {
     if (FindLive(name)) names->insert(HashOfName(name));
   }
-  return names->size() >= kNamesMax;
+  return names->size() >= (request.user ? kApplicationNamesMax : kNamesMax);
+}
+
+size_t Voter::CountApplicationGrants() const {
+  size_t count = 0;
+  for (const auto& [name, grant] : state_.grants) {
+    if (FindLive(name) && grant.user) ++count;
+  }
+  return count;
+}
+
+// This also applies to the renewal of a grant that this voter has refused. Otherwise requests that
+// win different majorities at the same time could fill the operator's reserve.
+bool Voter::ExceedsApplicationLimit(const Message& request) const {
+  return state_.grants.size() >= kApplicationNamesMax && FindLive(request.name) == nullptr &&
+         request.user && CountApplicationGrants() >= kApplicationNamesMax;
+}
+
+std::optional<Usage> Voter::HighUsage() const {
+  if (!IsNearlyFull(state_.grants.size(), kApplicationNamesMax)) return std::nullopt;
+  Usage usage;
+  std::map<std::pair<std::string, User>, uint32_t> counts;
+  for (const auto& [name, grant] : state_.grants) {
+    if (!FindLive(name)) continue;
+    ++usage.held;
+    const uint32_t count = ++counts[{grant.member, grant.user}];
+    if (count > usage.held_by_user) usage = {usage.held, grant.member, grant.user, count};
+  }
+  if (usage.user == kLimitedHostUser) usage.user.reset();
+  const bool is_high = IsNearlyFull(usage.held, kNamesMax) ||
+                       IsNearlyFull(CountApplicationGrants(), kApplicationNamesMax);
+  return is_high ? std::optional(usage) : std::nullopt;
 }
 
 uint32_t Voter::RivalPriority(const std::string& member, const std::string& name) const {

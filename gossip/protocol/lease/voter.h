@@ -44,6 +44,8 @@ class Voter {
   void Adopt(const VoterList& list);
   void SendList(const std::string& to) { ctx_.Send(to, {.kind = Kind::kList, .list = list()}); }
   void OnRequest(const std::string& from, const Message& request);
+  // For a request that the sender's rule allows. It ignores one that could harm other locks.
+  void OnLimitedRequest(const std::string& from, Message request);
   void OnTime();
   Instant NextWake() const;
 
@@ -96,7 +98,10 @@ class Voter {
   WaitNames UnmovedNames() const;
   // The names that may be held under this list or an earlier one.
   WaitNames NamesInUse() const;
-  bool IsRoomReserved() const;
+  bool IsRoomReserved(const Message& request) const;
+  size_t CountApplicationGrants() const;
+  bool ExceedsApplicationLimit(const Message& request) const;
+  std::optional<Usage> HighUsage() const;
   uint32_t RivalPriority(const std::string& member, const std::string& name) const;
   void ReportEnd(const std::string& name, HolderChange::Type type);
   void RequestTestWrite();
@@ -112,6 +117,7 @@ class Voter {
 
   Context& ctx_;
   StoredState state_;
+  uint64_t limited_token_ = 0;              // a limited host may exceed it by one step
   std::map<std::string, Running> running_;  // has the keys of state_.grants
   Instant wait_ends_;
   WaitNames wait_names_ = state_.list.wait_names;

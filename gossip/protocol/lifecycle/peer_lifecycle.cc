@@ -217,7 +217,9 @@ bool PeerLifecycle::Forget(std::string_view name) {
   MemberEntry* member = members_.Find(name);
   if (!member || !member->listed) return sync_.reconnector().Forget(name);
   if (member->state == MemberState::kForgotten) return true;
-  detector_.suspicions().Accuse(*member, StatementKind::kForget);
+  if (ctx_.rules.Allows(ctx_.group, Permission::kAdminister)) {
+    detector_.suspicions().Accuse(*member, StatementKind::kForget);
+  }
   Declare(*member, MemberState::kForgotten, {ctx_.self.name()});
   return true;
 }

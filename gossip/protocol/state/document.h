@@ -14,6 +14,7 @@
 #include <string>
 #include <string_view>
 
+#include "gossip/base/group_rule.h"
 #include "gossip/base/member.h"
 
 namespace sotto {
@@ -41,6 +42,8 @@ struct StateDocument {
   bool is_self = false;
   MemberState member_state = MemberState::kAlive;
   Endpoint address;  // the owner's first advertised address
+  // Set if the owner is limited. A ClusterState omits the reserved keys that the rule forbids.
+  std::optional<GroupRule> rule{};
 
   // Compares `entries` by identity.
   friend bool operator==(const StateDocument&, const StateDocument&) = default;

@@ -1,6 +1,8 @@
 #include "gossip/protocol/state/document_store.h"
 
 #include <algorithm>
+#include <optional>
+#include <utility>
 #include <vector>
 
 namespace sotto {
@@ -128,6 +130,15 @@ void DocumentStore::OnTimer() {
   }
 }
 
+void DocumentStore::OnRulesChanged() {
+  for (auto& [name, record] : records_) {
+    std::optional<GroupRule> rule = host_.rules().CopyRuleOf(record.head->group);
+    if (!record.shown.entries || rule == record.shown.rule) continue;
+    record.shown.rule = std::move(rule);
+    host_.Output(StateChanged{record.shown});
+  }
+}
+
 void DocumentStore::DropSignedBy(std::span<const Hash256> certificates) {
   std::vector<std::string> names;
   for (const auto& [name, record] : records_) {
@@ -195,6 +206,7 @@ void DocumentStore::Show(const std::string& name, Record& record, const MemberEn
     next.version = record.head->state->version;
     next.entries = record.entries;
     next.visible = visible;
+    next.rule = host_.rules().CopyRuleOf(record.head->group);
     next.member_state = member->state;
     const std::vector<Endpoint>& addresses = member->alive->alive->addresses;
     if (!addresses.empty()) next.address = addresses.front();

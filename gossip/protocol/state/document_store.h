@@ -82,6 +82,7 @@ class DocumentStore {
   // True if the owner of a hidden document has returned.
   bool OnMemberChanged(std::string_view name, const MemberEntry* member);
   void OnTimer();
+  void OnRulesChanged();
   void DropSignedBy(std::span<const Hash256> certificates);
 
   const Record* Find(std::string_view name) const;

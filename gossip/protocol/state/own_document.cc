@@ -20,6 +20,12 @@ void OwnDocument::Set(StateEntriesRef entries) {
   RaiseVersion(document_.version);
 }
 
+void OwnDocument::SetRule(std::optional<GroupRule> rule) {
+  if (rule == document_.rule) return;
+  document_.rule = std::move(rule);
+  if (document_.entries) Publish();
+}
+
 void OwnDocument::OnSelfChanged() {
   if (!document_.entries) return;
   const LocalState& self = host_.self();

@@ -23,6 +23,7 @@ class OwnDocument {
 
   const StateDocument& document() const { return document_; }
   void Set(StateEntriesRef entries);
+  void SetRule(std::optional<GroupRule> rule);
   // This node has announced itself, changed its Alive or left.
   void OnSelfChanged();
   // Continues above the version that an earlier process signed under this name. A process without

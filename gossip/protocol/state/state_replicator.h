@@ -41,6 +41,7 @@ class StateReplicator : public Extension {
               bool was_only_member);
   OwnDocument& own() { return own_; }
   void OnContactAdded();
+  void OnRulesChanged() { store_.OnRulesChanged(); }
   StateExchange Answer(const Source& from, const StateExchange& request);
   std::optional<StateExchange> Continue(const Source& from, const StateExchange& answer);
 

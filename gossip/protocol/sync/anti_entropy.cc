@@ -28,6 +28,8 @@ void AntiEntropy::OnSyncFinished(const OpenSync& sync, SyncOutcome outcome, cons
     join_.OnSyncFinished(sync);
   } else if (sync.reason == SyncReason::kHash) {
     OnHashSyncFinished(sync, outcome);
+  } else if (sync.repeats) {
+    SeekFrom(sync.member);
   }
 }
 
@@ -37,22 +39,33 @@ void AntiEntropy::OnRoutineTimer() {
   const Duration interval = ctx_.options.sync_interval;
   ctx_.Arm(TimerKind::kRoutineSync,
            ctx_.now + ctx_.sync_rng.Between(interval / 5 * 4, interval / 5 * 6));
-  StartRoutineSync({});
+  if (const MemberEntry* member = PickPeer({})) syncs_.BeginWith(SyncReason::kRoutine, *member);
 }
 
-void AntiEntropy::StartRoutineSync(std::string_view peer) {
+const MemberEntry* AntiEntropy::PickPeer(std::string_view peer) {
   const std::vector<MemberEntry*>& living = members_.living();
-  if (!ctx_.self.IsParticipating() || living.empty()) return;
+  if (!ctx_.self.IsParticipating() || living.empty()) return nullptr;
   const MemberEntry* member = members_.FindLiving(peer);
-  if (!member) member = living[ctx_.sync_rng.Below(living.size())];
-  syncs_.BeginWith(SyncReason::kRoutine, *member);
+  return member ? member : living[ctx_.sync_rng.Below(living.size())];
+}
+
+// Parallel handshakes would make a slow peer slower. An open sync may predate the key or the record
+// that the caller needs, so one more follows it.
+void AntiEntropy::SeekFrom(std::string_view peer) {
+  const MemberEntry* member = PickPeer(peer);
+  if (!member) return;
+  if (OpenSync* open = syncs_.Find(SyncReason::kRoutine, member->name)) {
+    open->repeats = true;
+  } else {
+    syncs_.BeginWith(SyncReason::kRoutine, *member);
+  }
 }
 
 void AntiEntropy::SeekSync(std::string_view peer) {
   if (ctx_.now < seek_after_) return;
   // A named member has asked by a signed query. Otherwise a forged frame may be the cause.
   seek_after_ = ctx_.now + (peer.empty() ? Duration::Seconds(1) : Duration::Millis(150));
-  StartRoutineSync(peer);
+  SeekFrom(peer);
   // A node that lacks the cluster key may have declared every member dead.
   if (members_.living().empty()) reconnector_.Hurry();
 }

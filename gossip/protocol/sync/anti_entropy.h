@@ -42,7 +42,8 @@ class AntiEntropy {
 
   void Start();
   void OnRoutineTimer();
-  // Starts a routine sync now, with `peer` if it is living. It is rate-limited.
+  // Starts a routine sync, with `peer` if it is living. It is rate-limited, and waits for an open
+  // one with the same member.
   void SeekSync(std::string_view peer);
   // Records the set hash of an ack. True if the hashes of more members would help.
   [[nodiscard]] bool OnView(MemberEntry& from, uint64_t hash);
@@ -53,7 +54,9 @@ class AntiEntropy {
   ViewAgreement Agreement() const;
 
  private:
-  void StartRoutineSync(std::string_view peer);
+  // `peer` if it is living, or else a random member. Null if this node cannot sync.
+  const MemberEntry* PickPeer(std::string_view peer);
+  void SeekFrom(std::string_view peer);
   void ConsiderHashSync();
   bool IsFruitless(uint64_t their_hash) const;
   void StartHashSync(const MemberEntry& member, uint64_t their_hash);

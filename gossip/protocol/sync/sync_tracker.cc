@@ -15,6 +15,13 @@ void SyncTracker::Begin(OpenSync sync, SyncTarget target) {
   open_.emplace(id.value, std::move(sync));
 }
 
+OpenSync* SyncTracker::Find(SyncReason reason, std::string_view member) {
+  for (auto& [id, sync] : open_) {
+    if (sync.reason == reason && sync.member == member) return &sync;
+  }
+  return nullptr;
+}
+
 void SyncTracker::NoteLearned(std::string_view peer) {
   for (auto& [id, sync] : open_) {
     if (sync.member == peer) sync.learned = true;

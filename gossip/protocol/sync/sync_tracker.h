@@ -23,6 +23,7 @@ struct OpenSync {
   uint64_t own_hash = 0;
   uint64_t their_hash = 0;
   bool learned = false;  // the peer's table changed this node's
+  bool repeats = false;  // another routine sync with the member follows this one
 };
 
 class SyncTracker {
@@ -33,6 +34,8 @@ class SyncTracker {
   void BeginWith(SyncReason reason, const MemberEntry& member) {
     Begin({.reason = reason, .member = member.name}, member.alive);
   }
+  // Null if no such sync is open.
+  OpenSync* Find(SyncReason reason, std::string_view member);
   // A table from `peer` changed this node's table.
   void NoteLearned(std::string_view peer);
   OpenSync Finish(SyncId id, SyncOutcome outcome);

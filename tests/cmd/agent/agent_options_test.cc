@@ -57,6 +57,22 @@ class AgentStart : public ::testing::Test {
   AgentOptions options_;
 };
 
+TEST_F(AgentStart, WarnsOfAProfileThatHasNoEffect) {
+  int warnings = 0;
+  options_.log = [&](const LogRecord& record) {
+    warnings += record.event == "profile_ignored" ? 1 : 0;
+  };
+  options_.token.clear();
+  options_.node.cluster = "edge";
+  options_.tls.ca = options_.tls.cert = options_.tls.key = folder_.File("missing");
+  options_.gossip.profile = "wan";
+  EXPECT_FALSE(Start().ok());
+  EXPECT_EQ(warnings, 1);
+  options_.gossip.protocol = ProtocolOptions::Wan();
+  EXPECT_FALSE(Start().ok());
+  EXPECT_EQ(warnings, 1);
+}
+
 TEST_F(AgentStart, NamesTheBadOptionBeforeItUsesTheToken) {
   struct Case {
     std::function<void(AgentOptions&)> spoil;

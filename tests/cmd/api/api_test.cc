@@ -94,26 +94,15 @@ std::set<std::string> RoutesThatNeed(Permission permission) {
 }
 
 TEST(ApiPermission, DependsOnTheRoute) {
-  EXPECT_EQ(RoutesThatNeed(Permission::kRead), (std::set<std::string>{"GET /v1/version",
-                                                                      "GET /v1/status",
-                                                                      "GET /v1/members",
-                                                                      "GET /v1/members/{name}",
-                                                                      "GET /v1/events",
-                                                                      "GET /v1/stream",
-                                                                      "GET /v1/tags",
-                                                                      "GET /v1/certs",
-                                                                      "GET /v1/certs/members",
-                                                                      "GET /v1/keys/history",
-                                                                      "GET /v1/keys/status",
-                                                                      "GET /v1/reach",
-                                                                      "GET /v1/leases",
-                                                                      "GET /v1/state",
-                                                                      "GET /v1/state/stream",
-                                                                      "GET /v1/services",
-                                                                      "GET /v1/services/stream",
-                                                                      "GET /v1/owner",
-                                                                      "GET /v1/evictions",
-                                                                      "GET /v1/vips"}));
+  EXPECT_EQ(RoutesThatNeed(Permission::kRead),
+            (std::set<std::string>{
+                "GET /v1/version",        "GET /v1/status",          "GET /v1/members",
+                "GET /v1/members/{name}", "GET /v1/events",          "GET /v1/stream",
+                "GET /v1/tags",           "GET /v1/certs",           "GET /v1/certs/members",
+                "GET /v1/keys/history",   "GET /v1/keys/status",     "GET /v1/reach",
+                "GET /v1/leases",         "GET /v1/state",           "GET /v1/state/stream",
+                "GET /v1/services",       "GET /v1/services/stream", "GET /v1/owner",
+                "GET /v1/groups",         "GET /v1/evictions",       "GET /v1/vips"}));
   EXPECT_EQ(
       RoutesThatNeed(Permission::kApp),
       (std::set<std::string>{
@@ -129,11 +118,12 @@ TEST(ApiPermission, DependsOnTheRoute) {
                 "POST /v1/reload", "GET /v1/ping/{name}", "GET /v1/keys", "POST /v1/keys/prepare",
                 "POST /v1/keys/replace", "POST /v1/keys/activate", "POST /v1/keys/remove",
                 "POST /v1/keys/verify", "GET /v1/ca", "POST /v1/leases/voters"}));
-  EXPECT_EQ(RoutesThatNeed(Permission::kOwner),
-            (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/invite",
-                                   "POST /v1/invite/end", "POST /v1/invite/revoke",
-                                   "GET /v1/invite/tokens", "POST /v1/ca/prepare",
-                                   "POST /v1/ca/rotate", "POST /v1/ca/recovery"}));
+  EXPECT_EQ(
+      RoutesThatNeed(Permission::kOwner),
+      (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/issuers/remove",
+                             "POST /v1/invite", "POST /v1/invite/end", "POST /v1/invite/revoke",
+                             "POST /v1/groups", "GET /v1/invite/tokens", "POST /v1/ca/prepare",
+                             "POST /v1/ca/rotate", "POST /v1/ca/recovery"}));
   EXPECT_EQ(RequiredPermission(ParseTarget("GET", "/v1/unknown")), Permission::kAdmin);
   EXPECT_EQ(RequiredPermission(ParseTarget("PUT", "/v1/status")), Permission::kAdmin);
 }

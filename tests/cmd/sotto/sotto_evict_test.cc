@@ -167,6 +167,18 @@ TEST_F(Evict, WarnsOfDatabaseAccessUntilItIsRemoved) {
   EXPECT_EQ(Posted("/v1/keys/replace").size(), 2u) << "the key changes again";
 }
 
+TEST_F(Evict, AccessRemovedNamesTheNextHostAfterARestore) {
+  json::value status = json::parse(KeyStatus(/*is_current=*/true));
+  status.at("data").at("store") =
+      json::parse(R"({"ok":false,"code":"STORE_EXPOSED","message":"gw-4 may log in"})");
+  daemon_.Answer("GET /v1/keys/status", json::serialize(status));
+  Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[]})");
+  const RunResult result = Run({"gw-3", "--access-removed"});
+  EXPECT_EQ(result.exit, 3) << result.err;
+  EXPECT_THAT(result.err, HasSubstr("gw-4 may log in"));
+  EXPECT_TRUE(Posted("/v1/keys/replace").empty());
+}
+
 TEST_F(Evict, AccessRemovedFailsWhileTheDatabaseIsExposed) {
   json::value status = json::parse(KeyStatus(/*is_current=*/true));
   status.at("data").at("security") = json::parse(

@@ -20,11 +20,14 @@ namespace sotto::cli {
 namespace {
 
 TEST(ImageAdvice, NamesNoProgramThatTheImageLacks) {
-  for (const std::string program : {"sudo", "systemctl", "namei", "install -d"}) {
-    const std::string advice = cli::AdviceForImage("Run `" + program + " x`.");
-    EXPECT_EQ(advice.find(program), std::string::npos) << advice;
+  for (const char* code : {"NOT_PERMITTED", "DAEMON_GONE", "FILE_UNREADABLE", "STATE_UNWRITABLE"}) {
+    const std::string advice(AdviceForImage(code));
+    EXPECT_NE(advice.find("container"), std::string::npos) << code;
+    for (const char* program : {"sudo", "systemctl", "journalctl", "namei", "install -d"}) {
+      EXPECT_EQ(advice.find(program), std::string::npos) << advice;
+    }
   }
-  EXPECT_EQ(cli::AdviceForImage("sotto members --all"), "sotto members --all");
+  EXPECT_EQ(AdviceForImage("MEMBER_UNKNOWN"), "");
 }
 
 TEST(HumanDuration, ReadsAsPeopleSayIt) {

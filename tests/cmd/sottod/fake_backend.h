@@ -324,6 +324,11 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
   }
 
   absl::StatusOr<RevokeAllOutcome> EndInvitations() override { return RevokeAllOutcome{2}; }
+  absl::StatusOr<RuleOutcome> SetGroupRule(const std::string& group,
+                                           const std::string& allow) override {
+    return RuleOutcome{{group, allow}, true, {"gw-2"}, {}};
+  }
+  std::vector<GroupEntry> ListGroupRules() override { return {{"batch", "none", 1, "gw-1", 1}}; }
   absl::StatusOr<std::vector<TokenInfo>> ListTokens() override {
     return std::vector<TokenInfo>{
         {"0123456789abcdef", "web", "", "gw-1", "seeds.example:7950", "valid", 1, 2, 600, 0, 7},
@@ -417,6 +422,7 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
     return {{"gw-1", MemberState::kAlive, true, shown, shown.not_before_unix_s + 86'400}};
   }
 
+  absl::StatusOr<bool> RemoveIssuer(bool /*allow_last*/) override { return true; }
   absl::StatusOr<IssuerOutcome> AddIssuer(const std::string& name) override {
     return name == "gw-2" ? IssuerOutcome{true, ""} : IssuerOutcome{false, name + " is down"};
   }

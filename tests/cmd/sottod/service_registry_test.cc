@@ -224,6 +224,35 @@ TEST_F(Registry, AnApplicationChangesOnlyItsOwnInstances) {
   SOTTO_ASSERT_OK(registry_->Add(Named("web"), bob));
 }
 
+TEST_F(Registry, OnlyTheOperatorEndsItsDrain) {
+  const AppUser app = 1001;
+  const auto add_again = [&] {
+    EXPECT_TRUE(registry_->Remove("web", app).ok());
+    Start();
+    EXPECT_TRUE(registry_->Add(Named("web"), app).ok());
+    return Seen("web");
+  };
+  Start();
+  SOTTO_ASSERT_OK(registry_->Add(Named("web"), app));
+  const std::string serving = Seen("web");
+  SOTTO_ASSERT_OK(registry_->SetDraining("web", true, app));
+  EXPECT_EQ(add_again(), serving);
+  const std::function<absl::Status()> ends[] = {
+      [&] { return registry_->SetDraining("web", false).status(); },
+      [&] { return registry_->UndrainHost(); },
+      [&] {
+        EXPECT_TRUE(registry_->Remove("web").ok());
+        return registry_->Add(Named("web"), app).status();
+      }};
+  for (const auto& end : ends) {
+    SOTTO_ASSERT_OK(registry_->SetDraining("web", true));
+    EXPECT_EQ(add_again(), "draining");
+    EXPECT_EQ(ErrorCode(registry_->SetDraining("web", false, app).status()), "SERVICE_DRAINING");
+    SOTTO_ASSERT_OK(end());
+    EXPECT_EQ(add_again(), serving);
+  }
+}
+
 TEST_F(Registry, AHostDrainCoversLaterInstancesAndSurvivesARestart) {
   const AppUser app = 1001;
   Start();
@@ -319,7 +348,10 @@ TEST(ProcessReportsTest, AnApplicationCannotRemoveAnotherUsersReport) {
   EXPECT_TRUE(reports.Set({.file = "/application"}, now, 1001).ok());
   std::vector<HealthNote> before, after;
   reports.AddNotes(now, &before);
-  EXPECT_EQ(before.size(), 2u);
+  ASSERT_EQ(before.size(), 2u);
+  EXPECT_THAT(before[0].text, HasSubstr("user 1000"));
+  EXPECT_EQ(before[0].level, NoteLevel::kNote);
+  EXPECT_EQ(before[1].level, NoteLevel::kYellow);
   EXPECT_TRUE(reports.Set({.file = "/application"}, now).ok());
   reports.AddNotes(now, &after);
   EXPECT_EQ(after.size(), 1u);

@@ -15,6 +15,7 @@
 
 #include "cmd/sottod/admin/admin_routes.h"
 #include "cmd/sottod/admin/admin_server.h"
+#include "cmd/sottod/admin/group_access.h"
 #include "tests/cmd/api/api_schema.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/support/status_matchers.h"
@@ -493,6 +494,39 @@ TEST(AdminRoutes, EveryRouteHasAHandlerThatChecksTheOwner) {
     EXPECT_NE(status, 405) << route->path;
     EXPECT_EQ(status == 403, route->permission == api::Permission::kOwner) << route->path;
   }
+}
+
+TEST(AdminRoutes, EveryRouteHasADecisionForALimitedHost) {
+  NodeView limited;
+  limited.rules.Set("batch", GroupRule::ParseKnownItems("service:batch"));
+  NodeView other = limited;
+  limited.group.name = "batch";
+  other.group.name = "web";
+  for (const api::Route* route : api::AllRoutes()) {
+    SCOPED_TRACE(std::string(route->path));
+    const LimitedAccess access = LimitedAccessOf(*route);
+    EXPECT_NE(access, LimitedAccess::kUndecided);
+    EXPECT_TRUE(route->permission != api::Permission::kOwner || access == LimitedAccess::kRefused);
+    const ApiRequest request{
+        .target = api::ParseTarget(route->method, route->path),
+        .body = route == &api::kPostService ? R"({"name":"web","port":80})" : R"({"repair":true})"};
+    const absl::Status status = CheckGroupAccess(limited, request);
+    EXPECT_EQ(status.ok(), access == LimitedAccess::kOpen || access == LimitedAccess::kByNode);
+    EXPECT_THAT(status.ToString(), HasSubstr(status.ok() ? "OK" : "service:batch"));
+    EXPECT_TRUE(CheckGroupAccess(other, request).ok());
+  }
+}
+
+TEST(AdminRoutes, AnEmptyRuleNeverMeansUnlimited) {
+  FakeBackend backend;
+  const EventRing events;
+  const auto post = [&](const char* path, const char* body) {
+    return AnswerRequest({api::ParseTarget("POST", path), body, 0}, backend, events).http_status;
+  };
+  EXPECT_EQ(post("/v1/invite", R"({"group":"web","allow":""})"), 400);
+  EXPECT_EQ(post("/v1/groups", R"({"group":"web","allow":""})"), 400);
+  EXPECT_EQ(post("/v1/groups", R"({"group":"web","allow":"none","unlimited":true})"), 400);
+  EXPECT_EQ(post("/v1/groups", R"({"group":"web","unlimited":true})"), 200);
 }
 
 TEST(AdminRoutes, WhatWaitsForTheNodeKeepsNobodyElseWaiting) {

@@ -183,7 +183,7 @@ TEST(ApiJson, TheEventWordsOfTheSchemaAreThoseOfTheLibrary) {
     kinds.emplace_back(ToString(static_cast<EventKind>(kind)));
   }
   kinds.insert(kinds.end(), {"user_event", "query"});  // what members say to each other
-  kinds.insert(kinds.end(), {"lock_acquired", "lock_released", "lock_expired"});
+  kinds.insert(kinds.end(), {"lock_acquired", "lock_released", "lock_expired", "cluster_changed"});
   kinds.insert(kinds.end(),
                {"service_passing", "service_failing", "service_draining", "service_removed"});
   EXPECT_THAT(words, testing::UnorderedElementsAreArray(kinds));
@@ -305,6 +305,9 @@ const HealthCase kHealthCases[] = {
     {"TopicsBlocked",
      [](auto& s) { s = WithView(s, [](NodeView& v) { v.unreachable_for_topics = {"gw-2"}; }); },
      "MEMBER_UNREACHABLE", "warning"},
+    {"TooOldForPrefixes",
+     [](auto& s) { s = WithView(s, [](NodeView& v) { v.too_old_for_prefixes = {"gw-2"}; }); },
+     "VERSION_MISMATCH", "warning"},
     {"ABrokenLink",
      [](auto& s) { s = WithView(s, [](NodeView& v) { v.standing.relayed = {"gw-2"}; }); },
      "MEMBER_UNREACHABLE", "warning"},

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "crypto/frame/frame_codec.h"
+#include "crypto/pki/limited_groups.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/in_child.h"
 
@@ -294,6 +295,65 @@ TEST_F(NodeTopicsTest, AnotherCallbackGetsTheResultOfSendUnlessItBlocksAMessage)
     });
   }
   EXPECT_TRUE(Eventually([&] { return finished == 2 && delivered == 2; }));
+}
+
+TEST_F(NodeTopicsTest, ALimitedNodeFollowsTheRuleInTheRecord) {
+  const auto rule = [this](const std::string& allow, int64_t version) {
+    const auto ca = Credentials::FromPem(authority_.certificate_pem, authority_.key_pem).value();
+    return SignRecordEntry(*ca, kCluster, ToRecordEntry({"web", allow, version})).value();
+  };
+  const PemPair pair =
+      IssueCertificate(authority_, {.identity = {kCluster, CertificateRole::kNode, "w"},
+                                    .not_before_unix_s = now_ - 300,
+                                    .not_after_unix_s = now_ + 86'400,
+                                    .mark = {"web", "1"}})
+          .value();
+  NodeOptions options = Patient("w");
+  options.tls.cert_pem = pair.certificate_pem;
+  options.tls.key_pem = pair.key_pem;
+  options.tls.evicted = rule("service:web,topic:t", 1);
+  options.services = {{.name = "web", .port = 80}, {.name = "db", .port = 81}};
+  const auto worker = Start(options);
+  Tally tally;
+  Subscribe(*worker, tally);
+  for (const absl::Status& status :
+       {worker->Offer({.name = "db", .id = "web", .port = 81}), worker->SendEvent("deploy", ""),
+        worker->Query({.name = "load"}, nullptr, nullptr).status(), worker->Forget("a"),
+        worker->Send("a", "x", seconds(20)), worker->SendDatagram("a", "x"),
+        worker->topics().Publish("u", "x", seconds(20)),
+        worker->topics().Subscribe("t", nullptr, {.prefix = true}).status()}) {
+    EXPECT_EQ(ErrorCode(status), "NOT_PERMITTED") << status;
+  }
+  EXPECT_TRUE(worker->Offer({.name = "db", .port = 82}).ok());
+  const auto serves_only = [this](const std::string& name) {
+    const auto instances = a_->State()->Instances("");
+    return instances.ok() && instances->size() == 1 && instances->front().service.name == name;
+  };
+  ASSERT_TRUE(Eventually([&] { return serves_only("web"); }, seconds(60)));
+  ASSERT_TRUE(a_->MergeRecord(rule("service:db", 2)).ok());
+  EXPECT_TRUE(serves_only("db"));
+}
+
+TEST_F(NodeTopicsTest, ANodeThatHasLeftPublishesNothing) {
+  const auto b = Start(Patient("b"));
+  ASSERT_TRUE(Eventually([&] { return Alive(*a_) == 2 && Alive(*b) == 2; }));
+  ASSERT_TRUE(a_->UpdateState({.set = {{"key", "1"}}}).ok());
+  ASSERT_TRUE(a_->Leave(seconds(20)).ok());
+  for (const absl::Status& status :
+       {a_->UpdateState({.set = {{"key", "2"}}}).status(), a_->Offer({.name = "web", .port = 80}),
+        a_->SendEvent("e", ""), a_->topics().Publish("t", "x", {})}) {
+    EXPECT_EQ("NODE_NOT_READY", ErrorCode(status));
+  }
+  EXPECT_TRUE(a_->UpdateState({.unset = {"key"}}).ok());
+}
+
+TEST_F(NodeTopicsTest, AForkedChildDoesNotKeepThePorts) {
+  NodeOptions options = Options("a");
+  options.bind = {Address(*a_)};
+  WithIdleChild([&] {
+    a_.reset();
+    EXPECT_TRUE(Eventually([&] { return Node::Start(options).ok(); }));
+  });
 }
 
 }  // namespace

@@ -530,6 +530,17 @@ TEST(ProtocolQueries, StreamsAreBoundedAmongThousands) {
   EXPECT_EQ(count_streams(kMembers - 1), 80u);
 }
 
+TEST(ProtocolQueries, AStreamIsNeededOnlyUntilTheAnswerOrTheEnd) {
+  CoreDriver me({.start = false});
+  StartWithStreamQueries(me, 2);
+  const Hash256 id = AskAll(me, Ask("_sotto/keys", Duration::Seconds(4)));
+  me.Tell("m0", AnswerOf("m0", id, "me"));
+  EXPECT_FALSE(me.core.AwaitsAnswer(id, "m0"));
+  EXPECT_TRUE(me.core.AwaitsAnswer(id, "m1"));
+  me.RunFor(Duration::Seconds(5));
+  EXPECT_FALSE(me.core.AwaitsAnswer(id, "m1"));
+}
+
 TEST(ProtocolQueries, UserQueriesAndOlderMembersGetNoStream) {
   CoreDriver me({.start = false});
   StartWithStreamQueries(me, 1);

@@ -128,6 +128,23 @@ TEST(Routine, HappensAboutEverySyncInterval) {
   EXPECT_TRUE(d.Syncs(SyncReason::kHash).empty());
 }
 
+TEST(Routine, ASlowPeerGetsOneRequestedSyncAtATime) {
+  CoreDriver d;
+  d.Meet({"a", "b"});
+  d.Answer({"a", "b"});
+  for (const char* peer : {"a", "a", "b", "a", "a"}) {
+    d.core.SeekSync(d.now, peer);
+    d.Settle();
+    d.RunFor(Duration::Seconds(1));
+  }
+  EXPECT_EQ(d.Syncs(SyncReason::kRoutine).size(), 2u);
+  for (int i = 0; i < 3; ++i) {
+    d.FinishSync(SyncReason::kRoutine, SyncOutcome::kUnreachable);
+    ASSERT_EQ(d.Syncs(SyncReason::kRoutine).size(), 3u) << "the later requests share one sync";
+  }
+  EXPECT_EQ(std::get<StatementRef>(d.Syncs(SyncReason::kRoutine)[2].call.target)->subject, "a");
+}
+
 TEST(HashSync, WaitsUntilOurOwnTableHasBeenStill) {
   CoreDriver d;
   d.Meet({"a", "b", "c", "d"});

@@ -51,7 +51,7 @@ TEST(BusCodecTest, TheLargestInterestFitsAndALargerOneIsRejected) {
   while (interest.topics.size() < kTopicsMax) {
     std::string topic = std::to_string(interest.topics.size());
     topic.resize(kTopicNameBytesMax, 'x');
-    interest.topics.insert(topic);
+    interest.topics.insert(interest.topics.size() % 2 == 0 ? topic : topic + "*");
   }
   std::vector<Frame> frames;
   ASSERT_TRUE(DecodeFrames(BytesOf(interest), &frames).ok());
@@ -91,6 +91,23 @@ TEST(BusCodecTest, AnAckMayLeaveOpenWhetherItsSenderSubscribes) {
     ASSERT_TRUE(DecodeFrames(BytesOf(Frame(Ack{1, 0, subscribes})), &frames).ok());
     EXPECT_EQ(subscribes, std::get<Ack>(frames.at(0)).subscribes);
   }
+}
+
+TEST(BusCodecTest, AMixedBatchNeedsOneValidTopicForEachMessage) {
+  Batch batch{.sequence = 1, .interest = 9};
+  batch.Add(std::string(kTopicNameBytesMax, 'x'), "a");
+  batch.Add("y", "");
+  std::vector<Frame> frames;
+  ASSERT_TRUE(DecodeFrames(BytesOf(batch), &frames).ok());
+  EXPECT_EQ(batch.topics, std::get<BatchRef>(frames.at(0))->topics);
+  EXPECT_EQ(9u, std::get<BatchRef>(frames.at(0))->interest);
+  const std::string invalid = "the peer sent a batch with an invalid topic";
+  for (const char* topics : {"\1x", "\1x\2y", "\1x\2y*", "\1x\1y\1z"}) {
+    batch.topics = topics;
+    EXPECT_EQ(invalid, Rejection(BytesOf(batch)));
+  }
+  EXPECT_EQ(invalid, Rejection(BytesOf(Batch{1, "t*", {1}, "a"})));
+  EXPECT_EQ(invalid, Rejection(BytesOf(Batch{1, "t", {1}, "a", std::nullopt, "\1x"})));
 }
 
 }  // namespace

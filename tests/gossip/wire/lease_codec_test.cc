@@ -65,6 +65,18 @@ TEST(LeaseCodecTest, AWaitForNoNameDiffersFromAWaitForAll) {
   }
 }
 
+TEST(LeaseCodecTest, AnApplicationThatRunsAsRootDiffersFromTheOperator) {
+  for (const User user : {User(), User(0), User(UINT32_MAX)}) {
+    const Message message{.user = user, .usage = Usage{9, "gw-1", user, 8}};
+    const Message back = DecodeMessage(EncodeMessage(message)).value();
+    EXPECT_EQ(back.user, user);
+    EXPECT_EQ(back.usage.value().user, user);
+    StoredState state;
+    state.grants["job"].user = user;
+    EXPECT_EQ(DecodeState(EncodeState(state)).value().grants.at("job").user, user);
+  }
+}
+
 TEST(LeaseCodecTest, AWaitIsRoundedUp) {
   const Message reply{.kind = Kind::kReply, .time = Duration::Nanos(1)};
   EXPECT_EQ(DecodeMessage(EncodeMessage(reply)).value().time, Duration::Millis(1));

@@ -39,6 +39,8 @@ std::string BackUpTable(World& world);
 void RestoreTable(World& world, const std::string& backup);
 // After a while, the shared table returns to its present state or is lost.
 void FailOver(World& world);
+// Evicts a host. After a while, the shared table and the logins return to their present state.
+void UndoEviction(World& world);
 // Writes a bare key of 16, 24 or 32 bytes into Systems.
 KeyId UpdateRowOn(World& world, const Host& host);
 void UpdateRow(World& world);

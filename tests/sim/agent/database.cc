@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "store/cluster_key.h"
 #include "tests/sim/agent/actions.h"
+#include "tests/sim/agent/database_checks.h"
 #include "tests/sim/agent/node.h"
 
 namespace sotto::agent_sim {
@@ -43,11 +44,19 @@ void RestoreTable(World& world, const std::string& backup) {
            absl::StrCat("INSERT INTO ", table, " SELECT * FROM ", backup, table));
   }
   ++world.table_restores;
+  world.manual_keys.clear();
+  RestoreLogins(world, backup.empty() ? 0 : std::stoull(backup.substr(sizeof("Backup") - 1)));
   for (Host& host : world.hosts) host.disturbed_ms = world.now_ms;
 }
 
 void FailOver(World& world) {
   const std::string backup = world.rng.Chance(1, 6) ? "" : BackUpTable(world);
+  world.After(FaultMs(world), [&world, backup] { RestoreTable(world, backup); });
+}
+
+void UndoEviction(World& world) {
+  const std::string backup = BackUpTable(world);
+  Evict(world);
   world.After(FaultMs(world), [&world, backup] { RestoreTable(world, backup); });
 }
 
@@ -64,7 +73,12 @@ KeyId UpdateRowOn(World& world, const Host& host) {
 
 void UpdateRow(World& world) {
   const Host* host = world.Pick([](const Host& one) { return one.is_honest(); });
-  UpdateRowOn(world, *host);
+  const KeyRows rows = RowsOf(*host);
+  const absl::StatusOr<ClusterKeyRef> former = ParseClusterKey(rows.value, kCluster, world.policy);
+  if (former.ok() && rows.Find((*former)->id()) == nullptr)
+    world.manual_keys.erase((*former)->id());
+  const KeyId id = UpdateRowOn(world, *host);
+  if (rows.row_status.ok()) world.manual_keys[id] = host->index;
 }
 
 void ReadAllKeys(World& world, Host& host) {

@@ -1,7 +1,8 @@
 // When a host is exempt from an invariant. Each invariant names the exemptions that apply to it.
 //
 //   disturbed   The host has a fault or a broken link, or there is a partition or an accepted liar.
-//               It expires kGraceMs after the fault.
+//               It expires kGraceMs after the fault. A restore lasts until the operator has
+//               confirmed the access removals again.
 //   lost state  The host's files were restored or damaged, or it joined through such a host.
 //   lock-out    The operator agreed to lock the host out. Or keys were destroyed while the host was
 //               ephemeral, or unknown to the destroying node and to all members that it saw.

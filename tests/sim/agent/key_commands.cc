@@ -61,7 +61,7 @@ void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& olde
   if (!commander.is_honest() || commander.state_losses != losses) return;
   bool is_done = commander.node && !commander.node->reconciler()->context().ledger.HasLeak();
   if (is_done) {
-    const absl::StatusOr<KeyRows> rows = commander.node->Rows();
+    const absl::StatusOr<ClusterRows> rows = commander.node->Rows();
     is_done = rows.ok() && commander.node->reconciler()->cleanup().Unconfirmed(*rows).empty();
   }
   if (!is_done) {
@@ -85,7 +85,7 @@ void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& olde
 Host* RotateNowAnywhere(World& world) {
   Host* host = world.Pick(TakesCommands);
   if (host == nullptr) return nullptr;
-  const absl::StatusOr<KeyRows> rows = host->node->Rows();
+  const absl::StatusOr<ClusterRows> rows = host->node->Rows();
   std::vector<std::string> down;
   if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->context().Down(*rows);
   RotateNowOn(world, *host, {down.begin(), down.end()});
@@ -182,6 +182,9 @@ void StartHost(World& world, Host& host) {
   if (status.ok()) host.failed_starts = 0;
   if (!host.is_honest()) return;
   const std::string code = ErrorCode(status);
+  if (world.has_foreign_rows && code == "STORE_OTHER_CLUSTER") {
+    return world.After(3'000, [&world, &host] { StartHost(world, host); });
+  }
   if (world.table_restores == 0 ||
       (code != "KEY_ROLLBACK" && code != "KEY_RETURNS" && code != "KEY_MISSING")) {
     world.Require(status, "disk: " + host.name + " does not start");
@@ -269,6 +272,9 @@ void EvictOn(World& world, Host& host, Host& victim, bool keeps_access) {
              absl::StrCat(victim.name, " on ", host.name));
   if (!victim.is_evicted || victim.keeps_access) ReadAllKeys(world, victim);
   victim.keeps_access = keeps_access;
+  victim.access_removed_ms = keeps_access ? 0 : until_ms;
+  victim.backups_with_login = keeps_access ? 0 : world.result.counts["table_backup"];
+  victim.login_witnesses.clear();
   victim.is_evicted = true;
   victim.storage.is_database_away = world.shared_database != nullptr && !keeps_access;
   node.LearnRecord(lines);
@@ -296,7 +302,7 @@ void Join(World& world) {
   if (inviter == nullptr) return;
   // An issuer admits no host while its table is behind.
   if (world.table_restores != 0) {
-    const absl::StatusOr<KeyRows> rows = inviter->node->Rows();
+    const absl::StatusOr<ClusterRows> rows = inviter->node->Rows();
     if (!rows.ok() || rows->active() == nullptr || rows->active()->id != inviter->node->sealing())
       return;
   }

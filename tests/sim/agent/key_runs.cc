@@ -5,9 +5,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/sim/agent/actions.h"
+#include "tests/sim/agent/database_checks.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/liar.h"
 #include "tests/sim/agent/network.h"
+#include "tests/sim/agent/other_cluster.h"
 #include "tests/sim/agent/renewal.h"
 #include "tests/sim/agent/runs.h"
 
@@ -60,13 +62,17 @@ const std::vector<Scenario>& Scenarios() {
        110'000,
        true,
        Role::kLegacy},
+      {.name = "clusters",
+       .actions = {LoadForeignDump, LoadForeignDump, StartStranger, UseDatabaseCopy, Rotate, Rotate,
+                   RotateNow, Evict, Partition, Restart, CutDatabase, Join},
+       .needs_shared_store = true},
       {"manual",
        {UpdateRow, UpdateRow, RotateNow, RestartDuringRotateNow, RestartDuringRotateNow, Evict,
         Rotate, Partition, BreakLink, Restart, CutDatabase, Join}},
       {.name = "database",
        .actions = {FailOver, FailOver, FailOver, UpdateRow, EvictWithAccess, Evict, RotateNow,
                    RestartDuringRotateNow, Rotate, Rotate, Partition, BreakLink, Restart,
-                   CutDatabase, Join},
+                   CutDatabase, Join, UndoEviction, ConfirmLostRemovals},
        .needs_shared_store = true},
   };
   return scenarios;
@@ -81,6 +87,7 @@ class Run {
     const bool is_shared = scenario_.needs_shared_store || (prefers_shared_store && !is_legacy);
     const Layout layout{static_cast<size_t>(world_.Between(3, 5)), is_shared,
                         !is_legacy && world_.rng.Chance(is_shared ? 2 : 1, 4), scenario_.last_role};
+    world_.has_key_cache = scenario_.needs_shared_store && world_.rng.Chance(1, 2);
     return Execute(layout, [this](World& /*world*/) { Disturb(); });
   }
 
@@ -135,12 +142,15 @@ class Run {
                world_.Pick([](const Host& one) { return one.is_honest() && !one.node; })) {
       if (world_.now_ms > end_ms) world_.Fail("agreement: " + down->name + " never starts");
       if (world_.has_failed()) break;
+      ConfirmLostRemovals(world_);
       world_.RunUntil(world_.now_ms + 1'000);
     }
     if (world_.has_failed()) return;
     for (Host& host : world_.hosts) {
       if (host.is_gone && !scenario_.has_schedule) Forget(world_, host);
     }
+    // The nodes agree until their next read shows them a restore.
+    if (world_.table_restores != 0) world_.Wait(kPollMs);
     RepeatLostEvictions();
     AwaitAgreement();
   }
@@ -160,10 +170,12 @@ class Run {
   void AwaitAgreement() {
     const int64_t begin_ms = world_.now_ms;
     while (!world_.has_failed()) {
-      const std::string problem = FindDisagreement(world_);
+      std::string problem = FindDisagreement(world_);
+      if (problem.empty()) problem = FindIgnoredManualKey(world_);
       if (problem.empty()) return;
       const int64_t waited_ms = world_.now_ms - begin_ms;
       if (waited_ms > kHealMaxMs) return world_.Fail(problem);
+      if (waited_ms % 20'000 == 15'000) ConfirmLostRemovals(world_);
       if (waited_ms % 20'000 == 10'000) RemoveLockedOut();
       world_.RunUntil(world_.now_ms + 1'000);
     }
@@ -241,6 +253,7 @@ class Run {
   void Tick() {
     world_.After(1'000, [this] { Tick(); });
     NoteFaults();
+    CheckRestoredLogins(world_);
     for (Host& host : world_.hosts) {
       if (host.keeps_access) ReadAllKeys(world_, host);
       if (host.role == Role::kLiar && host.node && world_.rng.Chance(1, 2)) Lie(*host.node);
@@ -309,7 +322,8 @@ class Run {
 
 SimResult RunKeys(uint64_t seed) {
   const std::vector<Scenario>& scenarios = Scenarios();
-  return Run(seed, scenarios[seed % scenarios.size()]).ExecuteAtRandom(seed % 2 == 1);
+  return Run(seed, scenarios[seed % scenarios.size()])
+      .ExecuteAtRandom((seed / scenarios.size() + seed % scenarios.size()) % 2 == 1);
 }
 
 SimResult RunKeyScript(uint64_t seed, const Layout& layout,

@@ -3,6 +3,8 @@
 // script.
 #include <filesystem>
 
+#include "cmd/agent/enroll/host_store.h"
+#include "cmd/agent/keys/exchange/join_secrets.h"
 #include "gossip/base/coded_error.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/actions.h"
@@ -574,6 +576,181 @@ TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
     for (Host* host : {&a, &b, &c}) host->storage.is_database_away = false;
     ExpectSameKey(world, a, d);
     EXPECT_FALSE(a.had.contains(unlabelled));
+  });
+}
+
+TEST(SharedTable, AManualKeyThatAnOutdatedNodeImportedTakesEffect) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    d.node = nullptr;
+    for (int i = 0; i < 2; ++i) RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = true;
+    RestoreTable(world, backup);
+    const KeyId key = UpdateRowOn(world, a);
+    d.side = 1;
+    StartHost(world, d);
+    Wait(world, 15);
+    d.side = 0;
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
+TEST(SharedTable, AcceptRollbackTakesAnEncryptedKeyFromARebuiltDatabase) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    RotateAndWait(world, a);
+    for (Host& host : world.hosts) host.node = nullptr;
+    RestoreTable(world, "");
+    StartHost(world, a);
+    Wait(world, 40);
+    EXPECT_NE(a.node, nullptr);
+  });
+}
+
+TEST(SharedTable, AManualKeyThatMayPredateALeakIsReported) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world);
+    FinishRotateNow(world, a);
+    RestoreTable(world, backup);
+    const KeyId key = UpdateRowOn(world, a);
+    world.manual_keys[key] = a.index;
+    Wait(world, 60);
+    EXPECT_NE(KeyOf(a), key);
+    EXPECT_GT(world.result.counts["manual_key_replaced"], 0U);
+  });
+}
+
+// ---- restored logins ----------------------------------------------------------------------------
+
+bool TableHasKey(World& world, KeyId key) {
+  Host reader;
+  reader.database = world.shared_database;
+  ReadAllKeys(world, reader);
+  return reader.had.contains(key);
+}
+
+Host& JoinWithWithheldKey(World& world, Host& issuer) {
+  const TlsMaterial tls = issuer.node->Tls();
+  Host& host = AddHost(world, nullptr, IssuedPair("late"), tls.ca_pem, tls.evicted);
+  KeyContext& keys = issuer.node->reconciler()->context();
+  AgentConfig config = AgentOf(issuer).config;
+  Joined joined;
+  joined.cluster = kCluster;
+  joined.gift =
+      CollectJoinSecrets(config, *keys.keyring, *keys.database, keys.roster, &keys.access).value();
+  config.node.name = host.name;
+  config.node.state_dir = host.directory;
+  world.Require(StoreWithheldKey(config, joined), "storing the key");
+  host.seeds = {issuer.address()};
+  StartHost(world, host);
+  return host;
+}
+
+TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirmed) {
+  for (const bool is_lost : {false, true}) {
+    Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host& c, Host& d) {
+      world.has_key_cache = true;
+      Restart(world, b);
+      const std::string backup = is_lost ? "" : BackUpTable(world);
+      for (Host* victim : {&c, &d}) EvictOn(world, a, *victim);
+      c.node = d.node = nullptr;
+      Wait(world, 40);
+      const KeyId key = KeyOf(a);
+      const uint64_t dropped = world.result.counts["frame_dropped"];
+      RestoreTable(world, backup);
+      Wait(world, 30);
+      Restart(world, b);
+      Host& late = JoinWithWithheldKey(world, a);
+      RotateOn(world, a);
+      EXPECT_EQ(ErrorCode(a.node->reconciler()->repair().Restore(a.node->table(), "operator")),
+                "STORE_EXPOSED");
+      EvictOn(world, a, c);
+      EvictOn(world, a, d, /*keeps_access=*/true);
+      Wait(world, 90);
+      EXPECT_FALSE(TableHasKey(world, key));
+      for (const Host* host : {&a, &b, &late}) {
+        ASSERT_NE(host->node, nullptr);
+        EXPECT_EQ(KeyOf(*host), key);
+        EXPECT_TRUE(Reports(*host->node, "STORE_EXPOSED"));
+      }
+      EXPECT_TRUE(a.node->SeesAlive(late));
+      EvictOn(world, a, d);
+      Wait(world, 60);
+      EXPECT_EQ(FindDisagreement(world), "");
+      EXPECT_NE(KeyOf(a), key);
+      EXPECT_EQ(world.result.counts["frame_dropped"], dropped);
+      EXPECT_EQ(std::filesystem::exists(b.directory + "/key.cache"), world.policy.keks != nullptr);
+    });
+  }
+}
+
+TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    const std::string backup = BackUpTable(world);
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    a.node = nullptr;
+    RestoreTable(world, backup);
+    Wait(world, 15);
+    a.accepts_rollback = a.has_lost_state = true;
+    StartHost(world, a);
+    Wait(world, 2);
+    EXPECT_FALSE(TableHasKey(world, KeyOf(b)));
+    EvictOn(world, a, d);
+    ExpectSameKey(world, a, b);
+    EXPECT_FALSE(Reports(*b.node, "STORE_EXPOSED"));
+  });
+}
+
+TEST(RestoredLogins, AHostThatMissedTheRemovalKeepsTheKeyFromAMember) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    c.node = nullptr;
+    EvictOn(world, a, d);
+    d.node = nullptr;
+    Wait(world, 40);
+    const KeyId key = KeyOf(a);
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    StartHost(world, c);
+    Wait(world, 90);
+    EXPECT_EQ(KeyOf(c), key);
+    EXPECT_TRUE(a.node->SeesAlive(c));
+    EXPECT_FALSE(TableHasKey(world, key));
+    EvictOn(world, a, d);
+    Wait(world, 60);
+    EXPECT_EQ(FindDisagreement(world), "");
+  });
+}
+
+TEST(RestoredLogins, ABackupFromAfterTheRemovalNeedsNoOperator) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    const std::string backup = BackUpTable(world);
+    const KeyId key = RotateAndWait(world, a);
+    RestoreTable(world, "");
+    a.node->Wake(KeyWake::kNow);
+    Wait(world, 2);
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    EXPECT_TRUE(TableHasKey(world, key));
+    EXPECT_EQ(FindDisagreement(world), "");
+  });
+}
+
+TEST(RestoredLogins, ARepairByAnEarlierReleaseDoesNotHideTheRestore) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    c.node = nullptr;
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    // Version 0.3.0 writes back everything but the markers.
+    Sql(a, "DELETE FROM ClusterKeyHistory WHERE Id LIKE 'access%'");
+    ++world.table_restores;
+    StartHost(world, c);  // never saw the marker, and writes a new one
+    Wait(world, 25);
+    for (const Host* host : {&a, &b, &c}) EXPECT_TRUE(Reports(*host->node, "STORE_EXPOSED"));
   });
 }
 

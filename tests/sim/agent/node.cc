@@ -25,7 +25,7 @@ AgentConfig ConfigOf(const World& world, const Host& host) {
   config.store.url =
       world.shared_database ? "postgres://sim@database.invalid/sim" : "sqlite:keys.db";
   config.store.poll = Duration::Millis(kPollMs);
-  config.store.when_down = "refuse";  // the key cache reads the real clock
+  config.store.when_down = world.has_key_cache ? "cached" : "refuse";
   config.encryption.accept_plain_update = true;
   if (world.policy.keks) config.encryption.kek = "file:" + world.directory + "/kek";
   config.rotation.interval = Duration::Millis(world.rotation.interval_ms);
@@ -92,6 +92,8 @@ absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Datab
   SOTTO_ASSIGN_OR_RETURN(const FirstContacts first,
                          agent_->Open(std::exchange(host_.accepts_rollback, false)));
   contacts_ = first.join;
+  // Half of the processes read only a part of the member rows, as in a large cluster.
+  if ((host_.index + host_.boots) % 2 == 1) reconciler()->sampler().set_page_rows(2);
   for (Host& other : world_.hosts) {
     const std::string address = other.address();
     if (std::ranges::count(first.hints, address) + std::ranges::count(contacts_, address) > 0) {
@@ -111,8 +113,8 @@ void SimNode::Log(const LogRecord& record) {
   if (record.event == "leaked_keys_destroyed") ExcuseUnknownHosts(*this);
 }
 
-absl::StatusOr<KeyRows> SimNode::Rows() const {
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows, table_->Read());
+absl::StatusOr<ClusterRows> SimNode::Rows() const {
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table_->Read());
   reconciler()->context().DropUncounted(&rows);
   return rows;
 }

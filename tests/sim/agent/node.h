@@ -54,7 +54,7 @@ class SimNode final : public AgentEnv,
   // Whether this process has offered no key yet, because it had to read the table's orders first.
   bool is_withholding_keys() const { return is_withholding_keys_; }
   // The table's rows as the reconciler plans with them.
-  absl::StatusOr<KeyRows> Rows() const;
+  absl::StatusOr<ClusterRows> Rows() const;
   const Keyring& ring() const { return ring_; }
   KeyId sealing() const { return ring_.sealing()->id(); }
   int64_t HeldSinceMs(KeyId id) const { return held_since_ms_.at(id); }

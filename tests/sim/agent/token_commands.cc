@@ -77,8 +77,9 @@ absl::StatusOr<invite::JoinAnswer> Request(World& world, Host& issuer, const Tok
 const std::string& CertificateRequest(size_t key) { return JoinKeyAt(key).request; }
 
 Token* Invite(World& world, Host& issuer, const InviteParams& params) {
-  const auto value = RunOn(world, issuer, "invite", params.group + params.name,
-                           [&](AgentParts& agent) { return agent.tokens->Create(params); });
+  const auto value =
+      RunOn(world, issuer, "invite", params.group + params.name,
+            [&](AgentParts& agent) { return agent.groups->Invite(*agent.tokens, params); });
   if (!value.ok()) return nullptr;
   world.Note("token", TokenIdOf(*value));
   Token& token = world.tokens.emplace_back(Token{*value, params, &issuer});

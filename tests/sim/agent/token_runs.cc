@@ -3,6 +3,7 @@
 #include <array>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -232,6 +233,19 @@ class TokenRun {
       } else if (host.ephemeral_s == 0 && world_.Pick(is_successor) == nullptr) {
         ForgetThrough(world_, issuer, host);
       }
+    }
+    for (size_t i = 0; i < kIssuers; ++i) ForgetUnusedAdmissions(world_.hosts[i]);
+  }
+
+  // A CA rotation also names the admissions that no host has used.
+  void ForgetUnusedAdmissions(Host& issuer) {
+    if (!TakesOrders(issuer)) return;
+    std::vector<std::string> names;
+    issuer.node->Run([&] { names = HostsAt(AgentOf(issuer).ca->Status(), CaStep::kDown); });
+    for (const std::string& name : names) {
+      if (world_.NodeOf(name) != nullptr) continue;
+      world_.Note("forget_unused", name);
+      issuer.node->Run([&] { AgentOf(issuer).admin.Forget(name).IgnoreError(); });
     }
   }
 

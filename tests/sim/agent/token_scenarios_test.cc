@@ -8,6 +8,8 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/invite.pb.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"
@@ -38,6 +40,43 @@ class AgentScenario : public ::testing::Test {
   Host &db_ = world_.hosts[2], &web_ = world_.hosts[3];
 };
 
+TEST_F(AgentScenario, ACaRotationWaitsForAHostThatAnEvictedIssuerAdmitted) {
+  world_.Wait(4'000);
+  Host* const host = JoinAs(world_, first_, *Invite(world_, first_, {.uses = 1}), "late");
+  ASSERT_NE(host, nullptr);
+  host->node = nullptr;
+  world_.Wait(1'000);
+  ASSERT_FALSE(AgentOf(second_).roster().Get().Knows("late"));
+  EvictThrough(world_, second_, first_);
+  world_.Wait(5'000);
+  KillAndStart(second_);
+  world_.RotateCa(second_);
+  world_.Wait(120'000);
+  EXPECT_THAT(CaHealthOf(*second_.node), HasSubstr("Down: late."));
+  StartHost(world_, *host);
+  world_.Wait(180'000);
+  EXPECT_EQ(world_.FindUnfinished(), "");
+  EXPECT_TRUE(second_.node->SeesAlive(*host));
+}
+
+TEST_F(AgentScenario, AnUnusedAdmissionDelaysOnlyACaRotationAndCanBeForgotten) {
+  world_.Wait(4'000);
+  const Token& token = *Invite(world_, first_, {.uses = 1});
+  second_.side = 1;
+  ASSERT_EQ(TryToken(world_, first_, token, "unused", 1), "admitted");
+  world_.Wait(2'000);
+  second_.side = 0;
+  RotateNowOn(world_, first_, {});
+  world_.Wait(30'000);
+  EXPECT_EQ(FindUnhealed(world_), "");
+  world_.RotateCa(second_);
+  world_.Wait(120'000);
+  EXPECT_THAT(CaHealthOf(*second_.node), HasSubstr("Down: unused."));
+  db_.node->Run([&] { EXPECT_TRUE(AgentOf(db_).admin.Forget("unused").ok()); });
+  world_.Wait(120'000);
+  EXPECT_EQ(world_.FindUnfinished(), "");
+}
+
 TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
   world_.Wait(600);
   first_.node = nullptr;
@@ -48,6 +87,107 @@ TEST_F(AgentScenario, AFirstNodeThatWasKilledEarlyLearnsOfItsEviction) {
   first_.side = 1;
   KillAndStart(first_);
   EXPECT_THAT(HealthOf(first_), HasSubstr("EVICTED"));
+}
+
+constexpr char kWorkerRule[] = "service:batch";
+
+Host* JoinWorker(World& world, Host& issuer, const std::string& allow) {
+  world.Wait(5'000);
+  Token* token = Invite(world, issuer, {.name = "", .group = "workers", .allow = allow});
+  Host* worker = token == nullptr ? nullptr : JoinAs(world, issuer, *token, "worker");
+  world.Wait(10'000);
+  return worker;
+}
+
+// The rule that `observer` applies to the certificate that `worker` uses now.
+std::string RuleAt(const Host& observer, const Host& worker) {
+  const GroupRules rules = GroupRulesOf(observer.node->record());
+  const GroupRule* rule =
+      rules.RuleOf(MemberGroupOf(*worker.node->MemberCertificates().at(worker.name)));
+  return rule == nullptr ? "unlimited" : rule->Text();
+}
+
+absl::StatusOr<RuleOutcome> SetWorkerRule(Host& issuer, const std::string& allow) {
+  absl::StatusOr<RuleOutcome> outcome;
+  issuer.node->Run([&] { outcome = AgentOf(issuer).admin.SetGroupRule("workers", allow); });
+  return outcome;
+}
+
+TEST_F(AgentScenario, ALimitOutlastsAPartitionRestartsAndACaRotation) {
+  world_.Wait(5'000);
+  db_.side = 1;
+  Host* worker = JoinWorker(world_, first_, kWorkerRule);
+  ASSERT_NE(worker, nullptr);
+  // A hostile worker can pass on its token's entry without the rule.
+  const std::string token = TokenIdOf(world_.tokens.back().value);
+  ASSERT_TRUE(db_.node->MergeRecord(first_.node->record().LineOf("token", token)).ok());
+  EXPECT_EQ(RuleAt(db_, *worker), "none");
+  EXPECT_THAT(SetWorkerRule(first_, kWorkerRule).value().unconfirmed,
+              ::testing::ElementsAre("db1"));
+  db_.side = 0;
+  world_.Wait(60'000);
+  world_.RotateCa(second_);
+  world_.Wait(1'000);
+  world_.CheckFinishes();
+  EXPECT_EQ(FindCa(*db_.node->Trust(), CaFingerprint(*ClusterAuthority().certificates[0])),
+            nullptr);
+  for (Host& host : world_.hosts) {
+    KillAndStart(host);
+    EXPECT_EQ(RuleAt(host, *worker), kWorkerRule) << host.name;
+  }
+  EXPECT_TRUE(MemberGroupOf(*worker->node->MemberCertificates().at("worker")).requires_rule);
+}
+
+TEST_F(AgentScenario, AWorkerThatBecameAnIssuerBeyondAPartitionIsReported) {
+  Host* worker = JoinWorker(world_, first_, "");
+  ASSERT_NE(worker, nullptr);
+  first_.side = 1;
+  world_.AddIssuer(second_, *worker);
+  world_.Wait(30'000);
+  ASSERT_TRUE(world_.HasKey(*worker));
+  EXPECT_EQ(ErrorCode(SetWorkerRule(second_, "none").status()), "GROUP_HOST_PRIVILEGED");
+  ASSERT_TRUE(SetWorkerRule(first_, "none").ok());
+  first_.side = 0;
+  world_.Wait(60'000);
+  EXPECT_THAT(HealthOf(db_), HasSubstr("GROUP_HOST_PRIVILEGED"));
+  world_.RotateCa(second_);
+  world_.Wait(120'000);
+  EXPECT_FALSE(Issuer::OpenTrusted(worker->directory, db_.node->Tls().ca_pem).ok());
+  EXPECT_TRUE(MemberGroupOf(*worker->node->MemberCertificates().at("worker")).requires_rule);
+  EXPECT_THAT(HealthOf(db_), ::testing::Not(HasSubstr("GROUP_HOST_PRIVILEGED")));
+}
+
+TEST(LimitedGroup, APowerLossDuringAnEmergencyCaReplacementKeepsTheRuleAndTheGroup) {
+  for (int flushes = 0; flushes < 24; flushes += 2) {
+    CaCluster world(1, TokenLayout(2));
+    Host& issuer = world.hosts[0];
+    Host* worker = JoinWorker(world, world.hosts[1], kWorkerRule);
+    ASSERT_NE(worker, nullptr);
+    issuer.storage.writes_left = flushes;
+    world.RotateCa(issuer, /*is_compromised=*/true);
+    world.Wait(500);
+    world.Crash(issuer);
+    issuer.storage = {};
+    world.Heal();
+    world.Wait(12'000);
+    EXPECT_EQ(RuleAt(issuer, *worker), kWorkerRule) << flushes;
+    const CertificateRef saved = Issuer::Open(issuer.directory)->LastIssued("worker");
+    EXPECT_EQ(AgentOf(issuer).tokens->invitations().LastMarkOf("worker", {saved})->group,
+              "workers");
+    EXPECT_EQ(world.result.violation, "") << world.result.history;
+  }
+}
+
+TEST(LimitedGroup, ANewRuleNeverPushesAnotherOutOfTheRecord) {
+  ClusterRecord record;
+  absl::StatusOr<GroupEntry> next = PlanRuleChange(record, {"first", "none", 1});
+  for (size_t i = 0; next.ok() && i < ClusterRecord::kEntriesPerKindMax; ++i) {
+    record.Merge(*SignRecordEntry(*ClusterAuthority().credentials, kCluster, ToRecordEntry(*next)),
+                 kCluster, ClusterAuthority().certificates);
+    next = PlanRuleChange(record, {std::to_string(i), "none", 2});
+  }
+  EXPECT_EQ(ErrorCode(next.status()), "INVITATIONS_FULL");
+  EXPECT_EQ(PlanRuleChange(record, {"first", "lock:a", 1}).value().version, 2);
 }
 
 TEST_F(AgentScenario, ANodeWhosePeersAllLeftLearnsOfItsEviction) {

@@ -120,6 +120,11 @@ struct Host {
   int64_t evicted_ms = 0;  // when an operator first ordered its eviction
   Witnesses admitted_by;   // empty unless it joined with a token
   std::vector<Token*> tokens;  // the one that it used, and those issued for it since
+  // Of an evicted host: when its access was last removed, and the number of backups at that time.
+  int64_t access_removed_ms = 0;
+  uint64_t backups_with_login = 0;
+  // While a restore has brought its login back: the hosts that must notice that.
+  std::set<size_t> login_witnesses;
   uint64_t state_losses = 0, ca_key_deletions = 0;
   int64_t unwritable_ms = 0;  // the last time at which its disk had a fault
 
@@ -183,12 +188,17 @@ struct World {
   RotationSettings rotation;
   std::shared_ptr<SqlConnection> shared_database;  // null: each host has its own
   bool is_lossy = false;
+  bool has_foreign_rows = false;  // the shared database holds another cluster's dump
   int table_restores = 0;
-  bool may_lie_destroy = false;  // the liar also orders keys destroyed
-  bool has_discovery = true;     // as in Layout
-  uint64_t loss_percent = 0;     // of queries and answers, in addition to `is_lossy`
-  int64_t delay_max_ms = 30;     // of a message
-  std::set<size_t> broken_link;  // two hosts that reach each other only through a third
+  int64_t restored_ms = 0;
+  int64_t notice_after_ms = 0;          // a later read of the table must notice a restored login
+  bool has_key_cache = false;           // for the nodes that start from now on
+  std::map<KeyId, size_t> manual_keys;  // written by SQL, with the index of the host
+  bool may_lie_destroy = false;         // the liar also orders keys destroyed
+  bool has_discovery = true;            // as in Layout
+  uint64_t loss_percent = 0;            // of queries and answers, in addition to `is_lossy`
+  int64_t delay_max_ms = 30;            // of a message
+  std::set<size_t> broken_link;         // two hosts that reach each other only through a third
   uint64_t queries = 0;
   int64_t disagreed_ms = 0;  // for ExpireExemptions
   // Answers the queries to members that have no host.

@@ -10,6 +10,7 @@
 
 #include "gossip/base/coded_error.h"
 #include "store/files/state_directory.h"
+#include "tests/support/in_child.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
@@ -143,6 +144,16 @@ TEST(NodeState, OneDaemonAFolder) {
   EXPECT_THAT(NodeState::Open(dir.path(), "c", "n"), HasCode("STATE_IN_USE"));
   first->reset();
   SOTTO_EXPECT_OK(NodeState::Open(dir.path(), "c", "n"));
+}
+
+TEST(NodeState, AForkedChildNeitherKeepsNorReleasesTheLock) {
+  const TempDir dir;
+  auto state = NodeState::Open(dir.path(), "c", "n").value();
+  WithIdleChild([&] {
+    EXPECT_TRUE(NodeState::IsInUse(dir.path()));
+    state.reset();
+    EXPECT_FALSE(NodeState::IsInUse(dir.path()));
+  });
 }
 
 TEST(NodeState, RefusesTheFolderOfAnother) {

@@ -55,8 +55,8 @@ class Library final : public Transport {
     for (size_t i = 0; i < sinks.size(); ++i) Subscribe(*nodes_[i + 1], sinks[i]);
   }
 
-  void Publish(std::string_view payload) override {
-    Check(nodes_.front()->topics().Publish("t", payload, 20s));
+  void Publish(std::string_view topic, std::string_view payload) override {
+    Check(nodes_.front()->topics().Publish(topic, payload, 20s));
   }
   void Request(std::string_view payload) override {
     Check(nodes_.front()->Send("n1", payload, 20s));
@@ -75,7 +75,9 @@ class Library final : public Transport {
       if (item.kind == TopicItem::kReady) sink.is_ready = true;
       if (item.kind == TopicItem::kGap && item.from <= "n0") ++sink.gaps;
     };
-    subscriptions_.push_back(node.topics().Subscribe("t", callback).value());
+    const char* name = sink.uses_prefix ? kRoomPrefix : "t";
+    subscriptions_.push_back(
+        node.topics().Subscribe(name, callback, {.prefix = sink.uses_prefix}).value());
   }
 
   boost::asio::io_context last_io_{1};

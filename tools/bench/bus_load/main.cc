@@ -1,5 +1,7 @@
 // Runs one measurement of tools/bench/bus, and prints it as JSON:
-//   bus_loader library|tls|nats|sottod rate|latency|request|frozen BYTES SINKS SECONDS ADDRESS…
+//   bus_loader library|tls|nats|sottod MODE BYTES SINKS SECONDS ADDRESS…
+// MODE is rate, single, latency, request or frozen. With the suffix "+prefix", the library and
+// sottod spread the messages over 10,000 topics.
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -17,6 +19,7 @@ namespace {
 
 constexpr int64_t kSecond = 1'000'000'000;
 constexpr int64_t kLatencyPeriod = kSecond / 10'000;
+constexpr int kRooms = 10'000;
 // The publisher stays at most this far ahead, so that no system drops a slow consumer.
 constexpr uint64_t kAheadBytes = uint64_t{8} << 20;
 
@@ -42,6 +45,11 @@ struct Load {
     return payload;
   }
 
+  void Publish(int64_t send_time) {
+    if (++topic == topics.size()) topic = 0;
+    transport.Publish(topics[topic], Next(send_time));
+  }
+
   // Returns the messages per second that every healthy subscriber got.
   double Run(const std::string& mode, int64_t nanos) {
     const uint64_t first = sent;
@@ -50,12 +58,15 @@ struct Load {
     for (int64_t due = start; NowNanos() < start + nanos;) {
       if (mode == "request") {
         transport.Request(Next(0));
+      } else if (mode == "single") {
+        Publish(0);
+        transport.Confirm();
       } else if (mode == "latency") {
         std::this_thread::sleep_for(std::chrono::nanoseconds((due += kLatencyPeriod) - NowNanos()));
-        transport.Publish(Next(NowNanos()));
+        Publish(NowNanos());
         transport.Flush();
       } else {
-        for (int i = 0; i < 256; ++i) transport.Publish(Next(0));
+        for (int i = 0; i < 256; ++i) Publish(0);
         if (sent > Slowest() + ahead) AwaitSlowest(sent - ahead / 2);
         if (mode == "frozen") queued_max = std::max(queued_max, transport.QueuedBytes());
       }
@@ -68,6 +79,8 @@ struct Load {
   Sinks& sinks;
   size_t healthy;
   std::string payload;
+  std::vector<std::string> topics{"t"};
+  size_t topic = 0;
   uint64_t sent = 0;
   uint64_t queued_max = 0;
 };
@@ -76,9 +89,9 @@ std::string Measure(Load& load, const std::string& mode, int64_t nanos) {
   load.Run(mode == "request" ? mode : "rate", kSecond / 10);  // opens the streams
   std::string json = "{";
   if (mode == "frozen") {
-    absl::StrAppend(&json, "\"rate_before\":", load.Run("rate", nanos), ",");
     load.transport.Freeze();
     --load.healthy;
+    load.Run(mode, kSecond * 3 / 4);  // includes the single pause for the frozen member
   }
   const uint64_t first = load.sent;
   const std::clock_t cpu = std::clock();
@@ -108,6 +121,9 @@ int main(int argc, char** argv) {
   Sinks sinks(std::strtoul(argv[4], nullptr, 10));
   Require(bytes >= 16 && !sinks.empty(), "a run needs 16 bytes and one subscriber or more");
   const std::vector<std::string> addresses(argv + 6, argv + argc);
+  const std::string mode = argv[2];
+  const bool uses_prefix = mode.ends_with("+prefix");
+  for (Sink& sink : sinks) sink.uses_prefix = uses_prefix;
   std::unique_ptr<Transport> transport;
   if (system == "library") transport = MakeLibrary(sinks);
   if (system == "tls") transport = MakeBareTls(sinks, bytes);
@@ -120,8 +136,12 @@ int main(int argc, char** argv) {
     std::this_thread::sleep_for(std::chrono::milliseconds(5));
   }
   Load load{*transport, sinks, sinks.size(), std::string(bytes, 'x')};
+  if (uses_prefix) {
+    load.topics.clear();
+    for (int i = 0; i < kRooms; ++i) load.topics.push_back(absl::StrCat(kRoomPrefix, i));
+  }
   const auto nanos = static_cast<int64_t>(std::strtod(argv[5], nullptr) * 1e9);
-  std::puts(Measure(load, argv[2], nanos).c_str());
+  std::puts(Measure(load, mode.substr(0, mode.find('+')), nanos).c_str());
   std::fflush(stdout);
   std::_Exit(0);  // the readers and a frozen node never return
 }

@@ -93,14 +93,19 @@ class Nats final : public Transport {
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
   }
 
-  void Publish(std::string_view payload) override {
-    absl::StrAppend(&pending_, "PUB t ", payload.size(), "\r\n");
+  void Publish(std::string_view topic, std::string_view payload) override {
+    absl::StrAppend(&pending_.append("PUB ").append(topic), " ", payload.size(), "\r\n");
     pending_.append(payload).append("\r\n");
     if (pending_.size() >= kClientBufferBytes) Flush();
   }
   void Flush() override {
     if (!pending_.empty()) publisher_.Write(pending_);
     pending_.clear();
+  }
+  void Confirm() override {
+    pending_.append("PING\r\n");
+    Flush();
+    while (!publisher_.Line().starts_with("PONG")) continue;
   }
   void Request(std::string_view payload) override {
     publisher_.Write(
@@ -138,7 +143,9 @@ class Daemon final : public Transport {
     }
   }
 
-  void Publish(std::string_view payload) override {
+  // A batch has one topic, which is that of its first message.
+  void Publish(std::string_view topic, std::string_view payload) override {
+    if (pending_.empty()) topic_ = topic;
     absl::StrAppend(&pending_, payload.size(), "\n");
     pending_.append(payload).append("\n");
     if (pending_.size() >= kClientBufferBytes) Flush();
@@ -147,10 +154,14 @@ class Daemon final : public Transport {
   void Flush() override {
     if (pending_.empty()) return;
     if (std::exchange(has_request_, true)) ReadResponse();
-    publisher_.Write(
-        absl::StrCat("POST /v1/topics/t?batch=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: ",
-                     pending_.size(), "\r\n\r\n", pending_));
+    publisher_.Write(absl::StrCat("POST /v1/topics/", topic_,
+                                  "?batch=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: ",
+                                  pending_.size(), "\r\n\r\n", pending_));
     pending_.clear();
+  }
+  void Confirm() override {
+    Flush();
+    if (std::exchange(has_request_, false)) ReadResponse();
   }
 
  private:
@@ -166,7 +177,8 @@ class Daemon final : public Transport {
 
   static void Subscribe(const std::string& address, Sink& sink) {
     Connection connection(address);
-    connection.Write("GET /v1/topics/t HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    const std::string target = sink.uses_prefix ? absl::StrCat(kRoomPrefix, "?prefix=1") : "t";
+    connection.Write("GET /v1/topics/" + target + " HTTP/1.1\r\nHost: localhost\r\n\r\n");
     std::string_view line = connection.Line();
     Require(line.starts_with("HTTP/1.1 200"), line);
     while (true) {
@@ -183,6 +195,7 @@ class Daemon final : public Transport {
 
   Connection publisher_;
   std::string pending_;
+  std::string topic_;
   bool has_request_ = false;
 };
 
@@ -205,7 +218,7 @@ class BareTls final : public Transport {
     Require(SSL_connect(ssl_) == 1, "the TLS handshake failed");
   }
 
-  void Publish(std::string_view payload) override {
+  void Publish(std::string_view, std::string_view payload) override {
     plain_.insert(plain_.end(), payload.begin(), payload.end());
     if (plain_.size() < kBlock * payload_bytes_) return;
     size_t written = 0;

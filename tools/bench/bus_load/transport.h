@@ -19,10 +19,14 @@ namespace sotto::bench {
 void Require(bool holds, std::string_view what);
 int64_t NowNanos();
 
+// A run uses the topic "t", or many topics under this prefix.
+inline constexpr char kRoomPrefix[] = "rooms/";
+
 // One subscriber. A payload starts with its number and its send time, 8 bytes each.
 struct Sink {
   void Take(std::string_view payload);
 
+  bool uses_prefix = false;
   std::atomic<uint64_t> next{0};
   std::atomic<uint64_t> gaps{0};  // notices, and numbers out of sequence
   std::atomic<bool> is_ready{false};
@@ -34,8 +38,10 @@ class Transport {
  public:
   virtual ~Transport() = default;
   // It may buffer the message until Flush().
-  virtual void Publish(std::string_view payload) = 0;
+  virtual void Publish(std::string_view topic, std::string_view payload) = 0;
   virtual void Flush() {}
+  // Flushes, and waits until the local server has accepted the messages.
+  virtual void Confirm() {}
   // Sends to the first subscriber and waits for its confirmation.
   virtual void Request(std::string_view) { Require(false, "this system has no requests"); }
   // Stops the last subscriber's node.

@@ -28,6 +28,13 @@ mv serf/usr/bin/serf /out/program
 echo "serf $(dpkg-deb --field serf_*.deb Version)" > /out/version
 rm -r serf serf_*.deb
 """
+_NATS_SCRIPT = """
+apt-get download nats-server
+dpkg-deb --extract nats-server_*.deb nats
+mv nats/usr/sbin/nats-server /out/program
+echo "nats-server $(dpkg-deb --field nats-server_*.deb Version)" > /out/version
+rm -r nats nats-server_*.deb
+"""
 _MEMBERLIST_SCRIPT = """
 library=golang-github-hashicorp-memberlist-dev
 DEBIAN_FRONTEND=noninteractive apt-get -qq install golang-go $library
@@ -103,6 +110,10 @@ def _peer(name: str, script: str, source: bytes, say: Callable[[str], None]) -> 
 
 def serf(say: Callable[[str], None]) -> Program:
     return _peer("serf", _SERF_SCRIPT, b"", say)
+
+
+def nats(say: Callable[[str], None]) -> Program:
+    return _peer("nats", _NATS_SCRIPT, b"", say)
 
 
 def memberlist(say: Callable[[str], None], source: str = "main.go") -> Program:

@@ -35,7 +35,7 @@ void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now
   // A host with access is reported anyway, and it also writes the rows of other evicted hosts.
   if (!WithAccess().empty()) return;
   const std::lock_guard lock(mutex_);
-  for (const KeyMember& row : rows.members) {
+  for (const KeyMember& row : rows.seen_members()) {
     const auto found = hosts_.find(row.name);
     if (found == hosts_.end()) continue;
     Host& host = found->second;
@@ -48,11 +48,19 @@ void EvictedRows::Observe(const KeyRows& rows, const Roster& roster, int64_t now
     if (row.last_seen_ms > host.seen.since_ms || host.advances > 2) host.seen.has_written = true;
   }
   for (auto& [name, host] : hosts_) {
-    if (host.seen.since_ms == 0) host.seen.since_ms = now_ms;
+    if (host.seen.since_ms == 0 && rows.LookUpMember(name).has_value()) host.seen.since_ms = now_ms;
     // The row belongs to a later host with the same name.
     if (!IsRevoked(roster.FateOf(name))) host = {host.removal, {host.seen.removal}};
   }
   Store();
+}
+
+std::vector<std::string> EvictedRows::Names() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> names;
+  names.reserve(hosts_.size());
+  for (const auto& [name, host] : hosts_) names.push_back(name);
+  return names;
 }
 
 void EvictedRows::Store() {

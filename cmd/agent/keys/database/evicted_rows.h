@@ -26,6 +26,8 @@ class EvictedRows {
   // A changed removal, as from `sotto evict --access-removed`, clears what was seen of that host.
   void OnRecord(const ClusterRecord& record);
   void Observe(const KeyRows& rows, const Roster& roster, int64_t now_ms);
+  // The hosts whose rows Observe needs, sorted.
+  std::vector<std::string> Names() const;
 
   // The evicted hosts whose access no operator has removed yet.
   std::vector<std::string> WithAccess() const;

@@ -33,7 +33,7 @@ bool HasOthers(const KeyRows& rows, const NodeView& view,
                const std::function<bool(const std::string&)>& counts) {
   const auto self = std::find_if(view.members.begin(), view.members.end(),
                                  [](const MemberInfo& member) { return member.is_self; });
-  return std::any_of(rows.members.begin(), rows.members.end(), [&](const KeyMember& row) {
+  return std::ranges::any_of(rows.seen_members(), [&](const KeyMember& row) {
     return self != view.members.end() && row.name != self->name && counts(row.name);
   });
 }
@@ -62,8 +62,7 @@ SharingWatch::SharingWatch(Options options)
   if (options_.one_machine) known_.insert(options_.known.begin(), options_.known.end());
 }
 
-RowSays SharingWatch::Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const {
-  const KeyMember* row = rows.FindMember(member.name);
+RowSays SharingWatch::Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const {
   if (row == nullptr) return RowSays::kNone;
   const bool has_moved = first_rows_.HasMoved(*row);
   // Who has written into a server may be cut off from it since.
@@ -71,6 +70,48 @@ RowSays SharingWatch::Judge(const MemberInfo& member, const KeyRows& rows, int64
   const int64_t fresh_ms = kRowFreshMs + 2 * options_.poll.count();
   if (std::abs(now_ms - row->last_seen_ms) > fresh_ms) return RowSays::kStale;
   return has_moved || !IsElsewhere(member) ? RowSays::kShared : RowSays::kUnsure;
+}
+
+// A member whose row was not read keeps its last result. Without one, it is left out.
+std::vector<SeenMember> SharingWatch::JudgeMembers(const NodeView& view, const KeyRows& rows,
+                                                   int64_t now_ms) {
+  std::map<std::string, LastRead> before = std::exchange(last_reads_, {});
+  std::vector<SeenMember> seen;
+  seen.reserve(view.members.size());
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self) continue;
+    const auto last = before.extract(member.name);
+    const std::optional<const KeyMember*> row = rows.LookUpMember(member.name);
+    if (!row.has_value() && last.empty()) continue;
+    const LastRead read =
+        row.has_value() ? LastRead{member.incarnation.boot_number(), Judge(member, *row, now_ms)}
+                        : last.mapped();
+    seen.push_back({member.name, member.state, read.row});
+    if (!options_.one_machine) last_reads_.emplace_hint(last_reads_.end(), member.name, read);
+  }
+  // Pages do not show that a row was deleted.
+  if (!rows.has_all_members()) {
+    for (const auto& [name, read] : before) first_rows_.Forget(name);
+  }
+  return seen;
+}
+
+SharingWatch::WantedRows SharingWatch::Wanted(const NodeView& view) const {
+  WantedRows wanted;
+  if (!is_kept()) return wanted;
+  const std::lock_guard lock(mutex_);
+  NameCursor reads(last_reads_);
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self) continue;
+    const auto last = reads.Find(member.name);
+    if (last == last_reads_.end() || last->second.boot != member.incarnation.boot_number()) {
+      wanted.unread.push_back(member.name);
+    } else if (IsLiving(member.state) && WritesNoRow({{}, member.state, last->second.row})) {
+      wanted.doubtful.push_back(member.name);
+    }
+  }
+  std::ranges::sort(wanted.doubtful);
+  return wanted;
 }
 
 // Whether apart_ follows it. On a server members without a row may be programs, or have lost their
@@ -125,23 +166,24 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
   const std::lock_guard lock(mutex_);
   first_rows_.Note(rows);
   NoteBoots(view);
-  std::vector<SeenMember> seen;
-  seen.reserve(view.members.size());
-  for (const MemberInfo& member : view.members) {
-    if (!member.is_self) seen.push_back({member.name, member.state, Judge(member, rows, now_ms)});
-  }
+  std::vector<SeenMember> seen = JudgeMembers(view, rows, now_ms);
   // Whoever is in the list was learned from others since this start.
   reached_ = reached_ || !seen.empty();
   const auto counts = [&](const std::string& name) { return !is_gone || !is_gone(name); };
+  has_other_rows_ = HasOthers(rows, view, counts) || (has_other_rows_ && !rows.has_all_members());
   has_contacts_ =
-      std::ranges::any_of(options_.known, counts) || HasOthers(rows, view, counts) ||
+      std::ranges::any_of(options_.known, counts) || has_other_rows_ ||
       std::any_of(view.contacts.begin(), view.contacts.end(), [&](const auto& contact) {
         return contact.configured && !contact.is_self && !IsOwnAddress(contact.address, view);
       });
   for (const SeenMember& member : seen) known_.erase(member.name);
   for (const std::string& name : std::exchange(known_, {})) {
-    const bool has_row = rows.FindMember(name) != nullptr;
-    seen.push_back({name, MemberState::kDead, has_row ? RowSays::kStale : RowSays::kNone});
+    if (const std::optional<const KeyMember*> row = rows.LookUpMember(name); row.has_value()) {
+      seen.push_back(
+          {name, MemberState::kDead, *row != nullptr ? RowSays::kStale : RowSays::kNone});
+    } else {
+      known_.insert(name);
+    }
   }
   std::set<std::string> apart = apart_.names();
   if (is_gone) {

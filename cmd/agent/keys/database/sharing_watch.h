@@ -45,6 +45,12 @@ class SharingWatch {
   // `is_gone`: whether a name no longer counts as a member (roster.h); null: all count.
   absl::Status Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
                     const std::function<bool(const std::string&)>& is_gone = nullptr);
+  // The members whose rows the next Note should include, if it does not get all rows.
+  struct WantedRows {
+    std::vector<std::string> unread;    // joined or restarted since their row was read
+    std::vector<std::string> doubtful;  // live, but their row was missing or stale; sorted
+  };
+  WantedRows Wanted(const NodeView& view) const;
   // Whether the members are to be asked now, to tell who has another store.
   bool WantsAnswers(int64_t now_ms);
   // The member said what it holds, and what is in its way; nothing: that nobody keeps its keys.
@@ -72,7 +78,13 @@ class SharingWatch {
     int64_t pause_ms = 0;
   };
 
-  RowSays Judge(const MemberInfo& member, const KeyRows& rows, int64_t now_ms) const;
+  struct LastRead {
+    uint32_t boot = 0;
+    RowSays row = RowSays::kNone;
+  };
+
+  RowSays Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const;
+  std::vector<SeenMember> JudgeMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms);
   bool Counts(const SeenMember& member) const;
   void UpdateToAsk(const std::vector<SeenMember>& seen);
   void NoteBoots(const NodeView& view);
@@ -81,6 +93,7 @@ class SharingWatch {
   mutable std::mutex mutex_;  // guards what follows
   KeyApart apart_;
   FirstRows first_rows_;
+  std::map<std::string, LastRead> last_reads_;  // of the members in the view; only on a server
   std::set<std::string> unsure_;
   std::set<std::string> known_;     // members of before that no look has judged yet
   std::set<std::string> programs_;  // that embed a node without a keeper of keys
@@ -92,6 +105,7 @@ class SharingWatch {
   std::vector<std::string> presumed_takers_;
   // Members without a fresh row who are in neither.
   std::map<std::string, NextAsk> to_ask_;
+  bool has_other_rows_ = false;
   bool has_contacts_ = false;
   bool reached_ = false;
 };

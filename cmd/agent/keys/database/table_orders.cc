@@ -99,7 +99,7 @@ absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& sta
         return WriteLabelsRow(transaction, keyring.cluster(),
                               EncodeLabels(labels.For(keys.ids), keys.secrets));
       });
-  SOTTO_RETURN_IF_ERROR(merging.Read().status());
+  SOTTO_RETURN_IF_ERROR(merging.ReadWith({}).status());
   if (!is_destroyed) return absl::OkStatus();
   merging.RunHook().IgnoreError();  // the next start tries again
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyRollback,
@@ -111,7 +111,17 @@ absl::Status CheckKeyAtStart(const LocalKeyring& keyring, const std::string& sta
 KeyTable TableOrders::Attach(const KeyTable& table, IfForeign if_foreign) {
   return table.With(
       [this, if_foreign](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {
-        return Exchange(transaction, rows, is_locked, if_foreign);
+        SOTTO_RETURN_IF_ERROR(Exchange(transaction, rows, is_locked, if_foreign));
+        if (is_locked) SOTTO_RETURN_IF_ERROR(access_.Update(transaction, rows));
+        return access_.CheckNoneLost();
+      });
+}
+
+KeyTable TableOrders::AttachForOrders(const KeyTable& table, IfForeign if_foreign) {
+  return table.With(
+      [this, if_foreign](SqlTransaction& transaction, const KeyRows& rows, bool is_locked) {
+        SOTTO_RETURN_IF_ERROR(Exchange(transaction, rows, is_locked, if_foreign));
+        return is_locked ? access_.Update(transaction, rows) : access_.Observe(transaction, rows);
       });
 }
 

@@ -6,6 +6,7 @@
 // Errors of those tables: as key_table.h, and
 //   EVICTED         the table has this node's eviction
 //   RECORD_INVALID  the table has evictions that this node cannot verify, so it draws no key
+//   STORE_EXPOSED   a restore has undone an access removal, so no key is written
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_TABLE_ORDERS_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_TABLE_ORDERS_H_
 
@@ -16,6 +17,7 @@
 #include <string>
 
 #include "cmd/agent/agent_env.h"
+#include "cmd/agent/keys/database/access_removals.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "store/tables/key_table.h"
 
@@ -38,17 +40,21 @@ class TableOrders {
 
   // The pointers are borrowed. `node` is this node's name.
   TableOrders(AgentEnv* env, std::string node, Database* database, LocalKeyring* keyring,
-              KeyLedger* ledger)
+              KeyLedger* ledger, AccessRemovals* access)
       : env_(*env),
         node_(std::move(node)),
         database_(*database),
         keyring_(*keyring),
-        ledger_(*ledger) {}
+        ledger_(*ledger),
+        access_(*access) {}
 
   // The same table, with the exchange in each read and each change.
   KeyTable Attach(const KeyTable& table, IfForeign if_foreign);
+  // For the reconciler's read, and for KeyTable::RunHook. It also works during STORE_EXPOSED, so
+  // no key may be written through it.
+  KeyTable AttachForOrders(const KeyTable& table, IfForeign if_foreign);
   // Whether the table lacked one of this node's orders or labels at the last read.
-  bool is_table_behind() const { return is_table_behind_; }
+  bool is_table_behind() const { return is_table_behind_ || access_.needs_update(); }
 
   // The node has loaded its cluster record. It read its first keys before that.
   void OnStart(bool from_cache);
@@ -76,6 +82,7 @@ class TableOrders {
   Database& database_;
   LocalKeyring& keyring_;
   KeyLedger& ledger_;
+  AccessRemovals& access_;
   std::atomic<bool> is_table_behind_{false}, may_pass_keys_{false}, has_started_{false};
 
   std::mutex mutex_;                        // taken inside a transaction; guards what follows

@@ -22,6 +22,15 @@ constexpr int64_t kRepairPatienceMs = 5'000;
 constexpr int64_t kTableSearchEveryMs = 60'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
+// Marks the row of a refused start that passed the owner check. Earlier releases write NULL there.
+constexpr uint64_t kHeldAfterOwnerCheck = 1;
+
+bool IsFromOwnHost(const KeyMember& row, const Roster& roster) {
+  if (row.held == kHeldAfterOwnerCheck) return true;
+  const Roster::Census census = roster.Get();
+  // A live member has a key, so a row without one is from a stranger with the same name.
+  return census.Knows(row.name) && (row.held || !census.live.contains(row.name));
+}
 
 // Whether `held` can be written without giving a key two generations, or a generation two keys.
 bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
@@ -36,12 +45,44 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
 // False for a key that this node got from a member and has not yet seen in the table.
 bool IsActiveKeyStored(const NodeKeys& ring) { return !ring.Find(ring.sealing)->provisional; }
 
+// Whether a member has sent a key under the KEK that the table lacks.
+bool HasUnstoredSharedKey(const NodeKeys& ring, const KeyRows& rows) {
+  return std::ranges::any_of(ring.keys, [&rows](const NodeKey& key) {
+    return key.provisional && !key.wrapped.empty() && rows.Find(key.key->id()) == nullptr;
+  });
+}
+
 // A restored Systems row can hold one of these keys, which must not count as a new one.
 std::set<KeyId> RememberedKeys(const KeyContext& context) {
   std::set<KeyId> ids = context.ledger.marks().With(KeyMark::kDestroyed);
   for (const KeyId id : context.keyring->lineage().ids()) ids.insert(id);
   for (const auto& [generation, id] : context.keyring->removed()) ids.insert(id);
   return ids;
+}
+
+// A node that missed the lost keys may have imported an operator's key into the restored table.
+const KeyRow* FindUnseenManualKey(const KeyContext& context, const KeyRows& rows) {
+  const KeyRow* row = rows.newest_usable();
+  const bool is_manual = row != nullptr && row->actor == "external";
+  return is_manual && !RememberedKeys(context).contains(row->id) ? row : nullptr;
+}
+
+// Null unless a repair can make that key the active one.
+ClusterKeyRef ReusableKey(const KeyContext& context, const KeyRow* row) {
+  if (row == nullptr || context.has_separate_stores ||
+      context.ledger.Verdict(row->id) != KeyMark::kNone) {
+    return nullptr;
+  }
+  return KeyOfRow(*row, context.options.cluster, context.keyring->policy()).value_or(nullptr);
+}
+
+void LogManualKeyReplaced(AgentEnv& env, KeyId id) {
+  env.Log({LogLevel::kWarn,
+           "manual_key_replaced",
+           {{"key", ToString(id)},
+            {"message",
+             "the cluster does not use this manually written key. It may be older than an eviction "
+             "or a leak, or a newer key replaced it. To choose the key, write a new one"}}});
 }
 
 absl::Status WriteOrCreate(KeyTable& table, bool may_create,
@@ -59,15 +100,16 @@ void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table) {
   KeyMember row = keyring.Ack(table.Now());
   if (row.trouble != codes::kKeyRollback) return;
   row.sealing = keyring.generation_seen();
+  row.held = kHeldAfterOwnerCheck;
   table.Acknowledge(row).IgnoreError();  // the next start tries again
 }
 
-uint64_t LostGeneration(const KeyRows& rows) {
+uint64_t LostGeneration(const KeyRows& rows, const Roster& roster) {
   uint64_t lost = 0;
-  for (const KeyMember& row : rows.members) {
+  for (const KeyMember& row : rows.seen_members()) {
     const uint64_t used = row.sealing.value_or(0);
     if (row.trouble == codes::kKeyRollback && IsBehind(rows, used) &&
-        used <= rows.newest() + kLostGenerationsMax)
+        used <= rows.newest() + kLostGenerationsMax && IsFromOwnHost(row, roster))
       lost = std::max(lost, used);
   }
   return lost;
@@ -93,6 +135,10 @@ void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
 
 absl::Status TableRepair::Check(const KeyRows& rows) const {
   const NodeKeys ring = context_.keyring->ring();
+  // While the members withhold their keys, a key's absence from the table proves nothing.
+  if (rows.moved_to.empty() && HasUnstoredSharedKey(ring, rows)) {
+    SOTTO_RETURN_IF_ERROR(context_.access.CheckNoneLost());
+  }
   const NodeKey* own = ring.Find(ring.sealing);
   const KeyRow* active = rows.active();
   const KeyLedger& ledger = context_.ledger;
@@ -134,7 +180,8 @@ TableRepair::Fault TableRepair::Diagnose(const TableRead& look) const {
   }
   const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
-  if (!context_.has_separate_stores && LostGeneration(rows) != 0) return Fault::kDiverged;
+  if (!context_.has_separate_stores && LostGeneration(rows, context_.roster) != 0)
+    return Fault::kDiverged;
   if (code == codes::kKeyMissing) return Fault::kLost;
   // Only Systems was restored, and its key is older than an eviction or a leak.
   return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
@@ -177,22 +224,28 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
   const Fault fault = Diagnose(look);
   if (fault == Fault::kNone) {
     timer_.Reset();
+    was_postponed_ = false;
     return false;
   }
+  if (!context_.access.CheckNoneLost().ok()) return false;
   AgentEnv& env = context_.env;
   context_.Wake(KeyWake::kHint);
   UpdateRoster(env, *env.View(), &context_.roster);
   const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
-  if (timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
+  const bool is_urgent = was_postponed_ && context_.SeesMajority();
+  if (!is_urgent && timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
+  const KeyRow* unseen = FindUnseenManualKey(context_, look.rows);
+  const ClusterKeyRef manual = fault == Fault::kLost ? nullptr : ReusableKey(context_, unseen);
   const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
   const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
   const absl::Status status =
-      fault == Fault::kDiverged || !IsActiveKeyStored(context_.keyring->ring())
-          ? WriteNewKey(attached, actor, look.rows)
+      fault == Fault::kDiverged || manual != nullptr || !IsActiveKeyStored(context_.keyring->ring())
+          ? WriteNewKey(attached, actor, look.rows, manual)
           : WriteBack(attached, actor, context_.options.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
     return false;
+  if (ErrorCode(status) == codes::kStoreExposed) return false;  // see AwaitsConfirmation
   log_.Report(env, "store_not_repaired", status, LogLevel::kError);
   if (!status.ok()) return false;
   timer_.Reset();
@@ -201,10 +254,34 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
        "store_repaired",
        {{"store", table.database().display_url()},
         {"why", fault == Fault::kLost ? "the keys were missing" : "the keys were out of date"}}});
+  // LogSkippedKeys covers a key that was never activated.
+  if (unseen != nullptr && manual == nullptr && unseen->activated_ms != 0) {
+    LogManualKeyReplaced(env, unseen->id);
+  }
   // The repair may have written another row than the one that the restored table used.
   if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok()) context_.WarnIfRowShared(*rows);
   survey_.Ask({context_.keyring->ring().newest()});  // wakes the members that share the table
   return true;
+}
+
+bool TableRepair::AwaitsConfirmation(TableRead* look) {
+  absl::Status status = context_.access.CheckNoneLost();
+  if (status.ok() || Diagnose(*look) == Fault::kNone) return false;
+  timer_.Reset();
+  was_postponed_ = true;
+  look->status = std::move(status);
+  look->read = false;
+  return true;
+}
+
+void TableRepair::LogSkippedKeys(const KeyRows& rows) {
+  const KeyRow* active = rows.active();
+  if (active == nullptr || std::exchange(logged_active_, active->id) == active->id) return;
+  for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
+    if (row->state == KeyState::kActive || row->state == KeyState::kPrepared) continue;
+    if (row->activated_ms != 0) break;
+    if (row->actor == "external") LogManualKeyReplaced(context_.env, row->id);
+  }
 }
 
 absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
@@ -230,14 +307,20 @@ absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bo
   });
 }
 
-absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor,
-                                      const KeyRows& rows) {
+absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows,
+                                      const ClusterKeyRef& manual) {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
   KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.known = RememberedKeys(context_);
   params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
-                           LostGeneration(rows)});
+                           LostGeneration(rows, context_.roster)});
+  if (manual != nullptr) {
+    // The key keeps its label, because it is not newer than an order that arrives now.
+    params.key = manual;
+    params.has_own_row = context_.ledger.has_own_row();
+    return table.Replace(context_.keyring->policy(), params).status();
+  }
   return WriteOrCreate(table, context_.options.may_create_tables,
                        [&] { return context_.ReplaceAtOnce(table, params); });
 }

@@ -22,7 +22,9 @@ namespace sotto {
 // missed the lost keys, and would otherwise never notice.
 void RecordRefusedStart(const LocalKeyring& keyring, KeyTable& table);
 // The highest generation above the active one that such a row names; 0 if there is none.
-uint64_t LostGeneration(const KeyRows& rows);
+// An earlier release also writes into the database of another cluster, so its row counts only if
+// the roster knows the host.
+uint64_t LostGeneration(const KeyRows& rows, const Roster& roster);
 
 class TableRepair {
  public:
@@ -39,6 +41,11 @@ class TableRepair {
   bool AwaitsDataLoad(TableRead* look, KeyTable& table);
   // Repairs the table if `look` shows a fault and it is this node's turn. Returns whether it did.
   bool Run(const TableRead& look, KeyTable& table);
+  // Whether the table needs a repair that must wait for `sotto evict --access-removed`. As above,
+  // `look` then becomes unread and gets the reason.
+  bool AwaitsConfirmation(TableRead* look);
+  // Logs the manually written keys that the active key has replaced before their activation.
+  void LogSkippedKeys(const KeyRows& rows);
   // `sotto keys verify --repair`: creates missing tables, and writes this node's keys back.
   // KEY_STATE: nothing needs a repair.
   absl::Status Restore(KeyTable& table, const std::string& actor);
@@ -50,11 +57,15 @@ class TableRepair {
   int64_t DelayMs(Fault fault, const TableRead& look) const;
   std::vector<KeyTable::HeldKey> HeldKeys() const;
   absl::Status WriteBack(KeyTable table, const std::string& actor, bool may_create);
-  absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows);
+  // `manual`: an operator's key to activate instead of a drawn one; may be null.
+  absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows,
+                           const ClusterKeyRef& manual);
 
   KeyContext& context_;
   KeySurvey& survey_;
   KeyTimer timer_;
+  bool was_postponed_ = false;  // by AwaitsConfirmation, so the repair needs no further delay
+  KeyId logged_active_;
   bool has_foreign_tables_ = false;
   int64_t next_table_search_ms_ = 0;  // on the steady clock
   StatusLog log_, marker_log_;

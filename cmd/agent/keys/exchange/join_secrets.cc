@@ -18,9 +18,9 @@ namespace {
 constexpr std::chrono::seconds kAdmissionReadTimeout{2};
 
 // Reads only the Systems row if sotto's own tables are missing or forbidden.
-absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
+absl::StatusOr<ClusterRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
   const SqlTime deadline = std::chrono::steady_clock::now() + kAdmissionReadTimeout;
-  KeyRows rows;
+  ClusterRows rows;
   bool has_tables = true;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables));
@@ -36,29 +36,29 @@ absl::StatusOr<KeyRows> ReadRowsForAdmission(Database& database, const std::stri
 }
 
 // Whether a host that starts from `rows` encrypts with the key of `ring` or with a successor.
-bool HasCurrentKey(const KeyRows& rows, const NodeKeys& ring, const LocalKeyring& keyring) {
+bool HasCurrentKey(const ClusterRows& rows, const NodeKeys& ring, const LocalKeyring& keyring) {
   if (rows.keys.empty()) {
     const auto key = ParseClusterKey(rows.value, keyring.cluster(), keyring.policy());
     return key.ok() && (*key)->id() == ring.sealing &&
            (*key)->generation() >= ring.sealing_generation();
   }
   const KeyRow* active = rows.active();
-  return active != nullptr && LostGeneration(rows) == 0 && rows.Find(ring.sealing) != nullptr &&
+  return active != nullptr && rows.Find(ring.sealing) != nullptr &&
          active->generation >= ring.sealing_generation();
 }
 
 // A new host remembers no key, so it cannot detect an outdated database by itself.
 absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& keyring,
-                                     const KekRingRef& keks) {
+                                     const KekRingRef& keks, const Roster& roster) {
   const auto refuse = [](const std::string& why) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
                       why + ". The token is still valid");
   };
   const NodeKeys ring = keyring.ring();  // first, so that a concurrent rotation is no rollback
-  const absl::StatusOr<KeyRows> rows = ReadRowsForAdmission(database, keyring.cluster());
+  const absl::StatusOr<ClusterRows> rows = ReadRowsForAdmission(database, keyring.cluster());
   if (!rows.ok())
     return refuse("the issuer cannot read the cluster's database: " + Describe(rows.status()));
-  if (!HasCurrentKey(*rows, ring, keyring)) {
+  if (!HasCurrentKey(*rows, ring, keyring) || LostGeneration(*rows, roster) != 0) {
     return refuse(
         "the cluster's database lacks the current key. Try again when the members have repaired "
         "it");
@@ -73,16 +73,22 @@ absl::Status CheckDatabaseForNewHost(Database& database, const LocalKeyring& key
 }  // namespace
 
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database) {
+                                               const LocalKeyring& keyring, Database& database,
+                                               const Roster& roster, AccessRemovals* access) {
   ClusterGift gift;
   gift.profile = config.gossip.profile;
   const KekRingRef keks = keyring.policy().keks;
-  if (IsRemoteStore(config))
-    SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks));
+  if (access != nullptr) {
+    // A host imports its key into a local server, which may have been restored since the last step.
+    if (!IsRemoteStore(config)) access->Probe(database);
+    gift.withheld = access->EncodeLost();
+  }
+  if (IsRemoteStore(config) && gift.withheld.empty())
+    SOTTO_RETURN_IF_ERROR(CheckDatabaseForNewHost(database, keyring, keks, roster));
   if (keks != nullptr) gift.kek = EncodeBase64(keks->active()->secret().view());
   if (IsRemoteStore(config)) {
     gift.store_url = config.store.url;
-    return gift;
+    if (gift.withheld.empty()) return gift;
   }
   const NodeKeys ring = keyring.ring();
   const NodeKey* sealing = ring.Find(ring.sealing);
@@ -90,6 +96,7 @@ absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMissing,
                       "the inviting host has no cluster key");
   }
+  gift.generation = sealing->key->generation();
   gift.key = EncodeBase64(sealing->key->secret().view());
   return gift;
 }

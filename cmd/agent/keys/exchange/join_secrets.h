@@ -5,6 +5,8 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/enroll/cluster_gift.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/access_removals.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 
 namespace sotto {
@@ -12,8 +14,11 @@ namespace sotto {
 // With a shared database server, the result has its URL without a password, and the host reads the
 // key there. Otherwise it has the key and its KEK. FAILED_PRECONDITION KEY_MISSING.
 // ISSUER_NOT_SYNCED: the host would not get the current key from the server. Blocks on `database`.
+// While `access` withholds the key from the server, the result has the key too.
 absl::StatusOr<ClusterGift> CollectJoinSecrets(const AgentConfig& config,
-                                               const LocalKeyring& keyring, Database& database);
+                                               const LocalKeyring& keyring, Database& database,
+                                               const Roster& roster,
+                                               AccessRemovals* access = nullptr);
 
 }  // namespace sotto
 

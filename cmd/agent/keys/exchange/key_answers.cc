@@ -45,7 +45,7 @@ std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, co
   return out;
 }
 
-std::vector<KeyMember> RecordsFrom(const KeyAnswers& answers, const KeyRows& rows,
+std::vector<KeyMember> RecordsFrom(const KeyAnswers& answers, const ClusterRows& rows,
                                    const std::string& self) {
   std::vector<KeyMember> records;
   for (const auto& [name, answer] : answers) {

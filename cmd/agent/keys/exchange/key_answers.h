@@ -36,7 +36,7 @@ std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, co
 
 // The rows of other members that their answers make newer. A member without a row does not share
 // this store, and gets none.
-std::vector<KeyMember> RecordsFrom(const KeyAnswers& answers, const KeyRows& rows,
+std::vector<KeyMember> RecordsFrom(const KeyAnswers& answers, const ClusterRows& rows,
                                    const std::string& self);
 
 }  // namespace sotto

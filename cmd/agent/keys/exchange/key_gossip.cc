@@ -159,6 +159,7 @@ void KeyGossip::SeekMissing() {
 
 void KeyGossip::OnRecord(const ClusterRecord& record) {
   context_.roster.OnRecord(record);
+  context_.access.OnRecord(record);
   const bool is_rekey = context_.ledger.OnRecord(record);
   context_.orders.OnStart(context_.options.from_cache);
   context_.evicted_rows.OnRecord(record);
@@ -166,11 +167,13 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return context_.ledger.Export(digest, context_.env.UnixMs()) + context_.roster.ExportLegacy();
+  return context_.ledger.Export(digest, context_.env.UnixMs()) + context_.roster.ExportLegacy() +
+         context_.access.Export();
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
   context_.roster.InheritLegacy(history);
+  if (context_.access.Merge(history)) context_.Wake(KeyWake::kHint);
   KeyLedger& ledger = context_.ledger;
   const uint64_t digest = ledger.Digest();
   if (!ledger.Merge(history, context_.env.UnixMs())) return;

@@ -195,7 +195,12 @@ std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
                      context_.keyring->ring().newest());
 }
 
-bool KeySurvey::RecordAnswers(const KeyRows& rows, KeyTable& table) {
+bool KeySurvey::HasAnswersToRecord() const {
+  const std::lock_guard lock(mutex_);
+  return !unrecorded_.empty();
+}
+
+bool KeySurvey::RecordAnswers(const ClusterRows& rows, KeyTable& table) {
   const std::lock_guard recording(record_mutex_);
   std::unique_lock lock(mutex_);
   const KeyAnswers answers = FreshAnswers(std::exchange(unrecorded_, {}), context_.env.UnixMs());

@@ -53,7 +53,8 @@ class KeySurvey {
   std::vector<LivingMember> Living(const KeyRows& rows) const;
   // Writes new answers into the rows of members that share the table but could not write it.
   // Returns whether a row changed.
-  bool RecordAnswers(const KeyRows& rows, KeyTable& table);
+  bool RecordAnswers(const ClusterRows& rows, KeyTable& table);
+  bool HasAnswersToRecord() const;
 
  private:
   struct Open {

@@ -5,7 +5,7 @@
 // sealed part, a checksum. The sealed part is a box of crypto/kek/kek_box.h under the active KEK,
 // bound to cluster, node and KEK id; it holds when it was written, and each key with its generation
 // and state, encrypted again as in a database row. Without a KEK, it is written only
-// if the operator chooses "cached-plain".
+// if the operator chooses "cached-plain", or while the keys are withheld from the database.
 // Threads: no state; calls block on the disk.  Errors: a file that is damaged, foreign or too old
 // is told by its code and used for nothing; it is never a reason to end.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEYRING_KEY_CACHE_H_

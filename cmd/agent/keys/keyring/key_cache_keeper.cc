@@ -26,7 +26,8 @@ void KeyCacheKeeper::SetKeks(KekRingRef keks) {
 
 void KeyCacheKeeper::Note(const NodeKeys& ring) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (keks_ == nullptr || ring.keys.empty()) return;
+  const KekRingRef keks = keks_ == nullptr && is_withheld_ ? PlainCacheKeks() : keks_;
+  if (keks == nullptr || ring.keys.empty()) return;
   // What no table has confirmed is not kept.
   if (const NodeKey* sealing = ring.Find(ring.sealing); sealing->provisional) return;
   KeyCache cache{UnixSeconds(), {}};
@@ -38,11 +39,11 @@ void KeyCacheKeeper::Note(const NodeKeys& ring) {
     cache.keys.push_back({key.key, state});
     absl::StrAppend(&what, ToString(key.key->id()), " ", static_cast<int>(state), " ");
   }
-  const KekId kek = keks_->active()->id();
+  const KekId kek = keks->active()->id();
   const bool is_fresh =
       written_at_ != Clock::time_point() && Clock::now() - written_at_ < kRewriteAfter;
   if (is_fresh && written_ == what && written_kek_ == kek) return;
-  const absl::Status status = WriteKeyCache(place_, *keks_, cache);
+  const absl::Status status = WriteKeyCache(place_, *keks, cache);
   if (!status.ok()) {
     log_({LogLevel::kWarn,
           "key_cache_not_kept",
@@ -52,6 +53,17 @@ void KeyCacheKeeper::Note(const NodeKeys& ring) {
   written_at_ = Clock::now();
   written_ = std::move(what);
   written_kek_ = kek;
+}
+
+void KeyCacheKeeper::SetWithheld(bool is_withheld, const NodeKeys& ring) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  if (is_withheld_ && !is_withheld && !allows_plain_) {
+    if (!RemovePlainKeyCache(place_).ok()) return;  // the next step tries again
+    written_.clear();
+  }
+  is_withheld_ = is_withheld;
+  lock.unlock();
+  if (is_withheld) Note(ring);
 }
 
 void KeyCacheKeeper::Prune(const NodeKeys& ring, const absl::Status& table_status) {

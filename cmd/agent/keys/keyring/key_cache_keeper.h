@@ -28,6 +28,9 @@ class KeyCacheKeeper {
   // While the table cannot be read, removes the keys that `ring` has dropped from a plain cache.
   // Deletes that cache if `table_status` says that this node is evicted.
   void Prune(const NodeKeys& ring, const absl::Status& table_status);
+  // While the keys are withheld from the database (access_removals.h), a restart needs the cache.
+  // It is then kept current, and is written even without a KEK.
+  void SetWithheld(bool is_withheld, const NodeKeys& ring);
 
  private:
   const KeyCachePlace place_;
@@ -35,6 +38,7 @@ class KeyCacheKeeper {
   const bool allows_plain_;
   std::mutex mutex_;  // guards what follows, and the file
   KekRingRef keks_;
+  bool is_withheld_ = false;
   std::string written_;  // which keys, and their states
   KekId written_kek_;
   std::chrono::steady_clock::time_point written_at_;  // zero: not by this process

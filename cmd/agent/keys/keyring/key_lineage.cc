@@ -130,10 +130,11 @@ absl::StatusOr<KeyLineage> KeyLineage::Parse(const std::string& text) {
   return lineage;
 }
 
-KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem) {
+KeyLineage KeyLineage::Load(const std::string& folder, absl::Status* problem,
+                            std::optional<uid_t> also_owner) {
   if (folder.empty()) return {};
-  const absl::StatusOr<SecretBytes> bytes =
-      ReadSecretFile(StateDirectory(folder).PathOf(StateFile::kKnownKeys));
+  const absl::StatusOr<SecretBytes> bytes = ReadSecretFile(
+      StateDirectory(folder).PathOf(StateFile::kKnownKeys), {.also_owner = also_owner});
   absl::StatusOr<KeyLineage> lineage = bytes.ok() ? Damaged() : bytes.status();
   if (bytes.ok()) {
     std::string text(bytes->view().begin(), bytes->view().end());

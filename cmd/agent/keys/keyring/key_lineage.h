@@ -10,10 +10,13 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_KEYRING_KEY_LINEAGE_H_
 #define SOTTO_CMD_AGENT_KEYS_KEYRING_KEY_LINEAGE_H_
 
+#include <sys/types.h>
+
 #include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -70,7 +73,8 @@ class KeyLineage {
   // Reads the checksummed file known-keys (0600) in the state directory. A missing or damaged file
   // gives an empty lineage, and other members then supply the numbers.
   // `*problem` receives FILE_MISSING or STATE_CORRUPT.
-  static KeyLineage Load(const std::string& folder, absl::Status* problem = nullptr);
+  static KeyLineage Load(const std::string& folder, absl::Status* problem = nullptr,
+                         std::optional<uid_t> also_owner = std::nullopt);
   std::string Format() const;
   static absl::StatusOr<KeyLineage> Parse(const std::string& text);
   // Replaces the file, durable on return. STATE_UNWRITABLE.

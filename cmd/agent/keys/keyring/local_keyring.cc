@@ -564,7 +564,7 @@ KeyClaim LocalKeyring::Claim() const {
 
 bool LocalKeyring::NeedsAck(const KeyRows& rows, int64_t now_ms) const {
   const KeyMember own = Ack(now_ms);
-  const KeyMember* row = rows.FindMember(node_);
+  const KeyMember* row = rows.LookUpMember(node_).value_or(nullptr);
   return row == nullptr || row->held != own.held || row->sealing != own.sealing ||
          row->trouble != own.trouble || row->last_seen_ms + kAckEveryMs <= now_ms ||
          row->last_seen_ms > now_ms + kAckEveryMs;

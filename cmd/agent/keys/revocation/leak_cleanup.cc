@@ -60,7 +60,7 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
 
 // Each member leaves out the evicted hosts itself. This node does not overrule it, because the
 // member may have met a later host with the name, whose admission is not in the record.
-std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
+std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
   const std::vector<std::string> own = context_.Down(rows);
   std::set<std::string> down(own.begin(), own.end());
   const Roster::Census census = context_.roster.Get();
@@ -75,7 +75,7 @@ std::set<std::string> LeakCleanup::DownAnywhere(const KeyRows& rows) const {
   return down;
 }
 
-std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
+std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
   const KeyAnswers answers = survey_.Answers();
   const auto is_safe = [&](const KeyRow* key) {
     return key != nullptr && key->state != KeyState::kRemoved &&
@@ -105,7 +105,7 @@ std::vector<std::string> LeakCleanup::Needing(const KeyRows& rows) const {
   return names;
 }
 
-std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
+std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const {
   const uint64_t digest = context_.ledger.marks().LeakDigest();
   const uint64_t orders = context_.ledger.labels().LeakDigest();
   const KeyAnswers answers = survey_.Answers();
@@ -139,7 +139,7 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const KeyRows& rows) const {
   return names;
 }
 
-std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
+std::vector<std::string> LeakCleanup::Uninformed(const ClusterRows& rows) const {
   std::unique_lock lock(mutex_);
   const bool is_informing = is_informing_;
   lock.unlock();
@@ -156,9 +156,9 @@ std::vector<std::string> LeakCleanup::Uninformed(const KeyRows& rows) const {
   return {all.begin(), all.end()};
 }
 
-void LeakCleanup::Finish(const KeyRows& rows) {
+bool LeakCleanup::Finish(const KeyRows& rows, const ClusterRows* all) {
   const KeyRow* active = rows.active();
-  if (active == nullptr) return;
+  if (active == nullptr) return false;
   // Both are read before the members' keys are judged, so a later order is not closed with them.
   const std::set<LeakId> open = context_.ledger.labels().OpenLeaks();
   const std::set<KeyId> leaked = context_.ledger.Leaked();
@@ -166,23 +166,36 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   const bool is_ordered_here = context_.ledger.LockOutConsent().has_value();
   std::unique_lock lock(mutex_);
   is_informing_ = is_informing_ || is_ordered_here;
-  if (is_closed && !is_informing_) return timer_.Reset();
+  if (is_closed && !is_informing_) {
+    timer_.Reset();
+    return false;
+  }
   lock.unlock();
   // The rotation driver replaces the key first.
   if (context_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
       leaked.contains(active->id))
-    return;
+    return false;
   const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.env.SteadyMs());
-  if (is_closed) return Inform(rows, lasted_ms);
+  if (is_closed) {
+    if (all != nullptr) Inform(*all, lasted_ms);
+    return true;
+  }
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
   if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
-    return context_.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+    context_.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+    return false;
   }
+  if (all != nullptr) OrderOrAsk(open, leaked, *all, is_ordered_here || rank == 0, lasted_ms);
+  return true;
+}
+
+void LeakCleanup::OrderOrAsk(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
+                             const ClusterRows& rows, bool asks_often, int64_t lasted_ms) {
   KeyQuery query = survey_.QueryFor(rows);
   query.waits_for = Needing(rows);
   if (!query.waits_for.empty()) {
     // A host that is down may stay down for long, so most members leave the asking to a few.
-    const bool is_due = survey_.SinceLastAsk() > (is_ordered_here || rank == 0 ? 0 : 600'000);
+    const bool is_due = survey_.SinceLastAsk() > (asks_often ? 0 : 600'000);
     // Without recent answers, the list also has members that already use the new key.
     if (survey_.SinceLastAsk() > kRecentQueryMs) query.waits_for.clear();
     if (is_due) AskPaced(context_, survey_, query, lasted_ms);
@@ -191,7 +204,7 @@ void LeakCleanup::Finish(const KeyRows& rows) {
   Order(open, leaked, rows);
 }
 
-void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
+void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
   const std::vector<std::string> open = Unconfirmed(rows);
   const std::set<std::string> live = context_.roster.Get().live;
   const auto is_live = [&](const std::string& name) { return live.contains(name); };
@@ -208,7 +221,7 @@ void LeakCleanup::Inform(const KeyRows& rows, int64_t lasted_ms) {
 }
 
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
-                        const KeyRows& rows) {
+                        const ClusterRows& rows) {
   std::set<std::string> known = context_.roster.Get().live;
   for (std::string& name : context_.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.

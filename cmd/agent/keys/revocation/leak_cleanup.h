@@ -34,23 +34,26 @@ class LeakCleanup {
   // Removes the rows of destroyed keys. Returns whether it removed one.
   absl::StatusOr<bool> RemoveDestroyed(const KeyRows& rows, KeyTable& table);
   // Orders the leaked keys destroyed once that is safe, and sends the order to the members.
-  void Finish(const KeyRows& rows);
+  // Returns whether it is this node's turn. The work is then done only if `all` is not null.
+  bool Finish(const KeyRows& rows, const ClusterRows* all);
 
   // The hosts that are down, as this node or a member knows. A member that joined later has never
   // seen them.
-  std::set<std::string> DownAnywhere(const KeyRows& rows) const;
+  std::set<std::string> DownAnywhere(const ClusterRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
-  std::vector<std::string> Needing(const KeyRows& rows) const;
+  std::vector<std::string> Needing(const ClusterRows& rows) const;
   // The members of this version that have not confirmed this node's orders, sorted: the live ones,
   // and those that this node's order was meant for.
-  std::vector<std::string> Unconfirmed(const KeyRows& rows) const;
+  std::vector<std::string> Unconfirmed(const ClusterRows& rows) const;
   // The members that may still accept destroyed keys, sorted. They have not confirmed this node's
   // order, or they are live and their release cannot enforce a leak order.
-  std::vector<std::string> Uninformed(const KeyRows& rows) const;
+  std::vector<std::string> Uninformed(const ClusterRows& rows) const;
 
  private:
-  void Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked, const KeyRows& rows);
-  void Inform(const KeyRows& rows, int64_t lasted_ms);
+  void OrderOrAsk(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
+                  const ClusterRows& rows, bool asks_often, int64_t lasted_ms);
+  void Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked, const ClusterRows& rows);
+  void Inform(const ClusterRows& rows, int64_t lasted_ms);
 
   KeyContext& context_;
   KeySurvey& survey_;

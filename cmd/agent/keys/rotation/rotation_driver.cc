@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/events/change_report.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/events/answer_pace.h"
@@ -46,6 +47,19 @@ absl::Status NumberManualKey(KeyContext& context, const KeyRow& key) {
   return context.ledger.Save();
 }
 
+// Whether this node or a member uses a key that is only PREPARED here.
+bool IsUpcomingKeyInUse(const KeyRows& rows, KeyId own, const KeyGossip::Reports& reports) {
+  return rows.FindUpcoming(own) != nullptr ||
+         (reports.ordered && rows.FindUpcoming(reports.ordered->id) != nullptr) ||
+         (reports.in_use && rows.FindUpcoming(reports.in_use->id) != nullptr);
+}
+
+// Whether the leader is known to use this table, and so removes its expired keys.
+bool IsLeadersTable(const KeyRows& rows, const KeyContext& context) {
+  const std::string leader = context.env.View()->leader;
+  return rows.LookUpMember(leader).value_or(nullptr) != nullptr && !context.sharing.IsApart(leader);
+}
+
 }  // namespace
 
 size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self) {
@@ -67,7 +81,7 @@ void AskPaced(KeyContext& context, KeySurvey& survey, const KeyQuery& query, int
   context.Wake(pause_ms < 1'000 ? KeyWake::kNotified : KeyWake::kHint);
 }
 
-std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable& table) {
+std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTable& table) {
   const std::vector<LivingMember> living = survey_.Living(rows);
   Follow(rows, living, table);
   Announce(rows, living);
@@ -88,10 +102,40 @@ std::optional<RotationPlan> RotationDriver::Drive(const KeyRows& rows, KeyTable&
   return plan;
 }
 
+// Follow and Plan do nothing unless one of these conditions holds.
+bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
+  if (rows.active() == nullptr) return false;
+  if (IsUpcomingKeyInUse(rows, context_.keyring->ring().sealing, gossip_.reports())) return true;
+  const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
+  if (!WhyReplace(rows).empty()) return IsTurnToReplace(rows, rank);
+  stale_.Reset();
+  const KeyRow* next = rows.next();
+  if (IsWorn() || (next != nullptr && DrivesNext(*next, rank))) return true;
+  const int64_t now_ms = context_.env.UnixMs();
+  const bool leads = Leads(rows, rank);
+  if (HasExpiredKey(rows, now_ms)) return leads || !IsLeadersTable(rows, context_);
+  return leads && IsRotationDue(rows, context_.options.rotation, now_ms) &&
+         CheckOwnTable(rows).ok();
+}
+
+RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
+  const std::vector<LivingMember> living = survey_.Living(rows);
+  Announce(rows, living);
+  has_asked_first_ = false;
+  RotationPlan plan;
+  // Beside another program, a scheduled rotation stays due indefinitely.
+  if (IsRotationDue(rows, context_.options.rotation, context_.env.UnixMs()) &&
+      WhyReplace(rows).empty() && Leads(rows, RankAmong(living, context_.options.node))) {
+    plan.blocked = CheckOwnTable(rows);
+    plan.by_design = true;
+  }
+  return plan;
+}
+
 // ---- following another node ---------------------------------------------------------------------
 
 // With a store for each host, every host activates the key in its own table.
-void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>& living,
+void RotationDriver::Follow(const ClusterRows& rows, const std::vector<LivingMember>& living,
                             KeyTable& table) {
   if (rows.next() == nullptr || rows.active() == nullptr) return;
   if (!context_.has_separate_stores && NotSharing(rows, living).empty()) return;
@@ -113,7 +157,7 @@ void RotationDriver::Follow(const KeyRows& rows, const std::vector<LivingMember>
   context_.Wake(status.ok() ? KeyWake::kNow : KeyWake::kHint);
 }
 
-bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
+bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
                                    const std::vector<LivingMember>& living) {
   // Never give up a key for a less safe one. A driver replaces that one.
   if (context_.ledger.Verdict(next.id) > context_.ledger.Verdict(rows.active()->id)) return false;
@@ -136,14 +180,14 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const KeyRows& rows,
 
 // ---- planning -----------------------------------------------------------------------------------
 
-RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingMember>& living) {
+RotationPlan RotationDriver::Plan(const ClusterRows& rows,
+                                  const std::vector<LivingMember>& living) {
   const KeyRow* active = rows.active();
   if (active == nullptr) return {};
   const size_t rank = RankAmong(living, context_.options.node);
   if (std::optional<RotationPlan> plan = PlanStale(rows, living, rank)) return *std::move(plan);
   const int64_t now_ms = context_.env.UnixMs();
-  const uint64_t frames_max = context_.options.frames_max;
-  const bool is_worn = frames_max != 0 && context_.env.CountFrames().frames_sealed >= frames_max;
+  const bool is_worn = IsWorn();
   if (!is_worn && IsIdle(rows, context_.options.rotation, now_ms)) return {};
   const StoreSharing sharing = context_.Sharing();
   const KeyRow* next = rows.next();
@@ -158,10 +202,7 @@ RotationPlan RotationDriver::Plan(const KeyRows& rows, const std::vector<LivingM
       return plan;
     }
   }
-  const bool leads =
-      rank == 0 ||
-      (rank <= kDeputies && IsLongOverdue(rows, context_.options.rotation, now_ms) &&
-       overdue_.ElapsedMs(active->id, context_.env.SteadyMs()) > TakeOverDelayMs(rank));
+  const bool leads = Leads(rows, rank);
   const std::vector<LivingMember> settled = WithSettled(living, rows);
   const bool is_large = living.size() > kUnpacedMembersMax;
   // An outsider may have a stale key, so it is removed without a turn and without a query.
@@ -201,7 +242,7 @@ std::string RotationDriver::WhyReplace(const KeyRows& rows) const {
 }
 
 // Nothing: the newest key can stay.
-std::optional<RotationPlan> RotationDriver::PlanStale(const KeyRows& rows,
+std::optional<RotationPlan> RotationDriver::PlanStale(const ClusterRows& rows,
                                                       const std::vector<LivingMember>& living,
                                                       size_t rank) {
   std::string why = WhyReplace(rows);
@@ -209,12 +250,26 @@ std::optional<RotationPlan> RotationDriver::PlanStale(const KeyRows& rows,
     stale_.Reset();
     return std::nullopt;
   }
+  if (!IsTurnToReplace(rows, rank)) return RotationPlan();
+  return PlanReplacement(rows, living, context_.Sharing(), {}, std::move(why));
+}
+
+bool RotationDriver::IsTurnToReplace(const KeyRows& rows, size_t rank) {
   context_.Wake(KeyWake::kHint);
-  const StoreSharing sharing = context_.Sharing();
   const int64_t delay_ms = context_.IsJoining() ? kFirstLabelWaitMs : TakeOverDelayMs(rank);
-  if (stale_.ElapsedMs(rows.newest_usable()->id, context_.env.SteadyMs()) < delay_ms)
-    return RotationPlan();
-  return PlanReplacement(rows, living, sharing, {}, std::move(why));
+  return stale_.ElapsedMs(rows.newest_usable()->id, context_.env.SteadyMs()) >= delay_ms;
+}
+
+bool RotationDriver::Leads(const KeyRows& rows, size_t rank) {
+  return rank == 0 ||
+         (rank <= kDeputies &&
+          IsLongOverdue(rows, context_.options.rotation, context_.env.UnixMs()) &&
+          overdue_.ElapsedMs(rows.active()->id, context_.env.SteadyMs()) > TakeOverDelayMs(rank));
+}
+
+bool RotationDriver::IsWorn() const {
+  const uint64_t frames_max = context_.options.frames_max;
+  return frames_max != 0 && context_.env.CountFrames().frames_sealed >= frames_max;
 }
 
 bool RotationDriver::DrivesNext(const KeyRow& next, size_t rank) {
@@ -293,16 +348,23 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
   }
   if (!prepared.ok() && drawn) context_.ForgetUnstored(*drawn, table);
   if (!prepared.ok()) return prepared;
-  const std::lock_guard lock(mutex_);
-  made_ = prepared->id;
-  context_.Wake(KeyWake::kNow);
+  {
+    const std::lock_guard lock(mutex_);
+    made_ = prepared->id;
+    context_.Wake(KeyWake::kNow);
+  }
+  if (!prepared->resumed) {
+    ReportChange(context_.env,
+                 absl::StrCat("started a key rotation to key ", ToString(prepared->id),
+                              ", requested by ", params.actor));
+  }
   return prepared;
 }
 
 absl::StatusOr<KeyTable::Prepared> RotationDriver::Replace(KeyTable& table,
                                                            const std::string& actor,
                                                            const std::vector<std::string>& skip) {
-  SOTTO_ASSIGN_OR_RETURN(KeyRows rows,
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows,
                          context_.orders.Attach(table, TableOrders::IfForeign::kSkip).Read());
   context_.DropUncounted(&rows);
   const KeyRow* newest = rows.newest_usable();

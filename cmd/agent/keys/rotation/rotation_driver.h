@@ -4,7 +4,7 @@
 // automatic key in the table. The node that made a key drives its change. The leader drives too,
 // and the next members in name order step in after a delay. Several drivers are harmless, because
 // every step is one transaction of key_table.h that can be repeated.
-// Threads: Drive from the reconciler; Prepare and Replace from any thread. They block on the
+// Threads: Prepare and Replace from any thread; the rest from the reconciler. They block on the
 // database.
 #ifndef SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
 #define SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
@@ -53,7 +53,11 @@ class RotationDriver {
 
   // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing
   // while this node waits for answers that may change it.
-  std::optional<RotationPlan> Drive(const KeyRows& rows, KeyTable& table);
+  std::optional<RotationPlan> Drive(const ClusterRows& rows, KeyTable& table);
+  // Whether this node has work that depends on the members' rows. Most members never have any.
+  bool NeedsAllMembers(const KeyRows& rows);
+  // Replaces Drive while NeedsAllMembers is false.
+  RotationPlan StandBy(const KeyRows& rows);
 
   // Adds a new key, or returns the prepared one. This node then drives an automatic key.
   absl::StatusOr<KeyTable::Prepared> Prepare(KeyTable& table, KeyTable::PrepareParams params);
@@ -63,15 +67,18 @@ class RotationDriver {
                                              const std::vector<std::string>& skip);
 
  private:
-  void Follow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
+  void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
   absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);
   // Why the table's newest key must be replaced; empty if it need not be.
   std::string WhyReplace(const KeyRows& rows) const;
-  bool IsDueToFollow(const KeyRow& next, const KeyRows& rows,
+  bool IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
                      const std::vector<LivingMember>& living);
-  RotationPlan Plan(const KeyRows& rows, const std::vector<LivingMember>& living);
-  std::optional<RotationPlan> PlanStale(const KeyRows& rows,
+  RotationPlan Plan(const ClusterRows& rows, const std::vector<LivingMember>& living);
+  std::optional<RotationPlan> PlanStale(const ClusterRows& rows,
                                         const std::vector<LivingMember>& living, size_t rank);
+  bool IsTurnToReplace(const KeyRows& rows, size_t rank);
+  bool Leads(const KeyRows& rows, size_t rank);
+  bool IsWorn() const;
   bool DrivesNext(const KeyRow& next, size_t rank);
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;

@@ -37,9 +37,10 @@ const KeyRow* Overdue(const KeyRows& rows, int64_t now_ms) {
   return nullptr;
 }
 
-bool IsListed(const std::vector<LivingMember>& living, const std::string& name) {
-  return std::any_of(living.begin(), living.end(),
-                     [&name](const LivingMember& member) { return member.name == name; });
+std::set<std::string_view> LiveNames(const std::vector<LivingMember>& living) {
+  std::set<std::string_view> names;
+  for (const LivingMember& member : living) names.insert(names.end(), member.name);
+  return names;
 }
 
 // "gw-2, gw-3 do not use this store …", a phrase for each kind of member; empty: nobody is in the
@@ -66,19 +67,21 @@ std::string ApartText(const std::vector<std::string>& here,
 }
 
 // A host that is down needs no old key from a shared table: it reads the new one when it returns.
-bool MayMakeRoom(const KeyRows& rows, const std::vector<LivingMember>& living, int64_t retired_ms) {
+bool MayMakeRoom(const ClusterRows& rows, const std::vector<LivingMember>& living,
+                 int64_t retired_ms) {
   const auto oldest = std::find_if(rows.keys.begin(), rows.keys.end(), [](const KeyRow& key) {
     return key.state == KeyState::kRetired;
   });
   if (oldest == rows.keys.end()) return rows.next() != nullptr;
   const std::vector<std::string> needing = NeededBy(rows, oldest->generation);
+  const std::set<std::string_view> live = LiveNames(living);
   return oldest->retire_at_ms <= retired_ms &&
          std::none_of(needing.begin(), needing.end(),
-                      [&](const std::string& name) { return IsListed(living, name); });
+                      [&](const std::string& name) { return live.contains(name); });
 }
 
 // `retired_ms`: keys that retire up to this time may be removed to make room.
-RotationPlan PlanPreparation(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMember>& living,
                              const StoreSharing& sharing, int64_t retired_ms, std::string why) {
   RotationPlan plan;
   // A store of one's own makes room by itself.
@@ -95,9 +98,10 @@ RotationPlan PlanPreparation(const KeyRows& rows, const std::vector<LivingMember
 
 // CheckShared covers the live members.
 absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSharing& sharing) {
+  const std::set<std::string_view> live = LiveNames(living);
   std::vector<std::string> down;
   for (const std::string& name : sharing.legacy) {
-    if (!IsListed(living, name)) down.push_back(name);
+    if (!live.contains(name)) down.push_back(name);
   }
   if (down.empty()) return absl::OkStatus();
   return Blocked(codes::kStoreNotShared,
@@ -109,7 +113,7 @@ absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSha
 
 }  // namespace
 
-RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanActivation(const ClusterRows& rows, const std::vector<LivingMember>& living,
                             int64_t now_ms, const StoreSharing& sharing) {
   RotationPlan plan;
   if (!IsInOrder(rows)) return plan;
@@ -132,7 +136,7 @@ RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>
   return plan;
 }
 
-RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanReplacement(const ClusterRows& rows, const std::vector<LivingMember>& living,
                              const StoreSharing& sharing, const std::vector<std::string>& skip,
                              std::string why) {
   RotationPlan plan;
@@ -146,9 +150,15 @@ RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember
 }
 
 bool IsIdle(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
+  return rows.next() == nullptr && !HasExpiredKey(rows, now_ms) &&
+         !IsRotationDue(rows, settings, now_ms);
+}
+
+bool HasExpiredKey(const KeyRows& rows, int64_t now_ms) { return Overdue(rows, now_ms) != nullptr; }
+
+bool IsRotationDue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
   const int64_t due_ms = NextRotationAt(rows, settings);
-  return rows.next() == nullptr && Overdue(rows, now_ms) == nullptr &&
-         (due_ms == 0 || now_ms < due_ms);
+  return due_ms != 0 && due_ms <= now_ms;
 }
 
 bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {
@@ -156,7 +166,8 @@ bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_
   return due_ms != 0 && due_ms + settings.interval_ms / 4 <= now_ms;
 }
 
-std::vector<std::string> NotSharing(const KeyRows& rows, const std::vector<LivingMember>& living) {
+std::vector<std::string> NotSharing(const ClusterRows& rows,
+                                    const std::vector<LivingMember>& living) {
   std::vector<std::string> names;
   for (const LivingMember& member : living) {
     if (rows.FindMember(member.name) == nullptr) names.push_back(member.name);
@@ -164,14 +175,15 @@ std::vector<std::string> NotSharing(const KeyRows& rows, const std::vector<Livin
   return names;
 }
 
-absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& living,
+absl::Status CheckShared(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          const StoreSharing& sharing, const std::vector<std::string>& skip) {
   std::set<std::string> apart = sharing.apart;
   for (std::string& name : NotSharing(rows, living)) apart.insert(std::move(name));
+  const std::set<std::string_view> live = LiveNames(living);
   std::vector<std::string> here;
   std::vector<std::string> programs;
   for (const std::string& name : apart) {
-    if (sharing.takers.contains(name) || !IsListed(living, name)) continue;
+    if (sharing.takers.contains(name) || !live.contains(name)) continue;
     if (!sharing.programs.contains(name)) {
       here.push_back(name);
     } else if (!absl::c_linear_search(skip, name)) {
@@ -223,12 +235,11 @@ absl::Status CheckOwnTable(const KeyRows& rows) {
 }
 
 void FirstRows::Note(const KeyRows& rows) {
-  std::map<std::string, int64_t> seen_ms;
-  for (const KeyMember& row : rows.members) {
-    const auto first = seen_ms_.find(row.name);
-    seen_ms[row.name] = first == seen_ms_.end() ? row.last_seen_ms : first->second;
-  }
-  seen_ms_ = std::move(seen_ms);
+  std::erase_if(seen_ms_, [&](const auto& first) {
+    const std::optional<const KeyMember*> row = rows.LookUpMember(first.first);
+    return row.has_value() && *row == nullptr;
+  });
+  for (const KeyMember& row : rows.seen_members()) seen_ms_.try_emplace(row.name, row.last_seen_ms);
 }
 
 bool FirstRows::HasMoved(const KeyMember& row) const {
@@ -264,7 +275,7 @@ std::set<std::string> StillUnsure(const std::set<std::string>& unsure,
   return out;
 }
 
-std::vector<std::string> Lacking(const KeyRows& rows, const std::vector<LivingMember>& living,
+std::vector<std::string> Lacking(const ClusterRows& rows, const std::vector<LivingMember>& living,
                                  uint64_t generation) {
   std::vector<std::string> names;
   for (const LivingMember& member : living) {
@@ -275,7 +286,7 @@ std::vector<std::string> Lacking(const KeyRows& rows, const std::vector<LivingMe
   return names;
 }
 
-bool IsDueToFollow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyId heard,
+bool IsDueToFollow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyId heard,
                    int64_t heard_for_ms) {
   const KeyRow* next = rows.FindUpcoming(heard);
   if (next == nullptr) return false;
@@ -290,7 +301,7 @@ int64_t NextRotationAt(const KeyRows& rows, const RotationSettings& settings) {
   return active->activated_ms + settings.interval_ms + jitter;
 }
 
-RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          int64_t now_ms, const StoreSharing& sharing) {
   RotationPlan plan;
   const KeyRow* overdue = IsInOrder(rows) ? Overdue(rows, now_ms) : nullptr;
@@ -316,13 +327,12 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
   return plan;
 }
 
-RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMember>& living,
                           const RotationSettings& settings, int64_t now_ms, bool usage_due,
                           const StoreSharing& sharing) {
   RotationPlan plan;
   if (!IsInOrder(rows)) return plan;
-  const int64_t due_ms = NextRotationAt(rows, settings);
-  const bool is_due = usage_due || (due_ms != 0 && due_ms <= now_ms);
+  const bool is_due = usage_due || IsRotationDue(rows, settings, now_ms);
   const KeyRow* next = rows.next();
   if (next != nullptr && next->automatic) return PlanActivation(rows, living, now_ms, sharing);
   plan = PlanRemoval(rows, living, now_ms, sharing);

@@ -68,6 +68,7 @@ struct SeenMember {
 class FirstRows {
  public:
   void Note(const KeyRows& rows);
+  void Forget(const std::string& name) { seen_ms_.erase(name); }
   bool HasMoved(const KeyMember& row) const;
 
  private:
@@ -87,26 +88,29 @@ struct RotationPlan {
 };
 
 // `usage_due`: a member has sealed so many frames that the key should go.
-RotationPlan PlanRotation(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMember>& living,
                           const RotationSettings& settings, int64_t now_ms, bool usage_due,
                           const StoreSharing& sharing = {});
 
 // The step for the table's next key: wait for the live members, then activate it.
-RotationPlan PlanActivation(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanActivation(const ClusterRows& rows, const std::vector<LivingMember>& living,
                             int64_t now_ms, const StoreSharing& sharing);
 // Prepares a key because outsiders may know the newest one. Unlike the schedule, this needs no
 // majority, does not wait for hosts that are down, and makes room in a full table.
-RotationPlan PlanReplacement(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanReplacement(const ClusterRows& rows, const std::vector<LivingMember>& living,
                              const StoreSharing& sharing, const std::vector<std::string>& skip,
                              std::string why);
 // Whether no key is prepared, expired or due for rotation. The members then cannot affect the plan.
 bool IsIdle(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
+// Whether the retention time of a RETIRED key has passed.
+bool HasExpiredKey(const KeyRows& rows, int64_t now_ms);
+bool IsRotationDue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
 // Whether the scheduled rotation is late by a quarter of the interval.
 bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms);
 
 // The part of it that every store needs, whoever leads: a RETIRED key goes once its time is over
 // and nobody seals with it, by the rows here and by the word of those that live and have none.
-RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& living,
+RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          int64_t now_ms, const StoreSharing& sharing = {});
 
 // When the schedule's next rotation is due: the interval, and up to a tenth of it more, the same
@@ -114,12 +118,13 @@ RotationPlan PlanRemoval(const KeyRows& rows, const std::vector<LivingMember>& l
 int64_t NextRotationAt(const KeyRows& rows, const RotationSettings& settings);
 
 // Living members that have no row in this store: they have another one.
-std::vector<std::string> NotSharing(const KeyRows& rows, const std::vector<LivingMember>& living);
+std::vector<std::string> NotSharing(const ClusterRows& rows,
+                                    const std::vector<LivingMember>& living);
 // Whether a key that is made here reaches everybody who lives, by this store or from this node; who
 // of `programs` stands in `skip` need not be reached. Who is away takes it when it returns.
 //   STORE_NOT_SHARED   FAILED_PRECONDITION  it names who can't have it
 //   PEERS_NOT_REACHED  FAILED_PRECONDITION  nobody knows yet who shares this store
-absl::Status CheckShared(const KeyRows& rows, const std::vector<LivingMember>& living,
+absl::Status CheckShared(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          const StoreSharing& sharing = {},
                          const std::vector<std::string>& skip = {});
 // Whether this node may change the key by itself where hosts have a store each: one that is cut off
@@ -140,11 +145,11 @@ std::set<std::string> StillUnsure(const std::set<std::string>& unsure,
 // Where hosts have a store each: whether this one is to activate its next key, which others have
 // sealed with for `heard_for_ms`. All that live here hold it by then, or have had their time.
 inline constexpr int64_t kFollowPatienceMs = 15'000;
-bool IsDueToFollow(const KeyRows& rows, const std::vector<LivingMember>& living, KeyId heard,
+bool IsDueToFollow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyId heard,
                    int64_t heard_for_ms);
 
 // Living members that do not hold `generation` as far as their row or their word says.
-std::vector<std::string> Lacking(const KeyRows& rows, const std::vector<LivingMember>& living,
+std::vector<std::string> Lacking(const ClusterRows& rows, const std::vector<LivingMember>& living,
                                  uint64_t generation);
 
 }  // namespace sotto

@@ -104,6 +104,7 @@ IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
                       flags.admin ? CertificateRole::kAdmin : CertificateRole::kNode, name};
   request.kind = flags.KeyKind();
   if (former) {
+    request.mark = GroupMarkOf(*former);
     const auto identity = former->Identity();
     if (identity.ok() && identity->role == CertificateRole::kAdmin) {
       request.identity.role = CertificateRole::kAdmin;

@@ -86,7 +86,8 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
                  {.name = "KEY", .text = Cells(rows, &api::Certificate::key), .wide = true},
                  {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
                  {.name = "SHA256", .text = Cells(rows, &api::Certificate::sha256), .wide = true},
-                 {"CA-KEY", Cells(rows, &api::MemberCertificate::ca_key)}};
+                 {"CA-KEY", Cells(rows, &api::MemberCertificate::ca_key)},
+                 GroupField(rows)};
   view.footer = {IssuersLine(rows), "An issuer renews each certificate from its RENEWAL date on."};
   return view;
 }

@@ -1,4 +1,4 @@
-// sotto issuer: gives a member the CA key.
+// sotto issuer: gives a member the CA key, or deletes it.
 #include "cmd/agent/certs/issuer.h"
 
 #include <istream>
@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/groups/stored_rules.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -28,6 +29,7 @@ namespace {
 struct IssuerFlags {
   std::string name, dir = "ca", recovery;
   bool replace = false;
+  bool allow_last = false;
 };
 
 // If a member has crashed, the daemon can wait 3 s at each of about ten steps.
@@ -105,6 +107,7 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
 }
 
 absl::Status Install(Context& context, const Config& config, const IssuerFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(config, ServiceOwner(config), "become an issuer"));
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));
   SOTTO_RETURN_IF_ERROR(CheckForCluster(config, authority));
@@ -166,6 +169,20 @@ int RunAddMember(Context& context, const IssuerFlags& flags) {
   return kExitPartial;
 }
 
+int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
+  absl::StatusOr<ApiClient> client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
+  client->set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
+  const auto envelope = client->Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");
+  const int exit = PrintDone(context, *envelope,
+                             "This node has deleted its CA key, and is no longer an issuer.");
+  context.Note(
+      "Backups and recovery files can still contain the key. `sotto ca rotate` replaces it.");
+  return exit;
+}
+
 }  // namespace
 
 void AddIssuerVerbs(Verb& root) {
@@ -189,6 +206,11 @@ void AddIssuerVerbs(Verb& root) {
         return flags->name.empty() ? RunAddThisNode(context, *flags)
                                    : RunAddMember(context, *flags);
       });
+  issuer.Sub("remove", "Delete this node's CA key; the node stays a member")
+      .Switch("--yes-last-issuer", &flags->allow_last,
+              "Delete the key even if no other issuer confirms that it has the key")
+      .Example("sotto issuer remove", "On an issuer: make it an ordinary member")
+      .Run([&context, flags] { return RunRemoveIssuer(context, *flags); });
 }
 
 }  // namespace sotto::cli

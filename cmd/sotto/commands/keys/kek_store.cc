@@ -316,10 +316,11 @@ int RunRekey(Context& context, const KekStoreFlags& flags) {
   const int exit = PrintDone(context, envelope, SentenceOf(flags, *target, *report));
   for (const auto& [where, why] : report->skipped) context.Note("Skipped " + where + ": " + why);
   if (!report->new_row.empty()) {
-    context.Note("Another program uses the table Systems, so the encrypted key goes to the row " +
-                 report->new_row +
-                 ". The row ClusterEncryptionKey keeps the same key unencrypted. Run `sotto keys "
-                 "rotate` afterwards to give the cluster its own key.");
+    context.Note(
+        "Another program or cluster uses the table Systems, so the encrypted key goes to the row " +
+        report->new_row +
+        ". The row ClusterEncryptionKey keeps the same key unencrypted. Run `sotto keys "
+        "rotate` afterwards to give the cluster its own key.");
   }
   if (report->backed_up)
     context.Note("The previous values are saved in " + flags.backup + " (mode 0600).");

@@ -29,6 +29,7 @@
 #include "store/schema.h"
 #include "store/sql/store_url.h"
 #include "store/tables/key_table.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto::cli {
 namespace {
@@ -237,7 +238,15 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
         ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
     return ReplaceKey(context, flags, *used, key, target);
   }
-  return ImportClusterKey(*table, key, target.policy, flags.replace);
+  bool has_new_row = false;
+  if (used == nullptr) {
+    SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
+    SOTTO_ASSIGN_OR_RETURN(has_new_row, AddRowBesideOtherClusters(*database, key, target.policy));
+  }
+  SOTTO_ASSIGN_OR_RETURN(StoredKey stored,
+                         ImportClusterKey(*table, key, target.policy, flags.replace));
+  stored.created = stored.created || has_new_row;
+  return stored;
 }
 
 // The next key of a running cluster whose hosts share no database: it lies beside the
@@ -293,7 +302,7 @@ int ImportKey(Context& context, const KeysFilesFlags& flags) {
         kExitUsage, codes::kUsage, "\"sotto keys import\" needs --from FILE, or --from -", {}};
     return context.Fail(complaint.Add("do", "sotto keys import --from cluster.key"));
   }
-  const auto target = StoreTargetOf(context, flags.store);
+  const auto target = UnlimitedStoreTargetOf(context, flags.store, "import a cluster key");
   if (!target.ok()) return context.Fail(target.status());
   const absl::Status made = MakeStoreFolder(context, *target);
   if (!made.ok()) return context.Fail(made);
@@ -342,7 +351,7 @@ absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
 
 int ExportKey(Context& context, const KeysFilesFlags& flags) {
   if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "export");
-  auto target = StoreTargetOf(context, flags.store);
+  auto target = UnlimitedStoreTargetOf(context, flags.store, "export the cluster key");
   if (!target.ok()) return context.Fail(target.status());
   target->options.create = false;
   const auto key = KeyInUse(*target);

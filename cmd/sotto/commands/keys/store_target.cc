@@ -4,8 +4,11 @@
 
 #include <filesystem>
 #include <system_error>
+#include <utility>
 
 #include "cmd/agent/eviction/stored_eviction.h"
+#include "cmd/agent/groups/stored_rules.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/settings.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -75,6 +78,15 @@ absl::StatusOr<std::string> ClusterOf(const Context& context, const std::string&
   return cluster;
 }
 
+absl::Status CheckOwnCluster(const Context& context, const std::string& cluster, Database& database,
+                             bool is_named) {
+  const auto config = LoadSettings(context);
+  if (!config.ok() || config->node.cluster != cluster) return absl::OkStatus();
+  IdentityEvidence evidence = ReadIdentityEvidence(*config);
+  evidence.accepts_unknown_keys = is_named;
+  return CheckStoreOwner(*config, std::move(evidence), database);
+}
+
 absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFlags& flags) {
   StoreTarget target;
   Config config;
@@ -102,7 +114,24 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
   if (flags.store.empty() && IsServerStore(config)) {
     SOTTO_RETURN_IF_ERROR(CheckHostNotEvicted(config, target));
   }
+  // With both flags, the command does not use this host's configuration.
+  if (flags.accepts_other_cluster || (!flags.store.empty() && !flags.cluster.empty()))
+    return target;
+  StoreOptions existing = target.options;
+  existing.create = false;
+  if (const auto database = OpenDatabase(target.url, existing); database.ok()) {
+    SOTTO_RETURN_IF_ERROR(
+        CheckOwnCluster(context, target.cluster, **database, !flags.store.empty()));
+  }
   return target;
+}
+
+absl::StatusOr<StoreTarget> UnlimitedStoreTargetOf(const Context& context, const StoreFlags& flags,
+                                                   std::string_view action) {
+  if (const absl::StatusOr<Config> config = LoadSettings(context); config.ok()) {
+    SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(*config, ServiceOwner(*config), action));
+  }
+  return StoreTargetOf(context, flags);
 }
 
 }  // namespace sotto::cli

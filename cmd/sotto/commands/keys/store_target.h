@@ -16,6 +16,7 @@ namespace sotto::cli {
 
 struct StoreFlags {
   std::string store, password_file, cluster, kek, kek_active;
+  bool accepts_other_cluster = false;
 };
 
 struct StoreTarget {
@@ -36,6 +37,14 @@ absl::Status CheckClusterName(const std::string& name);
 // FILE_MISSING, …: what the flags leave open and the configuration does not say;
 // CLUSTER_NAME_INVALID; STORE_URL_INVALID; the codes of store/files/kek_source.h.
 absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFlags& flags);
+// The same, but NOT_PERMITTED on a host of a limited group. `action` completes "this host may not".
+absl::StatusOr<StoreTarget> UnlimitedStoreTargetOf(const Context& context, const StoreFlags& flags,
+                                                   std::string_view action);
+
+// STORE_OTHER_CLUSTER if this host belongs to a cluster named `cluster`, and the database holds the
+// rows of another one. `is_named`: the command line names the database, so unknown keys are fine.
+absl::Status CheckOwnCluster(const Context& context, const std::string& cluster, Database& database,
+                             bool is_named);
 
 // `url` with the whole path of an SQLite file; and how it is opened: the password from
 // `password_file` where that is named, files of the folder's owner where root opens them.

@@ -46,6 +46,7 @@ constexpr EventWord kWords[] = {
     {"service_failing", "A service instance of the member fails its check."},
     {"service_draining", "A service instance of the member was drained."},
     {"service_removed", "The member removed a service instance."},
+    {"cluster_changed", "The member changed the voters, a rule, the key or the known hosts."},
     {"user_event", "A member sent an event to all members. The line shows its name and payload."},
     {"query", "A member sent a query to the handlers of this node."},
 };

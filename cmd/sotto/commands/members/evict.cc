@@ -216,6 +216,14 @@ int CheckAccessIsGone(Context& context, const ApiClient& client, const std::stri
   return kExitOk;
 }
 
+// After a restore, the key cannot change until every access removal is confirmed again.
+int CheckKeyCanChange(Context& context, const ApiClient& client) {
+  const auto status = client.Call(api::kGetKeyStatus);
+  if (!status.ok() || status->data.store.code != codes::kStoreExposed) return kExitOk;
+  Complaint complaint{kExitPartial, codes::kStoreExposed, "the key was not changed yet", {}};
+  return context.Fail(complaint.Add("do", status->data.store.message));
+}
+
 int RunEvict(Context& context, const EvictFlags& flags) {
   const absl::Status named = CheckMemberWord(flags.name);
   if (!named.ok()) return context.Fail(named);
@@ -256,6 +264,9 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   if (!flags.access_removed) NoteWhatIsLeft(context, flags.name, data);
   const EvictionStage stage = JudgeEviction(data).stage;
   const bool may_rotate = !flags.keep_key && (!can_check || stage > EvictionStage::kSpreading);
+  if (exit == kExitOk && may_rotate && flags.access_removed) {
+    exit = CheckKeyCanChange(context, *client);
+  }
   if (exit == kExitOk && may_rotate) exit = RotateToNewKey(context);
   if (exit == kExitOk && may_rotate && flags.access_removed) {
     exit = CheckAccessIsGone(context, *client, flags.name);

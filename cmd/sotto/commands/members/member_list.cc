@@ -50,7 +50,8 @@ std::vector<Field> MemberFields(const std::vector<api::Member>& rows) {
            .text = Cells(rows, CertificateCell),
            .raw = Cells(rows, &Row::certificate_sha256),
            .wide = true},
-          {.name = "VERSION", .text = Cells(rows, &Row::version), .wide = true}};
+          {.name = "VERSION", .text = Cells(rows, &Row::version), .wide = true},
+          GroupField(rows)};
 }
 
 std::vector<std::string> NotesOf(const api::Member& row) {
@@ -235,6 +236,8 @@ void PrintMember(const api::Member& member, std::ostream& out) {
   line("certificate", member.certificate_sha256);
   line("valid until", member.certificate_not_after);
   line("version", member.version);
+  if (!member.group.empty()) line("group", member.group);
+  if (!member.allow.empty()) line("limited to", member.allow);
   PrintCases(member, out);
 }
 

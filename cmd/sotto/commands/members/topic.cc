@@ -43,6 +43,7 @@ struct TopicFlags {
   std::string message{kNoMessage};
   std::string file;
   int64_t count = 0;
+  bool prefix = false;
   bool end_with_daemon = false;
 };
 
@@ -201,6 +202,7 @@ class TopicPrinter {
     if (context_.format() == Format::kJson || context_.format() == Format::kJsonl) {
       boost::json::object line{{"kind", kind}, {"from", nullptr}};
       if (!frame.from.empty()) line["from"] = frame.from;
+      if (!frame.topic.empty()) line["topic"] = frame.topic;
       if (frame.kind == Kind::kGap) line["reason"] = frame.text;
       if (frame.kind == Kind::kMessage) {
         const boost::json::value payload = api::ToJson(api::EncodePayload(std::string(frame.text)));
@@ -208,8 +210,9 @@ class TopicPrinter {
       }
       context_.out() << JsonLine(line) << '\n';
     } else if (context_.format() == Format::kTsv) {
-      context_.out() << kind << '\t' << EscapeTsv(frame.from) << '\t' << EscapeTsv(frame.text)
-                     << '\n';
+      context_.out() << kind << '\t' << EscapeTsv(frame.from) << '\t' << EscapeTsv(frame.text);
+      if (flags_.prefix) context_.out() << '\t' << frame.topic;
+      context_.out() << '\n';
     } else {
       PrintPlain(frame);
     }
@@ -228,6 +231,7 @@ class TopicPrinter {
  private:
   void PrintPlain(const api::TopicFrame& frame) {
     if (frame.kind == Kind::kReady) return context_.Note("note: subscribed to " + flags_.name);
+    if (!frame.topic.empty()) context_.out() << frame.topic << ' ';
     if (frame.kind == Kind::kGap) {
       context_.out().flush();
       context_.err() << "warning: messages" << (frame.from.empty() ? "" : " from ")
@@ -267,9 +271,13 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
       parsed = reader.Feed(bytes, [&printer](const auto& frame) { printer.Print(frame); });
       return context.out().flush() && parsed.ok() && !printer.IsDone() && !has_timed_out();
     };
-    const absl::Status status = client.Watch(api::kGetTopic, {flags.name}, handler);
+    const absl::Status status = client.Watch(api::kGetTopic, {flags.name, flags.prefix}, handler);
     SOTTO_RETURN_IF_ERROR(parsed);
     if (status.ok()) return has_timed_out() ? printer.StatusAtTimeout() : status;
+    if (flags.prefix && ErrorCode(status) == codes::kApiBadRequest) {
+      return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
+                        "the running sottod is an older release without prefix subscriptions");
+    }
     if (flags.end_with_daemon || !MayPass(status)) return ExplainMissingTopics(status);
     if (is_open) {
       lost = std::chrono::steady_clock::now();
@@ -312,9 +320,12 @@ void AddTopic(Verb& root) {
           "With -o jsonl or -o tsv, each line has the kind, the sender and the exact bytes. "
           "--timeout ends the subscription, with status 6 if --count messages have not arrived.")
       .Word("TOPIC", &flags->name, true, "Name of the topic")
+      .Switch("--prefix", &flags->prefix,
+              "Subscribe to every topic that starts with TOPIC, and print each message's topic")
       .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N",
               "Exit after N messages (default: no limit)")
       .Example("sotto topic subscribe cache -o jsonl", "Print messages and gaps as JSON lines")
+      .Example("sotto topic subscribe --prefix rooms/", "Print the messages of all rooms")
       .Run([&context, flags] {
         const absl::Status status = FollowTopic(context, *flags);
         return status.ok() ? kExitOk : context.Fail(status);

@@ -1,4 +1,6 @@
 // sotto services and sotto owner: the instances of all members, and the changes to this node's.
+#include <unistd.h>
+
 #include <algorithm>
 #include <boost/json/object.hpp>
 #include <cstdint>
@@ -111,23 +113,30 @@ int ListServices(Context& context, const ServiceFlags& flags) {
   return PrintList(context, response->json, view);
 }
 
+std::string SourceWithOwner(const api::LocalInstance& instance) {
+  if (!instance.owner_uid) return instance.source;
+  return absl::StrCat(instance.source, " (user ", *instance.owner_uid, ")");
+}
+
 int ListLocalServices(Context& context) {
   using Row = api::LocalInstance;
   const auto response = CallStateRoute(context, api::kGetLocalServices);
   if (!response.ok()) return context.Fail(response.status());
   const std::vector<Row>& rows = response->data;
   ListView view;
-  view.fields = {{.name = "ID", .text = Cells(rows, &Row::id)},
-                 {.name = "SERVICE", .text = Cells(rows, &Row::service)},
-                 {.name = "PORT", .text = Cells(rows, &Row::port), .right = true},
-                 {.name = "SOURCE", .text = Cells(rows, &Row::source)},
-                 {.name = "CHECK", .text = Cells(rows, &Row::check)},
-                 {.name = "STATUS",
-                  .text = Cells(rows, &Row::status),
-                  .color = Cells(rows, [](const Row& row) { return StatusColor(row.status); })},
-                 {.name = "REASON", .text = Cells(rows, &Row::reason), .wide = true},
-                 {.name = "RESULT", .text = Cells(rows, &Row::detail), .cut = true}};
-  view.empty = "This node offers no services.";
+  view.fields = {
+      {.name = "ID", .text = Cells(rows, &Row::id)},
+      {.name = "SERVICE", .text = Cells(rows, &Row::service)},
+      {.name = "PORT", .text = Cells(rows, &Row::port), .right = true},
+      {.name = "SOURCE", .text = Cells(rows, SourceWithOwner), .raw = Cells(rows, &Row::source)},
+      {.name = "CHECK", .text = Cells(rows, &Row::check)},
+      {.name = "STATUS",
+       .text = Cells(rows, &Row::status),
+       .color = Cells(rows, [](const Row& row) { return StatusColor(row.status); })},
+      {.name = "REASON", .text = Cells(rows, &Row::reason), .wide = true},
+      {.name = "RESULT", .text = Cells(rows, &Row::detail), .cut = true}};
+  view.empty =
+      "This node has no instances that you can manage. `sotto services` lists all services.";
   return PrintList(context, response->json, view);
 }
 
@@ -220,6 +229,10 @@ int AddService(Context& context, const ServiceFlags& flags) {
   const auto response = CallStateRoute(context, api::kPostService, *request);
   if (!response.ok()) return context.Fail(response.status());
   const api::LocalInstance& added = response->data;
+  if (added.owner_uid && *added.owner_uid != geteuid()) {
+    context.Note(absl::StrCat("The instance ", added.id, " belongs to user ", *added.owner_uid,
+                              ", who can change or remove it."));
+  }
   if (const auto address = ParseIp(added.address); address && IsLoopback(*address)) {
     context.Note("warning: " + added.address +
                  " is a loopback address, so other hosts cannot reach this instance");

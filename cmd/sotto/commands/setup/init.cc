@@ -15,6 +15,8 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
+#include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/certs/certs.h"
@@ -147,20 +149,23 @@ void RemoveUnfinishedWrites(const HostPlace& place, const InitFlags& flags) {
 }
 
 // A second CA on the database of an existing cluster would share that cluster's key.
-absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster,
-                              const std::string& url, const std::string& password_file) {
+// Returns the database if a former cluster may have left rows in it, and null otherwise.
+absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& place,
+                                                           const std::string& cluster,
+                                                           const std::string& url,
+                                                           const std::string& password_file) {
   const bool has_run_as_issuer = FileExists(CaCertificatePathIn(place.state_dir)) &&
                                  StateDirectory(place.state_dir).Has(StateFile::kNodeState);
   const absl::StatusOr<std::string> file = SqlitePath(url);
-  if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file)))
-    return absl::OkStatus();
+  if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file))) return nullptr;
   StoreOptions options;
   SetPasswordFile(password_file, &options);
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
-  const absl::StatusOr<KeyRows> rows = KeyTable(database, cluster).Read();
-  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return absl::OkStatus();
-  if (!rows.ok() || rows->members.empty()) return rows.status();
+  const absl::StatusOr<ClusterRows> rows = KeyTable(database, cluster).Read();
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return nullptr;
+  SOTTO_RETURN_IF_ERROR(rows.status());
+  if (rows->members.empty()) return database;
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
                                    "cluster " + cluster + " already uses " + RedactStoreUrl(url));
   status = WithLine(std::move(status), "why",
@@ -171,6 +176,19 @@ absl::Status CheckStoreUnused(const HostPlace& place, const std::string& cluster
   return WithLine(std::move(status), "do",
                   "If that cluster no longer exists, delete its rows from ClusterMembers, or use "
                   "another database.");
+}
+
+// The hosts of a former cluster may still have its keys, so the new cluster must not inherit them.
+absl::Status ReplaceFormerCluster(Context& context, const Config& config, Database& database) {
+  ClusterIdentity identity(config, ReadIdentityEvidence(config));
+  SOTTO_ASSIGN_OR_RETURN(const std::string row,
+                         identity.TakeOver(database, KeyPolicyOf(config, nullptr), LocalActor()));
+  if (row.empty()) return absl::OkStatus();
+  context.Note(
+      "The database had the keys of a former cluster with this name and no members. They were "
+      "deleted, and the row " +
+      row + " has a new key.");
+  return absl::OkStatus();
 }
 
 absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
@@ -187,7 +205,8 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   StorePassword password;
   SOTTO_RETURN_IF_ERROR(password.Read(flags, place));
   SOTTO_RETURN_IF_ERROR(password.Install());
-  SOTTO_RETURN_IF_ERROR(
+  SOTTO_ASSIGN_OR_RETURN(
+      const std::shared_ptr<Database> used,
       CheckStoreUnused(place, flags.cluster, first.params.store_url, password.path()));
   SOTTO_RETURN_IF_ERROR(MakeFolders(place.state_dir, 0700));
   const std::string authority = AuthorityFolderIn(place.state_dir);
@@ -208,6 +227,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
   SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
   std::move(undo).Cancel();  // keep the CA, because the recovery file now contains it
+  if (used != nullptr) SOTTO_RETURN_IF_ERROR(ReplaceFormerCluster(context, checked.config, *used));
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));

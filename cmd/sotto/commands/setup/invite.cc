@@ -6,11 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/setup/group_rules.h"
 #include "cmd/sotto/commands/setup/invitation.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/render.h"
@@ -29,8 +31,11 @@ struct InviteFlags {
   std::string name, group, valid, revoke;
   int64_t hosts = 0;  // 0: not given
   double ephemeral_s = 0;
-  std::vector<std::string> addresses;
+  std::vector<std::string> addresses, allow;
   bool list = false, end = false, revoke_all = false;
+  bool rules = false, no_token = false, unlimited = false;
+
+  std::string Rule() const { return absl::StrJoin(allow, ","); }
 };
 
 absl::Status InviteUsage(const std::string& message) {
@@ -41,7 +46,8 @@ absl::Status InviteUsage(const std::string& message) {
 absl::StatusOr<int64_t> ValidSeconds(const InviteFlags& flags) {
   if (flags.valid.empty()) {
     if (flags.group.empty()) return 3'600;
-    return InviteUsage("--group needs --valid, such as --valid 365d");
+    return InviteUsage(std::string("--group needs --valid, such as --valid 365d") +
+                       (flags.allow.empty() ? "" : ", or --no-token to change only the rule"));
   }
   const absl::StatusOr<Duration> time = ParseDuration(flags.valid, BareNumber::kSeconds);
   if (!time.ok()) return InviteUsage("--valid: " + std::string(time.status().message()));
@@ -62,6 +68,7 @@ absl::StatusOr<api::InviteRequest> BodyOf(const InviteFlags& flags) {
     }
     body.uses.reset();
     body.group = flags.group;
+    if (!flags.allow.empty()) body.allow = flags.Rule();
   }
   if (flags.ephemeral_s > 0) {
     if (flags.group.empty()) return InviteUsage("--ephemeral needs --group");
@@ -93,6 +100,7 @@ int Create(Context& context, const InviteFlags& flags) {
                  lifetime +
                  " at every issuer. Keep it secret. To revoke it: sotto invite --revoke " +
                  data.id);
+    if (!data.allow.empty()) context.Note(DescribeGroupRule(flags.group, data.allow));
     return exit;
   }
   const auto count = static_cast<uint64_t>(body->uses.value_or(0));
@@ -184,17 +192,40 @@ int RevokeAll(Context& context, const ApiClient& client) {
   return ExitOfRevocation(context, issuers.value_or(api::Strings{"the other issuers"}), exit);
 }
 
+absl::Status CheckRuleFlags(const InviteFlags& flags) {
+  if (flags.allow.empty() && !flags.no_token && !flags.unlimited) return absl::OkStatus();
+  if (flags.group.empty()) return InviteUsage("--allow, --no-token and --unlimited need --group");
+  if (flags.allow.empty() != flags.unlimited) {
+    return InviteUsage("use exactly one of --allow and --unlimited");
+  }
+  const bool has_token_terms = !flags.name.empty() || !flags.valid.empty() || flags.hosts != 0 ||
+                               flags.ephemeral_s > 0 || !flags.addresses.empty();
+  if (has_token_terms && (flags.no_token || flags.unlimited)) {
+    return InviteUsage(
+        "--no-token and --unlimited create no token, so they take no NAME, --valid, --hosts, "
+        "--ephemeral or --issuer-address");
+  }
+  return flags.unlimited ? absl::OkStatus() : CheckRuleOption("--allow", flags.Rule());
+}
+
 int RunInvite(Context& context, const InviteFlags& flags) {
+  if (const absl::Status usage = CheckRuleFlags(flags); !usage.ok()) return context.Fail(usage);
   const bool revoke_all = flags.end || flags.revoke_all;
-  const int actions = (flags.list ? 1 : 0) + (revoke_all ? 1 : 0) + (flags.revoke.empty() ? 0 : 1);
-  if (actions == 0) return Create(context, flags);
-  if (actions > 1 || !flags.group.empty()) {
-    return context.Fail(InviteUsage("use only one of --group, --list, --revoke and --revoke-all"));
+  const int actions = (flags.list ? 1 : 0) + (flags.rules ? 1 : 0) + (revoke_all ? 1 : 0) +
+                      (flags.revoke.empty() ? 0 : 1);
+  if (actions == 0 && !flags.no_token && !flags.unlimited) return Create(context, flags);
+  if (actions > (flags.group.empty() ? 1 : 0)) {
+    return context.Fail(
+        InviteUsage("use only one of --group, --list, --rules, --revoke and --revoke-all"));
   }
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   if (flags.list) return List(context, *client);
+  if (flags.rules) return ListGroupRules(context, *client);
   client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  if (actions == 0) {
+    return SetGroupRule(context, *client, {flags.group, flags.Rule(), flags.unlimited});
+  }
   return revoke_all ? RevokeAll(context, *client) : Revoke(context, *client, flags.revoke);
 }
 
@@ -214,6 +245,12 @@ void AddInvite(Verb& root) {
             "Create a token for autoscaling: any number of hosts can use it at any issuer")
       .Seconds("--ephemeral", &flags->ephemeral_s,
                "With --group: forget a host this long after it dies or leaves, at most 1d")
+      .ListOfWords(
+          "--allow", &flags->allow, "RULE",
+          "With --group: limit all its hosts to these names, such as service:web,lock:web-*")
+      .Switch("--no-token", &flags->no_token, "With --allow: only replace the group's rule")
+      .Switch("--unlimited", &flags->unlimited, "With --group: lift its limit, and create no token")
+      .Switch("--rules", &flags->rules, "List the rules of the limited groups")
       .List("--issuer-address", &flags->addresses, "ADDR",
             "DNS name or IP address where hosts find an issuer (default: the advertised address)")
       .Switch("--list", &flags->list, "List this issuer's tokens and all group tokens")
@@ -226,6 +263,8 @@ void AddInvite(Verb& root) {
       .Example("sotto invite gw-2", "Let gw-2 rejoin, or replace it with a new host")
       .Example("sotto invite --group web --valid 365d --ephemeral 10m",
                "Create an autoscaling token")
+      .Example("sotto invite --group web --valid 365d --allow service:web",
+               "Create a token for hosts that may only offer web")
       .Example("sotto invite --revoke-all", "Revoke the tokens after one has leaked")
       .Run([&context, flags] { return RunInvite(context, *flags); });
 }

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent_queries.h"
 #include "cmd/agent/hosts/ephemeral_reaper.h"
 #include "cmd/agent/hosts/first_contacts.h"
 #include "crypto/pki/authority.h"
@@ -244,6 +245,42 @@ TEST_F(KnownHostsTest, TheTimeOfADeathSurvivesARestart) {
   EXPECT_EQ(b_.hosts->Dead().at(0).since, b_.now) << "a wrong clock must not hide the host";
 }
 
+TEST_F(KnownHostsTest, TheAnswerOfALimitedMemberForgetsNoHost) {
+  for (FakeNode* node : {&a_, &b_}) node->See("x", kDead);
+  b_.See("x", MemberState::kForgotten);
+  a_.table["b"].owner = std::make_shared<Statement>(Statement{.group = {"workers", true}});
+  a_.See("c", kAlive);
+  a_.RunFor(10);
+  EXPECT_EQ(a_.table["x"].state, kDead);
+  a_.table["b"].owner = nullptr;
+  a_.See("d", kAlive);
+  a_.RunFor(10);
+  EXPECT_EQ(a_.table["x"].state, MemberState::kForgotten);
+}
+
+TEST(AgentQueries, ALimitedMemberReachesOnlyItsOwnHandlers) {
+  AgentQueries queries;
+  queries.Register("hosts", [](auto&, auto&) { return "merged"; });
+  const ReceivedQuery query{.payload = "hosts\n", .is_from_limited = true};
+  EXPECT_EQ(queries.Answer(query), "");
+  queries.RegisterForLimited("hosts", [](auto&, auto&) { return "reported"; });
+  EXPECT_EQ(queries.Answer(query), "reported");
+  EXPECT_EQ(queries.Answer({.payload = query.payload}), "merged");
+}
+
+TEST(DueToForget, ALimitedMemberLeavesItToTheNextOne) {
+  NodeView view{
+      .members = {{.name = "a"}, {.name = "b", .is_self = true}, {.name = "e", .state = kDead}}};
+  const auto due = [&view] {
+    return DueToForget(view, {{"e", 60}}, Instant() + Duration::Seconds(60));
+  };
+  EXPECT_THAT(due(), IsEmpty());
+  view.members[0].owner = std::make_shared<Statement>(Statement{.group = {"workers", true}});
+  EXPECT_THAT(due(), ElementsAre("e"));
+  view.group = view.members[0].owner->group;
+  EXPECT_THAT(due(), IsEmpty());
+}
+
 TEST_F(KnownHostsTest, ANewNodeListsADeadHostButDoesNotCountIt) {
   a_.See("x", kDead);
   FakeNode newcomer("c");
@@ -310,10 +347,12 @@ TEST_F(HostFateTest, ANewNodeListsADeadSuccessorButNoEvictedHost) {
   const Roster::Verdict dead{"x", 1, Roster::Verdict::kDead};
   Evict(5'000);
   EXPECT_TRUE(c_.roster->IsEvicted("x"));
+  EXPECT_THAT(c_.roster->NamesWith(HostFate::kEvicted), ElementsAre("x"));
   EXPECT_FALSE(c_.roster->AddUnverified(dead));
   Replace(9'000);
   EXPECT_FALSE(c_.roster->IsEvicted("x"));
-  EXPECT_THAT(c_.roster->Revoked(), ElementsAre("x"));
+  EXPECT_TRUE(c_.roster->NamesWith(HostFate::kEvicted).empty());
+  EXPECT_THAT(c_.roster->NamesWith(HostFate::kReplaced), ElementsAre("x"));
   EXPECT_TRUE(c_.roster->AddUnverified(dead));
   c_.RunFor(1);
   EXPECT_THAT(c_.Dead(), ElementsAre("x"));

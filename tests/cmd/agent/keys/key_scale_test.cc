@@ -1,4 +1,4 @@
-// Key management on one node of a cluster with thousands of members, each with its own database.
+// Key management on one node of a cluster with thousands of members.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -16,6 +16,7 @@
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "store/open_store.h"
+#include "store/sql/sqlite_sql.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 
@@ -32,9 +33,52 @@ constexpr size_t kLarge = 9'000;
 // The names have the maximum length, so that the state files exceed a megabyte.
 std::string NameOf(size_t rank) { return absl::StrFormat("%0128d", rank); }
 
+// Counts the rows that an SQLite connection returns.
+class CountingConnection final : public SqlConnection {
+ public:
+  CountingConnection(std::unique_ptr<SqlConnection> inner, size_t* rows)
+      : inner_(std::move(inner)), rows_(*rows) {}
+
+  SqlDialect dialect() const override { return inner_->dialect(); }
+  bool IsUsable() override { return inner_->IsUsable(); }
+  absl::Status Begin(SqlMode mode, SqlTime end) override { return inner_->Begin(mode, end); }
+  absl::Status Commit(SqlTime end) override { return inner_->Commit(end); }
+  absl::Status Rollback(SqlTime end) override { return inner_->Rollback(end); }
+  absl::StatusOr<SqlResult> Run(std::string_view sql, std::span<const SqlParam> params,
+                                SqlTime end) override {
+    absl::StatusOr<SqlResult> result = inner_->Run(sql, params, end);
+    if (result.ok()) rows_ += result->rows.size();
+    return result;
+  }
+
+ private:
+  const std::unique_ptr<SqlConnection> inner_;
+  size_t& rows_;
+};
+
+class CountingDriver final : public SqlDriver {
+ public:
+  CountingDriver(std::string path, size_t* rows)
+      : inner_(MakeSqliteDriver(std::move(path), std::nullopt, "")), rows_(rows) {}
+
+  SqlDialect dialect() const override { return inner_->dialect(); }
+  const std::string& display_url() const override { return inner_->display_url(); }
+  absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool may_create, SqlTime end) override {
+    return std::make_unique<CountingConnection>(inner_->Connect(may_create, end).value(), rows_);
+  }
+
+ private:
+  const std::unique_ptr<SqlDriver> inner_;
+  size_t* const rows_;
+};
+
+// What the node believes about its database. On a server, every member has a row.
+enum class StoreKind : uint8_t { kOwnFile, kLocalServer, kRemoteServer };
+
 class LargeCluster final : public NodeEnv, public KeyScheduler {
  public:
-  LargeCluster(size_t members, size_t own_rank) : NodeEnv(nullptr, nullptr) {
+  LargeCluster(size_t members, size_t own_rank, StoreKind store = StoreKind::kOwnFile)
+      : NodeEnv(nullptr, nullptr) {
     const auto claims =
         std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
     for (size_t rank = 0; rank < members; ++rank) {
@@ -51,19 +95,26 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
     SOTTO_EXPECT_OK(OpenKeyTable(database_, kCluster));  // creates the schema
     table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return now_ms; });
     KeyOptions options{.cluster = kCluster, .node = NameOf(own_rank)};
-    options.sharing.one_machine = true;
+    options.sharing.one_machine = store == StoreKind::kOwnFile;
+    options.sharing.local_server = store == StoreKind::kLocalServer;
     options.sharing.state_dir = dir.path();
     const auto agent =
         std::make_shared<LocalKeyring>(LocalKeyring::Options{kCluster, options.node}, NodeKeys());
     SOTTO_EXPECT_OK(table_->Adopt({}, "test"));
     SOTTO_EXPECT_OK(agent->Look(*table_).status);
-    options.database = database_;
+    if (store != StoreKind::kOwnFile) {
+      view_->leader = NameOf(0);
+      WriteRows(1, 1);
+    }
+    options.database = std::make_shared<Database>(
+        std::make_unique<CountingDriver>(dir.File("keys.db"), &rows_read_), std::chrono::minutes(1),
+        false);
     options.keyring = agent;
     keys = std::make_unique<KeyReconciler>(options, this, &roster, this);
     keys->Step();
   }
 
-  KeyRows Rows() const { return table_->Read().value(); }
+  ClusterRows Rows() const { return table_->Read().value(); }
   KeyTable& table() { return *table_; }
   KeyId Prepare() { return keys->driver().Prepare(*table_, {nullptr, true, "test"}).value().id; }
   // The members from `first` to before `end` answer that they hold the key, and then a step runs.
@@ -90,6 +141,41 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   void Receive(const std::string& payload) {
     keys->gossip().AnswersLater({NameOf(0), std::string(kKeysQueryName), payload});
   }
+  // Every live member writes its row.
+  void WriteRows(uint64_t held, uint64_t sealing) {
+    SOTTO_EXPECT_OK(database_->Transact(
+        SqlMode::kLocked,
+        [&](SqlTransaction& transaction) {
+          absl::Status status;
+          for (const MemberInfo& member : view_->members) {
+            if (member.state != MemberState::kAlive) continue;
+            status.Update(
+                WriteKeyMember(transaction, kCluster, {member.name, held, sealing, "", now_ms}));
+          }
+          return status;
+        },
+        std::chrono::steady_clock::now() + std::chrono::minutes(1)));
+  }
+  void Sql(const std::string& sql) {
+    SOTTO_EXPECT_OK(database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) {
+      return transaction.Run(sql).status();
+    }));
+  }
+  // Polls for a minute, and returns how many rows the node has read.
+  size_t RunAMinute() {
+    rows_read_ = 0;
+    for (int poll = 0; poll < 6; ++poll) {
+      now_ms += 10'000;
+      keys->survey().OnEnd(last_query);
+      keys->Step();
+    }
+    return rows_read_;
+  }
+  void Join() {
+    MemberInfo member = view_->members.back();
+    member.name = NameOf(view_->members.size());
+    view_->members.push_back(member);
+  }
   void Leave(size_t rank) { view_->members[rank].state = MemberState::kLeft; }
   void Rejoin(size_t rank) { view_->members[rank].since = view_->now; }
 
@@ -106,6 +192,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   void SyncSoon(std::string_view member) override { sought.emplace_back(member); }
   absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback&,
                           const QueryEndCallback&) override {
+    if (params.name != kKeysQueryName) return absl::OkStatus();  // the survey numbers only its own
     last_payload = params.payload;
     ++last_query;
     return absl::OkStatus();
@@ -124,6 +211,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
 
  private:
   const std::shared_ptr<NodeView> view_ = std::make_shared<NodeView>();
+  size_t rows_read_ = 0;
   std::shared_ptr<Database> database_;
   std::shared_ptr<KeyTable> table_;
 };
@@ -398,6 +486,86 @@ TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
   last.keys->Step();
   EXPECT_TRUE(last.IsOldKeyRemoved());
   EXPECT_EQ(last.last_query, before);
+}
+
+TEST(SharedTableAtScale, AnIdleNodeReadsAtMostTwiceAsMuchAmongAHundredTimesTheMembers) {
+  for (const auto& [store, rank] :
+       {std::pair(StoreKind::kLocalServer, 0), {StoreKind::kRemoteServer, 7}}) {
+    LargeCluster small(50, rank, store), large(5'000, rank, store);
+    EXPECT_LE(large.RunAMinute(), 2 * small.RunAMinute());
+    EXPECT_EQ(large.last_query, 0u);
+    EXPECT_FALSE(large.keys->context().has_separate_stores);
+    EXPECT_EQ(large.Rows().FindMember(NameOf(rank))->last_seen_ms, large.now_ms);
+  }
+}
+
+TEST(SharedTableAtScale, AnOrdinaryMemberReadsOnlyPagesDuringARotation) {
+  LargeCluster cluster(300, 7, StoreKind::kRemoteServer);
+  const KeyId key = cluster.table().Prepare({}, {nullptr, true, "test"}).value().id;
+  EXPECT_LT(cluster.RunAMinute(), 300u);
+  EXPECT_EQ(cluster.Rows().FindMember(NameOf(7))->held, 2u);
+  SOTTO_ASSERT_OK(cluster.table().Activate({}, {2, {}, 0, "test"}));
+  EXPECT_LT(cluster.RunAMinute(), 300u);
+  EXPECT_EQ(cluster.keys->context().keyring->ring().sealing, key);
+}
+
+TEST(SharedTableAtScale, TheLeaderWaitsForARowBeyondItsPages) {
+  LargeCluster cluster(300, 0, StoreKind::kRemoteServer);
+  const auto all_but_the_last_report = [&](uint64_t held, uint64_t sealing) {
+    cluster.WriteRows(held, sealing);
+    SOTTO_EXPECT_OK(cluster.table().Acknowledge({NameOf(299), 1, 1, "", cluster.now_ms}));
+    cluster.RunAMinute();
+  };
+  const ClusterKeyRef key = DrawClusterKey(kCluster, 1).value();
+  cluster.Sql("UPDATE Systems SET Value = '" + KeyRowText(*key, {}).value() + "'");
+  all_but_the_last_report(2, 1);
+  EXPECT_THAT(cluster.keys->Report().waits_for, ElementsAre(NameOf(299)));
+  cluster.WriteRows(2, 1);
+  cluster.RunAMinute();
+  ASSERT_EQ(cluster.Rows().active()->id, key->id());
+  EXPECT_LT(cluster.RunAMinute(), 300u);
+
+  cluster.now_ms = cluster.Rows().keys[0].retire_at_ms;
+  all_but_the_last_report(2, 2);
+  EXPECT_FALSE(cluster.IsOldKeyRemoved());
+  cluster.WriteRows(2, 2);
+  cluster.RunAMinute();
+  EXPECT_TRUE(cluster.IsOldKeyRemoved());
+}
+
+TEST(SharedTableAtScale, TheLeaderStaysIdleWhileAnotherProgramSuspendsTheSchedule) {
+  LargeCluster cluster(300, 0, StoreKind::kRemoteServer);
+  cluster.Sql("INSERT INTO Systems VALUES ('Version', '9')");
+  cluster.now_ms += 2 * RotationSettings().interval_ms;
+  EXPECT_LT(cluster.RunAMinute(), 300u);
+  EXPECT_THAT(cluster.keys->Report().blocked, HasCode("SYSTEMS_SHARED"));
+  cluster.Sql("DELETE FROM Systems WHERE Name = 'Version'");
+  cluster.RunAMinute();
+  EXPECT_NE(cluster.Rows().next(), nullptr);
+}
+
+TEST(SharedTableAtScale, ANewMemberWithAnotherDatabaseIsFoundByName) {
+  LargeCluster cluster(300, 7, StoreKind::kLocalServer);
+  SharingWatch& sharing = cluster.keys->context().sharing;
+  cluster.Join();
+  const KeyClaim claim{.takes_keys = true};
+  for (const size_t rank : {299, 300}) sharing.NoteAnswer(NameOf(rank), &claim);
+  EXPECT_LT(cluster.RunAMinute(), 300u);
+  EXPECT_THAT(sharing.Get().apart, ElementsAre(NameOf(300)));
+  cluster.WriteRows(1, 1);
+  cluster.keys->Step();
+  EXPECT_FALSE(sharing.HasApart());
+}
+
+TEST(SharedTableAtScale, PagesFindARefusedStartAndAnExpiredRow) {
+  LargeCluster cluster(50, 0, StoreKind::kRemoteServer);
+  SOTTO_ASSERT_OK(cluster.table().Acknowledge({"gone", 1, 1, "", 1}));
+  cluster.RunAMinute();
+  EXPECT_EQ(cluster.Rows().FindMember("gone"), nullptr);
+  cluster.Leave(40);
+  SOTTO_ASSERT_OK(cluster.table().Acknowledge({NameOf(40), {}, 5, "KEY_ROLLBACK", cluster.now_ms}));
+  cluster.RunAMinute();
+  EXPECT_EQ(cluster.Rows().active()->generation, 6u);
 }
 
 TEST(QueriesAtScale, OnlyAnUnfilteredQueryOfALargeClusterGetsExtraTime) {

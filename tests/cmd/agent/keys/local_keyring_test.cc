@@ -48,8 +48,8 @@ class LocalKeyringTest : public testing::Test {
   }
 
   // A table of these keys whose Systems row holds the ACTIVE one.
-  KeyRows Rows(const std::vector<std::pair<uint64_t, KeyState>>& keys) const {
-    KeyRows rows;
+  ClusterRows Rows(const std::vector<std::pair<uint64_t, KeyState>>& keys) const {
+    ClusterRows rows;
     rows.row = "ClusterEncryptionKey";
     for (const auto& [generation, state] : keys) {
       rows.keys.push_back(Row(MakeKey(generation), state));
@@ -453,7 +453,7 @@ TEST_F(LocalKeyringTest, SealsWithWhatAMemberSealsWithIfItIsNewer) {
 
 TEST_F(LocalKeyringTest, WritesItsRowWhenItSaysSomethingElse) {
   LocalKeyring agent = Agent();
-  KeyRows rows = Rows({{1, KeyState::kActive}});
+  ClusterRows rows = Rows({{1, KeyState::kActive}});
   agent.Judge(Rows({{1, KeyState::kActive}}));
   EXPECT_TRUE(agent.NeedsAck(rows, kNow));
   rows.members = {agent.Ack(kNow)};

@@ -35,8 +35,8 @@ KeyRow Row(uint64_t generation, KeyState state, bool automatic = false) {
   return row;
 }
 
-KeyRows Table(std::vector<KeyRow> keys) {
-  KeyRows rows;
+ClusterRows Table(std::vector<KeyRow> keys) {
+  ClusterRows rows;
   rows.keys = std::move(keys);
   for (const char* name : {"a", "b", "c"}) rows.members.push_back({name, 1, 1, "", kNow});
   return rows;
@@ -45,7 +45,7 @@ KeyRows Table(std::vector<KeyRow> keys) {
 const std::vector<LivingMember> kLiving = {{"a", std::nullopt}, {"b", std::nullopt}};
 const RotationSettings kSettings;
 
-RotationPlan Plan(const KeyRows& rows, int64_t now_ms = kNow, bool usage_due = false,
+RotationPlan Plan(const ClusterRows& rows, int64_t now_ms = kNow, bool usage_due = false,
                   const std::vector<LivingMember>& living = kLiving) {
   return PlanRotation(rows, living, kSettings, now_ms, usage_due);
 }
@@ -57,7 +57,7 @@ TEST(RotationPlan, DoesNothingWhileNothingIsDue) {
 }
 
 TEST(RotationPlan, PreparesWhenTheKeyIsOld) {
-  KeyRows rows = Table({Row(1, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive)});
   const int64_t due = NextRotationAt(rows, kSettings);
   EXPECT_GE(due, kNow + 30 * kDay);
   EXPECT_LE(due, kNow + 33 * kDay);
@@ -74,7 +74,7 @@ TEST(RotationPlan, PreparesWhenTheKeyIsOld) {
 }
 
 TEST(RotationPlan, ActivatesOnceAllTheLivingHoldIt) {
-  KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
   RotationPlan plan = Plan(rows);
   EXPECT_EQ(plan.step, RotationStep::kNone);
   EXPECT_THAT(plan.waits_for, ElementsAre("a", "b"));
@@ -89,7 +89,7 @@ TEST(RotationPlan, ActivatesOnceAllTheLivingHoldIt) {
 }
 
 TEST(RotationPlan, LeavesToThePersonWhatAPersonPrepared) {
-  KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared)});
   for (KeyMember& member : rows.members) member.held = 2;
   EXPECT_EQ(Plan(rows).step, RotationStep::kNone);
   const RotationPlan late = Plan(rows, kNow + 100 * kDay);
@@ -98,14 +98,14 @@ TEST(RotationPlan, LeavesToThePersonWhatAPersonPrepared) {
 }
 
 TEST(RotationPlan, ASpreadThatDragsOnIsTold) {
-  KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
   rows.keys[1].created_ms = kNow;
   SOTTO_EXPECT_OK(Plan(rows, kNow + 60'000).blocked);
   EXPECT_THAT(Plan(rows, kNow + 60'001).blocked, HasCode("KEY_SPREAD_STALLED"));
 }
 
 TEST(RotationPlan, RemovesWhatNobodyNeedsAfterItsTime) {
-  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
   for (KeyMember& member : rows.members) member.held = member.sealing = 2;
   EXPECT_EQ(Plan(rows, kNow + kDay - 1).step, RotationStep::kNone);
   RotationPlan plan = Plan(rows, kNow + kDay);
@@ -124,7 +124,7 @@ TEST(RotationPlan, RemovesWhatNobodyNeedsAfterItsTime) {
 
 // z has another store, and counts its keys by itself.
 TEST(RotationPlan, RemovesNoKeyThatAMemberWithoutARowSealsWith) {
-  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
   for (KeyMember& member : rows.members) member.held = member.sealing = 2;
   StoreSharing sharing;
   const auto plan = [&](std::optional<uint64_t> sealing, int64_t later_ms = 0) {
@@ -148,13 +148,13 @@ TEST(RotationPlan, RemovesNoKeyThatAMemberWithoutARowSealsWith) {
 }
 
 TEST(RotationPlan, ANeededKeyDoesNotStopTheSchedule) {
-  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
   EXPECT_EQ(Plan(rows, kNow + 40 * kDay).step, RotationStep::kPrepare);
 }
 
 TEST(RotationPlan, AFullRingStopsTheScheduleAndNamesWhoIsInTheWay) {
-  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
-                        Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
+                            Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
   for (KeyMember& member : rows.members) member.held = member.sealing = 4;
   rows.members[2].sealing = 1;
   for (KeyRow& key : rows.keys) key.retire_at_ms = kNow + 400 * kDay;
@@ -165,7 +165,7 @@ TEST(RotationPlan, AFullRingStopsTheScheduleAndNamesWhoIsInTheWay) {
 }
 
 TEST(RotationPlan, RefusesWhereAMemberHasAnotherStore) {
-  KeyRows rows = Table({Row(1, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive)});
   const std::vector<LivingMember> living = {{"a", std::nullopt}, {"z", 5}};
   EXPECT_THAT(NotSharing(rows, living), ElementsAre("z"));
   EXPECT_THAT(Plan(rows, kNow, true, living).blocked, HasCode("STORE_NOT_SHARED"));
@@ -187,7 +187,7 @@ StoreSharing OneMachine(std::set<std::string> apart = {}) {
 
 RotationPlan PlanOn(const StoreSharing& sharing, const std::vector<LivingMember>& living,
                     bool usage_due = false) {
-  KeyRows rows = Table({Row(1, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive)});
   return PlanRotation(rows, living, kSettings, kNow + 34 * kDay, usage_due, sharing);
 }
 
@@ -235,7 +235,7 @@ TEST(RotationOfOneMachine, GoesOnWhereTheOthersTakeKeysFromMembers) {
 TEST(RotationOfOneMachine, HostsThatVanishOnlyDelayTheSchedule) {
   StoreSharing sharing = OneMachine({"z"});
   sharing.known = 7;
-  const KeyRows rows = Table({Row(1, KeyState::kActive)});
+  const ClusterRows rows = Table({Row(1, KeyState::kActive)});
   const auto plan = [&](size_t living) {
     sharing.living = living;
     return PlanRotation(rows, kLiving, kSettings, kNow + 41 * kDay, false, sharing);
@@ -256,8 +256,8 @@ TEST(RotationOfOneMachine, AnEarlierReleaseThatIsDownPausesOnlyTheSchedule) {
 }
 
 TEST(PlanReplacement, IsNotBlockedByAFullRing) {
-  KeyRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
-                        Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
+                            Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
   EXPECT_EQ(PlanReplacement(rows, kLiving, {}, {}, "").step, RotationStep::kPrepare);
   rows.members[0].sealing = rows.members[1].sealing = 4;  // c is down, and still has the first
   EXPECT_EQ(PlanReplacement(rows, kLiving, {}, {}, "").step, RotationStep::kPrepare);
@@ -281,7 +281,7 @@ TEST(RotationOfOneMachine, LeavesTheChangeToTheOthersWhereItMayBeCutOff) {
 }
 
 TEST(RotationOfOneMachine, ActivatesWhatAllThatLiveHold) {
-  KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
   for (KeyMember& member : rows.members) member.held = 2;
   StoreSharing sharing = OneMachine({"z"});
   const auto plan = [&](std::optional<uint64_t> held) {
@@ -295,7 +295,7 @@ TEST(RotationOfOneMachine, ActivatesWhatAllThatLiveHold) {
 }
 
 TEST(IsDueToFollow, WaitsForAllThatLiveAndNotForEver) {
-  const KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared)});
+  const ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared)});
   const KeyId next = rows.keys[1].id;
   const std::vector<LivingMember> all = {{"y", 2}, {"z", 2}};
   const std::vector<LivingMember> some = {{"y", 2}, {"z", std::nullopt}};
@@ -307,7 +307,7 @@ TEST(IsDueToFollow, WaitsForAllThatLiveAndNotForEver) {
 }
 
 TEST(CheckShared, PassesOverAProgramThatIsToBeSkipped) {
-  const KeyRows rows = Table({Row(1, KeyState::kActive)});
+  const ClusterRows rows = Table({Row(1, KeyState::kActive)});
   const std::vector<LivingMember> living = {{"a", std::nullopt}, {"w", std::nullopt}};
   for (StoreSharing sharing : {StoreSharing(), OneMachine({"w"})}) {
     EXPECT_THAT(CheckShared(rows, living, sharing, {"w"}), HasCode("STORE_NOT_SHARED"))
@@ -321,7 +321,7 @@ TEST(CheckShared, PassesOverAProgramThatIsToBeSkipped) {
 }
 
 TEST(FirstRows, TellWhoWritesFromWhatWasCopied) {
-  KeyRows rows = Table({Row(1, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive)});
   FirstRows first;
   first.Note(rows);
   EXPECT_FALSE(first.HasMoved(rows.members[0])) << "fresh, and nobody was seen to write it";
@@ -334,7 +334,7 @@ TEST(FirstRows, TellWhoWritesFromWhatWasCopied) {
     EXPECT_FALSE(first.HasMoved(rows.members[3])) << "the file may have been replaced meanwhile";
   }
   // It was forgotten, and is there again.
-  KeyRows without = Table({Row(1, KeyState::kActive)});
+  ClusterRows without = Table({Row(1, KeyState::kActive)});
   without.members.clear();
   first.Note(without);
   first.Note(rows);
@@ -398,7 +398,7 @@ TEST(RotationOfOneMachine, WaitsForWhomeverTheStoreMayBeACopyOf) {
 // ---- a table that is another program's as well --------------------------------------------------
 
 TEST(RotationPlan, NeverChangesAKeyThatAnotherProgramReads) {
-  KeyRows rows = Table({Row(1, KeyState::kActive)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive)});
   rows.row = "ClusterEncryptionKey";
   rows.foreign_row = "DiagnosticId";
   SOTTO_EXPECT_OK(Plan(rows).blocked);
@@ -411,7 +411,7 @@ TEST(RotationPlan, NeverChangesAKeyThatAnotherProgramReads) {
 }
 
 TEST(RotationPlan, TouchesNothingThatItDoesNotUnderstand) {
-  KeyRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
+  ClusterRows rows = Table({Row(1, KeyState::kActive), Row(2, KeyState::kPrepared, true)});
   for (KeyMember& member : rows.members) member.held = 2;
   rows.malformed = "ClusterKeys, a row without a generation";
   EXPECT_EQ(Plan(rows).step, RotationStep::kNone);

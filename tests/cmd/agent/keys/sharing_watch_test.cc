@@ -52,6 +52,7 @@ class KeyCompanyTest : public testing::Test {
   void Write(const std::string& name) {
     std::erase_if(rows_.members, [&](const KeyMember& row) { return row.name == name; });
     rows_.members.push_back({name, 1, 1, "", now_});
+    std::ranges::sort(rows_.members, {}, &KeyMember::name);
   }
   StoreSharing Look(int64_t later = 0) {
     now_ += later;
@@ -63,7 +64,7 @@ class KeyCompanyTest : public testing::Test {
   bool on_server_ = false;
   int64_t now_ = 1'764'000'000'000;
   NodeView view_;
-  KeyRows rows_;
+  ClusterRows rows_;
   std::unique_ptr<SharingWatch> sharing_;
 };
 

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -208,6 +209,64 @@ TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
   machine_.SetMembers({renewed});
   AddSubscriber(renewed, "t");
   EXPECT_LT(machine_.QueuedBytes(), 1'024u);
+}
+
+TEST_F(BusMachineTest, AnOlderMemberIsARepeatedGapForPrefixesOnly) {
+  Member old = Living(1);
+  old.serves_prefixes = false;
+  machine_.SetMembers({old, Living(2)});
+  machine_.Subscribe("t");
+  EXPECT_TRUE(machine_.TooOldMembers().empty());
+  machine_.Subscribe("t*");
+  EXPECT_EQ(std::vector<std::string>{"n1"}, machine_.TooOldMembers());
+  EXPECT_EQ(GapReason::kSenderTooOld, machine_.GapsBeforeReady("t*").at(0)->gap);
+  const auto gaps_at = [&](int second) {
+    machine_.At(Instant() + Duration::Seconds(second));
+    std::string text;
+    for (const DeliverTopic& action : Step<DeliverTopic>()) {
+      if (action.delivery->gap != GapReason::kSenderTooOld) continue;
+      text += action.delivery->from + " " + action.topic;
+    }
+    return text;
+  };
+  EXPECT_EQ("n1 t*", gaps_at(10));
+  EXPECT_EQ("", gaps_at(19));
+  EXPECT_EQ("n1 t*", gaps_at(20));
+  machine_.SetMembers({Living(2)});
+  EXPECT_TRUE(machine_.TooOldMembers().empty());
+  machine_.SetMembers({old, Living(2)});
+  EXPECT_EQ("n1 t*", gaps_at(21));
+}
+
+TEST_F(BusMachineTest, APrefixDoesNotBypassAMembersTopicRule) {
+  Member limited = Living(1);
+  limited.may_use_topic = [](std::string_view topic) { return topic == "t/open"; };
+  const StreamId inbound = machine_.Accept("n1", limited.boot_id, 1).value().stream;
+  machine_.OnFrame(inbound, Interest{1, {"t/*"}});
+  Batch mixed{.sequence = 1, .interest = 1};
+  const std::string_view payload = "x";
+  for (const char* topic : {"t/secret", "t/open", "t/secret"}) {
+    machine_.Publish(topic, {&payload, 1});  // before the rule is known
+    mixed.Add(topic, payload);
+  }
+  machine_.SetMembers({limited});
+  EXPECT_TRUE(machine_.Subscribers("t/secret").empty());
+  const StreamId outbound = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(outbound, 1);
+  std::vector<Frame> frames;
+  while (machine_.Pull(outbound, &frames)) continue;
+  std::string topics;
+  const auto note = [&](std::string_view topic, std::string_view) { topics += topic; };
+  for (const Frame& frame : frames) std::get<BatchRef>(frame)->ForEach(note);
+  EXPECT_EQ("t/open", topics);
+
+  topics.clear();
+  machine_.Subscribe("t/*");
+  machine_.OnFrame(inbound, std::make_shared<const Batch>(mixed));
+  const std::vector<DeliverTopic> delivered = Step<DeliverTopic>();
+  EXPECT_EQ(GapReason::kOverflow, delivered.at(0).delivery->gap);
+  delivered.at(1).delivery->batch->ForEach(note);
+  EXPECT_EQ("t/open", topics);
 }
 
 }  // namespace

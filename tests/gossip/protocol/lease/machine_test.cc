@@ -546,6 +546,36 @@ TEST_F(LeaseMachineTest, WaitersWinInOrderOfPriorityAndVotersReportIt) {
   EXPECT_EQ(seen, "a+a-f+f!e+e!d+d!c+c!b+b!");
 }
 
+TEST_F(LeaseMachineTest, ApplicationsOnSeveralHostsLeaveTheOperatorsReserve) {
+  NameThree();
+  const auto acquire_as_application = [this](size_t host, const std::string& name) {
+    return world_.Await(
+        host, [&](Machine& m, uint64_t op) { m.holder().Acquire(op, name, kTtlMax, {}, 0, 1000); });
+  };
+  // Each grant misses one voter, which learns of it from the renewal.
+  std::vector<Grant> grants;
+  for (size_t i = 0; i < kNamesMax; ++i) {
+    world_.network().cuts = {{3 + i % 3, i % 3}};
+    const Result result = acquire_as_application(3 + i % 3, std::to_string(i));
+    ASSERT_EQ(result.outcome, Outcome::kOk);
+    grants.push_back(result.grant);
+  }
+  world_.network().cuts.clear();
+  for (size_t i = 0; i < grants.size(); ++i) {
+    const auto renew = [&](Machine& m, uint64_t op) { m.holder().Renew(op, grants[i]); };
+    ASSERT_EQ(world_.Await(3 + i % 3, renew).outcome, Outcome::kOk);
+  }
+  world_.RunFor(kSecond);
+  for (size_t voter = 0; voter < 3; ++voter) {
+    world_.Crash(voter);
+    world_.Start(voter);
+  }
+  EXPECT_EQ(acquire_as_application(3, "more").outcome, Outcome::kFull);
+  for (size_t i = kApplicationNamesMax; i < kNamesMax; ++i) {
+    ASSERT_EQ(Acquire(4, "own" + std::to_string(i), {}, kTtlMax).outcome, Outcome::kOk);
+  }
+}
+
 TEST_F(LeaseMachineTest, AFullTableRefusesAndLaterKeepsTokensRising) {
   NameThree();
   for (size_t i = 0; i < kNamesMax; ++i) {

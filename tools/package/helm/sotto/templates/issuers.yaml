@@ -55,6 +55,9 @@ spec:
             - {name: SOTTO_ISSUER_SECRET_FILE, value: /etc/sotto/issuer/secret}
             - {name: SOTTO_MEMBER_SECRET_FILE, value: /etc/sotto/member/secret}
             - {name: SOTTO_FORGET_MEMBERS_AFTER, value: {{ quote .Values.members.forgetAfter }}}
+            {{- with .Values.members.allow }}
+            - {name: SOTTO_MEMBER_ALLOW, value: {{ join "," . | quote }}}
+            {{- end }}
           volumeMounts:
             - {name: state, mountPath: /var/lib/sotto}
             - {name: issuer-secret, mountPath: /etc/sotto/issuer, readOnly: true}

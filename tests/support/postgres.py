@@ -1,11 +1,14 @@
-"""A private PostgreSQL server with TLS. All nodes use one role."""
+"""A private PostgreSQL server with TLS. All nodes use one role. It needs root."""
 
+import contextlib
+import os
 import pathlib
 import secrets
 import shutil
 import signal
+from collections.abc import Iterator, Sequence
 
-from local_cluster import Cluster
+from local_cluster import Cluster, loopback_addresses, temporary_directory
 from waiting import Failure, wait_for
 
 _AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
@@ -13,7 +16,9 @@ _DISCONNECT = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHER
 
 
 class Postgres:
-    def __init__(self, cluster: Cluster, directory: pathlib.Path, address: str) -> None:
+    def __init__(self, cluster: Cluster, directory: pathlib.Path, address: str,
+                 settings: Sequence[str] = ()) -> None:
+        self._settings = [f"--{setting}" for setting in settings]
         self._cluster, self._directory, self._address = cluster, directory, address
         self._programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"),
                              key=lambda path: float(path.parts[-3])).parent
@@ -47,12 +52,25 @@ class Postgres:
         return self._run(f"{self._programs}/psql", *self._login, "--no-psqlrc",
                          "--set=ON_ERROR_STOP=1", database, stdin=script)
 
+    def query(self, script: str) -> list[str]:
+        """The values of all result rows, for the superuser."""
+        output = self._sql(f"\\set QUIET on\n\\a\n\\t\n{script}")
+        return [value for line in output.splitlines() for value in line.split("|")]
+
+    def store_flags(self) -> list[str]:
+        """For `sotto init` and `sotto config init`. The last two also suit `sotto join`."""
+        path = pathlib.Path(self._cluster.folder, "sql.pass")
+        path.touch(0o600)
+        path.write_text(self.password)
+        return ["--store", self.url, "--password-file", str(path)]
+
     def start(self) -> None:
         if not self.is_running:
             self._cluster.spawn("postgres", [
                 *_AS_POSTGRES, f"{self._programs}/postgres", "-D", str(self._data),
                 "-h", self._address, "-k", str(self._directory), "--fsync=off", "--ssl=on",
-                f"--ssl_cert_file={self._directory}/server.crt", "--shared_buffers=16MB"])
+                f"--ssl_cert_file={self._directory}/server.crt", "--shared_buffers=16MB",
+                *self._settings])
             wait_for("PostgreSQL answers", lambda: self._sql("SELECT 1", "postgres"),
                      interval_s=0.2, retry_on=(Failure,))
             self.is_running = True
@@ -72,3 +90,16 @@ class Postgres:
         """Loads the last backup while logins are blocked, as docs/database.md advises."""
         self._sql("ALTER ROLE sotto NOLOGIN; DROP DATABASE app WITH (FORCE);\n"
                   f"{self._dump}\nALTER ROLE sotto LOGIN", "postgres")
+
+
+@contextlib.contextmanager
+def on_loopback(*settings: str) -> Iterator[Postgres]:
+    """A server with its own directory and loopback address. A setting is NAME=VALUE."""
+    with temporary_directory() as folder, Cluster(folder) as processes:
+        os.chmod(folder, 0o755)
+        server = Postgres(processes, pathlib.Path(folder, "postgres"), loopback_addresses(1)[0],
+                          settings)
+        try:
+            yield server
+        finally:
+            server.crash()

@@ -1,0 +1,42 @@
+#include "cmd/agent/events/change_report.h"
+
+#include <chrono>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/escape.h"
+#include "gossip/protocol/said.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kChangeTopic[] = "cluster-changed";
+constexpr size_t kChangeBytesMax = 512;
+
+LogRecord ChangeRecord(const std::string& member, const std::string& action) {
+  return {LogLevel::kInfo, "cluster_changed", {{"member", member}, {"action", action}}};
+}
+
+}  // namespace
+
+// A user event would start handlers, also on older members. They ignore this query.
+void ReportChange(AgentEnv& env, const std::string& action) {
+  QueryParams query;
+  query.name = std::string(kAgentQueryName);
+  query.payload = absl::StrCat(kChangeTopic, "\n", action.substr(0, kChangeBytesMax),
+                               action.size() > kChangeBytesMax ? "..." : "");
+  query.acks = false;
+  query.timeout = std::chrono::seconds(5);
+  const absl::Status sent = env.Tell(query);
+  LogRecord record = ChangeRecord(OwnNameIn(*env.View()), action);
+  if (!sent.ok()) record.fields.emplace_back("not_announced", std::string(sent.message()));
+  env.Log(record);
+}
+
+void ServeChangeReports(AgentEnv* env, AgentQueries* queries) {
+  queries->Register(kChangeTopic, [env](const std::string& from, const std::string& action) {
+    if (from != OwnNameIn(*env->View())) env->Log(ChangeRecord(from, EscapeToAscii(action)));
+    return std::string();
+  });
+}
+
+}  // namespace sotto

@@ -1,0 +1,42 @@
+// Chooses the member rows that a step reads, so that an idle node's cost is independent of the
+// cluster's size.
+//
+// A step reads one page of the table, and a few rows by name. Each node starts its pages at its own
+// name, so the members together cover the table several times in each poll interval.
+// Threads: the reconciler's. Ownership: the context is borrowed.
+#ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_MEMBER_SAMPLER_H_
+#define SOTTO_CMD_AGENT_KEYS_DATABASE_MEMBER_SAMPLER_H_
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/keys/key_context.h"
+#include "store/tables/key_rows.h"
+
+namespace sotto {
+
+class MemberSampler {
+ public:
+  explicit MemberSampler(KeyContext* context) : context_(*context) {}
+
+  MemberQuery NextQuery();
+  // Takes the result of the last query.
+  void OnRead(const KeyRows& rows);
+  // Whether the following queries select every row. The first one does.
+  void set_reads_all(bool reads_all) { reads_all_ = reads_all; }
+  // A smaller table is read completely by each step. The simulation lowers the number.
+  void set_page_rows(size_t rows) { page_rows_ = rows; }
+
+ private:
+  KeyContext& context_;
+  size_t page_rows_ = 16;
+  bool reads_all_ = true;
+  // The positions in the table and in the two lists that are read in turns.
+  std::string page_after_, evicted_after_, doubtful_after_;
+  std::vector<std::string> refused_;  // hosts whose rows say that the table is out of date
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_DATABASE_MEMBER_SAMPLER_H_

@@ -1,0 +1,30 @@
+// Finds out which members use this node's database, for `sotto keys verify`.
+//
+// A copy has the same rows and the same identity. So the node writes a note with a random name, and
+// asks the members whether they can read it. Threads: any; calls block on the database.
+#ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
+#define SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
+
+#include <string>
+#include <vector>
+
+#include "cmd/agent/keys/key_admin.h"
+#include "cmd/agent/keys/key_context.h"
+
+namespace sotto {
+
+// The topic in agent_queries.h. The body is the note's number.
+inline constexpr char kStoreProbeTopic[] = "store-probe";
+inline constexpr char kSharedStoreCheck[] = "every live member shares this store";
+
+// "yes", "no", or empty if the database cannot be read.
+std::string AnswerStoreProbe(KeyContext& context, const std::string& body);
+
+// STORE_NOT_SHARED names the members that use a copy, or another cluster's database. The check's
+// name claims only what the members have confirmed. `rowless`: those that have no row here.
+KeyCheck ProbeStore(KeyContext& context, const std::vector<LivingMember>& living,
+                    const std::vector<std::string>& rowless, Instant deadline);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_

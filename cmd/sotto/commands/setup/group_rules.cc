@@ -1,0 +1,58 @@
+#include "cmd/sotto/commands/setup/group_rules.h"
+
+#include <vector>
+
+#include "cmd/sotto/complaint.h"
+#include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/group_rule.h"
+
+namespace sotto::cli {
+
+absl::Status CheckRuleOption(const std::string& option, const std::string& text) {
+  std::string error;
+  if (GroupRule::Parse(text, &error)) return absl::OkStatus();
+  return WithLine(
+      CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, option + ": " + error), "do",
+      "Write a rule such as 'service:web,lock:web-*', or 'none'.");
+}
+
+std::string DescribeGroupRule(const std::string& group, const std::string& allow) {
+  if (allow.empty()) return "The group " + group + " is not limited.";
+  return "All hosts of the group " + group + " are limited by the rule \"" + allow + "\".";
+}
+
+int ListGroupRules(Context& context, const ApiClient& client) {
+  const auto envelope = client.Call(api::kGetGroups);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const std::vector<api::Group>& rows = envelope->data;
+  const auto rule = [](const api::Group& row) {
+    return row.allow.empty() ? "unlimited" : row.allow;
+  };
+  ListView view;
+  view.fields = {{"GROUP", Cells(rows, &api::Group::group)},
+                 {"ALLOW", Cells(rows, rule)},
+                 {"CHANGED", Cells(rows, &api::Group::changed_at)},
+                 {"BY", Cells(rows, &api::Group::changed_by)}};
+  view.empty = "No group is limited.";
+  return PrintList(context, envelope->json, view);
+}
+
+int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request) {
+  const auto envelope = client.Call(api::kPostGroup, request);
+  if (!envelope.ok()) return context.Fail(envelope.status());
+  const api::GroupRuleSet& data = envelope->data;
+  const int exit = PrintDone(context, *envelope, DescribeGroupRule(data.group, data.allow));
+  if (!data.not_enforcing.empty()) {
+    context.Note("Earlier releases do not enforce the rule. Upgrade " +
+                 JoinWords(data.not_enforcing) + ".");
+  }
+  if (data.unconfirmed.empty()) return exit;
+  context.Note("Not confirmed by " + JoinWords(data.unconfirmed) +
+               ". The other members already apply the change. Run the command again to check. "
+               "If you do not trust a host that stays silent, evict it.");
+  return kExitPartial;
+}
+
+}  // namespace sotto::cli

@@ -1,0 +1,25 @@
+// The parts of `sotto invite` that show and change the rules of limited groups.
+//
+// Threads: none. Errors: the commands print them and return the exit code.
+#ifndef SOTTO_CMD_SOTTO_COMMANDS_SETUP_GROUP_RULES_H_
+#define SOTTO_CMD_SOTTO_COMMANDS_SETUP_GROUP_RULES_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "cmd/api/client/api_client.h"
+#include "cmd/sotto/context.h"
+
+namespace sotto::cli {
+
+// USAGE unless `text`, the value of `option`, is a valid rule.
+absl::Status CheckRuleOption(const std::string& option, const std::string& text);
+// A sentence for the operator. An empty `allow` means no limit.
+std::string DescribeGroupRule(const std::string& group, const std::string& allow);
+
+int ListGroupRules(Context& context, const ApiClient& client);
+int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request);
+
+}  // namespace sotto::cli
+
+#endif  // SOTTO_CMD_SOTTO_COMMANDS_SETUP_GROUP_RULES_H_

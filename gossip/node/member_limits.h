@@ -1,0 +1,28 @@
+// Finds the limited members in a view.
+//
+// Ownership: values. Threads: pure functions. Errors: none.
+#ifndef SOTTO_GOSSIP_NODE_MEMBER_LIMITS_H_
+#define SOTTO_GOSSIP_NODE_MEMBER_LIMITS_H_
+
+#include <algorithm>
+#include <string>
+
+#include "gossip/node.h"
+
+namespace sotto {
+
+inline bool IsLimitedMember(const NodeView& view, const MemberInfo& member) {
+  if (member.is_self) return view.rules.RuleOf(view.group) != nullptr;
+  return member.owner != nullptr && view.rules.RuleOf(member.owner->group) != nullptr;
+}
+
+// A view can lag behind a join, so an unlisted name counts as limited if the cluster has rules.
+inline bool MayBeLimited(const NodeView& view, const std::string& name) {
+  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+  if (member == view.members.end() || member->name != name) return !view.rules.empty();
+  return IsLimitedMember(view, *member);
+}
+
+}  // namespace sotto
+
+#endif  // SOTTO_GOSSIP_NODE_MEMBER_LIMITS_H_

@@ -1,0 +1,48 @@
+#include "store/tables/note_rows.h"
+
+#include <cstdint>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+constexpr char kFromNoteRow[] =
+    " FROM ClusterKeyHistory WHERE ClusterName = ? AND At = -2 AND Id = ?";
+
+}  // namespace
+
+absl::StatusOr<std::string> ReadNoteRow(SqlTransaction& transaction, std::string_view cluster,
+                                        std::string_view id) {
+  const std::string sql = absl::StrCat("SELECT Detail", kFromNoteRow);
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, id}));
+  const std::string* text = result.Text(0, 0);
+  std::string bytes;
+  return text != nullptr && absl::Base64Unescape(*text, &bytes) ? bytes : std::string();
+}
+
+absl::Status WriteNoteRow(SqlTransaction& transaction, std::string_view cluster,
+                          std::string_view id, const std::string& bytes) {
+  if (bytes.size() > kNoteBytesMax) {
+    return CodedError(absl::StatusCode::kInternal, codes::kInternal,
+                      absl::StrCat("the note ", std::string(id), " does not fit into its row"));
+  }
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
+  constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
+  const std::string text = absl::Base64Escape(bytes);
+  return transaction
+      .Run(SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
+           {cluster, int64_t{-2}, id, std::string_view("note"), std::string_view(text)})
+      .status();
+}
+
+absl::Status DeleteNoteRow(SqlTransaction& transaction, std::string_view cluster,
+                           std::string_view id) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
+  return transaction.Run(absl::StrCat("DELETE", kFromNoteRow), {cluster, id}).status();
+}
+
+}  // namespace sotto

@@ -1,0 +1,164 @@
+#!/usr/bin/python3
+"""What a worker in a limited group can and cannot do on real daemons.
+
+  tests/e2e/limited_groups_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
+"""
+
+import os
+import secrets
+import sys
+import unittest
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from local_cluster import BUILT, Cluster, loopback_addresses, temporary_directory  # noqa: E402
+from waiting import Failure, wait_for  # noqa: E402
+
+RULE = "service:batch,lock:batch-*,topic:jobs,event:done"
+GROUP = ("--group", "workers")
+
+
+class Fixture(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+
+    def expect(self, what, condition):
+        wait_for(what, condition, interval_s=0.1, retry_on=(Failure,),
+                 details=self.cluster.log_tails)
+
+    def expect_rule(self, rule, member="w"):
+        for node in ("a", member):
+            self.expect(f"{node} limits {member} to {rule}", lambda: self.cluster.data(
+                node, "members", "show", member).get("allow") == rule)
+
+    def change(self, *words):
+        self.expect("all members confirm", lambda: self.cluster.run("a", "invite", *words))
+
+
+class LimitedGroup(Fixture):
+    def setUp(self):
+        super().setUp()
+        self.cluster.init("a", "--recovery", "first.recovery")
+        self.cluster.join("w", self.cluster.invite("a", *GROUP, "--valid", "1d", "--allow", RULE))
+        self.cluster.wait_for_members()
+
+    def assert_fails(self, node, command, *texts):
+        done = self.cluster.attempt(node, "--yes", "--config", self.cluster.config(node),
+                                    *command.split())
+        self.assertNotEqual(done.returncode, 0, command)
+        for text in texts:
+            self.assertIn(text, done.stderr, command)
+
+    def expect_services(self, *names):
+        self.expect(f"a serves {names}", lambda: set(names) == {
+            row["service"] for row in self.cluster.data("a", "services", "--served")})
+
+    def rejoin(self, *flags):
+        self.cluster.stop("w")
+        self.cluster.local("w", "join", self.cluster.invite("a", "w"), "--yes", "--no-start",
+                           "--rejoin", "--dir", str(self.cluster.home("w")), *flags)
+        self.cluster.start("w")
+        self.cluster.wait_for_members()
+
+    def test_the_worker_does_its_job_and_nothing_else(self):
+        self.cluster.run("a", "lock", "voters", "set", "a")
+        for command in (
+                "evict a --yes-stop-locks",
+                "invite", "invite --group workers --unlimited", "invite --revoke-all",
+                "issuer add w", "issuer add --recovery first.recovery", "ca rotate", "forget a",
+                "keys rotate", "keys rotate --now", "keys prepare", "keys verify --repair",
+                "keys export --to key", "keys import --prepared --from key",
+                "lock voters set w", "lock voters reset w --token-floor 9", "lock cron -- true",
+                "topic subscribe orders", "topic publish orders x", "event deploy v9",
+                "query uptime", "services add web 80 --weight 256"):
+            with self.subTest(command):
+                self.assert_fails("w", command, "NOT_PERMITTED", "workers", RULE)
+        self.assert_fails("a", "issuer add w", "limited")
+        self.assert_fails("a", "lock voters set w", "limited")
+        for command in ("services add batch 80", "lock batch-1 -- true", "topic publish jobs x",
+                        "event done", "state set load 1", "tags set role=db", "keys status"):
+            self.cluster.run("w", *command.split())
+        self.expect_services("batch")
+        self.cluster.run("a", "keys", "rotate")
+
+    def test_lists_show_the_group_and_tsv_keeps_its_layout(self):
+        for words in (("members",), ("certs",)):
+            self.assertRegex(self.cluster.run("a", *words), r"(?m)^w .* workers$")
+            self.assertNotIn("group", self.cluster.run("a", *words, "-o", "tsv").split())
+        self.assertIn("w\tworkers\n",
+                      self.cluster.run("a", "members", "--columns", "node,group", "-o", "tsv"))
+        self.assertIn(" workers ", self.cluster.run("a", "invite", "--list"))
+        [row] = self.cluster.data("w", "invite", "--rules")
+        self.assertEqual((row["group"], row["allow"], row["changed_by"]), ("workers", RULE, "a"))
+
+    def test_a_rule_changes_while_the_hosts_run(self):
+        self.cluster.run("w", "services", "add", "batch", "80")
+        self.cluster.stop("w")
+        with open(self.cluster.config("w"), "a") as config:
+            config.write('\n[[service]]\nname = "web"\nport = 81\n')
+        self.cluster.start("w")
+        self.expect_services("batch")
+        self.assertIn("SERVICE_NOT_PUBLISHED", self.cluster.attempt("w", "status").stdout)
+        tokens = len(self.cluster.data("a", "invite", "--list"))
+        self.change(*GROUP, "--no-token", "--allow", "service:web")
+        self.expect_services("web")
+        self.expect("the event names its author", lambda: any(
+            row["member"] == "a" and "workers to service:web" in row["detail"]
+            for row in self.cluster.data("w", "events")))
+        self.cluster.run("w", "services", "drain", "--all")
+        self.cluster.run("w", "services", "undrain", "--all")
+        self.change(*GROUP, "--unlimited")
+        self.expect_services("batch", "web")
+        self.assertEqual(len(self.cluster.data("a", "invite", "--list")), tokens)
+        self.assert_fails("a", "invite --group wrokers --no-token --allow none", "TOKEN_UNKNOWN")
+
+    def test_a_group_with_a_voter_or_an_issuer_cannot_become_limited(self):
+        limit = "invite --group workers --valid 1d --allow none"
+        self.change(*GROUP, "--unlimited")
+        self.cluster.run("a", "lock", "voters", "set", "w")
+        self.assert_fails("a", limit, "GROUP_HOST_PRIVILEGED", "voters include w")
+        self.cluster.run("a", "issuer", "add", "w", "--yes")
+        self.assert_fails("a", limit, "GROUP_HOST_PRIVILEGED", "CA key is on w")
+        self.expect_rule(None)
+
+    def test_the_limit_outlasts_tokens_a_rejoin_and_both_ca_replacements(self):
+        self.assertEqual(self.cluster.data("a", "invite", *GROUP, "--valid", "1d")["allow"], RULE)
+        self.change("--revoke-all", "--yes")
+        self.rejoin()
+        self.expect_rule(RULE)
+        self.cluster.run("a", "ca", "rotate", "--yes", "--recovery", "second.recovery")
+        self.expect_rule(RULE)
+        self.cluster.attempt("a", "ca", "rotate", "--yes", "--compromised", "--recovery", "third")
+        self.cluster.wait_for_members("a")
+        self.rejoin("--new-ca")
+        self.expect_rule(RULE)
+
+
+class MemberSecret(Fixture):
+    def test_the_option_sets_the_rule_until_a_command_does(self):
+        addresses = dict(zip("aw", loopback_addresses(2)))
+        member = {"SOTTO_MEMBER_SECRET": secrets.token_hex(32), "SOTTO_ISSUERS": addresses["a"]}
+        issuer = {**member, "SOTTO_ISSUER_SECRET": secrets.token_hex(32)}
+
+        def start(name, environment):
+            self.cluster.spawn(name, [
+                BUILT.sotto, "run", "--cluster", "edge", "--name", name, "--bind", addresses[name],
+                "--dir", str(self.cluster.home(name))], environment)
+
+        def restart_issuer(rule):
+            self.cluster.stop("a")
+            start("a", {**issuer, "SOTTO_MEMBER_ALLOW": rule})
+
+        start("a", {**issuer, "SOTTO_MEMBER_ALLOW": RULE})
+        self.assertEqual(self.cluster.execute([BUILT.sotto, "bootstrap"], issuer).returncode, 0)
+        start("w", member)
+        self.expect_rule(RULE)
+        for rule in ("service:web", ""):
+            restart_issuer(rule)
+            self.expect_rule("service:web")
+        self.change("--group", "preshared-members", "--no-token", "--allow", "none")
+        restart_issuer(RULE)
+        self.expect_rule("none")
+
+
+if __name__ == "__main__":
+    unittest.main()
