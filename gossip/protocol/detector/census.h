@@ -46,6 +46,7 @@ class Census {
 
   // The results since the census began: how many sampled members were heard from, whether any
   // traffic arrived, and whether any of it proved that this node's packets get through.
+  // `anybody` also counts earlier traffic that arrived well after the last reply.
   struct Heard {
     size_t members = 0;
     bool anybody = false;
