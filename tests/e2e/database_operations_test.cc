@@ -6,6 +6,7 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -55,19 +56,20 @@ class DatabaseOperations : public RotationTest {
                    ? "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER = 'sotto'"
                    : "SELECT COUNT(*) FROM pg_stat_activity WHERE usename = 'sotto'");
   }
-  void SaveTables() const {
+  // The copies are temporary tables. A daemon would take permanent ones for another program's.
+  void SaveTables() {
+    backup_ = Session();
     for (const char* table : kTables)
-      Sql(absl::StrCat("CREATE TABLE Old", table, " AS SELECT * FROM ", table));
+      backup_->Run(absl::StrCat("CREATE TEMPORARY TABLE Old", table, " AS SELECT * FROM ", table));
   }
   // Has the effect of a failover to a replica that stopped at SaveTables.
   void RestoreTables() const {
-    const auto session = Session();
-    session->Run("BEGIN");
+    backup_->Run("BEGIN");
     for (const char* table : kTables) {
-      session->Run(absl::StrCat("DELETE FROM ", table));
-      session->Run(absl::StrCat("INSERT INTO ", table, " SELECT * FROM Old", table));
+      backup_->Run(absl::StrCat("DELETE FROM ", table));
+      backup_->Run(absl::StrCat("INSERT INTO ", table, " SELECT * FROM Old", table));
     }
-    session->Run("COMMIT");
+    backup_->Run("COMMIT");
   }
   void LoseDatabase() const {
     const auto session = server_->Session("");
@@ -77,6 +79,7 @@ class DatabaseOperations : public RotationTest {
   }
 
   static constexpr const char* kTables[] = {"Systems", "ClusterKeys", "ClusterKeyHistory"};
+  std::unique_ptr<RawSession> backup_;
 };
 
 TEST_P(DatabaseOperations, AnEvictedNodeDisconnectsAndDoesNotStartAgain) {
@@ -132,7 +135,8 @@ TEST_P(DatabaseOperations, MembersLeaveAnotherClustersDumpAloneUntilATakeOver) {
   const std::string key = SealsWith(0);
   SaveTables();
   // The identity has the id 1 and the CA digest 2.
-  Sql("UPDATE OldClusterKeyHistory SET Detail = 'CQEAAAAAAAAAEQIAAAAAAAAA' WHERE Id = 'identity'");
+  backup_->Run(
+      "UPDATE OldClusterKeyHistory SET Detail = 'CQEAAAAAAAAAEQIAAAAAAAAA' WHERE Id = 'identity'");
   RestoreTables();
   ASSERT_TRUE(Eventually([&] { return StoreCode(0) == "\"STORE_OTHER_CLUSTER\""; }, Seconds(60)));
   lab_->Kill(1);
