@@ -1,0 +1,438 @@
+// Scripted runs of the agent simulation: a shared database is restored, lost or edited.
+#include <filesystem>
+
+#include "cmd/agent/enroll/host_store.h"
+#include "cmd/agent/keys/exchange/join_secrets.h"
+#include "gossip/base/coded_error.h"
+#include "gtest/gtest.h"
+#include "tests/sim/agent/actions.h"
+#include "tests/sim/agent/key_checks.h"
+#include "tests/sim/agent/key_scripts.h"
+#include "tests/sim/agent/network.h"
+#include "tests/sim/agent/node.h"
+#include "tests/sim/agent/runs.h"
+
+namespace sotto::agent_sim {
+namespace {
+
+// Returns the first value of the result, or an empty string.
+std::string Sql(const Host& host, const std::string& sql) {
+  const SqlResult result = host.database->Run(sql, {}, SqlTime::max()).value();
+  const std::string* text = result.Text(0, 0);
+  return text == nullptr ? "" : *text;
+}
+
+TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
+  for (const bool is_lost : {false, true}) {
+    Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host&, Host&) {
+      const std::string backup = is_lost ? "" : BackUpTable(world);
+      FinishRotateNow(world, a);
+      const KeyId key = KeyOf(a);
+      RestoreTable(world, backup);
+      b.node = nullptr;
+      StartHost(world, b);
+      EXPECT_EQ(b.node, nullptr);
+      Wait(world, 30);
+      ASSERT_NE(b.node, nullptr);
+      EXPECT_EQ(KeyOf(b), key);
+      EXPECT_EQ(world.result.counts["store_repaired"], 1U);
+    });
+  }
+}
+
+TEST(SharedTable, ANodeThatGotItsKeyFromAMemberRepairsWithANewKey) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.storage.is_database_away = true;
+    const KeyId key = RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    RestoreTable(world, "");
+    d.storage.is_database_away = false;
+    Wait(world, 30);
+    EXPECT_EQ(world.result.counts["store_repaired"], 1U);
+    EXPECT_NE(KeyOf(d), key);
+  });
+}
+
+TEST(SharedTable, ARefusedStartTellsTheNodeThatMissedTheLeak) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    const KeyId leaked = KeyOf(d);
+    d.node = nullptr;
+    FinishRotateNow(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    RestoreTable(world, backup);
+    StartHost(world, d);
+    StartHost(world, a);
+    Wait(world, 60);
+    EXPECT_NE(a.node, nullptr);
+    EXPECT_EQ(world.result.counts["accept_rollback"], 0U);
+    EXPECT_EQ(d.node->ring().Find(leaked), nullptr);
+  });
+}
+
+TEST(SharedTable, AStartingNodeGivesNoKeyInExchangeForADestroyedOne) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    KeyPeer thief;
+    thief.known = {KeyOf(d)};
+    d.node = nullptr;
+    FinishRotateNow(world, a);
+    StartHost(world, d);
+    ASSERT_EQ(KeyOf(d), KeyOf(a));
+    EXPECT_EQ(d.node->courier()->OfferTo(KeyOf(d), thief), "");
+    ASSERT_TRUE(d.node->Rows().ok());
+    EXPECT_EQ(d.node->courier()->OfferTo(KeyOf(d), thief), "");
+    Wait(world, 10);
+    EXPECT_EQ(d.node->courier()->OfferTo(KeyOf(d), thief), "");
+    thief.known = {KeyOf(d)};
+    const KeyId next = RotateAndWait(world, a);
+    EXPECT_NE(d.node->courier()->OfferTo(next, thief), "") << "a key that has not leaked counts";
+  });
+}
+
+TEST(SharedTable, ARepairByTheLockedOutSideDoesNotActivateADestroyedKey) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    d.side = 1;
+    d.storage.is_database_away = true;
+    Wait(world, 30);
+    for (int i = 0; i < 2; ++i) FinishRotateNow(world, a, {d.name});
+    const KeyId destroyed = KeyOf(a);
+    for (Host* host : {&b, &c}) host->node = nullptr;
+    a.storage.is_database_away = true;
+    RestoreTable(world, backup);
+    d.storage.is_database_away = false;
+    FinishRotateNow(world, d, {a.name, b.name, c.name});
+    d.storage.is_database_away = true;
+    a.storage.is_database_away = false;
+    for (int i = 0; i < 60'000 && world.result.counts["store_repaired"] == 0; ++i) {
+      world.RunUntil(world.now_ms + 1);
+    }
+    a.node = nullptr;
+    ASSERT_EQ(d.node->ring().Find(destroyed), nullptr);
+    ASSERT_EQ(world.result.counts["store_repaired"], 1U);
+    d.storage.is_database_away = false;
+    Wait(world, 40);
+    EXPECT_FALSE(d.had.contains(destroyed));
+    d.side = 0;
+  });
+}
+
+TEST(SharedTable, ADestroyedKeyInTheSystemsRowIsOverwritten) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string restore = "UPDATE Systems SET Value = '" + a.node->Rows()->value + "'";
+    FinishRotateNow(world, a);
+    const std::string value = a.node->Rows()->value;
+    EXPECT_TRUE(a.database->Run(restore, {}, SqlTime::max()).ok());
+    Wait(world, 25);
+    EXPECT_EQ(a.node->Rows()->value, value);
+  });
+}
+
+TEST(SharedTable, ADeletedSystemsRowGetsTheKeyBack) {
+  Play({kShared, kOwnWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const KeyId key = KeyOf(a);
+    Sql(a, "DELETE FROM Systems");
+    Wait(world, 25);
+    EXPECT_TRUE(a.node->Rows()->row_status.ok());
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
+TEST(SharedTable, AKeyThatIsWrittenAfterARestoreTakesEffect) {
+  for (const bool has_only_systems : {false, true}) {
+    Play({kShared}, [&](World& world, Host& a, Host& b, Host&, Host&) {
+      const std::string backup = BackUpTable(world);
+      RotateAndWait(world, a);
+      RestoreTable(world, backup);
+      if (has_only_systems) Sql(a, "DELETE FROM ClusterKeys");
+      const KeyId key = UpdateRowOn(world, a);
+      Restart(world, b);
+      Wait(world, 60);
+      EXPECT_EQ(KeyOf(a), key);
+    });
+  }
+}
+
+TEST(SharedTable, TheRepairWaitsForAnotherProgramsData) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, "INSERT INTO Systems VALUES ('Version', '9')");
+    const std::string backup = BackUpTable(world);
+    const KeyId key = RotateAndWait(world, a);
+    RestoreTable(world, "");
+    Wait(world, 60);
+    EXPECT_EQ(Sql(a, "SELECT Name FROM Systems UNION SELECT Name FROM ClusterMembers"), "");
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    EXPECT_EQ(a.node->Rows()->active()->id, key);
+    Sql(a, "DELETE FROM Systems WHERE Name = 'Version'");
+  });
+}
+
+constexpr char kAddOwnRow[] = "INSERT INTO Systems SELECT Name || ':sim', Value FROM Systems";
+constexpr char kDeleteOwnRow[] = "DELETE FROM Systems WHERE Name = 'ClusterEncryptionKey:sim'";
+
+void ExpectOnlyOwnRowRepaired(World& world, const Host& host, KeyId key) {
+  const std::string select = "SELECT Value FROM Systems WHERE Name = 'ClusterEncryptionKey";
+  const std::string shared = Sql(host, select + "'");
+  Wait(world, 30);
+  EXPECT_EQ(KeyOf(host), key);
+  EXPECT_EQ(Sql(host, select + "'"), shared);
+  EXPECT_EQ(Sql(host, select + ":sim'"), host.node->Rows()->active()->value);
+}
+
+TEST(SharedTable, AMistypedOwnRowCanBeDeleted) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, "INSERT INTO Systems VALUES ('ClusterEncryptionKey:sim', 'mistyped')");
+    Wait(world, 30);
+    Sql(a, kDeleteOwnRow);
+    Wait(world, 30);
+    EXPECT_EQ(a.node->Rows()->row, "ClusterEncryptionKey");
+  });
+}
+
+TEST(SharedTable, ALostOwnRowDoesNotOverwriteTheSharedRow) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    Sql(a, kAddOwnRow);
+    FinishRotateNow(world, a);
+    Sql(a, kDeleteOwnRow);
+    ExpectOnlyOwnRowRepaired(world, a, KeyOf(a));
+  });
+}
+
+TEST(SharedTable, AHostThatNeverSawTheOwnRowIgnoresTheSharedRow) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    d.node = nullptr;
+    Sql(a, kAddOwnRow);
+    const KeyId key = RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    Sql(a, kDeleteOwnRow);
+    UpdateRowOn(world, a);
+    StartHost(world, d);
+    ExpectOnlyOwnRowRepaired(world, d, key);
+  });
+}
+
+TEST(SharedTable, RestartedNodesAddTheOwnRowToAnOlderBackup) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world);
+    Sql(a, kAddOwnRow);
+    Wait(world, 11);
+    RestoreTable(world, backup);
+    UpdateRowOn(world, a);
+    for (Host& host : world.hosts) Restart(world, host);
+    ExpectOnlyOwnRowRepaired(world, a, KeyOf(a));
+  });
+}
+
+TEST(SharedTable, NoNodeStartsOnAnUnseenOldKeyWithTheRightGeneration) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string first = BackUpTable(world);
+    for (Host* host : {&a, &b, &c}) host->node = nullptr;
+    const KeyId unseen = RotateAndWait(world, d);
+    const std::string second = BackUpTable(world);
+    d.node = nullptr;
+    RestoreTable(world, first);
+    StartHost(world, a);
+    FinishRotateNow(world, a);
+    a.node = nullptr;
+    RestoreTable(world, second);
+    StartHost(world, d);
+    StartHost(world, a);
+    Wait(world, 28);
+    EXPECT_NE(a.node, nullptr);
+    EXPECT_FALSE(a.had.contains(unseen));
+  });
+}
+
+TEST(SharedTable, ARestoredTableThatHasRotatedSinceGetsANewKey) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    d.node = nullptr;
+    FinishRotateNow(world, a, {d.name});
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = true;
+    RestoreTable(world, backup);
+    StartHost(world, d);
+    const KeyId unlabelled = RotateAndWait(world, d);
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_FALSE(a.had.contains(unlabelled));
+  });
+}
+
+TEST(SharedTable, AManualKeyThatAnOutdatedNodeImportedTakesEffect) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    d.node = nullptr;
+    for (int i = 0; i < 2; ++i) RotateAndWait(world, a);
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = true;
+    RestoreTable(world, backup);
+    const KeyId key = UpdateRowOn(world, a);
+    d.side = 1;
+    StartHost(world, d);
+    Wait(world, 15);
+    d.side = 0;
+    for (Host* host : {&a, &b, &c}) host->storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
+TEST(SharedTable, AcceptRollbackTakesAnEncryptedKeyFromARebuiltDatabase) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    RotateAndWait(world, a);
+    for (Host& host : world.hosts) host.node = nullptr;
+    RestoreTable(world, "");
+    StartHost(world, a);
+    Wait(world, 40);
+    EXPECT_NE(a.node, nullptr);
+  });
+}
+
+TEST(SharedTable, AManualKeyThatMayPredateALeakIsReported) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world);
+    FinishRotateNow(world, a);
+    RestoreTable(world, backup);
+    const KeyId key = UpdateRowOn(world, a);
+    world.manual_keys[key] = a.index;
+    Wait(world, 60);
+    EXPECT_NE(KeyOf(a), key);
+    EXPECT_GT(world.result.counts["manual_key_replaced"], 0U);
+  });
+}
+
+// ---- restored logins ----------------------------------------------------------------------------
+
+bool TableHasKey(World& world, KeyId key) {
+  Host reader;
+  reader.database = world.shared_database;
+  ReadAllKeys(world, reader);
+  return reader.had.contains(key);
+}
+
+Host& JoinWithWithheldKey(World& world, Host& issuer) {
+  const TlsMaterial tls = issuer.node->Tls();
+  Host& host = AddHost(world, nullptr, IssuedPair("late"), tls.ca_pem, tls.evicted);
+  KeyContext& keys = issuer.node->reconciler()->context();
+  AgentConfig config = AgentOf(issuer).config;
+  Joined joined;
+  joined.cluster = kCluster;
+  joined.gift =
+      CollectJoinSecrets(config, *keys.keyring, *keys.database, keys.roster, &keys.access).value();
+  config.node.name = host.name;
+  config.node.state_dir = host.directory;
+  world.Require(StoreWithheldKey(config, joined), "storing the key");
+  host.seeds = {issuer.address()};
+  StartHost(world, host);
+  return host;
+}
+
+TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirmed) {
+  for (const bool is_lost : {false, true}) {
+    Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host& c, Host& d) {
+      world.has_key_cache = true;
+      Restart(world, b);
+      const std::string backup = is_lost ? "" : BackUpTable(world);
+      for (Host* victim : {&c, &d}) EvictOn(world, a, *victim);
+      c.node = d.node = nullptr;
+      Wait(world, 40);
+      const KeyId key = KeyOf(a);
+      const uint64_t dropped = world.result.counts["frame_dropped"];
+      RestoreTable(world, backup);
+      Wait(world, 30);
+      Restart(world, b);
+      Host& late = JoinWithWithheldKey(world, a);
+      RotateOn(world, a);
+      EXPECT_EQ(ErrorCode(a.node->reconciler()->repair().Restore(a.node->table(), "operator")),
+                "STORE_EXPOSED");
+      EvictOn(world, a, c);
+      EvictOn(world, a, d, /*keeps_access=*/true);
+      Wait(world, 90);
+      EXPECT_FALSE(TableHasKey(world, key));
+      for (const Host* host : {&a, &b, &late}) {
+        ASSERT_NE(host->node, nullptr);
+        EXPECT_EQ(KeyOf(*host), key);
+        EXPECT_TRUE(Reports(*host->node, "STORE_EXPOSED"));
+      }
+      EXPECT_TRUE(a.node->SeesAlive(late));
+      EvictOn(world, a, d);
+      Wait(world, 60);
+      EXPECT_EQ(FindDisagreement(world), "");
+      EXPECT_NE(KeyOf(a), key);
+      EXPECT_EQ(world.result.counts["frame_dropped"], dropped);
+      EXPECT_EQ(std::filesystem::exists(b.directory + "/key.cache"), world.policy.keks != nullptr);
+    });
+  }
+}
+
+TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    const std::string backup = BackUpTable(world);
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    a.node = nullptr;
+    RestoreTable(world, backup);
+    Wait(world, 15);
+    a.accepts_rollback = a.has_lost_state = true;
+    StartHost(world, a);
+    Wait(world, 2);
+    EXPECT_FALSE(TableHasKey(world, KeyOf(b)));
+    EvictOn(world, a, d);
+    ExpectSameKey(world, a, b);
+    EXPECT_FALSE(Reports(*b.node, "STORE_EXPOSED"));
+  });
+}
+
+TEST(RestoredLogins, AHostThatMissedTheRemovalKeepsTheKeyFromAMember) {
+  Play({kSharedWithKek}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    const std::string backup = BackUpTable(world);
+    c.node = nullptr;
+    EvictOn(world, a, d);
+    d.node = nullptr;
+    Wait(world, 40);
+    const KeyId key = KeyOf(a);
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    StartHost(world, c);
+    Wait(world, 90);
+    EXPECT_EQ(KeyOf(c), key);
+    EXPECT_TRUE(a.node->SeesAlive(c));
+    EXPECT_FALSE(TableHasKey(world, key));
+    EvictOn(world, a, d);
+    Wait(world, 60);
+    EXPECT_EQ(FindDisagreement(world), "");
+  });
+}
+
+TEST(RestoredLogins, ABackupFromAfterTheRemovalNeedsNoOperator) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    const std::string backup = BackUpTable(world);
+    const KeyId key = RotateAndWait(world, a);
+    RestoreTable(world, "");
+    a.node->Wake(KeyWake::kNow);
+    Wait(world, 2);
+    RestoreTable(world, backup);
+    Wait(world, 30);
+    EXPECT_TRUE(TableHasKey(world, key));
+    EXPECT_EQ(FindDisagreement(world), "");
+  });
+}
+
+TEST(RestoredLogins, ARepairByAnEarlierReleaseDoesNotHideTheRestore) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    c.node = nullptr;
+    EvictOn(world, a, d);
+    Wait(world, 30);
+    // Version 0.3.0 writes back everything but the markers.
+    Sql(a, "DELETE FROM ClusterKeyHistory WHERE Id LIKE 'access%'");
+    ++world.table_restores;
+    StartHost(world, c);  // never saw the marker, and writes a new one
+    Wait(world, 25);
+    for (const Host* host : {&a, &b, &c}) EXPECT_TRUE(Reports(*host->node, "STORE_EXPOSED"));
+  });
+}
+
+}  // namespace
+}  // namespace sotto::agent_sim
