@@ -100,6 +100,8 @@ class SqliteConnection : public SqlConnection {
     // A key must not be used before it would survive the loss of power. Schemas of a foreign file
     // may not call functions with effects.
     SOTTO_RETURN_IF_ERROR(Execute("PRAGMA synchronous = FULL"));
+    // A deleted key must not remain in a free page.
+    SOTTO_RETURN_IF_ERROR(Execute("PRAGMA secure_delete = ON"));
     return Execute("PRAGMA trusted_schema = OFF");
   }
 
@@ -135,6 +137,7 @@ class SqliteConnection : public SqlConnection {
     }
     if (rc != SQLITE_DONE) return LastError(rc);
     result.changed = sqlite3_stmt_readonly(raw) != 0 ? 0 : sqlite3_changes(db_.get());
+    if (sqlite3_get_autocommit(db_.get()) != 0) TruncateLog();
     return result;
   }
 
@@ -151,6 +154,16 @@ class SqliteConnection : public SqlConnection {
   }
 
  private:
+  // The write-ahead log keeps earlier versions of each page, including destroyed keys. Another
+  // connection can block the truncation. The end of the next transaction then tries again.
+  void TruncateLog() {
+    const int changes = sqlite3_total_changes(db_.get());
+    if (changes == changes_at_truncation_) return;
+    const int rc =
+        sqlite3_wal_checkpoint_v2(db_.get(), nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
+    if (rc == SQLITE_OK) changes_at_truncation_ = changes;
+  }
+
   static int IsLate(void* self) {
     return std::chrono::steady_clock::now() > static_cast<SqliteConnection*>(self)->deadline_;
   }
@@ -201,6 +214,7 @@ class SqliteConnection : public SqlConnection {
   const std::string path_;
   const FileId file_;
   SqlTime deadline_ = SqlTime::max();
+  int changes_at_truncation_ = 0;
   Handle db_;
 };
 

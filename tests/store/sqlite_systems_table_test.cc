@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <fstream>
+#include <iterator>
 #include <string>
 #include <thread>
 #include <vector>
@@ -56,6 +57,32 @@ TEST(SqliteSystemsTable, KeepsRows) {
   SOTTO_ASSERT_OK(table);
   EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("4")));
   EXPECT_THAT((*table)->Get("b"), IsOkAndHolds(Eq("5")));
+}
+
+TEST(SqliteSystemsTable, LeavesNoReplacedValueInItsFiles) {
+  const TempDir dir;
+  const auto files_have = [&](const std::string& value) {
+    std::string bytes;
+    for (const char* name : {"s.db", "s.db-wal"}) {
+      std::ifstream file(dir.File(name));
+      bytes.append(std::istreambuf_iterator<char>(file), {});
+    }
+    return bytes.find(value) != std::string::npos;
+  };
+  const auto table = OpenSystemsTable("sqlite:" + dir.File("s.db"), kCreate);
+  SOTTO_ASSERT_OK(table);
+  SOTTO_ASSERT_OK((*table)->InsertIfAbsent("a", "the first key"));
+  SOTTO_ASSERT_OK((*table)->Replace("a", "the first key", "the second key"));
+  EXPECT_FALSE(files_have("the first key"));
+
+  RawSqlite reader(dir.File("s.db"));
+  reader.Run("BEGIN");
+  ASSERT_EQ(reader.Run("SELECT Value FROM Systems"), "the second key");
+  SOTTO_ASSERT_OK((*table)->Replace("a", "the second key", "3"));
+  EXPECT_TRUE(files_have("the second key"));
+  reader.Run("COMMIT");
+  EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("3")));
+  EXPECT_FALSE(files_have("the second key"));
 }
 
 TEST(SqliteSystemsTable, HasLimits) {
