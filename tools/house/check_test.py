@@ -117,6 +117,12 @@ class Check(unittest.TestCase):
         self.assertEqual(check.returncode, 1)
         self.assertIn("did not finish: default", output)
 
+    def test_the_output_root_is_one_argument_without_a_home(self) -> None:
+        self.write("a b/file", "")
+        self.write("bin/bazel", BAZEL + '[ "$2" = test ]\n')
+        self.assertEqual(self.totals("env", "HOME=/dev/null/home", f"TMPDIR={self.tree}/a b",
+                                     "tools/check"), (1, 0, 0))
+
     def test_a_suite_without_results_fails(self) -> None:
         self.write("events", "")
         self.assertEqual(self.totals("tools/check", "default", "lint"), (3, 1, 0))

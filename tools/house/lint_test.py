@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -168,6 +169,11 @@ class SourceArchive(unittest.TestCase):
         self.write("old.py", "import\tos\n")
         for command in ("tools/tidy", "tools/lint old.py"):
             self.expect(command, 1, "old.py:1: a tab")
+
+    def test_an_interrupt_prints_no_traceback(self) -> None:
+        self.write("tools/tidy", "import os, signal\nos.kill(os.getppid(), signal.SIGINT)\n")
+        self.expect("env --default-signal=INT tools/lint --only=coding-rules", -signal.SIGINT,
+                    r"\Atools/lint: interrupted\n\Z")
 
     def test_a_clock_in_the_core_fails(self) -> None:
         self.write("gossip/protocol/a.cc", "#include <ctime>\n")

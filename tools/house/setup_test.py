@@ -98,6 +98,11 @@ class Setup(unittest.TestCase):
         self.assertFalse(sets[0] & {"postgresql", "mariadb-server", "tcpdump", "clang-16"})
         self.assertEqual(set(self.run_setup("--list")[1].split()), sets[2])
 
+    def test_help_describes_the_sets_and_installs_nothing(self) -> None:
+        code, output = self.run_setup("ci", "--help", FAKE_ROOT="1")
+        self.assertEqual((code, self.read("installed")), (0, ""))
+        self.assertIn("Each SET includes", output)
+
     def test_the_default_suite_needs_no_server_or_browser(self) -> None:
         self.assertFalse(set(self.run_setup("check", "--list")[1].split())
                          & {"postgresql", "mariadb-server", "prometheus", "chromium", "systemd"})
