@@ -89,10 +89,9 @@ absl::Status Newer(Database& database, int64_t found, int64_t known) {
 absl::Status RunDdl(SqlTransaction& transaction, const std::string& sql) {
   const absl::Status status = transaction.Run(sql).status();
   if (ErrorCode(status) == codes::kDbPermission || ErrorCode(status) == codes::kDbReadOnly) {
-    return DbError(
-        absl::StatusCode::kPermissionDenied, codes::kSchemaNotAllowed, transaction.where(),
-        absl::StrCat(std::string(status.message()), "; the database owner must run: ", sql,
-                     "; `sotto store schema` prints the SQL for all tables"));
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kSchemaNotAllowed,
+                      absl::StrCat(std::string(status.message()), "; the database owner must run: ",
+                                   sql, "; `sotto store schema` prints the SQL for all tables"));
   }
   // PostgreSQL, where the same table is made by others who know no lock of ours.
   if (ErrorCode(status) != codes::kDbDuplicate) return status;

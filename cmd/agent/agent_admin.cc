@@ -49,10 +49,12 @@ std::string MarkOfSigner(const Certificate& certificate,
 HealthNote DiscoveryNote(const absl::Status& status) {
   std::string text =
       absl::StrCat("peer discovery through the database is failing: ", Describe(status));
-  if (IsNotAllowed(status)) {
-    absl::StrAppend(&text, "; grant the database user SELECT, INSERT, UPDATE and DELETE on ",
-                    "ClusterDiscovery, or set discovery.enabled = false");
+  if (ErrorCode(status) == codes::kDbPermission) {
+    text += "; grant the database user SELECT, INSERT, UPDATE and DELETE on ClusterDiscovery";
+  } else if (ErrorCode(status) == codes::kDbReadOnly) {
+    text += "; make the server writable, or add the primary to store.url";
   }
+  if (IsNotAllowed(status)) text += ". To run without discovery, set discovery.enabled = false";
   return {codes::kDiscoveryFailed, NoteLevel::kYellow, std::move(text)};
 }
 

@@ -158,6 +158,30 @@ TEST_P(SharedDatabase, AWriteThatIsRefusedIsToldByHealth) {
   EXPECT_TRUE(Eventually([&] { return !told(); }, Seconds(15)));
 }
 
+TEST_P(SharedDatabase, AReadOnlyServerIsNotReportedAsAMissingPrivilege) {
+  AddNode(/*contacts=*/false);
+  ASSERT_TRUE(lab_->Start(0).ok());
+  ASSERT_TRUE(
+      Eventually([&] { return lab_->LogOf(0).find("discovery_row_written") != std::string::npos; },
+                 Seconds(40)));
+  ASSERT_TRUE(
+      Eventually([&] { return Sql("SELECT count(*) FROM ClusterMembers") == "1"; }, Seconds(40)));
+  if (GetParam() == SqlDialect::kMysql) {
+    Sql("SET GLOBAL read_only = 1");
+  } else {
+    Sql("ALTER SYSTEM SET default_transaction_read_only = on");
+    Sql("SELECT pg_reload_conf()");
+  }
+  std::string status;
+  const auto reports_read_only = [&] {
+    const auto envelope = lab_->Get(0, "/v1/status");
+    if (envelope.ok()) status = json::serialize(*envelope);
+    return status.find("DB_READ_ONLY") != std::string::npos;
+  };
+  ASSERT_TRUE(Eventually(reports_read_only, Seconds(40))) << status;
+  EXPECT_EQ(status.find("grant the database user"), std::string::npos) << status;
+}
+
 // A role with rights on Systems alone: the node runs on the row, and says when somebody changes it.
 TEST_P(SharedDatabase, TheRowAloneServesWhoMayNotHaveMore) {
   Sql("CREATE TABLE Systems (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))");

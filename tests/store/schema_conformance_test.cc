@@ -135,6 +135,7 @@ TEST(SchemaConformance, ARoleThatMayMakeNoTablesIsToldWhatToRun) {
   EXPECT_NE(status.message().find("CREATE TABLE IF NOT EXISTS SottoSchema"),
             absl::string_view::npos)
       << status;
+  EXPECT_EQ(std::string(status.message()).rfind((*reader)->display_url()), 0U) << status;
   // With the bookkeeping there, it is the next one.
   std::istringstream lines(SchemaSql(Store().dialect()));
   std::string first;

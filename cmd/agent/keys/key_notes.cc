@@ -32,7 +32,9 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
   for (const Unmet& one : *unmet) {
     notes.push_back({one.code, NoteLevel::kYellow, one.message, one.members});
   }
-  if (!report.blocked.ok()) {
+  const bool is_blocked_by_unmet =
+      std::ranges::count(*unmet, ErrorCode(report.blocked), &Unmet::code) > 0;
+  if (!report.blocked.ok() && !is_blocked_by_unmet) {
     notes.push_back({ErrorCode(report.blocked),
                      report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
                      std::string(report.blocked.message())});

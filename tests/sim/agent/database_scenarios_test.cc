@@ -1,8 +1,10 @@
 // Scripted runs of the agent simulation: a shared database is restored, lost or edited.
+#include <algorithm>
 #include <filesystem>
 
 #include "cmd/agent/enroll/host_store.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
+#include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/actions.h"
@@ -377,6 +379,12 @@ TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
     StartHost(world, a);
     Wait(world, 2);
     EXPECT_FALSE(TableHasKey(world, KeyOf(b)));
+    KeyContext& context = a.node->reconciler()->context();
+    KeyReport report = a.node->reconciler()->Report();
+    report.blocked = context.access.CheckNoneLost();  // as after an attempt to replace the key
+    std::vector<Unmet> unmet;
+    const std::vector<HealthNote> notes = KeyNotes(context, report, *a.node->View(), &unmet);
+    EXPECT_EQ(std::ranges::count(notes, std::string("STORE_EXPOSED"), &HealthNote::code), 1);
     EvictOn(world, a, d);
     ExpectSameKey(world, a, b);
     EXPECT_FALSE(Reports(*b.node, "STORE_EXPOSED"));
