@@ -2,7 +2,7 @@
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases)
+all_parts+=(databases soak)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -146,6 +146,11 @@ check_robustness() {
   robustness_seeds "no sanitizer" "$seed" "$count" $((2 * cores))
   robustness_seeds asan $((seed + count)) $tenth "$cores" --config=asan
   robustness_seeds tsan $((seed + count + tenth)) $tenth "$cores" --config=tsan "$(clang_flag)"
+}
+
+check_soak() {
+  build "build the programs" //cmd/sotto //cmd/sottod &&
+    step "soak: five daemons for one hour" 7200 tests/soak/run.py
 }
 
 check_autoscaling() {
