@@ -89,14 +89,6 @@ TEST(ClusterBench, PrintsTheFieldsOfItsPeer) {
   EXPECT_EQ(Number(object, "false_dead_events"), 0);
 }
 
-TEST(ClusterBench, LosesDatagramsWhenAsked) {
-  const Output output =
-      RunBench("tools/bench/cluster --nodes 3 --kill 0 --rest 0s --steady 2s --loss 0.5 --json");
-  ASSERT_EQ(output.exit_code, 0);
-  const boost::json::value parsed = boost::json::parse(output.text);
-  EXPECT_GT(Number(parsed.as_object(), "datagrams_dropped"), 0);
-}
-
 TEST(RotationBench, DropsNoFrameForAKeyReason) {
   const Output output = RunBench("tools/bench/rotation --nodes 8 --rotations 3 --loss 0.2 --json");
   EXPECT_EQ(output.exit_code, 0) << output.text;

@@ -1,8 +1,5 @@
 // Daemons as shipped (the lan profile), on six hosts whose network fails as networks do: nobody who
 // can be reached is called dead, by anybody, and what is wrong is said where it is wrong.
-//
-// tools/bench/faults plays the same faults against serf; docs/internals/benchmarks.md has the
-// figures.
 #include <algorithm>
 #include <chrono>
 #include <functional>

@@ -1,6 +1,5 @@
 #include "tests/sim/anomalies.h"
 
-#include <algorithm>
 #include <functional>
 #include <set>
 
@@ -48,40 +47,7 @@ AnomalyResult Run(const char* name, uint32_t nodes, uint32_t ill, uint64_t seed,
   return result;
 }
 
-void BreakLinks(World& world, const BadLinks& what) {
-  for (uint32_t from = 0; from < what.nodes; ++from) {
-    for (uint32_t to = 0; to < what.nodes; ++to) {
-      LinkQuality quality;
-      quality.loss_percent = std::max(from < what.lossy ? what.outbound_loss_percent : 0,
-                                      to < what.lossy ? what.inbound_loss_percent : 0);
-      world.network().Set(from, to, quality);
-      if (what.bridges > 0 && std::min(from, to) >= what.bridges && from % 2 != to % 2) {
-        world.network().CutOneWay(from, to);
-      }
-    }
-  }
-}
-
 }  // namespace
-
-TrafficResult MeasureTraffic(const BadLinks& what) {
-  constexpr uint64_t kHeaderBytes = kPacketOverheadBytes + 37 + 8 + 20;
-  TrafficResult result;
-  result.anomalies = Run("traffic", what.nodes, 0, what.seed, what.protocol, [&](World& world) {
-    BreakLinks(world, what);
-    world.counters() = {};
-    world.RunFor(kSpan);
-    const WorldCounters& sum = world.counters();
-    const uint64_t node_seconds = what.nodes * static_cast<uint64_t>(kSpan.millis() / 1'000);
-    const uint64_t syncs = sum.syncs_equal + sum.syncs_merged + sum.syncs_failed + sum.syncs_busy;
-    result.datagram_bytes_per_node_s =
-        (sum.bytes + sum.message_bytes + sum.datagrams * kHeaderBytes) / node_seconds;
-    result.dials_per_node_minute = (sum.stream_pings + syncs) * 60 / node_seconds;
-    result.handshakes_per_node_hour =
-        (sum.stream_pings_accepted + syncs - sum.syncs_failed) * 3'600 / node_seconds;
-  });
-  return result;
-}
 
 AnomalyResult MeasureBlocked(const BlockedMembers& what) {
   return Run("lifeguard", what.nodes, what.ill, what.seed, what.protocol, [&](World& world) {

@@ -42,27 +42,6 @@ struct AnomalyResult {
   std::string broken;         // the report of a violated invariant
 };
 
-// A network fault that lasts two minutes and should cause no death.
-struct BadLinks {
-  uint32_t nodes = 16;
-  // The first `lossy` members lose this share of their outbound and inbound packets.
-  uint32_t lossy = 0;
-  int outbound_loss_percent = 0;
-  int inbound_loss_percent = 0;
-  // Above 0, the first `bridges` members are the only connection between two halves.
-  uint32_t bridges = 0;
-  uint64_t seed = 1;
-  ProtocolOptions protocol;
-};
-
-struct TrafficResult {
-  uint64_t datagram_bytes_per_node_s = 0;  // sent, with frame, UDP and IPv4 headers
-  uint64_t dials_per_node_minute = 0;      // TCP connection attempts
-  uint64_t handshakes_per_node_hour = 0;   // the attempts that start TLS
-  AnomalyResult anomalies;
-};
-
-TrafficResult MeasureTraffic(const BadLinks& what);
 AnomalyResult MeasureBlocked(const BlockedMembers& what);
 AnomalyResult MeasureDeaf(const DeafMembers& what);
 

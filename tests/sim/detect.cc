@@ -2,7 +2,7 @@
 // docs/internals/benchmarks.md. They show how soon all members detect a fault, and how many healthy
 // members are declared dead while others are faulty.
 //
-//   detect [faults] [lifeguard] [rapid] [traffic] [--whole] [--results FILE] [--threads N]
+//   detect [faults] [lifeguard] [rapid] [--whole] [--results FILE] [--threads N]
 //          [--seeds N] [--nodes 3,5,10,32] [--settings now,fast] [--only TEXT]
 //
 // Without --whole, it uses part of the Lifeguard paper's grid and smaller clusters. That takes less
@@ -328,38 +328,6 @@ bool ShowRapid(FigureFile& file, const Arguments& arguments) {
   return sound;
 }
 
-// ---- traffic under faults -----------------------------------------------------------------------
-
-bool ShowTraffic(const Arguments& arguments) {
-  const std::pair<const char*, BadLinks> rows[] = {
-      {"None", {}},
-      {"All lose 30% of their packets", {.lossy = 16, .outbound_loss_percent = 30}},
-      {"2 lose 80% outbound", {.lossy = 2, .outbound_loss_percent = 80}},
-      {"2 lose 80% inbound", {.lossy = 2, .inbound_loss_percent = 80}},
-      {"Halves, connected by 2 members", {.bridges = 2}},
-      {"Halves, connected by 1 member", {.bridges = 1}}};
-  std::puts(
-      "\n| Fault | UDP bytes a second | TCP dials a minute | TLS handshakes an hour | "
-      "False deaths in all runs |");
-  std::puts("|---|---|---|---|---|");
-  bool sound = true;
-  for (auto [name, what] : rows) {
-    unsigned long long bytes = 0, dials = 0, handshakes = 0, deaths = 0;
-    for (what.seed = 1; what.seed <= arguments.seeds; ++what.seed) {
-      const TrafficResult result = MeasureTraffic(what);
-      std::fputs(result.anomalies.broken.c_str(), stderr);
-      sound = sound && result.anomalies.broken.empty();
-      bytes += result.datagram_bytes_per_node_s;
-      dials += result.dials_per_node_minute;
-      handshakes += result.handshakes_per_node_hour;
-      deaths += result.anomalies.false_deaths;
-    }
-    std::printf("| %s | %llu | %llu | %llu | %llu |\n", name, bytes / arguments.seeds,
-                dials / arguments.seeds, handshakes / arguments.seeds, deaths);
-  }
-  return sound;
-}
-
 }  // namespace
 }  // namespace sotto::sim
 
@@ -368,8 +336,8 @@ int main(int argc, char** argv) {
   std::vector<std::string> parts;
   std::string results;
   CLI::App app("Measures detection in virtual time, and prints tables.");
-  app.add_option("parts", parts, "faults, lifeguard, rapid, traffic; by default all of them")
-      ->check(CLI::IsMember({"faults", "lifeguard", "rapid", "traffic"}));
+  app.add_option("parts", parts, "faults, lifeguard, rapid; by default all of them")
+      ->check(CLI::IsMember({"faults", "lifeguard", "rapid"}));
   app.add_flag("--whole", arguments.whole, "the whole grid, and 1000 members: many hours");
   app.add_option("--results", results, "keep figures here, and go on from those that it has");
   app.add_option("--threads", arguments.threads)->check(CLI::Range(1, 256));
@@ -394,6 +362,5 @@ int main(int argc, char** argv) {
   if (wants("faults")) sound = ShowFaults(file, arguments) && sound;
   if (wants("lifeguard")) sound = ShowLifeguard(file, arguments) && sound;
   if (wants("rapid")) sound = ShowRapid(file, arguments) && sound;
-  if (wants("traffic")) sound = ShowTraffic(arguments) && sound;
   return sound ? 0 : 1;
 }

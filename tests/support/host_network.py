@@ -30,9 +30,7 @@ class HostNetwork:
     def __init__(self, count):
         self._holders = []
         self._arriving = [[] for _ in range(count)]
-        self._leaving = [[] for _ in range(count)]
         self.count = count
-        self._resets = []
         self._cuts = []
         self._losses = []
         self._applied = {}
@@ -120,16 +118,12 @@ class HostNetwork:
         return done.stdout
 
     def _rules_of_host(self, host):
-        if not (self._arriving[host] or self._leaving[host] or host in self._resets):
+        if not self._arriving[host]:
             return ""
         text = "table ip faults {\n"
-        for hook, rules in (("input", self._arriving[host]), ("output", self._leaving[host])):
-            text += f"chain {hook} {{ type filter hook {hook} priority 0; policy accept;\n"
-            text += "".join(f"{rule} counter drop\n" for rule in rules)
-            if hook == "input" and host in self._resets:
-                text += ("iifname eth0 meta l4proto tcp counter reject with tcp reset\n"
-                         "iifname eth0 counter reject\n")
-            text += "}\n"
+        text += "chain input { type filter hook input priority 0; policy accept;\n"
+        text += "".join(f"{rule} counter drop\n" for rule in self._arriving[host])
+        text += "}\n"
         return text + "}\n"
 
     def _rules_of_switch(self):
@@ -181,10 +175,6 @@ class HostNetwork:
         self._losses.append(f"iifname {{ {ports(senders)} }} oifname {{ {ports(receivers)} }} "
                             f"numgen random mod 100 < {percent}")
 
-    def refuse_sends(self, host, protocols):
-        """Sending fails at the sender, with EPERM. `protocols`: "udp" or "{ tcp, udp }"."""
-        self._leaving[host].append(f"oifname eth0 meta l4proto {protocols}")
-
     def drop_all(self, host, arriving):
         """Silently: all that comes in, or all that goes out."""
         if arriving:
@@ -194,10 +184,6 @@ class HostNetwork:
             for other in range(self.count):
                 if other != host:
                     self.cut_one_way(host, other)
-
-    def refuse_arriving(self, host):
-        """The host answers as if no process had the port."""
-        self._resets.append(host)
 
     def plug(self, host, into_switch):
         """At once, without apply(): the cable between the host and the switch."""
@@ -210,12 +196,10 @@ class HostNetwork:
 
     def clear(self) -> None:
         """Removes all faults at the next apply()."""
-        self._resets.clear()
         self._cuts.clear()
         self._losses.clear()
         for host in range(self.count):
             self._arriving[host].clear()
-            self._leaving[host].clear()
 
     def taken(self):
         """Packets that the faults have taken since the last heal, at all hosts together."""

@@ -1,7 +1,7 @@
 // Measures a cluster of sotto nodes in one process on loopback, in the way in which
 // tools/bench/memberlist measures hashicorp/memberlist, so that the two can be held side by side.
 //
-//   cluster --nodes 100 --kill 5 --steady 20s [--json] [--loss 0.3] [--no-shared-cache] …
+//   cluster --nodes 100 --kill 5 --steady 20s [--json] [--no-shared-cache] …
 //
 // All nodes but one join the first at the same instant. After 5 s of rest comes the steady period,
 // then ten user events, then the kills, one after another, and all of them start anew at once. What
@@ -26,7 +26,6 @@
 #include "gossip/base/coded_error.h"
 #include "tools/bench/allocations.h"
 #include "tools/bench/cluster_lab.h"
-#include "tools/bench/loss.h"
 #include "tools/bench/measure.h"
 
 namespace sotto::bench {
@@ -46,7 +45,6 @@ struct Flags {
   size_t kill = 5;
   double rest_s = 5;
   double steady_s = 20;
-  double loss = 0;
   bool no_shared_cache = false;
   bool log = false;
   bool json = false;
@@ -88,7 +86,6 @@ class Bench {
     out_["nodes"] = n();
     out_["threads"] = flags_.cluster.threads;
     out_["shared_cache"] = flags_.cluster.shared_cache;
-    out_["loss"] = flags_.loss;
     const absl::Status prepared = lab_.Prepare([this](size_t done) {
       progress_.Say(absl::StrFormat("certificates: %d of %d", done, n()));
     });
@@ -96,7 +93,6 @@ class Bench {
     resident_before_ = ResidentBytes();
     const absl::Status created = lab_.Create();
     if (!created.ok()) return created;
-    SetLoss(flags_.loss);
     Join();
     if (flags_.join_only) {
       FalseDeaths();
@@ -328,7 +324,6 @@ class Bench {
     size_t deaths = 0;
     for (size_t i = 0; i + flags_.kill < n(); ++i) deaths += lab_.observer(i).FalseDeaths(killed_);
     out_["false_dead_events"] = deaths;
-    out_["datagrams_dropped"] = DatagramsDropped();
   }
 
   const Flags flags_;
@@ -363,8 +358,6 @@ int Main(int argc, char** argv) {
   app.add_option("--kill", flags.kill, "nodes killed, one after another (5)");
   app.add_option("--steady", steady, "how long the resting cluster is measured: 20s, 500ms, 1m");
   app.add_option("--rest", rest, "how long the join is left to settle before that (5s)");
-  app.add_option("--loss", flags.loss, "part of all datagrams that is lost, 0 to 1 (0)")
-      ->check(CLI::Range(0.0, 1.0));
   app.add_option("--threads", flags.cluster.threads,
                  "threads, each with an io_context and its part of the nodes (1)")
       ->check(CLI::Range(1, 64));

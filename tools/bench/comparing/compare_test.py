@@ -118,18 +118,17 @@ class Page(InFolder):
         self.assertIn("memberlist one; serf one; sotto one.", text)
 
     def test_a_timeout_is_never_shown_as_a_time(self):
-        self.add("large", "sotto", "join_converge_s", [3.0, ">120", 3.0])
-        self.add("large", "memberlist", "join_converge_s", [">30"] * 3)
+        self.add("daemons", "sotto", "join_s", [3.0, ">120", 3.0])
+        self.add("daemons", "serf", "join_s", [">30"] * 3)
         self.add("nodes", "sotto", "join_converge_s", [">120"] * 3)
         self.add("nodes", "memberlist", "join_converge_s", [">120"] * 3)
         text = self.text()
-        self.assertIn("| sotto, shared cache | 3.00 s (3.00–over 120) |", text)
-        self.assertIn("| memberlist | over 30 s |", text)
+        self.assertIn("| 3.00 s (3.00–over 120) | over 30 s | – |", text)
         self.assertEqual(cells.ratio_cell([3.0], [">30"]), cells.NONE)
         self.assertIn("| over 120 s | over 120 s | – |", text)
         found = page.problems(self.results, Plan())
-        self.assertEqual(found["large", "sotto"], "reached the time limit in join_converge_s")
-        self.assertNotIn(("large", "memberlist"), found)
+        self.assertEqual(found["daemons", "sotto"], "reached the time limit in join_s")
+        self.assertNotIn(("daemons", "serf"), found)
 
     def test_stalled_joins_of_memberlist_are_reported(self):
         self.add("nodes", "sotto", "join_converge_s", [3.0] * 3)
@@ -223,8 +222,8 @@ class Sessions(InFolder):
         self.assertEqual(self.results.path.read_text(), "{")
 
     def test_a_group_selects_its_parts(self):
-        parts = ["large", "largest", "many/deaf", "many/mute", "own-cache"]
-        self.assertEqual(session.parse("", parts, []).only, parts[:-1])
+        parts = ["large", "largest", "many/deaf", "many/mute"]
+        self.assertEqual(session.parse("", parts, []).only, parts)
         self.assertEqual(session.parse("", parts, ["--only", "many", "large"]).only,
                          ["large", "many/deaf", "many/mute"])
 

@@ -14,7 +14,6 @@ from comparing.results import Run, over
 
 JOIN_LIMIT_S = 120
 _SETUP_S = 4  # the most that creating the nodes takes, before the clock starts
-_LARGE_REST_S = 2
 _FINISH_LIMIT_S = 600
 # Both programs report a step that reached its limit as -1.
 _STEP_LIMITS_S = {"broadcast_p99_s": 10, "broadcast_all_median_s": 10,
@@ -22,8 +21,6 @@ _STEP_LIMITS_S = {"broadcast_p99_s": 10, "broadcast_all_median_s": 10,
 _FIELDS = ("join_converge_s", "join_cpu_s", "rss_bytes_per_node", "steady_cpu_ms_per_node_s",
            "steady_bytes_per_node_s", "steady_packets_per_node_s", "crash_first_dead_median_s",
            "false_dead_events", *_STEP_LIMITS_S)
-_LARGE_FIELDS = ("join_converge_s", "join_cpu_s", "rss_bytes_per_node", "broadcast_p99_s",
-                 "false_dead_events")
 
 
 def _parse(program: str, text: str) -> Any:
@@ -68,31 +65,17 @@ def figures(output: dict[str, Any], fields: tuple[str, ...]) -> Run:
             if field != "return_all_s" or output["peer"] == "sotto"}  # memberlist has no restart
 
 
-def _measure(program: Program, flags: list[str], rest_s: int, limit_s: int,
-             fields: tuple[str, ...]) -> Run:
+def measure_nodes(program: Program, plan: Plan) -> Run:
     threads = len(os.sched_getaffinity(0))
     command = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh",
-               "env", f"GOMAXPROCS={threads}", program.path, "--phases", f"--rest={rest_s}s",
-               *flags, *(["--json", f"--threads={threads}"] if program.name == "sotto" else [])]
-    text = run_until_steady(command, _SETUP_S + limit_s + rest_s)
+               "env", f"GOMAXPROCS={threads}", program.path, "--phases", f"--nodes={plan.nodes}",
+               f"--rest={plan.node_rest_s}s", f"--steady={plan.node_idle_s}s", "--kill=1"]
+    if program.name == "sotto":
+        command += ["--no-shared-cache", "--json", f"--threads={threads}"]
+    text = run_until_steady(command, _SETUP_S + JOIN_LIMIT_S + plan.node_rest_s)
     if text is None:
-        return {"join_converge_s": over(limit_s)}
-    return figures(_parse(program.path, text), fields)
-
-
-def _cache_flags(program: Program, is_shared: bool) -> list[str]:
-    return ["--no-shared-cache"] if program.name == "sotto" and not is_shared else []
-
-
-def measure_nodes(program: Program, plan: Plan) -> Run:
-    flags = [f"--nodes={plan.nodes}", "--kill=1", f"--steady={plan.node_idle_s}s",
-             *_cache_flags(program, is_shared=False)]
-    return _measure(program, flags, plan.node_rest_s, JOIN_LIMIT_S, _FIELDS)
-
-
-def measure_large(program: Program, nodes: int, limit_s: int, is_shared: bool) -> Run:
-    flags = [f"--nodes={nodes}", "--kill=0", "--steady=1s", *_cache_flags(program, is_shared)]
-    return _measure(program, flags, _LARGE_REST_S, limit_s, _LARGE_FIELDS)
+        return {"join_converge_s": over(JOIN_LIMIT_S)}
+    return figures(_parse(program.path, text), _FIELDS)
 
 
 def measure_frames(program: Program) -> Run:

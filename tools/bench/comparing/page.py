@@ -5,12 +5,11 @@ from typing import NamedTuple
 
 from comparing import cells
 from comparing.common import write_section
-from comparing.plan import OPTIONAL, TITLES, Plan
+from comparing.plan import TITLES, Plan
 from comparing.results import Figure, Results, Run, median, rank
 from faulting import parts, report
 
-PEERS = {"daemons": "serf", "nodes": "memberlist", "large": "memberlist", "largest": "memberlist"}
-_MAY_BE_UNFINISHED = ("emptied_s",)  # an isolated node is slow to declare deaths, by design
+PEERS = {"daemons": "serf", "nodes": "memberlist"}
 _STALL_S = 20  # a longer join of memberlist in the part "nodes" has waited for a state exchange
 
 
@@ -56,10 +55,6 @@ _NODES = [Row(title, "nodes", field, unit) for title, field, unit in (
     ("All nodes detect a crash", "crash_all_dead_median_s", "s"),
     ("The crashed node restarts and rejoins", "return_all_s", "s"),
     ("False deaths", "false_dead_events", ""))]
-_LARGE_COLUMNS = (("Join", "join_converge_s", "s"), ("CPU time of the join", "join_cpu_s", "s"),
-                  ("Resident memory per node", "rss_bytes_per_node", "KB"),
-                  ("Broadcast delay, p99", "broadcast_p99_s", "s"),
-                  ("False deaths", "false_dead_events", ""))
 
 
 def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
@@ -68,14 +63,13 @@ def problems(results: Results, plan: Plan) -> dict[tuple[str, str], str]:
     expected = [(part, program) for part, peer in PEERS.items() for program in ("sotto", peer)]
     expected += [(key, name) for key, part in parts.of(plan).items() for name in part.programs]
     expected += [("frames", "sotto")]
-    expected += [(part, "sotto") for part in OPTIONAL if f"{part}/sotto" in results.saved]
     for part, program in expected:
         runs = results.runs(part, program)
         unfinished = sorted({field for run in runs for field, figure in run.items()
-                             if isinstance(figure, str) and field not in _MAY_BE_UNFINISHED})
+                             if isinstance(figure, str)})
         if len(runs) < plan.runs:
             found[part, program] = f"{len(runs)} of {plan.runs} runs"
-        elif unfinished and program.startswith("sotto") and part not in OPTIONAL:
+        elif unfinished and program.startswith("sotto"):
             found[part, program] = f"reached the time limit in {', '.join(unfinished)}"
     return found
 
@@ -137,19 +131,6 @@ def _comparison(results: Results, rows: list[Row]) -> list[str]:
          cells.ratio_cell(*_both(results, row))] for row in rows))
 
 
-def _large(results: Results, plan: Plan) -> list[str]:
-    series = [(plan.large, "sotto, shared cache", "large", "sotto"),
-              (plan.large, "sotto, a cache per node", "own-cache", "sotto"),
-              (plan.large, "memberlist", "large", "memberlist"),
-              (plan.largest, "sotto, shared cache", "largest", "sotto"),
-              (plan.largest, "memberlist", "largest", "memberlist")]
-    return cells.table(["Nodes", "Program", *(title for title, _, _ in _LARGE_COLUMNS)], (
-        [f"{nodes:,}", title, *(cells.cell(cells.values(results, part, program, field), unit)
-                                for _, field, unit in _LARGE_COLUMNS)]
-        for nodes, title, part, program in series
-        if part not in OPTIONAL or results.runs(part, program)))
-
-
 def _frames(results: Results) -> list[str]:
     rows = []
     for session in ("pooled", "rekeyed"):
@@ -172,11 +153,6 @@ def comparisons(results: Results, plan: Plan) -> list[str]:
         f"The idle period starts {plan.node_rest_s} s after the join and lasts "
         f"{plan.node_idle_s} s. Each run has one crash.", "",
         *_comparison(results, _NODES), "",
-        "### Larger clusters of library nodes", "",
-        "Memory and broadcasts are measured a few seconds after the join. memberlist's join is "
-        f"abandoned after {plan.attempt_s} s. At these sizes all nodes compete for the same cores, "
-        "so an unfinished join says little about the same cluster on separate hosts.", "",
-        *_large(results, plan), "",
         "### One frame", "",
         "The time to encrypt and decrypt one frame with a 256-bit key, beside bare AES-GCM on a "
         "reused OpenSSL context. *Pooled*: the pair's contexts already have their keys. "

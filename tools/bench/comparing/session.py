@@ -12,7 +12,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from comparing import common, page, programs
-from comparing.plan import BATCH_HOSTS, OPTIONAL, QUICK, Plan
+from comparing.plan import BATCH_HOSTS, QUICK, Plan
 from comparing.results import Results, Run, Series
 from waiting import holds_within
 
@@ -92,8 +92,7 @@ class Session:
 def parse(description: str, parts: Sequence[str], arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=description, epilog=_EPILOG,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", nargs="+", metavar="PART",
-                        default=[part for part in parts if part not in OPTIONAL],
+    parser.add_argument("--only", nargs="+", metavar="PART", default=parts,
                         help="measure only the parts or groups with these names: "
                         + ", ".join(parts))
     parser.add_argument("--side", choices=["sotto", "peer"], help="measure only this side")

@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from comparing.plan import Plan  # noqa: E402
 from comparing.programs import Program  # noqa: E402
 from comparing.results import Results, Series  # noqa: E402
-from faulting import clusters, freeze, lasting, mass, parts, report, troubles  # noqa: E402
+from faulting import clusters, freeze, mass, parts, report, troubles  # noqa: E402
 
 
 def section(part, runs):
@@ -23,15 +23,6 @@ def section(part, runs):
 
 
 class FaultFigures(unittest.TestCase):
-    NAMES = ["n1", "n2", "n3"]
-
-    Isolated = lasting.Fault("isolated", "", print, 2, is_unreachable=True, is_alone=True)
-    Split = lasting.Fault("split", "", print, None, ((0,), (1, 2)))
-
-    def figures(self, fault, *said):
-        events = [clusters.Event(at, observer, kind, member) for at, observer, kind, member in said]
-        return lasting.figures(fault, self.NAMES, events, 100.0, 60)
-
     def test_the_lines_of_both_logs_are_read(self):
         serf, sotto = clusters.Serf("", []), clusters.Sotto("", [])
         for line, found in (
@@ -49,29 +40,6 @@ class FaultFigures(unittest.TestCase):
                 ("2026-01-02T03:04:05.006Z info member_updated member=n1", None),
                 ("2026-01-02T03:04:05.006Z info ready cluster=c node=n1", None)):
             self.assertEqual(sotto.parse(line), found)
-
-    def test_who_may_be_called_dead_by_whom(self):
-        run = self.figures(self.Isolated, (105.0, "n1", "dead", "n3"),
-                           (107.0, "n2", "dead", "n3"), (120.0, "n3", "dead", "n1"),
-                           (130.0, "n1", "dead", "n2"), (140.0, "n1", "alive", "n3"),
-                           (161.0, "n2", "dead", "n1"))
-        self.assertEqual(run, {"false_deaths": 1, "victim_deaths": 2, "victim_returns": 1,
-                               "deaths_by_victim": 1, "refutations": 0, "detected_s": 7.0,
-                               "isolated_s": ">60", "emptied_s": ">60"})
-
-    def test_in_a_split_only_the_own_side_is_innocent(self):
-        run = self.figures(self.Split, (101.0, "n1", "dead", "n2"), (102.0, "n1", "dead", "n3"),
-                           (103.0, "n2", "dead", "n1"), (104.0, "n2", "dead", "n3"))
-        self.assertEqual((run["false_deaths"], run["detected_s"]), (1, ">60"))
-        run = self.figures(self.Split, (101.0, "n1", "dead", "n2"), (102.0, "n1", "dead", "n3"),
-                           (103.0, "n2", "dead", "n1"), (104.5, "n3", "dead", "n1"))
-        self.assertEqual((run["false_deaths"], run["detected_s"]), (0, 4.5))
-
-    def test_the_page_shows_the_range_and_what_was_not_run(self):
-        runs = [self.figures(self.Isolated, (at, "n3", "isolated", "n3")) for at in (107, 108, 110)]
-        text = section("network/isolated", runs)
-        self.assertIn("| sotto | over 60 s | 8.00 s (7.00–10.0) | over 60 s |", text)
-        self.assertIn("| serf | – | – | – |", text)
 
 
 class TroubleFigures(unittest.TestCase):
@@ -93,8 +61,8 @@ class TroubleFigures(unittest.TestCase):
         trials = [troubles.Trial(3.0, 2, 0, True), troubles.Trial(4.0, 2, 1, True),
                   troubles.Trial(None, 0, 0, False)]
         killed, paused = troubles.TROUBLES[0], troubles.TROUBLES[-1]
-        self.assertIn("| 5 | 4.00 s; runs without recovery: 1 | – | – | over 45 / – | 1 / – | 3 /",
-                      section("few/killed", [troubles.summarise(killed, trials)]))
+        self.assertIn("| 20 | 4.00 s; runs without recovery: 1 | – | – | over 45 / – | 1 / – | 3 /",
+                      section("many/killed", [troubles.summarise(killed, trials)]))
         self.assertIn("| 20 | dead in 2 trials | – |",
                       section("many/paused", [troubles.summarise(paused, trials[:2])]))
 

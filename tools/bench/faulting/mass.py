@@ -10,7 +10,6 @@ from typing import Any, NamedTuple
 
 from comparing.plan import LIMIT_S, Plan
 from comparing.results import Figure, Run, over, rank
-from faulting import lasting
 from faulting.troubles import POLL_S, Event
 
 # Each fault causes a burst of CPU load, so the clusters of a batch start their faults in turn.
@@ -30,7 +29,6 @@ class Split(NamedTuple):
 SPLITS = [
     Split("ten_lost", "10 of 16 hosts are lost", 16, 6, is_rest_lost=True),
     Split("halves", "32 hosts are split in halves", 32, 16, heals=True),
-    Split("three", "3 of 32 hosts are split off", 32, 3),
     Split("two", "2 of 32 hosts are split off", 32, 2),
 ]
 
@@ -48,6 +46,16 @@ def time_until_correct(side: Sequence[str], names: Sequence[str], events: Iterab
         if not wrong and event.at - began <= LIMIT_S:
             return event.at - began
     return over(LIMIT_S)
+
+
+def _recover(plan: Plan, cluster: Any, network: Any) -> Figure:
+    """Ends the fault, and returns the seconds until all nodes list each other."""
+    lifted = time.monotonic()
+    network.heal()
+    if not cluster.wait(lambda: cluster.all_see(cluster.names), plan.recovery_s, POLL_S):
+        return over(plan.recovery_s)
+    returns = (event.at - lifted for event in cluster.events(lifted) if event.kind == "alive")
+    return float(max(returns, default=0))
 
 
 def measure(split: Split, plan: Plan, cluster: Any, network: Any) -> Run:
@@ -68,7 +76,7 @@ def measure(split: Split, plan: Plan, cluster: Any, network: Any) -> Run:
     if large > split.small and not split.is_rest_lost:
         run["large_s"] = times[1]
     if split.heals and cluster.title != "memberlist":  # it leaves reconnecting to the application
-        run["recovery_s"] = lasting.recover(plan, cluster, network)
+        run["recovery_s"] = _recover(plan, cluster, network)
     run["false_deaths"] = sum(event.observer in side and event.member in side for side in sides
                               for event in cluster.events(began) if event.kind == "dead")
     return run

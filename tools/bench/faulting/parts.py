@@ -4,14 +4,14 @@ import functools
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from comparing.plan import NETWORK_HOSTS, TOLERANT, TUNED, Plan
+from comparing.plan import TOLERANT, TUNED, Plan
 from comparing.results import Series
-from faulting import batch, freeze, lasting, mass, traffic, troubles
+from faulting import batch, freeze, mass, traffic, troubles
 
 DEFAULTS = ("sotto", "serf")
 WITH_TUNED = (*DEFAULTS, TUNED)
 ALL = (*WITH_TUNED, TOLERANT)
-_SINGLE_NODE = ("many/", "few/", "freeze")
+_SINGLE_NODE = ("many/", "freeze")
 
 
 class Part(NamedTuple):
@@ -23,11 +23,10 @@ class Part(NamedTuple):
 
 def of(plan: Plan) -> dict[str, Part]:
     found = {}
-    for group, hosts in (("many", plan.many_hosts), ("few", plan.few_hosts)):
-        for trouble in troubles.TROUBLES:
-            found[f"{group}/{trouble.key}"] = Part(
-                hosts, functools.partial(troubles.measure, trouble, plan), (plan.trials,),
-                ALL if (group, trouble.key) == ("many", "unplugged") else DEFAULTS)
+    for trouble in troubles.TROUBLES:
+        found[f"many/{trouble.key}"] = Part(
+            plan.many_hosts, functools.partial(troubles.measure, trouble, plan), (plan.trials,),
+            ALL if trouble.key == "unplugged" else DEFAULTS)
     found["freeze"] = Part(plan.many_hosts, freeze.measure, programs=ALL)
     for split in mass.SPLITS:
         found[f"mass/{split.key}"] = Part(
@@ -35,9 +34,6 @@ def of(plan: Plan) -> dict[str, Part]:
     for loss in traffic.FAULTS:
         found[f"traffic/{loss.key}"] = Part(
             plan.traffic_hosts, functools.partial(traffic.measure, loss, plan), (plan.fault_s,))
-    for fault in lasting.FAULTS:
-        found[f"network/{fault.key}"] = Part(
-            NETWORK_HOSTS, functools.partial(lasting.measure, fault, plan), (plan.fault_s,))
     return found
 
 

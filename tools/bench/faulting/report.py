@@ -1,16 +1,11 @@
 """The section of docs/internals/benchmarks.md about faults."""
 
 from comparing import cells
-from comparing.plan import NETWORK_HOSTS, TITLES, Plan
+from comparing.plan import TITLES, Plan
 from comparing.results import Results, rank
-from faulting import lasting, mass, parts, traffic, troubles
+from faulting import mass, parts, traffic, troubles
 
 PROGRAMS = parts.DEFAULTS
-_COLUMNS = {"detected_s": "Detected", "isolated_s": "Reports ISOLATED",
-            "emptied_s": "Lists all as dead", "recovery_s": "Recovery",
-            "false_deaths": "False deaths", "victim_deaths": "Declared dead",
-            "victim_returns": "Returns", "deaths_by_victim": "Declares dead",
-            "refutations": "Refutations"}
 
 
 def _trouble_row(results: Results, part: str, is_harmless: bool) -> list[str]:
@@ -69,13 +64,9 @@ def _traffic(results: Results) -> list[str]:
 
 
 def section(results: Results, plan: Plan) -> list[str]:
-    single = [[trouble.title, str(hosts),
-               *_trouble_row(results, f"{group}/{trouble.key}", trouble.seconds is not None)]
-              for trouble in troubles.TROUBLES
-              for group, hosts in (("few", plan.few_hosts), ("many", plan.many_hosts))]
-    network = [[fault.title if program == PROGRAMS[0] else "", program,
-                *(_cell(results, f"network/{fault.key}", program, field) for field in _COLUMNS)]
-               for fault in lasting.FAULTS for program in PROGRAMS]
+    single = [[trouble.title, str(plan.many_hosts),
+               *_trouble_row(results, f"many/{trouble.key}", trouble.seconds is not None)]
+              for trouble in troubles.TROUBLES]
     return [
         "### Mass failures", "", *_mass(results), "",
         "### Detection time and freezes", "", *_timers(results, plan), "",
@@ -88,7 +79,4 @@ def section(results: Results, plan: Plan) -> list[str]:
         f"of its trials. A trial ends after {troubles.KNOWN_S_MAX} s. The last three columns show "
         "sotto / serf over all runs.", "",
         *cells.table(["Fault", "Nodes", *PROGRAMS, "Ratio", "Slowest trial, s", "False deaths",
-                      "Trials"], single), "",
-        "### Lasting network faults", "",
-        f"Each fault lasts {plan.fault_s} s among {NETWORK_HOSTS} nodes.", "",
-        *cells.table(["Fault", "Program", *_COLUMNS.values()], network)]
+                      "Trials"], single)]

@@ -47,7 +47,6 @@ class Hosts(Protocol):
     def heal(self) -> None: ...
     def partition(self, *groups: Sequence[int]) -> None: ...
     def drop_all(self, host: int, arriving: bool) -> None: ...
-    def refuse_arriving(self, host: int) -> None: ...
     def plug(self, host: int, into_switch: bool) -> None: ...
 
 
@@ -88,11 +87,6 @@ def _send(number: signal.Signals) -> Act:
     return lambda cluster, _network, node: os.kill(cluster.pid(node), number)
 
 
-def _silence(network: Hosts, node: int) -> None:
-    network.drop_all(node, arriving=True)
-    network.drop_all(node, arriving=False)
-
-
 TROUBLES = [
     Trouble("killed", "Process killed (`kill -9`)",
             lambda cluster, _network, node: cluster.kill(node),
@@ -100,13 +94,8 @@ TROUBLES = [
     Trouble("unplugged", "Switch port goes down",
             lambda _cluster, network, node: network.plug(node, False),
             lambda _cluster, network, node: network.plug(node, True)),
-    Trouble("silenced", "All traffic is dropped", _rules(_silence), _heal),
     Trouble("deaf", "Inbound traffic is dropped",
             _rules(lambda network, node: network.drop_all(node, arriving=True)), _heal),
-    Trouble("mute", "Outbound traffic is lost",
-            _rules(lambda network, node: network.drop_all(node, arriving=False)), _heal),
-    Trouble("refusing", "Inbound traffic is refused (TCP reset, ICMP)",
-            _rules(lambda network, node: network.refuse_arriving(node)), _heal),
     Trouble("stopped", "Process stopped (SIGSTOP)", _send(signal.SIGSTOP), _send(signal.SIGCONT)),
     Trouble("paused", "Process stopped for 4 s",
             _send(signal.SIGSTOP), _send(signal.SIGCONT), seconds=4),

@@ -18,7 +18,7 @@ from large_clusters.cluster import Programs
 from waiting import Failure
 
 BEGIN, END = "<!-- scale: begin -->", "<!-- scale: end -->"
-DEFAULT_PARTS = "crowd:1000 crowd:10000 daemons:250 ca:1000 ca:10000"
+DEFAULT_PARTS = "crowd:1000 crowd:10000 daemons:250 ca:1000"
 MEMBERS_MIN = 5
 
 

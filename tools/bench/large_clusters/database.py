@@ -101,7 +101,7 @@ def modelled(found: Programs, kind: str, members: int, seconds: int) -> dict[str
         _check_healthy(daemon.call("status"))
         if (alive := sum(row["state"] == "alive" for row in daemon.call("members"))) != members:
             raise Failure(f"only {alive} of {members} members are alive")
-        return {f"Idle {kind} among {members:,} modelled members, per minute": load}
+    return {f"Idle {kind} among {members:,} modelled members, per minute": load}
 
 
 def _rotate_by_sql(server: postgres.Postgres, cluster: local_cluster.Cluster) -> dict[str, Load]:
@@ -115,7 +115,8 @@ def _rotate_by_sql(server: postgres.Postgres, cluster: local_cluster.Cluster) ->
     def rotate() -> None:
         server.query(f"UPDATE Systems SET Value = '{value}'")
         for name in cluster.names:
-            wait_for(f"{name} uses a new key", lambda: status(name)["key"]["id"] != old, 120, 0.1)
+            wait_for(f"{name} uses a new key", lambda: bool(status(name)["key"]["id"] != old),
+                     120, 0.1)
         time.sleep(REPORT_DELAY_S)
 
     load = _load_during(server, rotate, len(cluster.names))
@@ -162,6 +163,7 @@ def main(arguments: list[str]) -> int:
                         help="the length of the idle period (default: 120)")
     parser.add_argument("--programs", metavar="DIR",
                         help="take sottod, sotto and crowd from DIR (default: build them)")
+    parser.add_argument("--write", action="store_true", help="update docs/internals/benchmarks.md")
     flags = parser.parse_args(arguments)
     if not 1 <= flags.seconds <= SECONDS_MAX:
         parser.error(f"--seconds must be 1 to {SECONDS_MAX}")
@@ -171,12 +173,19 @@ def main(arguments: list[str]) -> int:
         found = Programs(*programs.daemon(flags.programs),
                          programs.benchmark("crowd", flags.programs))
         titles = [field.replace("_", " ").capitalize() for field in Load._fields]
-        print(f"| Per daemon | {' | '.join(titles)} |\n|---|{'--:|' * len(titles)}")
+        lines = ["Measured on {date} at commit {commit:.7}: {cores} cores of {cpu}. Each idle "
+                 "period lasts {seconds} s.".format(**common.machine(), seconds=flags.seconds), "",
+                 f"| Per daemon | {' | '.join(titles)} |", f"|---|{'--:|' * len(titles)}"]
+        print("\n".join(lines))
         for kind, members in flags.parts:
             loads = (real(found, members, flags.seconds) if kind == "daemons"
                      else modelled(found, kind, members, flags.seconds))
             for title, load in loads.items():
-                print(f"| {title} | {' | '.join(f'{value:,.0f}' for value in load)} |", flush=True)
+                lines.append(f"| {title} | {' | '.join(f'{value:,.0f}' for value in load)} |")
+                print(lines[-1], flush=True)
+        if flags.write:
+            common.write_section(str(programs.ROOT / "docs/internals/benchmarks.md"),
+                                 "<!-- database: begin -->", "<!-- database: end -->", lines)
     except (common.Trouble, Failure, OSError) as trouble:
         print(f"database: {trouble}", file=sys.stderr)
         return 1
