@@ -282,6 +282,7 @@ AgentStatus AgentAdmin::Status() const {
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
   parts_.groups->AddNotes(&status->lasting_notes);
+  parts_.group_audit->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
   if (std::optional<HealthNote> lockout = FindLockout(*status, FormerKeys(parts_.keys->context()));
       lockout && !parts_.issuers->has_ca_key_file()) {

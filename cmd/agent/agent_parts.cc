@@ -223,9 +223,13 @@ void MakeCertificateServices(AgentParts& parts) {
   parts.runner.Add(&parts.issuers->rounds());
   parts.runner.Add(parts.ca.get(), CaKeeper::kPause);
   parts.runner.Add(&parts.ca->admitted(), AdmittedHosts::kPause);
-  parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), [&parts] {
+  const auto lock_voters = [&parts] {
     return parts.leases ? parts.leases->driver().health().list.Names() : GroupKeeper::Names();
-  });
+  };
+  parts.groups = std::make_unique<GroupKeeper>(context, &parts.roster(), lock_voters);
+  parts.group_audit = std::make_unique<GroupAudit>(context, parts.tokens.get(), lock_voters,
+                                                   [&parts] { parts.issuers->rounds().Wake(); });
+  parts.runner.Add(parts.group_audit.get());
 }
 
 void PostDeath(const MemberInfo& member, AgentParts& parts) {

@@ -30,6 +30,7 @@
 #include "cmd/agent/events/event_feed.h"
 #include "cmd/agent/eviction/eviction_guard.h"
 #include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/groups/group_audit.h"
 #include "cmd/agent/groups/group_keeper.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
 #include "cmd/agent/hosts/ephemeral_reaper.h"
@@ -137,6 +138,7 @@ struct AgentParts {
   std::unique_ptr<CaKeeper> ca;
   std::unique_ptr<IssuerService> issuers;
   std::unique_ptr<GroupKeeper> groups;
+  std::unique_ptr<GroupAudit> group_audit;
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;
   std::unique_ptr<Ticker> ticker;

@@ -27,9 +27,13 @@ constexpr CodeInfo kJoiningPages[] = {
      "The CA key lets a host lift its own limit, and a limited host cannot vote.",
      "For a voter, name other voters with `sotto lock voters set`. For an issuer, delete the CA "
      "key from its state directory, then run `sotto ca rotate` on another issuer."},
-    {"GROUP_RULES_NOT_ENFORCED", "Some members do not enforce the rules of limited groups.",
-     "Releases before 0.4.0 forward the rules, but accept everything from a limited host.",
-     "Upgrade the named members."},
+    {"GROUP_RULES_NOT_ENFORCED", "The rule of a limited group is not fully in force.",
+     "Releases before 0.4.0 accept everything from a limited host. Their issuers can drop a host's "
+     "group or the rules. A host that joined before its group's first rule needs a renewed "
+     "certificate.",
+     "Upgrade the members of earlier releases, and keep an issuer running. Set a missing rule with "
+     "`sotto invite --group GROUP --no-token --allow RULE`. Evict a host that lost its group or "
+     "does not renew."},
     {"GUEST_CUT", "The connection between the joining host and the inviting host was interrupted.",
      "One of the two processes stopped, or a firewall or proxy closed the connection.",
      "Run the same `sotto join` command again. The token is still valid for this host."},

@@ -70,6 +70,11 @@ GroupRules GroupRulesOf(const ClusterRecord& record) {
   return rules;
 }
 
+bool LacksRuleMark(const ClusterRecord& record, const Certificate& certificate) {
+  const MemberGroup group = MemberGroupOf(certificate);
+  return !group.requires_rule && HasGroupRule(record, group.name);
+}
+
 bool IsLimitedHost(const ClusterRecord& record, const Certificate& certificate) {
   return !GroupRulesOf(record).Allows(MemberGroupOf(certificate), Permission::kAdminister);
 }

@@ -43,6 +43,8 @@ bool HasGroupRule(const ClusterRecord& record, std::string_view group);
 MemberGroup MemberGroupOf(const Certificate& certificate);
 GroupRules GroupRulesOf(const ClusterRecord& record);
 bool IsLimitedHost(const ClusterRecord& record, const Certificate& certificate);
+// Whether the certificate's group has a rule, and the certificate does not say so.
+bool LacksRuleMark(const ClusterRecord& record, const Certificate& certificate);
 
 }  // namespace sotto
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/limited_groups.h"
 
 namespace sotto {
 namespace {
@@ -55,6 +56,14 @@ bool IsSuccessor(std::string_view name, const Certificate& used,
   if (SignerOf(used, std::span(&*successor, 1)) != nullptr) return false;
   const CertificateRef signer = SignerOf(used, authorities);
   return signer != nullptr && IsOlder(*signer, **successor);
+}
+
+bool WantsEarlyRenewal(std::string_view name, const Certificate& used, const TrustStore& trust) {
+  if (IsSuccessor(name, used, trust.authorities())) return true;
+  if (!LacksRuleMark(trust.record(), used)) return false;
+  // A request tells an issuer that the member trusts its CA, so an unknown CA must not get one.
+  const CertificateRef signer = SignerOf(used, trust.authorities());
+  return signer == nullptr || AuthorityName(*signer) == name;
 }
 
 bool IsYoungest(const Certificate& authority, std::span<const CertificateRef> authorities) {

@@ -23,6 +23,10 @@ std::string AuthorityName(const Certificate& authority);
 bool IsSuccessor(std::string_view name, const Certificate& used,
                  std::span<const CertificateRef> authorities);
 
+// Whether a member asks the CA `name` to replace `used` before it is due: that CA is a successor,
+// or `used` lacks the mark of its limited group.
+bool WantsEarlyRenewal(std::string_view name, const Certificate& used, const TrustStore& trust);
+
 // Whether no CA in `authorities` is newer than `authority`.
 bool IsYoungest(const Certificate& authority, std::span<const CertificateRef> authorities);
 

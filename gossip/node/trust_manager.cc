@@ -182,7 +182,7 @@ std::string TrustManager::AnswerCertificateQuery(const ReceivedQuery& query) {
   if (!courier_) return {};
   if (query.name == kCertificateDueQueryName) {
     const Certificate& used = signer_.certificate();
-    return courier_->Request(used, IsSuccessor(query.payload, used, store_->authorities()));
+    return courier_->Request(used, WantsEarlyRenewal(query.payload, used, *store_));
   }
   if (context_.IsDiskQueueFull()) return {};
   context_.RunAsDiskWork([this, courier = courier_, certificate = query.payload,

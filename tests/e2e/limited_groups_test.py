@@ -101,15 +101,36 @@ class LimitedGroup(Fixture):
         tokens = len(self.cluster.data("a", "invite", "--list"))
         self.change(*GROUP, "--no-token", "--allow", "service:web")
         self.expect_services("web")
-        self.expect("the event names its author", lambda: any(
-            row["member"] == "a" and "workers to service:web" in row["detail"]
-            for row in self.cluster.data("w", "events")))
         self.cluster.run("w", "services", "drain", "--all")
         self.cluster.run("w", "services", "undrain", "--all")
         self.change(*GROUP, "--unlimited")
         self.expect_services("batch", "web")
         self.assertEqual(len(self.cluster.data("a", "invite", "--list")), tokens)
         self.assert_fails("a", "invite --group wrokers --no-token --allow none", "TOKEN_UNKNOWN")
+
+    def test_events_name_the_host_that_changed_a_rule(self):
+        self.cluster.join("b", self.cluster.invite("a"))
+        self.cluster.wait_for_members()
+        self.cluster.run("a", "issuer", "add", "b", "--yes")
+        for asker, words, text in (
+                ("a", "--no-token --allow service:web", "group workers to service:web"),
+                ("b", "--valid 1d --allow lock:x", "group workers to lock:x"),
+                ("b", "--unlimited", "lifted the limit of group workers")):
+            self.expect(words, lambda: self.cluster.run(asker, "invite", *GROUP, *words.split()))
+            for node in self.cluster.names:
+                self.expect(f"{node} names {asker}", lambda: [asker] == [
+                    row["member"] for row in self.cluster.data(node, "events")
+                    if text in row["detail"]])
+
+    def test_the_first_rule_of_a_group_renews_its_certificates(self):
+        def serials():
+            return {row["serial"] for row in self.cluster.data("a", "certs")}
+
+        self.cluster.join("x", self.cluster.invite("a", "--group", "late", "--valid", "1d"))
+        self.cluster.wait_for_members()
+        before = serials()
+        self.change("--group", "late", "--no-token", "--allow", "none")
+        self.expect("x has a new certificate", lambda: len(serials() - before) == 1)
 
     def test_a_group_with_a_voter_or_an_issuer_cannot_become_limited(self):
         limit = "invite --group workers --valid 1d --allow none"

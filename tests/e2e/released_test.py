@@ -96,6 +96,85 @@ class LimitedGroup(unittest.TestCase):
             "old", "issuer", "add", "worker", "--yes").stdout)
 
 
+class RejoinAtAnOlderIssuer(unittest.TestCase):
+    def setUp(self):
+        self.cluster = cluster = self.enterContext(
+            Cluster(self.enterContext(temporary_directory())))
+        cluster.host("old").programs = released_programs("SOTTO_RELEASED_0_3", "d8f4b08")
+        cluster.init("new")
+        cluster.join("w", cluster.invite("new", "--group", "web", "--valid", "1d",
+                                         "--allow", "service:web"))
+        cluster.join("old", cluster.invite("new"))
+        cluster.wait_for_members()
+        cluster.run("new", "issuer", "add", "old", "--yes")
+
+    def expect(self, what, condition):
+        wait_for(what, condition, interval_s=0.1, retry_on=(Failure,),
+                 details=self.cluster.log_tails)
+
+    def rejoin(self, node, issuer, *flags):
+        self.cluster.stop(node)
+        self.cluster.local(node, "join", self.cluster.invite(issuer, node), "--yes", "--no-start",
+                           "--rejoin", "--dir", str(self.cluster.home(node)), *flags)
+        self.cluster.launch(node)
+
+    def expect_rule(self, observer, rule):
+        for node in ("w", observer):
+            self.expect(f"{node} limits w to {rule}", lambda: "w" in self.cluster.alive(node)
+                        and self.cluster.data(node, "members", "show", "w").get("allow") == rule)
+
+    def replace_worker(self):
+        self.cluster.stop("w")
+        self.expect("w has left", lambda: "w" not in self.cluster.alive("old"))
+        shutil.rmtree(self.cluster.home("w"))
+        self.cluster.join("w", self.cluster.invite("old", "w"), start=False)
+        self.cluster.launch("w")
+
+    def test_the_host_refuses_until_the_operator_lifts_the_limit(self):
+        with self.assertRaisesRegex(Failure, "GROUP_RULES_NOT_ENFORCED"):
+            self.rejoin("w", "old")
+        self.expect("the limit is lifted", lambda: self.cluster.run(
+            "new", "invite", "--group", "web", "--unlimited"))
+        self.rejoin("w", "old")
+        self.expect_rule("new", None)
+
+    def test_a_replacement_without_the_group_is_revoked(self):
+        self.replace_worker()
+        self.expect("new revokes w", lambda: any(
+            "lost its limited group web" in row["detail"]
+            for row in self.cluster.data("new", "events")))
+        self.cluster.wait_for_members("new", "old")
+        self.rejoin("w", "new")
+        self.expect_rule("new", "service:web")
+
+    def test_a_replacement_that_became_an_issuer_is_reported(self):
+        self.cluster.stop("new")
+        self.replace_worker()
+        self.cluster.wait_for_members("old", "w")
+        self.cluster.run("old", "issuer", "add", "w", "--yes")
+        self.cluster.start("new")
+        self.expect("new warns", lambda: "lost their limited group in a rejoin: w"
+                    in self.cluster.attempt("new", "-o", "json", "status").stdout)
+        self.cluster.wait_for_members()
+
+    def test_hosts_refuse_a_new_ca_that_has_lost_the_rules(self):
+        self.cluster.attempt("old", "ca", "rotate", "--yes", "--compromised", "--recovery", "next")
+        self.cluster.wait_for_members("old")
+        for node in ("w", "new"):
+            with self.assertRaisesRegex(Failure, "GROUP_RULES_NOT_ENFORCED"):
+                self.rejoin(node, "old", "--new-ca")
+        # The upgraded issuer knows neither the host nor the rule.
+        self.cluster.stop("old")
+        self.cluster.host("old").programs = None
+        self.cluster.start("old")
+        self.rejoin("w", "old", "--new-ca")
+        self.expect_rule("old", "none")
+        self.expect("old warns", lambda: "so they may use nothing: w"
+                    in self.cluster.attempt("old", "-o", "json", "status").stdout)
+        self.cluster.attempt("old", "invite", "--group", "web", "--unlimited")
+        self.expect_rule("old", None)
+
+
 class AmongReleasedNodes(unittest.TestCase):
     def setUp(self):
         work = self.enterContext(temporary_directory())

@@ -254,7 +254,8 @@ absl::StatusOr<CertificateRef> Issuer::SignFor(const CertificateIdentity& member
     const absl::Status verdict = Judge(*last, member.cluster);
     if (ErrorCode(verdict) == codes::kCertRevoked) return verdict;
     // A repeated request: the first response was lost or is still in transit.
-    if (verdict.ok() && !NeedsRenewal(*last, now)) return last;
+    const bool lacks_mark = admission.mark.is_limited && !GroupMarkOf(*last).is_limited;
+    if (verdict.ok() && !lacks_mark && !NeedsRenewal(*last, now)) return last;
   }
   IssueRequest issue;
   issue.identity = member;

@@ -10,6 +10,7 @@
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/eviction.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -133,7 +134,8 @@ std::vector<IssuerRounds::Renewal> IssuerRounds::Plan(const Certificate& ca,
     } else if (moves) {
       unready.push_back(member.name);
     }
-    if (asks && (moves || ShouldRenew(ca, *used, env_.UnixS()))) {
+    if (asks &&
+        (moves || LacksRuleMark(trust->record(), *used) || ShouldRenew(ca, *used, env_.UnixS()))) {
       due.push_back({member.name, answer->second, used});
     }
   }

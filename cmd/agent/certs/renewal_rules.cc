@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 
@@ -42,7 +43,9 @@ bool ShouldRenew(const Certificate& authority, const Certificate& present, int64
 absl::Status CheckRenewal(const Certificate& present, const Certificate& offered, bool is_of_new_ca,
                           int64_t now_unix_s) {
   const ValidityPeriod next{offered.not_before_unix_s(), offered.not_after_unix_s()};
-  if (is_of_new_ca || IsBetter(next, present, now_unix_s)) return absl::OkStatus();
+  const bool adds_mark =
+      MemberGroupOf(offered).requires_rule && !MemberGroupOf(present).requires_rule;
+  if (is_of_new_ca || adds_mark || IsBetter(next, present, now_unix_s)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kOutOfRange, codes::kRenewalRefused,
                     "the new certificate expires no later than the current one");
 }

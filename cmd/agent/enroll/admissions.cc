@@ -117,6 +117,7 @@ bool HasKey(const CertificateRef& certificate, const std::string& key) {
 struct Admissions::Applicant {
   Invitations::Guest guest;
   std::string key, previous_key;  // public keys; the second is empty unless it was proved
+  std::string limited_group;      // as the host claims
   Invitations::Grant grant;
   GroupMark mark;                     // for the certificate
   std::optional<JoinRole> preshared;  // the role, if the token is pre-shared
@@ -241,9 +242,18 @@ absl::StatusOr<GroupMark> Admissions::MarkFor(const Applicant& applicant) {
         invitations_.LastMarkOf(applicant.guest.name, {applicant.in_use, applicant.last_issued}));
     mark.ephemeral_s = 0;
   }
-  mark.is_limited = !GroupRulesOf(env_.Trust()->record())
-                         .Allows({mark.group, mark.is_limited}, Permission::kAdminister);
-  return inherits && !mark.is_limited ? GroupMark() : mark;
+  const TrustStoreRef trust = env_.Trust();
+  const bool has_had_rule = mark.is_limited || FindGroupEntry(trust->record(), mark.group);
+  const bool is_limited =
+      !GroupRulesOf(trust->record()).Allows({mark.group, mark.is_limited}, Permission::kAdminister);
+  // The host's own claim can only take rights away, so it needs no proof.
+  const std::string& claimed = applicant.limited_group;
+  if (!is_limited && IsValidClusterName(claimed) && claimed.size() <= kLimitedGroupBytesMax) {
+    if (mark.group == claimed) return GroupMark{claimed, mark.token, mark.ephemeral_s, true};
+    if (applicant.grant.mark.group.empty()) return GroupMark{claimed, "", 0, true};
+  }
+  mark.is_limited = is_limited;
+  return inherits && !has_had_rule ? GroupMark() : mark;
 }
 
 // The host gets no certificate unless this event is sent, so a stolen token is not used unseen.
@@ -289,6 +299,7 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
   applicant.in_use = env_.MemberCertificates()[request.name()];
   SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
   applicant.guest.reuses_name = applicant.reuse.is_own;
+  applicant.limited_group = request.limited_group();
   SOTTO_ASSIGN_OR_RETURN(applicant.mark, MarkFor(applicant));
   SOTTO_RETURN_IF_ERROR(
       invitations_.Check(request.secret(), applicant.guest, env_.UnixS()).status());
@@ -393,6 +404,7 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
         "resolve STORE_EXPOSED on the issuer. The token is still valid");
   }
   invite::JoinAnswer answer;
+  answer.set_keeps_limits(true);
   answer.set_is_check(request.check_only());
   if (!request.check_only()) {
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,

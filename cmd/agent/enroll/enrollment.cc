@@ -153,6 +153,7 @@ absl::Status CheckOffer(const AgentConfig& config, const Joined& offer,
                                    "replaced, set AgentOptions::accept_new_ca"));
   }
   SOTTO_RETURN_IF_ERROR(same);
+  SOTTO_RETURN_IF_ERROR(CheckLimitsKept(trusting, offer));
   if (!offer.gift.store_url.empty() && StoreOptionsOf(config).password.empty()) {
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kStorePasswordMissing,
@@ -203,7 +204,9 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   SOTTO_RETURN_IF_ERROR(CheckOffer(config, joined, has_given_ca ? options.tls.ca : config.tls.ca,
                                    options.accept_new_ca || !knows_ca));
 
-  SOTTO_ASSIGN_OR_RETURN(joined, AskWithKey(token, name, &key, {.previous_key_pem = previous_key}));
+  SOTTO_ASSIGN_OR_RETURN(joined, AskWithKey(token, name, &key,
+                                            {.previous_key_pem = previous_key,
+                                             .limited_group = LimitedGroupOf(config)}));
   UseAnsweringAddress(&joined);
   Enrollment enrollment = EnrollmentOf(joined, name, token);
   config = WithEnrollment(options, enrollment);

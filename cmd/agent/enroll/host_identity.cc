@@ -24,6 +24,7 @@
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -174,6 +175,29 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   return verdict.ok() || ErrorCode(verdict) == codes::kCertRevoked;
 }
 
+ClusterRecord VerifiedRecord(const std::string& ca_pem, const std::string& cluster,
+                             const std::string& lines) {
+  const auto trust = TrustStore::Create(ca_pem, "", cluster, 1, nullptr, lines);
+  return trust.ok() ? (*trust)->record() : ClusterRecord();
+}
+
+ClusterRecord OwnRecord(const AgentConfig& config) {
+  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
+  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ""};
+  UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).IgnoreError();
+  WipeText(&pair.key_pem);
+  return VerifiedRecord(ca_pem, config.node.cluster, ReadEvicted(config.node.state_dir));
+}
+
+absl::Status LimitWouldBeLost(const std::string& message, const std::string& advice) {
+  const absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kGroupRulesNotEnforced, message);
+  return WithLine(
+      WithLine(WithLine(status, "why", "Releases before 0.4.0 do not know limited groups."),
+               "state", "Nothing was changed on this host."),
+      "do", advice);
+}
+
 absl::Status CheckWritable(const std::string& directory) {
   SOTTO_RETURN_IF_ERROR(MakeFolders(directory, 0700));
   if (access(directory.c_str(), W_OK) == 0) return absl::OkStatus();
@@ -271,6 +295,39 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
                 absl::StrCat("the token is for a cluster named ", offer.cluster,
                              " whose CA this host does not know. If your cluster's CA was "
                              "replaced, add --new-ca"));
+}
+
+std::string LimitedGroupOf(const AgentConfig& config) {
+  // A renewal keeps the group, so the configured certificate is enough.
+  const auto chain = Certificate::AllFromPem(ReadPemFile(config.tls.cert).value_or(""));
+  if (!chain.ok() || chain->empty()) return {};
+  const Certificate& own = *chain->front();
+  return IsLimitedHost(OwnRecord(config), own) ? MemberGroupOf(own).name : "";
+}
+
+absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
+  if (offer.keeps_limits) return absl::OkStatus();
+  const ClusterRecord own = OwnRecord(config);
+  const ClusterRecord offered = VerifiedRecord(offer.authority_pem, offer.cluster, offer.evicted);
+  for (const GroupEntry& entry : GroupEntries(own)) {
+    if (entry.allow.empty() || FindGroupEntry(offered, entry.group)) continue;
+    if (HasCommonCa(config, offer)) break;  // the other members still have the rule
+    return LimitWouldBeLost(
+        "the issuer runs an earlier release, and its new CA has lost the rule of the limited "
+        "group " +
+            entry.group,
+        "Run `sotto ca rotate --compromised` on an unlimited host with 0.4.0 or later, and rejoin "
+        "the others there. Or upgrade the issuer, and set the rules again.");
+  }
+  const std::string group = LimitedGroupOf(config);
+  if (group.empty() || offer.is_for_group) return absl::OkStatus();
+  const GroupEntry theirs = FindGroupEntry(offered, group).value_or(GroupEntry());
+  const GroupEntry ours = FindGroupEntry(own, group).value_or(GroupEntry());
+  if (theirs.allow.empty() && theirs.version > ours.version) return absl::OkStatus();  // lifted
+  return LimitWouldBeLost(
+      "the issuer runs an earlier release, and would take this host out of the limited group " +
+          group,
+      "Create the token on an issuer with 0.4.0 or later.");
 }
 
 absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer) {

@@ -51,6 +51,7 @@ void Take(invite::JoinAnswer answer, Joined* joined) {
   joined->contacts.assign(answer.contacts().begin(), answer.contacts().end());
   joined->contact_names.assign(answer.contact_names().begin(), answer.contact_names().end());
   for (const auto& voter : answer.lock_voters()) joined->lock_voters[voter.name()] = voter.state();
+  joined->keeps_limits = answer.keeps_limits();
   joined->is_check = answer.is_check();
   joined->uses_kek = answer.uses_kek() || !answer.kek().empty();
   joined->knows_previous_key = answer.knows_previous_key();
@@ -111,6 +112,7 @@ Round TryAddresses(const std::vector<Endpoint>& addresses, const InviteToken& to
     const size_t left = addresses.size() - i;
     Joined joined;
     joined.found_at = addresses[i];
+    joined.is_for_group = token.is_for_group;
     std::string why;
     const int fd =
         internal::Dial(addresses[i], now + (end - now) / static_cast<int>(left), &joined.own, &why);

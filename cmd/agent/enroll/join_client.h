@@ -29,6 +29,8 @@ struct Joined {
   Endpoint found_at;  // the inviting host
   Endpoint own;       // the local address of that connection, without a port
   std::map<std::string, std::string> lock_voters = {};  // their states, if this host is one of them
+  bool keeps_limits = false;                            // the issuer runs 0.4.0 or later
+  bool is_for_group = false;                            // as in the token
 };
 
 // Overwrites the cluster key and the KEK.
@@ -40,6 +42,8 @@ struct JoinOptions {
   // The private key that this host has used so far. With it, a token for the host's name works
   // while the members still see the host as alive.
   std::string_view previous_key_pem = {};
+  // From LimitedGroupOf. An issuer that does not know the host keeps it in this group.
+  std::string limited_group = {};
 };
 
 // Tries the token's addresses in turn. Store `key_pem` first, so that the request can be repeated

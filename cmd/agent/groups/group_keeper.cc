@@ -13,6 +13,7 @@
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/events/change_report.h"
+#include "cmd/agent/groups/group_audit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -22,7 +23,6 @@ namespace {
 
 constexpr std::chrono::milliseconds kRuleConfirmTimeout{1'500};
 constexpr std::chrono::milliseconds kRuleFetchPause{500};
-constexpr size_t kOlderMembersShownMax = 10;
 
 GroupKeeper::Names MembersNotEnforcing(const NodeView& view) {
   GroupKeeper::Names names;
@@ -176,18 +176,9 @@ void GroupKeeper::AddNotes(std::vector<HealthNote>* notes) const {
   if (std::ranges::all_of(GroupEntries(trust->record()), is_lifted)) return;
   for (HealthNote& note : FindPrivileged(GroupRulesOf(trust->record())))
     notes->push_back(std::move(note));
-  const Names older = MembersNotEnforcing(*env_.View());
-  if (older.empty()) return;
-  Names shown = older;
-  if (shown.size() > kOlderMembersShownMax) {
-    shown.resize(kOlderMembersShownMax);
-    shown.push_back(absl::StrCat("and ", older.size() - kOlderMembersShownMax, " more"));
-  }
-  notes->push_back({codes::kGroupRulesNotEnforced, NoteLevel::kYellow,
-                    "these members run an earlier release, which does not enforce the rules of "
-                    "limited groups: " +
-                        absl::StrJoin(shown, ", "),
-                    older});
+  NoteNotEnforced(
+      "these members run an earlier release, which does not enforce the rules of limited groups",
+      MembersNotEnforcing(*env_.View()), notes);
 }
 
 }  // namespace sotto

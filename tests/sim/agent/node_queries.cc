@@ -117,8 +117,7 @@ std::string SimNode::AnswerAgentQuery(const ReceivedQuery& query) {
   if (query.name == kAgentQueryName) return agent_->queries->Answer(query);
   CertificateKeeper& keeper = *agent_->tls->keeper();
   if (query.name == kCertificateDueQueryName) {
-    return keeper.Request(*certificate_,
-                          IsSuccessor(query.payload, *certificate_, trust_->authorities()));
+    return keeper.Request(*certificate_, WantsEarlyRenewal(query.payload, *certificate_, *trust_));
   }
   if (query.name != kCertificateQueryName) world_.Fail("the model lacks the query " + query.name);
   keeper.Take(query.payload, Tls());

@@ -3,7 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <chrono>
 #include <iostream>
+#include <set>
 
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
@@ -11,6 +13,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/testing/sim_cluster.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/ca_cluster.h"
 #include "tests/sim/agent/host_checks.h"
@@ -138,6 +141,19 @@ TEST_F(AgentScenario, ALimitOutlastsAPartitionRestartsAndACaRotation) {
   EXPECT_TRUE(MemberGroupOf(*worker->node->MemberCertificates().at("worker")).requires_rule);
 }
 
+TEST_F(AgentScenario, TheFirstRuleMarksTheCertificatesOfItsGroupOrHealthWarns) {
+  Host* worker = JoinWorker(world_, first_, "");
+  ASSERT_NE(worker, nullptr);
+  worker->storage.writes_left = 0;
+  ASSERT_TRUE(SetWorkerRule(first_, kWorkerRule).ok());
+  world_.Wait(70'000);
+  EXPECT_THAT(HealthOf(db_), HasSubstr("GROUP_RULES_NOT_ENFORCED"));
+  worker->storage = {};
+  world_.Wait(30'000);
+  EXPECT_TRUE(MemberGroupOf(*db_.node->MemberCertificates().at("worker")).requires_rule);
+  EXPECT_THAT(HealthOf(db_), ::testing::Not(HasSubstr("GROUP_RULES_NOT_ENFORCED")));
+}
+
 TEST_F(AgentScenario, AWorkerThatBecameAnIssuerBeyondAPartitionIsReported) {
   Host* worker = JoinWorker(world_, first_, "");
   ASSERT_NE(worker, nullptr);
@@ -174,6 +190,79 @@ TEST(LimitedGroup, APowerLossDuringAnEmergencyCaReplacementKeepsTheRuleAndTheGro
     const CertificateRef saved = Issuer::Open(issuer.directory)->LastIssued("worker");
     EXPECT_EQ(AgentOf(issuer).tokens->invitations().LastMarkOf("worker", {saved})->group,
               "workers");
+    EXPECT_EQ(world.result.violation, "") << world.result.history;
+  }
+}
+
+// What a worker with `certificate` and no local checks achieves at a member with `record`.
+// The agent simulation has no protocol, so this part runs in the protocol simulator.
+std::set<std::string> EffectsOfUncheckedWorker(const Certificate& certificate,
+                                               const ClusterRecord& record) {
+  constexpr std::chrono::seconds kStep{10}, kTtl{2}, kNoWait{0};
+  std::set<std::string> effects;
+  sotto::testing::SimCluster cluster(2, 7);
+  GroupRules lifted;
+  lifted.Set("workers", std::nullopt);
+  cluster.SetGroup(0, MemberGroupOf(certificate));
+  cluster.SetRules(0, lifted);
+  cluster.SetRules(1, GroupRulesOf(record));
+  cluster.OnDatagram(1, [&](auto&) { effects.insert("datagram"); });
+  cluster.OnEvent(1, [&](const WatchItem& item) {
+    if (const auto* event = std::get_if<UserEvent>(&item.body))
+      effects.insert("event " + event->name);
+  });
+  cluster.StartAll();
+  cluster.RunFor(kStep);
+  cluster.leases(1).SetVoters({{"n1"}}, [](const absl::Status& set) { EXPECT_TRUE(set.ok()); });
+  cluster.RunFor(kStep);
+  const auto on_topic = [&](const TopicItem& item) {
+    if (item.kind == TopicItem::kMessage) effects.emplace(item.payload);
+  };
+  for (const std::string name : {"own", "other"}) {
+    const auto subscription = cluster.topics(1).Subscribe(name, on_topic).value();
+    const auto lease = cluster.leases(0).Request(name, {kTtl}).value();
+    EXPECT_TRUE(cluster.Offer(0, {.name = name, .port = 80}).ok());
+    EXPECT_TRUE(cluster.SendEvent(0, name, ""));
+    cluster.RunFor(kStep);
+    EXPECT_TRUE(cluster.topics(0).Publish(name, "topic " + name, kNoWait).ok());
+    cluster.RunFor(kStep);
+    if (lease->Token()) effects.insert("lock " + name);
+    if (!cluster.State(1)->Instances(name, InstanceFilter::kAll).value().empty())
+      effects.insert("service " + name);
+  }
+  EXPECT_TRUE(cluster.SendDatagram(0, "n1", "x"));
+  cluster.leases(0).SetVoters({{"n0"}}, [&](const absl::Status& set) {
+    if (set.ok()) effects.insert("voters");
+  });
+  cluster.RunFor(6 * kStep);
+  return effects;
+}
+
+TEST(LimitedGroup, AWorkerWithoutLocalChecksDoesOnlyItsJobAfterACaReplacement) {
+  for (const bool is_compromised : {false, true}) {
+    SCOPED_TRACE(is_compromised);
+    CaCluster world(1, TokenLayout(2));
+    Host& issuer = world.hosts[0];
+    ASSERT_NE(JoinWorker(world, world.hosts[1], "service:own,lock:own,topic:own,event:own"),
+              nullptr);
+    world.RotateCa(issuer, is_compromised);
+    world.Wait(120'000);
+    CertificateRef used = issuer.node->MemberCertificates()["worker"];
+    if (is_compromised) {
+      const Token* token = Invite(world, issuer, {.name = "worker"});
+      ASSERT_NE(token, nullptr);
+      ASSERT_EQ(TryToken(world, issuer, *token, "worker", ++world.keys_used), "admitted");
+      used = Issuer::Open(issuer.directory)->LastIssued("worker");
+    }
+    const TrustStoreRef trust = issuer.node->Trust();
+    ASSERT_EQ(FindCa(*trust, CaFingerprint(*ClusterAuthority().certificates[0])), nullptr);
+    ASSERT_NE(used, nullptr);
+    ASSERT_TRUE(trust->Verify(*used, {}, CertificateRole::kNode, kAnyTime).ok());
+    EXPECT_THAT(EffectsOfUncheckedWorker(*used, trust->record()),
+                ::testing::ElementsAre("event own", "lock own", "service own", "topic own"));
+    EXPECT_THAT(EffectsOfUncheckedWorker(*used, ClusterRecord()), ::testing::IsEmpty());
+    const CertificateRef unlimited = issuer.node->MemberCertificates().at(issuer.name);
+    EXPECT_THAT(EffectsOfUncheckedWorker(*unlimited, trust->record()), ::testing::SizeIs(10));
     EXPECT_EQ(world.result.violation, "") << world.result.history;
   }
 }

@@ -93,7 +93,8 @@ absl::Status CheckFormerNode(const HostPlace& place, const JoinHostFlags& flags,
                              const FirstConfig& first, const Joined& offer) {
   SOTTO_ASSIGN_OR_RETURN(const Config config, ConfigOf(WithAnswer(first, offer), place));
   SOTTO_RETURN_IF_ERROR(CheckInstallable(config, offer));
-  return CheckSameCluster(config, offer, flags.new_ca);
+  SOTTO_RETURN_IF_ERROR(CheckSameCluster(config, offer, flags.new_ca));
+  return CheckLimitsKept(config, offer);
 }
 
 absl::Status CheckWantedCluster(const std::string& wanted, const Joined& offer) {

@@ -127,7 +127,8 @@ absl::StatusOr<Joined> StopAndAsk(Context& context, const Host& host, const Invi
   if (daemon.pid != 0) context.Note("Stopping sottod.");
   SOTTO_RETURN_IF_ERROR(StopDaemon(host.config, daemon));
   absl::StatusOr<Joined> joined =
-      AskWithKey(token, host.config.node.name, key, {.previous_key_pem = previous_key});
+      AskWithKey(token, host.config.node.name, key,
+                 {.previous_key_pem = previous_key, .limited_group = LimitedGroupOf(host.config)});
   if (joined.ok() || daemon.pid == 0) return joined;
   const bool is_back = StartHost(context, host.place).ok();
   return WithLine(joined.status(), "state",
@@ -257,10 +258,13 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
     context.Note("The token was not used. To get a new certificate, add --rejoin.");
     return Repeat(context, host, request);
   }
-  const absl::Status allowed = CheckVoteLoss(context, host, flags, joined, [&] {
-    return AskWithKey(token, config.node.name, &key,
-                      {.check_only = true, .previous_key_pem = previous_key});
-  });
+  absl::Status allowed = CheckLimitsKept(config, joined);
+  if (allowed.ok()) {
+    allowed = CheckVoteLoss(context, host, flags, joined, [&] {
+      return AskWithKey(token, config.node.name, &key,
+                        {.check_only = true, .previous_key_pem = previous_key});
+    });
+  }
   if (!allowed.ok() && joined.is_check && key.is_new()) key.Remove();
   SOTTO_RETURN_IF_ERROR(allowed);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
