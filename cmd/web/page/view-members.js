@@ -25,7 +25,7 @@ function roles({name, group, allow}) {
   const isIssuer =
     current("certificates").some((one) => one.member === name && one.ca_key === "yes");
   const isVoter = currentLocks()?.voters?.some((voter) => voter.name === name);
-  const inGroup = group && `${allow ? "limited group" : "group"} ${group}`;
+  const inGroup = group && (allow ? `${group} (limited)` : `group ${group}`);
   return [isIssuer && "issuer", isVoter && "voter", inGroup].filter(Boolean).join(", ");
 }
 
