@@ -5,6 +5,7 @@
 """
 
 import os
+import pwd
 import secrets
 import sys
 import unittest
@@ -121,6 +122,9 @@ class LimitedGroup(Fixture):
                 self.expect(f"{node} names {asker}", lambda: [asker] == [
                     row["member"] for row in self.cluster.data(node, "events")
                     if text in row["detail"]])
+        user = f'"user":"{pwd.getpwuid(os.geteuid()).pw_name}"'
+        self.expect("b logs the local user", lambda: any(
+            "/v1/groups" in line and user in line for line in self.cluster.log("b").splitlines()))
 
     def test_the_first_rule_of_a_group_renews_its_certificates(self):
         def serials():
