@@ -9,8 +9,8 @@ from local_cluster import Cluster
 from sotto_client import Client
 from waiting import LIMIT_S, Failure
 
-# The services add four events. Together they fill sottod's history of 10,000 in 21 minutes.
-_EVENTS_PER_ROUND = 4
+# Enough to fill sottod's history of 10,000 events in the first half of an hour.
+_EVENTS_PER_ROUND = 6
 _MESSAGES_PER_ROUND = 20
 
 
