@@ -5,15 +5,20 @@
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <chrono>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <random>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
+#include "gossip/base/descriptor.h"
 #include "tests/support/other_user.h"
 #include "tests/support/read_file.h"
 #include "tests/support/wait.h"
@@ -26,18 +31,35 @@ using std::chrono::seconds;
 constexpr seconds kStartTime{60};
 constexpr seconds kStopTime{60};
 
-// A port of 127.0.0.1 that nobody has at the moment.
-uint16_t FreePort() {
-  const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  socklen_t size = sizeof address;
+// Holds the port's abstract socket until this process exits, as local_cluster.py does.
+bool ReservePort(uint16_t port) {
+  const std::string name = absl::StrCat("sotto-test-port-", port);
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  name.copy(address.sun_path + 1, name.size());
+  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+  const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
   SOTTO_CHECK(fd >= 0);
-  SOTTO_CHECK(bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0);
-  SOTTO_CHECK(getsockname(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0);
+  if (bind(fd, reinterpret_cast<sockaddr*>(&address), size) == 0) return true;
   close(fd);
-  return ntohs(address.sin_port);
+  return false;
+}
+
+// Reserves a port of 127.0.0.1. It is below the ephemeral range, so the kernel gives it to no other
+// socket while the server is down.
+uint16_t FreePort() {
+  std::random_device random;
+  while (true) {
+    const auto port = static_cast<uint16_t>(24'000 + random() % 8'000);
+    if (!ReservePort(port)) continue;
+    const Descriptor probe(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    address.sin_port = htons(port);
+    if (bind(probe.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0) return port;
+    SOTTO_CHECK(errno == EADDRINUSE);
+  }
 }
 
 void WriteFile(const std::string& path, const std::string& text, mode_t mode) {

@@ -61,26 +61,43 @@ def temporary_directory() -> tempfile.TemporaryDirectory[str]:
     return tempfile.TemporaryDirectory(prefix="sotto-", dir=None if is_short else "/tmp")
 
 
+def _reserve(name: str) -> None:
+    """Holds a name until this process exits. Raises EADDRINUSE if a test already holds it."""
+    with socket.socket(socket.AF_UNIX) as reservation:
+        # Sandboxes can repeat process IDs, but share abstract sockets with the network.
+        reservation.bind(f"\0sotto-test-{name}")
+        reservation.detach()
+
+
 def free_port(address: str = "127.0.0.1") -> int:
-    with socket.socket() as probe:
-        probe.bind((address, 0))
-        return int(probe.getsockname()[1])
+    """Reserves a TCP and UDP port until this process exits.
+
+    The port is below the ephemeral range, so the kernel gives it to no other socket while its
+    server is down. database_server.cc uses the same reservations.
+    """
+    while True:
+        port = random.randrange(24_000, 32_000)
+        try:
+            _reserve(f"port-{port}")
+            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+                with socket.socket(type=kind) as probe:
+                    probe.bind((address, port))
+            return port
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
 
 
 def loopback_addresses(count: int) -> list[str]:
     """Reserves up to 254 addresses until this process exits. Fixed ports are safe on them."""
-    with socket.socket(socket.AF_UNIX) as reservation:
-        while True:
-            network = f"127.{random.randint(216, 253)}.{random.randint(1, 250)}"
-            try:
-                # Sandboxes can repeat process IDs, but share abstract sockets with the network.
-                reservation.bind(f"\0sotto-test-{network}")
-            except OSError as error:
-                if error.errno != errno.EADDRINUSE:
-                    raise
-            else:
-                reservation.detach()
-                return [f"{network}.{number + 1}" for number in range(count)]
+    while True:
+        network = f"127.{random.randint(216, 253)}.{random.randint(1, 250)}"
+        try:
+            _reserve(network)
+            return [f"{network}.{number + 1}" for number in range(count)]
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
 
 
 def skip_without_root() -> None:
