@@ -353,7 +353,7 @@ TEST_F(KeyAtRest, StartsFromItsCacheWhileTheDatabaseIsAway) {
     EXPECT_EQ(KeyOf(node).at("id").as_string(), id);
     EXPECT_EQ(KeyOf(node).at("generation").as_int64(), 5);
     EXPECT_NE(Notes(node).find("KEY_FROM_CACHE"), std::string::npos) << Notes(node);
-    EXPECT_NE(lab_->LogOf(node).find("started_from_key_cache"), std::string::npos);
+    EXPECT_TRUE(WaitLogged(node, "started_from_key_cache"));
   }
   EXPECT_TRUE(Eventually(
       [&] {
@@ -551,7 +551,7 @@ TEST_F(BadStart, AtRunTimeTheLastGoodKeyStays) {
   }();
   SetKeyRow("not base64 at all!");
   EXPECT_TRUE(Eventually([&] { return health() == "critical"; }, Seconds(6))) << lab_->LogOf(node);
-  EXPECT_NE(lab_->LogOf(node).find("KEY_BAD_BASE64"), std::string::npos);
+  EXPECT_TRUE(WaitLogged(node, "KEY_BAD_BASE64"));
   EXPECT_EQ(id(), before);
   SetKeyRow(good);
   EXPECT_TRUE(Eventually([&] { return health() != "critical"; }, Seconds(6)));

@@ -98,9 +98,9 @@ TEST_F(Rejoin, ANodeThatWasTakenOutStaysOutUntilItIsToldOtherwise) {
   ASSERT_EQ(lab_->process(2)->Wait(Seconds(8)), 0);
   TakeContactsAway(2);
   ASSERT_TRUE(lab_->Start(2).ok());
+  EXPECT_TRUE(WaitLogged(2, "not_rejoining"));
   EXPECT_TRUE(Holds(Seconds(3), [&] { return lab_->StatesAt(0)[lab_->name(2)] == "left"; }))
       << Views();
-  EXPECT_NE(lab_->LogOf(2).find("not_rejoining"), std::string::npos);
   lab_->Kill(2);
   std::string text = ReadFile(lab_->File(2, "sottod.toml"));
   text.replace(text.find("[gossip]\n"), 9, "[gossip]\nrejoin_after_leave = true\n");
@@ -122,7 +122,7 @@ TEST_F(Rejoin, ADamagedListIsToldAndWhatIsLeftIsUsed) {
   TakeContactsAway(2);
   ASSERT_TRUE(lab_->Start(2).ok());
   EXPECT_TRUE(lab_->WaitAgree(All(), All(), Seconds(15))) << Views();
-  EXPECT_NE(lab_->LogOf(2).find("PEERS_DAMAGED"), std::string::npos);
+  EXPECT_TRUE(WaitLogged(2, "PEERS_DAMAGED"));
 }
 
 }  // namespace

@@ -60,6 +60,11 @@ class Restart(unittest.TestCase):
                 row.get("state") != "suspect"
                 for row in self.cluster.data(node, "keys", "status")["members"]))
 
+    def wait_until_forgotten(self):
+        """A node saves its roster before it removes the host from its member table."""
+        self.wait_until_stored(is_dead=False)
+        wait_for("n2 drops n3", lambda: not self.listed(1, "dead"))
+
     def assert_dead(self, names):
         for node in (0, 1):
             self.assertEqual(self.listed(node, "dead"), names)
@@ -75,7 +80,7 @@ class Restart(unittest.TestCase):
         self.wait_until_confirmed()
         self.assertEqual(self.cluster.log(0).count("member_died member=n3"), 1)
         self.assertNotIn("local_only", self.cluster.data(0, "forget", "n3"))
-        self.wait_until_stored(is_dead=False)
+        self.wait_until_forgotten()
         self.assert_dead([])
         self.cluster.run(1, "keys", "rotate", "--now", "--yes")
         self.restart(0, 1)
@@ -103,7 +108,7 @@ class Restart(unittest.TestCase):
         self.restart(0)
         self.wait_until_confirmed()
         self.cluster.run(0, "forget", "n3")
-        self.wait_until_stored(is_dead=False)
+        self.wait_until_forgotten()
         self.assert_dead([])
 
     def test_forget_reaches_a_node_that_was_down(self):

@@ -82,9 +82,11 @@ TEST_P(FileSchedule, ManyFramesUnderOneKeyMakeANewOne) {
       },
       Seconds(20)));
   EXPECT_EQ(Sql("SELECT Actor FROM ClusterKeys WHERE Generation = 2"), "schedule (n2)");
-  EXPECT_NE(lab_->LogOf(1).find("the key has encrypted many frames"), std::string::npos);
+  EXPECT_TRUE(WaitLogged(1, "the key has encrypted many frames"));
   // The key's maker or the leader activates it.
-  EXPECT_NE((lab_->LogOf(0) + lab_->LogOf(1)).find("key_activated"), std::string::npos);
+  EXPECT_TRUE(Eventually(
+      [&] { return (lab_->LogOf(0) + lab_->LogOf(1)).find("key_activated") != std::string::npos; },
+      Seconds(60)));
   ExpectNoKeyDrops(All());
   EXPECT_TRUE(Said("died", since).empty()) << testing::PrintToString(Said("died", since));
 }

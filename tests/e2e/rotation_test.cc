@@ -177,7 +177,7 @@ TEST_P(ServerRotation, AMemberWithoutADatabaseTakesTheKeyFromOthers) {
     ASSERT_FALSE(HasFatalFailure()) << json::serialize(Status(0));
   }
   EXPECT_NE(SealsWith(2), first);
-  EXPECT_NE(lab_->LogOf(2).find("key_taken"), std::string::npos);
+  EXPECT_TRUE(WaitLogged(2, "key_taken"));
   EXPECT_TRUE(lab_->AllAgree(All(), All())) << Views();
   ExpectNoKeyDrops({0, 1});
 }

@@ -175,7 +175,7 @@ TEST_P(SharedDatabase, TheRowAloneServesWhoMayNotHaveMore) {
       << "\"\npoll = \"200ms\"\n[discovery]\nenabled = false\n";
   ASSERT_TRUE(lab_->Start(*node).ok());
   ASSERT_TRUE(AwaitStatus(*node, "ok", "true")) << StatusOf(*node, "code");
-  EXPECT_NE(lab_->LogOf(*node).find("no_key_table"), std::string::npos);
+  EXPECT_TRUE(WaitLogged(*node, "no_key_table"));
   EXPECT_TRUE(Holds(Millis(600), [&] { return StatusOf(*node, "ok") == "true"; }));
   Sql("UPDATE Systems SET Value = 'hYqPlJmeo6itsre8wcbL0NXa3+Tp7vP4'");
   EXPECT_TRUE(AwaitStatus(*node, "code", "\"KEY_CHANGED\"")) << StatusOf(*node, "code");

@@ -497,7 +497,7 @@ class LockTest(WaitingTest):
         self.expect(lambda: "lock_state_lost" in self.cluster.log("c"))
         self.expect(lambda: {v["state"] for v in self.client("a").leases()["voters"]} == {"voting"})
         self.expect(lambda: "LOCK_VOTER_DOWN" not in self.findings("a"))
-        self.assertGreater(self.cluster.log("a").count("lock_voters_changed"), 1)
+        self.expect(lambda: self.cluster.log("a").count("lock_voters_changed") > 1)
         self.assertIsNone(wrapper.poll())
         self.assertEqual(self.holders()["kept"], "b")
 

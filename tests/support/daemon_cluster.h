@@ -110,6 +110,12 @@ class DaemonTest : public ::testing::Test {
     return out;
   }
 
+  // A separate thread writes the log, so a line can appear after the API shows its effect.
+  bool WaitLogged(int node, const std::string& text) const {
+    return Eventually([&] { return lab_->LogOf(node).find(text) != std::string::npos; },
+                      Seconds(60));
+  }
+
   // All of `observers` call `victim` dead and have said so: the event comes after the state.
   // `since` is from before the fault.
   bool WaitDead(const std::vector<int>& observers, int victim, const std::vector<int64_t>& since,
