@@ -25,6 +25,14 @@ inline bool PatternMatches(std::string_view pattern, std::string_view topic) {
   return IsPrefixPattern(pattern) ? topic.starts_with(PatternName(pattern)) : topic == pattern;
 }
 
+// Whether a key of the map matches only some of the topics that start with `prefix`.
+template <typename Map>
+bool HasPatternUnder(const Map& map, std::string_view prefix) {
+  auto it = map.lower_bound(prefix);
+  if (it != map.end() && IsPrefixPattern(it->first) && PatternName(it->first) == prefix) ++it;
+  return it != map.end() && it->first.starts_with(prefix);
+}
+
 // Finds the entries that match a topic in a map whose keys are patterns. It needs one lookup for
 // each distinct prefix length. Call Add() and Remove() for each key of the map.
 class PatternIndex {
@@ -39,7 +47,7 @@ class PatternIndex {
   }
   bool has_prefixes() const { return !prefix_lengths_.empty(); }
 
-  // Calls `visit(pattern, value)` for each match.
+  // Calls `visit(pattern, value)` for each match, the narrowest first.
   template <typename Map, typename Visit>
   void ForEachMatch(const Map& map, std::string_view topic, const Visit& visit) const {
     if (const auto it = map.find(topic); it != map.end()) visit(it->first, it->second);

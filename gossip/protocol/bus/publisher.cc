@@ -16,6 +16,7 @@ constexpr Duration kUntrackedFor = Duration::Seconds(1);
 }  // namespace
 
 void Publisher::SetInterest(Peer& peer, Interest interest) {
+  lookup_ = Lookup();
   for (const std::string& topic : peer.in.interest.topics) {
     if (interest.topics.contains(topic)) continue;
     const auto it = subscribers_.find(topic);
@@ -61,16 +62,29 @@ std::optional<Instant> Publisher::LastPublished(const Peer& peer, std::string_vi
   return last;
 }
 
+void Publisher::LookUp(std::string_view topic) const {
+  std::vector<Peer*>& found = lookup_.peers;
+  found.clear();
+  std::string_view narrowest;
+  const auto add = [&](const std::string& pattern, const std::vector<Peer*>& peers) {
+    const bool is_first = narrowest.empty();
+    if (is_first) narrowest = pattern;
+    for (Peer* peer : peers) {
+      if (is_first || std::ranges::count(found, peer) == 0) found.push_back(peer);
+    }
+  };
+  index_.ForEachMatch(subscribers_, topic, add);
+  const std::string_view prefix = PatternName(narrowest);
+  lookup_.is_prefix = IsPrefixPattern(narrowest) && !HasPatternUnder(subscribers_, prefix);
+  lookup_.name = lookup_.is_prefix ? prefix : topic;
+}
+
 std::span<Peer* const> Publisher::Subscribers(std::string_view topic) const {
+  if (!lookup_.Covers(topic)) LookUp(topic);
   matches_.clear();
-  index_.ForEachMatch(subscribers_, topic,
-                      [&](const std::string&, const std::vector<Peer*>& peers) {
-                        const bool may_repeat = !matches_.empty();
-                        for (Peer* peer : peers) {
-                          if (may_repeat && std::ranges::count(matches_, peer) > 0) continue;
-                          if (peer->MayUse(topic)) matches_.push_back(peer);
-                        }
-                      });
+  for (Peer* peer : lookup_.peers) {
+    if (peer->MayUse(topic)) matches_.push_back(peer);
+  }
   return matches_;
 }
 

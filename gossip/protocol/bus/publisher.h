@@ -41,6 +41,18 @@ class Publisher {
                                  std::span<const std::string_view> payloads);
 
  private:
+  // The result of the last lookup in `subscribers_`.
+  struct Lookup {
+    bool Covers(std::string_view topic) const {
+      return is_prefix ? topic.starts_with(name) : topic == name;
+    }
+
+    std::string name;
+    bool is_prefix = false;  // all topics that start with `name` have the same subscribers
+    std::vector<Peer*> peers;
+  };
+
+  void LookUp(std::string_view topic) const;
   void SetInterest(Peer& peer, Interest interest);
   void NotePublished(Instant now, std::string_view topic);
   std::optional<Instant> LastPublished(const Peer& peer, std::string_view pattern) const;
@@ -48,6 +60,7 @@ class Publisher {
   const Limits limits_;
   std::map<std::string, std::vector<Peer*>, std::less<>> subscribers_;  // by pattern
   PatternIndex index_;
+  mutable Lookup lookup_;
   mutable std::vector<Peer*> matches_;  // reused
   std::map<std::string, Instant, std::less<>> last_published_;
   std::optional<Instant> last_published_cleared_;  // used for every topic that was dropped

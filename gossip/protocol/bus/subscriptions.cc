@@ -34,17 +34,11 @@ void Subscriptions::Remove(const std::string& topic) {
   ++version_;
 }
 
-bool Subscriptions::HasPatternUnder(std::string_view prefix) const {
-  auto it = topics_.lower_bound(prefix);
-  if (it != topics_.end() && it->first == PrefixPattern(prefix)) ++it;
-  return it != topics_.end() && it->first.starts_with(prefix);
-}
-
 Subscriptions::Routed Subscriptions::Route(const BatchRef& batch) const {
   Routed routed;
   // Usually all messages match the same patterns, which then share the batch.
   const std::string_view common = CommonTopicPrefix(*batch);
-  if (!batch->topic.empty() || !HasPatternUnder(common)) {
+  if (!batch->topic.empty() || !HasPatternUnder(topics_, common)) {
     index_.ForEachMatch(topics_, common, [&](const std::string& pattern, const Added&) {
       routed.parts.emplace_back(pattern, batch);
       routed.messages = batch->sizes.size();

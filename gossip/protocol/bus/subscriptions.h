@@ -54,9 +54,6 @@ class Subscriptions {
     Instant time;
   };
 
-  // Whether the topics that start with `prefix` can differ in the patterns that they match.
-  bool HasPatternUnder(std::string_view prefix) const;
-
   std::map<std::string, Added, std::less<>> topics_;
   PatternIndex index_;
   std::vector<std::string> unready_;  // the oldest first

@@ -1,18 +1,30 @@
 #include "gossip/protocol/bus/topic.h"
 
 #include <algorithm>
+#include <array>
 
 namespace sotto {
+namespace {
+
+constexpr bool MayStartTopic(char c) {
+  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
+}
+
+// The sender and the receiver check the topic of each message, so this is a table.
+constexpr std::array<bool, 256> kIsTopicByte = [] {
+  std::array<bool, 256> table{};
+  for (size_t byte = 0; byte < table.size(); ++byte) {
+    const auto c = static_cast<char>(byte);
+    table[byte] = MayStartTopic(c) || c == '.' || c == '_' || c == ':' || c == '/' || c == '-';
+  }
+  return table;
+}();
+
+}  // namespace
 
 bool IsValidTopic(std::string_view topic) {
-  const auto is_alphanumeric = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-  };
-  const auto is_allowed = [&](char c) {
-    return is_alphanumeric(c) || c == '.' || c == '_' || c == ':' || c == '/' || c == '-';
-  };
-  return !topic.empty() && topic.size() <= kTopicNameBytesMax && is_alphanumeric(topic.front()) &&
-         std::all_of(topic.begin(), topic.end(), is_allowed);
+  return !topic.empty() && topic.size() <= kTopicNameBytesMax && MayStartTopic(topic.front()) &&
+         std::all_of(topic.begin(), topic.end(), [](uint8_t byte) { return kIsTopicByte[byte]; });
 }
 
 std::string_view ToString(GapReason reason) {

@@ -65,6 +65,28 @@ TEST_F(BusMachineTest, OnlyARemovedSubscriberIsDialedWhenItReturns) {
   EXPECT_EQ(Living(1).boot_id, dials[0].boot_id);
 }
 
+TEST_F(BusMachineTest, TheSubscribersOfATopicDoNotDependOnThePreviousLookup) {
+  const std::vector<std::string> patterns = {"ab*", "a*", "ab", "abc*", "ab-", "b"};
+  const std::vector<std::string> topics = {"ab", "a", "ax", "abx", "abcd", "ab-", "b", "bb", "ab"};
+  for (uint8_t last = 0; last < 6; ++last) {
+    AddSubscriber(Living(last), patterns[last]);
+    for (const std::string& topic : topics) {
+      std::vector<std::string> expected;
+      for (uint8_t i = 0; i <= last; ++i) {
+        if (PatternMatches(patterns[i], topic)) expected.push_back(Living(i).name);
+      }
+      for (const std::string& previous : topics) {
+        machine_.Subscribers(previous);
+        std::vector<std::string> found = machine_.Subscribers(topic);
+        std::ranges::sort(found);
+        EXPECT_EQ(expected, found) << topic << " after " << previous;
+      }
+    }
+  }
+  machine_.ForgetPeers();
+  EXPECT_TRUE(machine_.Subscribers("ab").empty());
+}
+
 TEST_F(BusMachineTest, AnnouncingASubscriptionKeepsFewStreamsOpen) {
   std::vector<Member> members;
   for (uint8_t number = 1; number < 250; ++number) members.push_back(Living(number));
