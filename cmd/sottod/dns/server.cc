@@ -94,7 +94,10 @@ class AsioServer final : public Server {
 
   absl::Status Bind(const Endpoint& endpoint) {
     SOTTO_ASSIGN_OR_RETURN(sockets_, UdpTransport::Open(io_.get_executor(), {endpoint}));
-    ReportDestinations(sockets_->udp_socket(0).native_handle(), IsV4(endpoint));
+    // Any other socket replies from the address that it is bound to.
+    if (IsWildcard(endpoint)) {
+      ReportDestinations(sockets_->udp_socket(0).native_handle(), IsV4(endpoint));
+    }
     return absl::OkStatus();
   }
 

@@ -6,6 +6,7 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <span>
 #include <vector>
 
 namespace sotto::dns {
@@ -18,6 +19,7 @@ struct UdpQuery {
   sockaddr_storage client;
   iovec part;
   alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(in6_pktinfo))> destination;
+  std::vector<uint8_t> reply;
 };
 
 // The route to the client can use another interface than the query did.
@@ -32,6 +34,15 @@ void ClearInterface(cmsghdr& control) {
     std::memcpy(&info, CMSG_DATA(&control), sizeof info);
     if (!IN6_IS_ADDR_LINKLOCAL(&info.ipi6_addr)) info.ipi6_ifindex = 0;
     std::memcpy(CMSG_DATA(&control), &info, sizeof info);
+  }
+}
+
+// A reply that cannot be sent is dropped, and the following ones are still sent.
+void SendUdpReplies(int socket, std::span<mmsghdr> replies) {
+  while (!replies.empty()) {
+    const int sent =
+        sendmmsg(socket, replies.data(), static_cast<unsigned>(replies.size()), MSG_DONTWAIT);
+    replies = replies.subspan(sent > 0 ? static_cast<size_t>(sent) : 1);
   }
 }
 
@@ -59,16 +70,18 @@ void AnswerUdpQueries(int socket, Responder& responder) {
   }
   const int count = recvmmsg(socket, messages.data(), kUdpBatchSize, MSG_DONTWAIT, nullptr);
   if (count < 0) return;
+  size_t replies = 0;
   for (size_t i = 0; i < static_cast<size_t>(count); ++i) {
-    std::vector<uint8_t> reply =
-        responder.Answer({queries[i].bytes.data(), messages[i].msg_len}, Transport::kUdp);
+    std::vector<uint8_t>& reply = queries[i].reply;
+    reply = responder.Answer({queries[i].bytes.data(), messages[i].msg_len}, Transport::kUdp);
     if (reply.empty()) continue;
     queries[i].part = {reply.data(), reply.size()};
-    // sendmsg takes the query's destination as the source of the reply.
+    // sendmmsg takes the query's destination as the source of the reply.
     msghdr& header = messages[i].msg_hdr;
     if (cmsghdr* control = CMSG_FIRSTHDR(&header)) ClearInterface(*control);
-    sendmsg(socket, &header, MSG_DONTWAIT);
+    messages[replies++] = messages[i];
   }
+  SendUdpReplies(socket, {messages.data(), replies});
 }
 
 }  // namespace sotto::dns
