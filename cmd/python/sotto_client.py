@@ -14,6 +14,7 @@ A Client is safe to share between threads and across fork(). It keeps its publis
 import atexit
 import base64
 import contextlib
+import functools
 import grp
 import http.client
 import json
@@ -31,6 +32,7 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
            "STATE_NOT_READY")  # transient errors while sottod restarts
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
+_CALL_ERRORS = (OSError, http.client.HTTPException, ValueError, KeyError)
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
 
@@ -223,13 +225,12 @@ class _PublishConnections:
             pause = min(pause * 2 + 0.001, 0.25)
 
     def _take_idle(self) -> socket.socket | None:
-        with contextlib.suppress(IndexError):
-            while True:
-                pid, connection = self._idle.pop()
-                if pid == os.getpid():
-                    return connection
-                connection.close()
-        return None
+        try:
+            while (idle := self._idle.pop())[0] != os.getpid():
+                idle[1].close()
+        except IndexError:
+            return None
+        return idle[1]
 
     def _post_once(self, path: str, request: bytes, timeout: float) -> SottoError | None:
         idle = self._take_idle()
@@ -550,7 +551,7 @@ class Client:
 
     def publish(self, topic: str, payload: str | bytes) -> None:
         """Publishes a message of up to 1 MiB. It waits while a subscribing member is behind."""
-        self.publish_all(topic, [payload])
+        self._post_batch(_topic_path(topic), *_batches([payload]))
 
     def publish_all(self, topic: str, payloads: Iterable[str | bytes]) -> None:
         """Publishes the messages in order, in batches. That is much faster than publish().
@@ -571,8 +572,10 @@ class Client:
 
     def _post_batch(self, path: str, batch: bytes) -> None:
         timeout = max(self._timeout, SILENCE_S)
-        with self._explain_errors(timeout):
+        try:
             self._connections.post(self._path, path + "?batch=1", batch, timeout)
+        except _CALL_ERRORS as error:
+            raise self._explain(error, timeout) from error
 
     def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones.
@@ -775,41 +778,38 @@ class Client:
               interrupt: _Interrupt | None = None) -> Iterator[http.client.HTTPResponse]:
         connection = _Connection(self._path, timeout, interrupt)
         try:
-            with self._explain_errors(timeout):
-                yield connection.send_when_accepted(method, path, body)
+            yield connection.send_when_accepted(method, path, body)
+        except _CALL_ERRORS as error:
+            raise self._explain(error, timeout) from error
         finally:
             connection.close()
             if interrupt is not None:
                 interrupt.watch(None)
 
-    @contextlib.contextmanager
-    def _explain_errors(self, timeout: float) -> Iterator[None]:
-        try:
-            yield
-        except PermissionError as error:
+    def _explain(self, error: Exception, timeout: float) -> SottoError:
+        if isinstance(error, PermissionError):
             # systemd creates the directory for sottod's own group, and sottod then changes that.
             if self._path == _DEFAULT_SOCKETS[1] and _is_in_app_group():
-                raise SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
-                                 "sottod is starting, or admin.app_group is not sotto-app",
-                                 "systemctl status sottod") from error
-            raise SottoError("DAEMON_FORBIDDEN", f"permission denied for {self._path}",
-                             "only root, sottod's user and members of admin.group have access",
-                             "run as sottod's user, or add this user to admin.group; an "
-                             "application needs only the group sotto-app") from error
-        except (FileNotFoundError, ConnectionRefusedError) as error:
-            raise SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
-                             "sottod is not running or uses a different admin.socket",
-                             "systemctl status sottod") from error
-        except TimeoutError as error:
-            raise SottoError("DAEMON_TIMEOUT", f"sottod did not respond within {timeout:g} s",
-                             "sottod is hung, or the host is overloaded",
-                             "systemctl status sottod") from error
-        except (OSError, http.client.HTTPException) as error:
-            raise SottoError("DAEMON_GONE", f"the connection was closed: {error}",
-                             "sottod was stopped or restarted", "retry") from error
-        except (ValueError, KeyError) as error:
-            raise SottoError("API_BAD_ANSWER", f"invalid API response from {self._path}: {error}",
-                             "another program is listening on the socket", "ss -xlp") from error
+                return SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
+                                  "sottod is starting, or admin.app_group is not sotto-app",
+                                  "systemctl status sottod")
+            return SottoError("DAEMON_FORBIDDEN", f"permission denied for {self._path}",
+                              "only root, sottod's user and members of admin.group have access",
+                              "run as sottod's user, or add this user to admin.group; an "
+                              "application needs only the group sotto-app")
+        if isinstance(error, (FileNotFoundError, ConnectionRefusedError)):
+            return SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {self._path}",
+                              "sottod is not running or uses a different admin.socket",
+                              "systemctl status sottod")
+        if isinstance(error, TimeoutError):
+            return SottoError("DAEMON_TIMEOUT", f"sottod did not respond within {timeout:g} s",
+                              "sottod is hung, or the host is overloaded",
+                              "systemctl status sottod")
+        if isinstance(error, (OSError, http.client.HTTPException)):
+            return SottoError("DAEMON_GONE", f"the connection was closed: {error}",
+                              "sottod was stopped or restarted", "retry")
+        return SottoError("API_BAD_ANSWER", f"invalid API response from {self._path}: {error}",
+                          "another program is listening on the socket", "ss -xlp")
 
 
 def _is_in_app_group() -> bool:
@@ -837,6 +837,7 @@ def _tagged(tag: str) -> dict[str, str]:
     return {"tag": tag} if tag else {}
 
 
+@functools.lru_cache(maxsize=1024)
 def _topic_path(topic: str) -> str:
     return f"/v1/topics/{urllib.parse.quote(topic, safe='')}"
 
