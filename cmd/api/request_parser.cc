@@ -71,8 +71,9 @@ void DecodeQuery(std::string_view rest, Target* target) {
 
 void FindRoute(std::string_view method, Target* target) {
   for (const Route* route : AllRoutes()) {
+    const bool takes_name = route->path.back() == '}';
+    if (!takes_name && route->path.size() != target->path.size()) continue;
     const std::string_view prefix = route->Prefix();
-    const bool takes_name = prefix != route->path;
     if (takes_name ? !target->path.starts_with(prefix) : target->path != prefix) continue;
     if (route->method == method) target->route = route;
     if (takes_name && target->path == prefix) continue;

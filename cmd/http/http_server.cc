@@ -175,12 +175,18 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
  private:
   void Read();
   void ReadRequest();
+  // Parses the input that has arrived, which saves a turn of the event loop. Incomplete input is no
+  // error.
+  error_code ParseBuffered();
   void OnHeader(error_code error);
   void ReadBody();
   void OnRead(error_code error);
   // Responds with an error without calling Handle(), then closes the connection.
   void Refuse(int http_status, std::string_view code, std::string_view message);
   void RefuseAsBusy() { Refuse(503, codes::kApiBusy, "too many connections are open"); }
+  // Sends as much of `out_` as a plain socket takes without waiting, and returns that size.
+  size_t SendAtOnce();
+  void OnAnswered(bool keep_alive);
   void Close();
   void Cut();
   void WriteStream();
@@ -233,9 +239,17 @@ void Session::Read() {
                           });
 }
 
+error_code Session::ParseBuffered() {
+  error_code error;
+  if (buffer_.size() > 0) buffer_.consume(parser_->put(buffer_.data(), error));
+  return error == http::error::need_more ? error_code() : error;
+}
+
 void Session::ReadRequest() {
   waits_since_.reset();
   unfinished_since_ = std::chrono::steady_clock::now();
+  const error_code parsed = ParseBuffered();
+  if (parsed || parser_->is_header_done()) return OnHeader(parsed);
   http::async_read_header(
       stream_, buffer_, *parser_,
       [self = shared_from_this()](error_code error, size_t) { self->OnHeader(error); });
@@ -267,6 +281,8 @@ void Session::OnHeader(error_code error) {
 }
 
 void Session::ReadBody() {
+  const error_code parsed = ParseBuffered();
+  if (parsed || parser_->is_done()) return OnRead(parsed);
   http::async_read(stream_, buffer_, *parser_,
                    [self = shared_from_this()](error_code read, size_t) { self->OnRead(read); });
 }
@@ -365,14 +381,27 @@ void Session::Answer(const HttpResponse& reply) {
     keep_alive = keep_alive && !shared_->stopping;
   }
   out_ = absl::StrCat(HeadOf(reply, keep_alive), is_head_ ? "" : reply.body);
+  // A pipelined request must go through the event loop, or it would be handled inside this call.
+  const size_t sent = keep_alive && buffer_.size() == 0 ? SendAtOnce() : 0;
+  if (sent == out_.size()) return OnAnswered(keep_alive);
   stream_.plain().expires_after(door_->limits.deadline);
-  asio::async_write(stream_, asio::buffer(out_),
+  asio::async_write(stream_, asio::buffer(out_) + sent,
                     [self = shared_from_this(), keep_alive](error_code error, size_t) {
-                      self->busy_.reset();
-                      self->out_.clear();
-                      if (error || !keep_alive) return self->Close();
-                      self->Read();
+                      self->OnAnswered(keep_alive && !error);
                     });
+}
+
+size_t Session::SendAtOnce() {
+  if (stream_.is_secure()) return 0;
+  const ssize_t sent = send(socket(), out_.data(), out_.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+  return sent < 0 ? 0 : static_cast<size_t>(sent);
+}
+
+void Session::OnAnswered(bool keep_alive) {
+  busy_.reset();
+  out_.clear();
+  if (!keep_alive) return Close();
+  Read();
 }
 
 void Session::RefuseAtStop() {

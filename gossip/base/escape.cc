@@ -57,6 +57,14 @@ Character FirstOf(std::string_view text) {
   return {code, text.substr(0, length)};
 }
 
+// Removes and returns the leading bytes below DEL. Most texts have no others.
+std::string_view TakeAsciiPrefix(std::string_view* text) {
+  const auto end = std::ranges::find_if(*text, [](unsigned char byte) { return byte >= 0x7f; });
+  const std::string_view prefix(text->begin(), end);
+  text->remove_prefix(prefix.size());
+  return prefix;
+}
+
 // The letter after the backslash, or 0.
 char ShortForm(uint32_t code) {
   return code == '\n' ? 'n' : code == '\t' ? 't' : code == '\r' ? 'r' : '\0';
@@ -130,6 +138,7 @@ std::string EscapeTsv(std::string_view text) {
 std::string EscapeJson(std::string_view json) {
   std::string out;
   out.reserve(json.size());
+  out += TakeAsciiPrefix(&json);
   while (!json.empty()) {
     const Character one = FirstOf(json);
     json.remove_prefix(one.bytes.size());
@@ -150,6 +159,7 @@ std::string EscapeJson(std::string_view json) {
 std::string ValidUtf8(std::string_view text) {
   std::string out;
   out.reserve(text.size());
+  out += TakeAsciiPrefix(&text);
   while (!text.empty()) {
     const Character one = FirstOf(text);
     text.remove_prefix(one.bytes.size());

@@ -1,6 +1,7 @@
 #include "cmd/api/topics/frames.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
 
@@ -14,6 +15,8 @@ namespace sotto::api {
 namespace {
 
 constexpr size_t kFrameLineBytesMax = 1024;
+constexpr size_t kLengthDigitsMax = 20;
+constexpr std::string_view kMessageFrameStart = "message ";
 constexpr std::string_view kAnySender = "*";
 
 std::optional<uint64_t> ParseLength(std::string_view text) {
@@ -44,7 +47,9 @@ absl::Status CheckMessageSize(uint64_t bytes) {
 }
 
 void AppendBatchRecord(std::string_view payload, std::string* batch) {
-  absl::StrAppend(batch, payload.size(), "\n");
+  std::array<char, kLengthDigitsMax> digits;
+  const char* end = std::to_chars(digits.data(), digits.data() + digits.size(), payload.size()).ptr;
+  batch->append(digits.data(), static_cast<size_t>(end - digits.data())).push_back('\n');
   batch->append(payload).push_back('\n');
 }
 
@@ -70,7 +75,7 @@ absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch)
 void AppendFrame(const TopicFrame& frame, std::string* out) {
   switch (frame.kind) {
     case TopicFrame::Kind::kMessage:
-      out->append("message ").append(frame.from).push_back(' ');
+      out->append(kMessageFrameStart).append(frame.from).push_back(' ');
       if (!frame.topic.empty()) out->append(frame.topic).push_back(' ');
       return AppendBatchRecord(frame.text, out);
     case TopicFrame::Kind::kGap:

@@ -365,6 +365,21 @@ TEST_F(AdminServerTest, AQueryMayOutliveItsClientAndItsServer) {
   backend_.EndQuery();  // nobody is there any more
 }
 
+TEST_F(AdminServerTest, PipelinedRequestsAreAnsweredInOrder) {
+  Serve();
+  UnixHttp client(path_);
+  std::string requests;
+  for (int i = 0; i < 20; ++i) {
+    requests += "GET /v1/members HTTP/1.1\r\nHost: sotto\r\n\r\n";
+    requests += "POST /v1/unknown HTTP/1.1\r\nHost: sotto\r\nContent-Length: 2\r\n\r\n{}";
+  }
+  ASSERT_TRUE(client.Send(requests));
+  for (int i = 0; i < 20; ++i) {
+    ASSERT_EQ(200, client.ReadReply().status);
+    ASSERT_EQ(404, client.ReadReply().status);
+  }
+}
+
 TEST_F(AdminServerTest, WhatIsNotHttpGetsA400AndTheEnd) {
   Serve();
   for (const char* junk : {"\x16\x03\x01 hello\r\n\r\n", "GET\r\n\r\n", "GET / HTTP/9.9\r\n\r\n"}) {
