@@ -92,6 +92,15 @@ def daemons_start(history: History) -> Iterator[Violation]:
             yield Violation.of(end, "sottod exited with a temporary error")
 
 
+@invariant({State.DISK_FULL: 5, State.CLOCK_BEHIND: 5, State.EVICTED: 0, State.RETURNING: 0,
+            State.OLD_RELEASE: 0})
+def daemons_start_from_the_key_cache(history: History) -> Iterator[Violation]:
+    """The state of the database does not excuse a machine that has the withheld key."""
+    cached = _Exempt(history, {State.KEY_CACHED: 0})
+    return (violation for violation in daemons_start(history)
+            if cached.covers(violation.machines[0], violation.at, violation.until))
+
+
 @invariant({State.EVICTED: 0, State.OLD_RELEASE: 0})  # 0.3.0 gives up on a full disk
 def daemons_never_give_up(history: History) -> Iterator[Violation]:
     for end in history.all(Exit):

@@ -75,6 +75,9 @@ FAULTS = {
         add(Exit("h0", NOW, -11)), add(Exit("h0", NOW, 0)), add(Exit("h0", NOW, -9, 15)),
         add(Command("h0", NOW, NOW, "keys rotate", -9))],
     checker.daemons_start: [add(Exit("h0", NOW, 75))],
+    checker.daemons_start_from_the_key_cache: [
+        add(Period("*", 6, State.REMOVAL_LOST), Period("h0", 7, State.KEY_CACHED),
+            Exit("h0", NOW, 75))],
     checker.daemons_never_give_up: [add(Exit("h0", NOW, 78))],
     checker.sanitizers_report_nothing: [add(SanitizerReport("h0", NOW, "data race"))],
     checker.nothing_leaks: [add(Usage("h0", END, resource, 20, 50))

@@ -31,6 +31,7 @@ class State(enum.Enum):
     LIMITED = "the machine is in a limited group"
     REMOVAL_LOST = "a restore undid an access removal, so the database gets no key"
     KEY_WITHHELD = "the machine lacks that key, and can get it only from the database"
+    KEY_CACHED = "the machine has noticed that restore, and has the key in its cache"
 
 
 @dataclass
@@ -45,6 +46,9 @@ class Period(Record):
 
     state: State
     until: float = math.inf
+
+    def has_ended(self) -> bool:
+        return self.until != math.inf
 
 
 @dataclass

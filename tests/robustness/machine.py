@@ -111,6 +111,9 @@ class Machine:
         key = self.api("status").get("key")
         return {key["id"]} if key else set()
 
+    def reports(self, code: str) -> bool:
+        return any(note["code"] == code for note in self.api("status").get("notes", []))
+
     def cas(self) -> set[str]:
         return {ca["fingerprint"] for ca in self.api("ca").get("cas", [])}
 
@@ -146,6 +149,7 @@ class Machine:
         self.host.programs = old_release
         if old_release:
             self.enter(State.OLD_RELEASE)
+            self.leave(State.KEY_CACHED)  # 0.3.0 deletes a plain cache
         else:
             self.leave(State.OLD_RELEASE)
 

@@ -330,6 +330,7 @@ class Operators:
         database.change_password()
         for member in self._members:
             member.password.write_text(database.password)
+            member.leave(State.KEY_CACHED)
         codes = [issuer.attempt(f"evict {name} --access-removed {self._timeout}").returncode
                  for name in sorted({machine.name for machine in self._deployment.evicted()})]
         if codes[-1:] == [0]:
@@ -340,16 +341,36 @@ class Operators:
 
     def lose_removal(self, preferred: Machine, _: Machine) -> None:
         """Removes the evicted hosts' access, and then restores an earlier backup."""
-        findings = {note["code"] for note in preferred.api("status").get("notes", [])}
-        if "STORE_EXPOSED" in findings and self.remove_access(preferred):
+        if preferred.reports("STORE_EXPOSED") and self.remove_access(preferred):
             self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
             self.db_restore()
             keys = set().union(*(member.active_key() for member in self._members))
-            newest = self._history.all(AccessRemoval)[-1].new_key or keys
+            confirmed = self._history.all(AccessRemoval)[-1].new_key
             for member in self._members:
-                can_fetch = "kek" in self._deployment.features and not member.host.programs
-                if not (can_fetch or newest <= member.held_keys()):
-                    self._history.begin(member.id, State.KEY_WITHHELD)
+                if "kek" not in self._deployment.features or member.is_in(State.OLD_RELEASE):
+                    self._exempt_until_it_holds(member, confirmed or keys)
+                if confirmed and not (member.filler.exists() or member.is_in(State.OLD_RELEASE)):
+                    self._watch_key_cache(member, confirmed)
+
+    def _exempt_until_it_holds(self, machine: Machine, keys: Set[str]) -> None:
+        def poll() -> None:
+            if keys <= machine.held_keys():
+                self._history.end(period)
+
+        if not keys <= machine.held_keys():
+            period = self._history.begin(machine.id, State.KEY_WITHHELD)
+            self._deployment.repeat(poll, 1, period.has_ended)
+
+    def _watch_key_cache(self, machine: Machine, keys: Set[str]) -> None:
+        """The watch ends with the next access removal."""
+        def poll() -> None:
+            if (keys <= machine.held_keys() and machine.reports("STORE_EXPOSED")
+                    and (machine.home / "state/key.cache").exists()):
+                machine.enter(State.KEY_CACHED)
+
+        start = self._history.now()
+        self._deployment.repeat(poll, 1, lambda: machine.is_in(State.KEY_CACHED)
+                                or bool(self._history.all(AccessRemoval, start)))
 
     def other_cluster(self, *_: Machine) -> None:
         """Another cluster starts on the same database, and rotates. Its keys must be its own."""
