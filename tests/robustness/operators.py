@@ -17,7 +17,7 @@ from history import (EVERY_MACHINE, AccessRemoval, Claim, EvictionConfirmed, Per
                      VoterChange)
 from machine import DNS_PORT, Machine
 from schedule import BACKGROUND_COMMANDS, HOSTS
-from waiting import wait_for
+from waiting import LIMIT_S, wait_for
 
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
@@ -94,11 +94,12 @@ class Operators:
         self._deploy(first)
         if "kek" in self._deployment.features:
             self._enable_kek(first)
-        wait_for("all hosts join", lambda: self.join(first), interval_s=1)
-        first.run(f"wait --members {HOSTS} --views-agree --timeout 60s")
-        first.run("issuer add h1 --timeout 60s")
+        limit_s = LIMIT_S * self._history.patience
+        wait_for("all hosts join", lambda: self.join(first), limit_s, 1)
+        first.run(f"wait --members {HOSTS} --views-agree --timeout {limit_s:.0f}s")
+        wait_for("h1 is an issuer", lambda: self._run(first, "issuer add h1"), limit_s, 1)
         wait_for("the voters are set", lambda: self.set_voters(first, self._members[::2]),
-                 interval_s=1)
+                 limit_s, 1)
         for machine in self._members:
             self.backup(machine)
         self.db_backup()
