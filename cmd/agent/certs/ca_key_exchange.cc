@@ -86,9 +86,17 @@ absl::StatusOr<std::string> CaKeyExchange::Sign(const Issuer& issuer,
 absl::Status CaKeyExchange::Store(const std::string& line) {
   SOTTO_ASSIGN_OR_RETURN(const RecordSpread spread, env_.SpreadRecord(line, kTimeout));
   if (!spread.stored.empty()) return absl::OkStatus();
-  return CodedError(
-      absl::StatusCode::kUnavailable, codes::kStateUnwritable,
-      "no member confirmed that it saved the change to the list of hosts that hold the CA key");
+  const std::string what =
+      "no member confirmed that it saved the change to the list of hosts that hold the CA key";
+  if (!spread.unwritable.empty()) {
+    return CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
+                      absl::StrCat(what, ": ", spread.unwritable.front(),
+                                   " cannot write to its state directory"));
+  }
+  return AdvisedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
+                      what +
+                          ". The request timed out, and the change may still take effect. "
+                          "Check this host's CPU and disk load, and try again");
 }
 
 absl::StatusOr<std::string> CaKeyExchange::Ask(const std::string& name, std::string_view topic,

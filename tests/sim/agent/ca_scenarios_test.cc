@@ -12,6 +12,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/sha256.h"
+#include "gossip/base/error_details.h"
 #include "gossip/node/spread_record.h"
 #include "store/files/file_rules.h"
 #include "tests/sim/agent/ca_cluster.h"
@@ -153,6 +154,18 @@ TEST(CaSim, AddingAnIssuerThatIsDownSucceedsAndShowsInHealth) {
   const IssuerOutcome added = node.agent().issuers->Add("gw-1").value();
   EXPECT_TRUE(added.is_done) << added.waiting_for;
   EXPECT_NE(CaHealthOf(node).find("ISSUER_PENDING"), std::string::npos);
+}
+
+TEST(CaSim, AnUnansweredIssuerChangeDoesNotBlameTheStateDirectory) {
+  CaCluster cluster(1, 2, 1);
+  SimNode& node = *cluster.NodeOf("gw-0");
+  // Uses up the query budget, so that no member is asked.
+  QueryParams query;
+  query.filter.names = {"nobody"};
+  for (int sent = 0; node.StartQuery(query, nullptr, nullptr).ok(); ++sent) ASSERT_LT(sent, 1'000);
+  const absl::Status status = node.agent().issuers->Add("gw-1").status();
+  EXPECT_TRUE(absl::IsUnavailable(status)) << status;
+  EXPECT_TRUE(HasOwnAdvice(status)) << status;
 }
 
 TEST(CaSim, AResetDuringARetirementNamesTheHostsThatMustRejoin) {
