@@ -29,7 +29,7 @@ class Recovery:
         self._start, self._first_number = self._history.now(), next(numbers)
         self._repairable_since = self._start
         self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
-        self._reported_since: dict[str, float] = {}
+        self._reported_since: dict[tuple[str, str], float] = {}  # by machine and code
 
     def converge(self, with_person: bool = True) -> list[Snapshot]:
         """Returns the last snapshots. Each remedy is tried once."""
@@ -39,8 +39,9 @@ class Recovery:
             for machine in self._deployment.evicted():
                 self._evicted_keys[machine.id] |= machine.held_keys()
             views = {member: self._snapshot(member) for member in self._members}
-            self._reported_since = {code: self._reported_since.get(code, history.now())
-                                    for view in views.values() for code in view.findings}
+            self._reported_since = {
+                (view.machine, code): self._reported_since.get((view.machine, code), view.at)
+                for view in views.values() for code in view.findings}
             problems = [str(problem) for problem in divergences(list(views.values()))]
             quiet_s = (history.now() - last_step) / history.patience
             if not problems or quiet_s > _LIMIT_S:
@@ -53,6 +54,7 @@ class Recovery:
                     history.add(ManualStep(target.id if target else EVERY_MACHINE, history.now(),
                                            kind))
                     remedy()
+                    self._reported_since.clear()  # a finding may have ended meanwhile
                     last_step = history.now()
                     break
             time.sleep(1.5 if quiet_s < 10 else 3)
@@ -104,8 +106,9 @@ class Recovery:
             return
         if "EVICTED_ISSUER" in findings:
             yield "replace the CA", None, partial(operators.ca_rotate, best)
-        lasting = {code for code, since in self._reported_since.items()
-                   if self._history.now() - since > _LASTING_S * self._history.patience}
+        lasting = {code for view in views.values() for code in view.findings
+                   if view.at - self._reported_since[view.machine, code]
+                   > _LASTING_S * self._history.patience}
         if has_waited and "LOCK_VOTER_DOWN" in lasting:
             yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
         if has_waited and lasting & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
