@@ -10,6 +10,7 @@ import struct
 import subprocess
 import threading
 import tomllib
+from collections.abc import Set
 from typing import Any
 
 from history import Command, Exit, History, Period, State
@@ -110,6 +111,10 @@ class Machine:
         """The set is empty if the daemon does not answer."""
         key = self.api("status").get("key")
         return {key["id"]} if key else set()
+
+    def holds(self, keys: Set[str]) -> bool:
+        """Just after a database restore, the key list can lack the key in use."""
+        return keys <= self.active_key() or keys <= self.held_keys()
 
     def reports(self, code: str) -> bool:
         return any(note["code"] == code for note in self.api("status").get("notes", []))

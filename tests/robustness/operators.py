@@ -355,17 +355,17 @@ class Operators:
 
     def _exempt_until_it_holds(self, machine: Machine, keys: Set[str]) -> None:
         def poll() -> None:
-            if keys <= machine.held_keys():
+            if machine.holds(keys):
                 self._history.end(period)
 
-        if not keys <= machine.held_keys():
+        if not machine.holds(keys):
             period = self._history.begin(machine.id, State.KEY_WITHHELD)
             self._deployment.repeat(poll, 1, period.has_ended)
 
     def _watch_key_cache(self, machine: Machine, keys: Set[str]) -> None:
         """The watch ends with the next access removal."""
         def poll() -> None:
-            if (keys <= machine.held_keys() and machine.reports("STORE_EXPOSED")
+            if (machine.holds(keys) and machine.reports("STORE_EXPOSED")
                     and (machine.home / "state/key.cache").exists()):
                 machine.enter(State.KEY_CACHED)
 
