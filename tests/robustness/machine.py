@@ -10,6 +10,7 @@ import struct
 import subprocess
 import threading
 import tomllib
+from collections.abc import Set
 from typing import Any
 
 from history import Command, Exit, History, Period, State
@@ -111,6 +112,13 @@ class Machine:
         key = self.api("status").get("key")
         return {key["id"]} if key else set()
 
+    def holds(self, keys: Set[str]) -> bool:
+        """Just after a database restore, the key list can lack the key in use."""
+        return keys <= self.active_key() or keys <= self.held_keys()
+
+    def reports(self, code: str) -> bool:
+        return any(note["code"] == code for note in self.api("status").get("notes", []))
+
     def cas(self) -> set[str]:
         return {ca["fingerprint"] for ca in self.api("ca").get("cas", [])}
 
@@ -146,6 +154,7 @@ class Machine:
         self.host.programs = old_release
         if old_release:
             self.enter(State.OLD_RELEASE)
+            self.leave(State.KEY_CACHED)  # 0.3.0 deletes a plain cache
         else:
             self.leave(State.OLD_RELEASE)
 

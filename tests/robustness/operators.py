@@ -17,7 +17,7 @@ from history import (EVERY_MACHINE, AccessRemoval, Claim, EvictionConfirmed, Per
                      VoterChange)
 from machine import DNS_PORT, Machine
 from schedule import BACKGROUND_COMMANDS, HOSTS
-from waiting import wait_for
+from waiting import LIMIT_S, wait_for
 
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
@@ -94,11 +94,12 @@ class Operators:
         self._deploy(first)
         if "kek" in self._deployment.features:
             self._enable_kek(first)
-        wait_for("all hosts join", lambda: self.join(first), interval_s=1)
-        first.run(f"wait --members {HOSTS} --views-agree --timeout 60s")
-        first.run("issuer add h1 --timeout 60s")
+        limit_s = LIMIT_S * self._history.patience
+        wait_for("all hosts join", lambda: self.join(first), limit_s, 1)
+        first.run(f"wait --members {HOSTS} --views-agree --timeout {limit_s:.0f}s")
+        wait_for("h1 is an issuer", lambda: self._run(first, "issuer add h1"), limit_s, 1)
         wait_for("the voters are set", lambda: self.set_voters(first, self._members[::2]),
-                 interval_s=1)
+                 limit_s, 1)
         for machine in self._members:
             self.backup(machine)
         self.db_backup()
@@ -330,6 +331,7 @@ class Operators:
         database.change_password()
         for member in self._members:
             member.password.write_text(database.password)
+            member.leave(State.KEY_CACHED)
         codes = [issuer.attempt(f"evict {name} --access-removed {self._timeout}").returncode
                  for name in sorted({machine.name for machine in self._deployment.evicted()})]
         if codes[-1:] == [0]:
@@ -340,16 +342,36 @@ class Operators:
 
     def lose_removal(self, preferred: Machine, _: Machine) -> None:
         """Removes the evicted hosts' access, and then restores an earlier backup."""
-        findings = {note["code"] for note in preferred.api("status").get("notes", [])}
-        if "STORE_EXPOSED" in findings and self.remove_access(preferred):
+        if preferred.reports("STORE_EXPOSED") and self.remove_access(preferred):
             self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
             self.db_restore()
             keys = set().union(*(member.active_key() for member in self._members))
-            newest = self._history.all(AccessRemoval)[-1].new_key or keys
+            confirmed = self._history.all(AccessRemoval)[-1].new_key
             for member in self._members:
-                can_fetch = "kek" in self._deployment.features and not member.host.programs
-                if not (can_fetch or newest <= member.held_keys()):
-                    self._history.begin(member.id, State.KEY_WITHHELD)
+                if "kek" not in self._deployment.features or member.is_in(State.OLD_RELEASE):
+                    self._exempt_until_it_holds(member, confirmed or keys)
+                if confirmed and not (member.filler.exists() or member.is_in(State.OLD_RELEASE)):
+                    self._watch_key_cache(member, confirmed)
+
+    def _exempt_until_it_holds(self, machine: Machine, keys: Set[str]) -> None:
+        def poll() -> None:
+            if machine.holds(keys):
+                self._history.end(period)
+
+        if not machine.holds(keys):
+            period = self._history.begin(machine.id, State.KEY_WITHHELD)
+            self._deployment.repeat(poll, 1, period.has_ended)
+
+    def _watch_key_cache(self, machine: Machine, keys: Set[str]) -> None:
+        """The watch ends with the next access removal."""
+        def poll() -> None:
+            if (machine.holds(keys) and machine.reports("STORE_EXPOSED")
+                    and (machine.home / "state/key.cache").exists()):
+                machine.enter(State.KEY_CACHED)
+
+        start = self._history.now()
+        self._deployment.repeat(poll, 1, lambda: machine.is_in(State.KEY_CACHED)
+                                or bool(self._history.all(AccessRemoval, start)))
 
     def other_cluster(self, *_: Machine) -> None:
         """Another cluster starts on the same database, and rotates. Its keys must be its own."""
