@@ -1,6 +1,8 @@
 #include "cmd/agent/certs/admitted_hosts.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
@@ -8,6 +10,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/eviction.h"
 #include "crypto/pki/succession.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -15,6 +18,8 @@ namespace {
 
 // With one more host, the list still fits into a datagram.
 constexpr size_t kAdmittedListBytes = 500;
+constexpr int kDownPagesMax = 32;
+constexpr int kDownAttemptsMax = 3;
 
 // Shortens `newcomers` to those that fit.
 std::string EncodeNewcomers(std::vector<Roster::Newcomer>* newcomers) {
@@ -28,6 +33,68 @@ std::string EncodeNewcomers(std::vector<Roster::Newcomer>* newcomers) {
   }
   newcomers->resize(static_cast<size_t>(list.hosts_size()));
   return list.SerializeAsString();
+}
+
+std::string EncodeDownHosts(AgentEnv& env, const Roster& roster, const std::string& after) {
+  const std::vector<std::string> down = roster.Down();
+  if (down.empty()) return {};
+  const TrustStoreRef trust = env.Trust();
+  const std::vector<CertificateRef> newest = {NewestCa(*trust)};
+  const std::map<std::string, CertificateRef> certificates = env.MemberCertificates();
+  hosts::AdmittedList list;
+  for (const std::string& name : down) {
+    if (name <= after || IsLockedOut(*trust, name)) continue;
+    const auto used = certificates.find(name);
+    if (used != certificates.end() && SignerOf(*used->second, newest) != nullptr) continue;
+    list.set_has_more_down(list.ByteSizeLong() >= kAdmittedListBytes);
+    if (list.has_more_down()) break;
+    list.add_down(name);
+  }
+  return list.SerializeAsString();
+}
+
+// Repeats the query a few times while the answer of a live member is missing.
+AgentEnv::Answers AskForDownPage(AgentEnv& env, const std::string& after) {
+  hosts::AdmittedList query;
+  query.set_wants_down(true);
+  query.set_down_after(after);
+  AgentEnv::Answers answers;
+  const auto is_silent = [&](const MemberInfo& member) {
+    return IsLiving(member.state) && !answers.contains(member.name);
+  };
+  for (int attempt = 0; attempt < kDownAttemptsMax; ++attempt) {
+    answers.merge(env.AskAgents(AdmittedHosts::kTopic, query.SerializeAsString())
+                      .value_or(AgentEnv::Answers()));
+    if (std::ranges::none_of(env.View()->members, is_silent)) break;
+  }
+  return answers;
+}
+
+// Returns the hosts that the members report as down. Adds the `issuers` that did not answer to
+// `silent`. Other members may stay silent, because a large cluster loses an answer to every query.
+std::set<std::string> AskForDownHosts(AgentEnv& env, const std::vector<std::string>& issuers,
+                                      std::vector<std::string>* silent) {
+  std::set<std::string> names;
+  std::string after;
+  for (int page = 0; page < kDownPagesMax && silent->empty(); ++page) {
+    const AgentEnv::Answers answers = AskForDownPage(env, after);
+    for (const std::string& issuer : issuers) {
+      if (!answers.contains(issuer)) silent->push_back(issuer);
+    }
+    const std::shared_ptr<const NodeView> view = env.View();
+    std::set<std::string> page_ends;
+    for (const auto& [member, answer] : answers) {
+      hosts::AdmittedList list;
+      if (!list.ParseFromString(answer) || list.down().empty() || MayBeLimited(*view, member))
+        continue;
+      names.insert(list.down().begin(), list.down().end());
+      if (list.has_more_down()) page_ends.insert(*list.down().rbegin());
+    }
+    const auto next = page_ends.upper_bound(after);
+    if (next == page_ends.end()) break;
+    after = *next;
+  }
+  return names;
 }
 
 }  // namespace
@@ -86,7 +153,8 @@ bool AdmittedHosts::Step() {
 
 std::vector<std::string> AdmittedHosts::Collect() {
   std::vector<std::string> silent;
-  for (const std::string& issuer : OtherLiveIssuers()) {
+  const std::vector<std::string> issuers = OtherLiveIssuers();
+  for (const std::string& issuer : issuers) {
     const auto answers = env_.AskAgents(kTopic, "", {issuer});
     if (answers.ok() && answers->contains(issuer)) {
       Merge(answers->at(issuer));
@@ -94,10 +162,30 @@ std::vector<std::string> AdmittedHosts::Collect() {
       silent.push_back(issuer);
     }
   }
+
+  // A host may have joined and stopped while this issuer was down. Its CA and its admission time
+  // are unknown, so it counts as admitted now under an old CA.
+  const TrustStoreRef trust = env_.Trust();
+  const int64_t now_ms = env_.UnixMs();
+  const auto& cas = trust->authorities();
+  const std::string old_ca =
+      CaFingerprint(*(cas.front() == NewestCa(*trust) ? cas.back() : cas.front()));
+  std::set<std::string> down = AskForDownHosts(env_, issuers, &silent);
+  down.erase(context_.name);
+  for (const Roster::Newcomer& host : List()) down.erase(host.name);
+  for (const std::string& name : down) {
+    const std::optional<Roster::Verdict> verdict = roster_.VerdictOn(name);
+    if (verdict && verdict->kind == Roster::Verdict::kForgotten) continue;
+    roster_.AddNewcomer({name, std::max(now_ms, trust->evictions().UntilMs(name) + 1), old_ca});
+  }
+  if (!down.empty()) roster_.Save().IgnoreError();  // the key step retries and reports it
   return silent;
 }
 
 std::string AdmittedHosts::Answer(const std::string& sender, const std::string& body) {
+  if (hosts::AdmittedList query; query.ParseFromString(body) && query.wants_down()) {
+    return EncodeDownHosts(env_, roster_, query.down_after());
+  }
   const TrustStoreRef trust = env_.Trust();
   if (!body.empty()) {
     const std::vector<IssuerEntry> issuers = PossibleIssuers(trust->record());

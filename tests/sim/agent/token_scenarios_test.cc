@@ -6,6 +6,8 @@
 #include <chrono>
 #include <iostream>
 #include <set>
+#include <string>
+#include <vector>
 
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
@@ -60,6 +62,57 @@ TEST_F(AgentScenario, ACaRotationWaitsForAHostThatAnEvictedIssuerAdmitted) {
   world_.Wait(180'000);
   EXPECT_EQ(world_.FindUnfinished(), "");
   EXPECT_TRUE(second_.node->SeesAlive(*host));
+}
+
+TEST(CaRotation, WaitsForAHostThatJoinedAndStoppedWhileTheIssuerWasDown) {
+  for (const bool evicts_other_issuer : {false, true}) {
+    SCOPED_TRACE(evicts_other_issuer);
+    CaCluster world(1, TokenLayout(3));
+    Host &issuer = world.hosts[0], &other = world.hosts[1];
+    world.Wait(4'000);
+    issuer.node = nullptr;
+    Host* const host = JoinAs(world, other, *Invite(world, other, {.uses = 1}), "late");
+    ASSERT_NE(host, nullptr);
+    world.Wait(5'000);
+    SayGoodbye(*host->node);
+    host->node = nullptr;
+    StartHost(world, issuer);
+    world.Wait(5'000);
+    ASSERT_FALSE(AgentOf(issuer).roster().Get().Knows("late"));
+    if (evicts_other_issuer) EvictThrough(world, issuer, other);
+    world.RotateCa(issuer);
+    world.Wait(120'000);
+    EXPECT_THAT(CaHealthOf(*issuer.node), HasSubstr("Down: late."));
+    StartHost(world, *host);
+    world.Wait(180'000);
+    EXPECT_EQ(world.FindUnfinished(), "");
+    EXPECT_TRUE(issuer.node->SeesAlive(*host));
+    EXPECT_EQ(world.result.violation, "") << world.result.history;
+  }
+}
+
+TEST_F(AgentScenario, ACaRotationLearnsOfMoreStoppedHostsThanFitIntoOneAnswer) {
+  world_.Wait(4'000);
+  first_.node = nullptr;
+  Token& token = *Invite(world_, second_, {.uses = 10});
+  std::vector<std::string> names;
+  for (char letter = 'a'; letter <= 'j'; ++letter) {
+    Host* const host = JoinAs(world_, second_, token, names.emplace_back(60, letter));
+    ASSERT_NE(host, nullptr);
+    world_.Wait(3'000);
+    SayGoodbye(*host->node);
+    host->node = nullptr;
+  }
+  StartHost(world_, first_);
+  world_.Wait(5'000);
+  world_.RotateCa(first_);
+  world_.Wait(60'000);
+  first_.node->Run([&] {
+    EXPECT_EQ(HostsAt(AgentOf(first_).ca->Status(), CaStep::kDown), names);
+    for (const std::string& name : names) EXPECT_TRUE(AgentOf(first_).admin.Forget(name).ok());
+  });
+  world_.Wait(60'000);
+  EXPECT_EQ(world_.FindUnfinished(), "");
 }
 
 TEST_F(AgentScenario, AnUnusedAdmissionDelaysOnlyACaRotationAndCanBeForgotten) {
