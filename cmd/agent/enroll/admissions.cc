@@ -98,7 +98,12 @@ absl::StatusOr<std::string> ChainOf(const Certificate& certificate, const std::s
 // host must assume that it has any token from before the eviction.
 absl::Status CheckTokenIsNew(const Invitations::Grant& grant, const std::string& name,
                              const ClusterRecord& record) {
-  if (grant.knows_evicted_host || grant.created_unix_ms > EvictedUntilMs(record, name))
+  const int64_t evicted_ms = EvictedUntilMs(record, name);
+  const int64_t reused_ms = SupersededUntilMs(record, name);
+  // Another issuer may have admitted a successor of the known host with this token.
+  const bool may_have_successor =
+      !grant.mark.group.empty() && grant.created_unix_ms <= reused_ms && reused_ms <= evicted_ms;
+  if (grant.created_unix_ms > evicted_ms || (grant.knows_evicted_host && !may_have_successor))
     return absl::OkStatus();
   return Refused(
       codes::kNameTaken,

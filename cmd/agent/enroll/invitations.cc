@@ -309,6 +309,21 @@ std::vector<std::string> DropOldGroupHosts(invite::InvitationBook* book,
   return names;
 }
 
+// Whether the book shows that the evicted hosts of this name did not join with `token`. A group
+// token lists only a name's last host, so an earlier host may have used any older group token.
+bool EvictedHostsUsedOtherTokens(const invite::InvitationBook& book,
+                                 const invite::Invitation& token, const std::string& name) {
+  bool is_known = false;
+  for (const invite::Invitation& one : book.invitations()) {
+    for (const invite::Invitation::Guest& guest : one.guests()) {
+      if (guest.evicted_name() != name) continue;
+      if (!token.group().empty() && CreatedMs(token) <= guest.admitted_unix_ms()) return false;
+      is_known = true;
+    }
+  }
+  return is_known;
+}
+
 std::string StateOf(const invite::Invitation& invitation, int64_t now_unix_s) {
   if (invitation.revoked_ends_unix_s() != 0) return "revoked";
   if (!IsOpen(invitation, now_unix_s)) return "expired";
@@ -455,10 +470,8 @@ absl::StatusOr<Invitations::Grant> Invitations::Inspect(std::string_view secret,
   grant.is_revocable_elsewhere =
       grant.is_for_name || !found->group().empty() || found->guests_size() > 0;
   grant.created_unix_ms = CreatedMs(*found);
+  grant.knows_evicted_host = EvictedHostsUsedOtherTokens(book, *found, guest.name);
   for (const invite::Invitation& one : book.invitations()) {
-    for (const invite::Invitation::Guest& former : one.guests()) {
-      grant.knows_evicted_host |= former.evicted_name() == guest.name;
-    }
     if (!ShareNames(one, *found)) continue;
     for (const invite::Invitation::Guest& former : one.guests()) {
       if (former.name() != guest.name || former.key_hash().empty()) continue;

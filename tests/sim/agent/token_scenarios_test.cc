@@ -491,6 +491,23 @@ TEST_F(AgentScenario, AnIssuerThatNeverSawTheEvictedHostRefusesItsName) {
             "admitted");
 }
 
+TEST_F(AgentScenario, AnEvictedNameCannotReturnWithTheTokenOfItsEarlierHost) {
+  world_.Wait(5'000);
+  Token& earlier = *Invite(world_, first_, {.group = "web"});
+  Host& former = *JoinAs(world_, first_, earlier, "web2");
+  world_.Wait(5'000);
+  SayGoodbye(*former.node);
+  former.node = nullptr;
+  Host* const host = JoinAs(world_, second_, *Invite(world_, first_, {.group = "web"}), "web2");
+  ASSERT_NE(host, nullptr);
+  world_.Wait(10'000);
+  const Token& unused = *Invite(world_, first_, {.group = "web"});
+  EvictThrough(world_, second_, *host);
+  world_.Wait(kSettleMs);
+  EXPECT_EQ(TryToken(world_, second_, earlier, "web2", 3), "NAME_TAKEN");
+  EXPECT_EQ(TryToken(world_, second_, unused, "web2", 3), "admitted");
+}
+
 TEST_F(AgentScenario, AnEvictionOfAnUnknownHostStopsItsAdmission) {
   world_.Wait(5'000);
   Token& token = *Invite(world_, first_, {.group = "web"});
