@@ -39,7 +39,8 @@ std::shared_ptr<const AliveClaims> ClaimsOf(const Host& host) {
   claims->software = "sim";
   if (host.role == Role::kLegacy) return claims;
   claims->capabilities = kCapabilityState;
-  if (host.role != Role::kUnlabelled) claims->capabilities |= kCapabilityBus;
+  if (host.role != Role::kUnlabelled)
+    claims->capabilities |= kCapabilityBus | kCapabilityGroupRules;
   return claims;
 }
 
