@@ -17,6 +17,7 @@ from schedule import WORKER
 _SELF_REPAIR_S = 20  # the person leaves the cluster alone for this long
 _BETWEEN_STEPS_S = 6
 _LASTING_S = 5  # a paused host reports voter problems for a moment
+_NOTICE_RESTORE_S = 20  # the members read the database every 10 s
 _LIMIT_S = 80  # after the last step; a voter reset and KEY_TROUBLE each last 60 s
 
 Remedy = tuple[str, Machine | None, Callable[[], object]]
@@ -43,6 +44,8 @@ class Recovery:
                 (view.machine, code): self._reported_since.get((view.machine, code), view.at)
                 for view in views.values() for code in view.findings}
             problems = [str(problem) for problem in divergences(list(views.values()))]
+            if self._is_restore_recent():
+                problems.append("the members may not have noticed the restore yet")
             quiet_s = (history.now() - last_step) / history.patience
             if not problems or quiet_s > _LIMIT_S:
                 return list(views.values())
@@ -58,6 +61,11 @@ class Recovery:
                     last_step = history.now()
                     break
             time.sleep(1.5 if quiet_s < 10 else 3)
+
+    def _is_restore_recent(self) -> bool:
+        since = self._history.now() - _NOTICE_RESTORE_S * self._history.patience
+        return any(period.state == State.REMOVAL_LOST and not period.has_ended()
+                   for period in self._history.all(Period, since))
 
     def _snapshot(self, machine: Machine) -> Snapshot:
         history = self._history
