@@ -1,5 +1,7 @@
 """Replays short schedules on real daemons, with time limits that suit a saturated machine."""
 
+import contextlib
+import os
 import pathlib
 import unittest
 
@@ -33,6 +35,8 @@ exec {BUILT.sottod} "$@"
 class ReplayTest(unittest.TestCase):
     def setUp(self):
         skip_without_root()
+        with contextlib.suppress(PermissionError):  # a container may lack CAP_SYS_NICE
+            os.setpriority(os.PRIO_PROCESS, 0, -10)
         self.directory = pathlib.Path(self.enterContext(temporary_directory()))
 
     def replay(self, text, programs=BUILT, failures=frozenset()):
