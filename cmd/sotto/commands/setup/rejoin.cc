@@ -30,9 +30,7 @@
 namespace sotto::cli {
 namespace {
 
-using Host = ConfiguredHost;
-
-absl::Status AlreadySetUp(const Host& host, const std::string& why) {
+absl::Status AlreadySetUp(const ConfiguredHost& host, const std::string& why) {
   const std::string& name = host.config.node.name;
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                    "this host is already configured as " + name + " in " +
@@ -47,7 +45,7 @@ absl::Status AlreadySetUp(const Host& host, const std::string& why) {
 }
 
 // Scripts expect HOST_SET_UP for a token that is meant for new hosts.
-absl::Status Explain(const Host& host, const absl::Status& refusal) {
+absl::Status Explain(const ConfiguredHost& host, const absl::Status& refusal) {
   const std::string code = ErrorCode(refusal);
   const bool is_for_a_new_host = code == codes::kTokenUsedUp || code == codes::kNameTaken;
   if (!is_for_a_new_host && !host.daemon.has_peers) return refusal;
@@ -56,7 +54,7 @@ absl::Status Explain(const Host& host, const absl::Status& refusal) {
 }
 
 // A lost state directory gets the owner that sottod runs as.
-absl::Status MakeStateDirectory(const Host& host) {
+absl::Status MakeStateDirectory(const ConfiguredHost& host) {
   const std::string& path = host.config.node.state_dir;
   if (FileExists(path)) return absl::OkStatus();
   SOTTO_RETURN_IF_ERROR(MakeFolders(path, 0700));
@@ -74,7 +72,7 @@ absl::Status MakeStateDirectory(const Host& host) {
                     "cannot set the owner of " + path);
 }
 
-bool KnowsIssuerAddress(const Host& host, const InviteToken& token) {
+bool KnowsIssuerAddress(const ConfiguredHost& host, const InviteToken& token) {
   std::vector<std::string> known;
   if (host.daemon.pid == 0) known = host.config.gossip.join;
   if (host.daemon.has_peers) {
@@ -92,7 +90,8 @@ bool KnowsIssuerAddress(const Host& host, const InviteToken& token) {
 
 // A token does not name its CA. But a refusal comes from the token's issuer, so the token is for
 // this cluster if a member has the issuer's address.
-bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Status& refusal) {
+bool IsOfOwnCluster(const ConfiguredHost& host, const InviteToken& token,
+                    const absl::Status& refusal) {
   const std::string code = ErrorCode(refusal);
   if (code != codes::kNameTaken && code != codes::kTokenUsedUp && code != codes::kTokenEnded &&
       code != codes::kTokenUnknown) {
@@ -103,9 +102,9 @@ bool IsOfOwnCluster(const Host& host, const InviteToken& token, const absl::Stat
 
 // Everything that can refuse the rejoin, before the daemon stops and the token is used. `refusal`
 // gets the issuer's own answer.
-absl::StatusOr<Joined> Check(const Host& host, const InviteToken& token, const JoinHostFlags& flags,
-                             PendingKey* key, const std::string& previous_key,
-                             absl::Status* refusal) {
+absl::StatusOr<Joined> Check(const ConfiguredHost& host, const InviteToken& token,
+                             const JoinHostFlags& flags, PendingKey* key,
+                             const std::string& previous_key, absl::Status* refusal) {
   absl::StatusOr<Joined> offer = AskWithKey(token, host.config.node.name, key,
                                             {.check_only = true, .previous_key_pem = previous_key});
   *refusal = offer.status();
@@ -120,8 +119,9 @@ absl::StatusOr<Joined> Check(const Host& host, const InviteToken& token, const J
   return status;
 }
 
-absl::StatusOr<Joined> StopAndAsk(Context& context, const Host& host, const InviteToken& token,
-                                  PendingKey* key, const std::string& previous_key) {
+absl::StatusOr<Joined> StopAndAsk(Context& context, const ConfiguredHost& host,
+                                  const InviteToken& token, PendingKey* key,
+                                  const std::string& previous_key) {
   HostDaemon daemon = host.daemon;
   daemon.unit = host.place.unit;
   if (daemon.pid != 0) context.Note("Stopping sottod.");
@@ -135,7 +135,7 @@ absl::StatusOr<Joined> StopAndAsk(Context& context, const Host& host, const Invi
                   is_back ? "sottod was restarted with its former files." : "sottod is stopped.");
 }
 
-void NoteUnusedSettings(Context& context, const Host& host, const SetupRequest& request,
+void NoteUnusedSettings(Context& context, const ConfiguredHost& host, const SetupRequest& request,
                         const Joined& joined) {
   if (!joined.revoked_pem.empty() && host.config.tls.crl.empty()) {
     context.Note("The cluster uses a revocation list, but sync.tls.crl is not set on this host.");
@@ -146,7 +146,7 @@ void NoteUnusedSettings(Context& context, const Host& host, const SetupRequest& 
 }
 
 // Whether the host needs a new certificate and key, even though it has joined before.
-bool NeedsRejoin(const Host& host) {
+bool NeedsRejoin(const ConfiguredHost& host) {
   const Config& config = host.config;
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
     if (!FileExists(path)) return true;
@@ -163,7 +163,7 @@ bool NeedsRejoin(const Host& host) {
 }
 
 // Whether the host can take part in its cluster with the files that it has.
-bool IsMember(const Host& host) {
+bool IsMember(const ConfiguredHost& host) {
   if (NeedsRejoin(host)) return false;
   return host.daemon.has_peers ||
          (!StateDirectory(host.config.node.state_dir).Has(StateFile::kRevoked) &&
@@ -171,13 +171,13 @@ bool IsMember(const Host& host) {
 }
 
 // Hosts that are locked out together still see each other, so the issuer must be among the peers.
-bool IsWorkingMember(const Host& host, const InviteToken& token, const Joined& offer) {
+bool IsWorkingMember(const ConfiguredHost& host, const InviteToken& token, const Joined& offer) {
   return offer.is_check && host.daemon.has_peers && !NeedsRejoin(host) &&
          KnowsIssuerAddress(host, token) && HasValidCertificate(host.config, &offer);
 }
 
 // A host that must rejoin cannot reach the voters, so the issuer reports their states.
-absl::Status CheckVoteLoss(Context& context, const Host& host, const JoinHostFlags& flags,
+absl::Status CheckVoteLoss(Context& context, const ConfiguredHost& host, const JoinHostFlags& flags,
                            const Joined& offer,
                            const std::function<absl::StatusOr<Joined>()>& ask_issuer) {
   const Config::Node& node = host.config.node;
@@ -194,7 +194,7 @@ absl::Status CheckVoteLoss(Context& context, const Host& host, const JoinHostFla
   });
 }
 
-bool HasLeft(const Host& host) {
+bool HasLeft(const ConfiguredHost& host) {
   const Config::Node& node = host.config.node;
   if (StateDirectory(node.state_dir).Has(StateFile::kLeft)) return true;
   // Release de741cc records a leave only in the peers file.
@@ -202,7 +202,8 @@ bool HasLeft(const Host& host) {
          PeerBook(node.state_dir, node.cluster, node.name).left();
 }
 
-absl::StatusOr<JoinedHost> Repeat(Context& context, const Host& host, const SetupRequest& request) {
+absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
+                                  const SetupRequest& request) {
   const std::vector<std::string> differences = Differences(host, request);
   if (!differences.empty()) return SetUpDifferently(host, differences);
   JoinedHost same{host.place, host.config.node.name, {}};
@@ -228,7 +229,7 @@ std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
                                   const InviteToken& token, const JoinHostFlags& flags) {
   const AuthorityLock one_join_at_a_time(FolderOf(config_path));
-  SOTTO_ASSIGN_OR_RETURN(const Host host, FindConfiguredHost(config_path));
+  SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
   const Config& config = host.config;
   const SetupRequest request{ToString(token), flags};
   if (WasSetUpBy(config, request) && (HasLeft(host) ? IsMember(host) : !NeedsRejoin(host))) {
