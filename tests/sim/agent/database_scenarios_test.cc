@@ -148,7 +148,7 @@ TEST(SharedTable, AKeyThatIsWrittenAfterARestoreTakesEffect) {
       RestoreTable(world, backup);
       if (has_only_systems) Sql(a, "DELETE FROM ClusterKeys");
       const KeyId key = UpdateRowOn(world, a);
-      Restart(world, b);
+      RestartHost(world, b);
       Wait(world, 60);
       EXPECT_EQ(KeyOf(a), key);
     });
@@ -221,7 +221,7 @@ TEST(SharedTable, RestartedNodesAddTheOwnRowToAnOlderBackup) {
     Wait(world, 11);
     RestoreTable(world, backup);
     UpdateRowOn(world, a);
-    for (Host& host : world.hosts) Restart(world, host);
+    for (Host& host : world.hosts) RestartHost(world, host);
     ExpectOnlyOwnRowRepaired(world, a, KeyOf(a));
   });
 }
@@ -333,7 +333,7 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
   for (const bool is_lost : {false, true}) {
     Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host& c, Host& d) {
       world.has_key_cache = true;
-      Restart(world, b);
+      RestartHost(world, b);
       const std::string backup = is_lost ? "" : BackUpTable(world);
       for (Host* victim : {&c, &d}) EvictOn(world, a, *victim);
       c.node = d.node = nullptr;
@@ -342,7 +342,7 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
       const uint64_t dropped = world.result.counts["frame_dropped"];
       RestoreTable(world, backup);
       Wait(world, 30);
-      Restart(world, b);
+      RestartHost(world, b);
       Host& late = JoinWithWithheldKey(world, a);
       RotateOn(world, a);
       EXPECT_EQ(ErrorCode(a.node->reconciler()->repair().Restore(a.node->table(), "operator")),

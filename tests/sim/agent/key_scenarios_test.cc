@@ -170,14 +170,14 @@ TEST(LateKeys, AMemberOfVersion020IsReportedUntilItIsUpgradedOrGone) {
          };
          EXPECT_FALSE(warns());
          FinishRotateNow(world, a);
-         Restart(world, a);
+         RestartHost(world, a);
          EXPECT_TRUE(warns());
          old.node = nullptr;
          EXPECT_FALSE(warns());
          StartHost(world, old);
          EXPECT_TRUE(warns());
          old.role = Role::kHonest;
-         Restart(world, old);
+         RestartHost(world, old);
          EXPECT_FALSE(warns());
        });
 }
@@ -258,7 +258,7 @@ TEST(LateKeys, AWriteByAnEvictedHostIsReportedAfterARestart) {
     Wait(world, 1);
     EXPECT_TRUE(Reports(*b.node, "STORE_EXPOSED")) << "it was down during the write";
     EXPECT_TRUE(a.node->table().ForgetMember(d.name).ok());
-    Restart(world, a);
+    RestartHost(world, a);
     Wait(world, 1);
     EXPECT_TRUE(Reports(*a.node, "STORE_EXPOSED"));
     b.node = nullptr;

@@ -61,7 +61,7 @@ inline void ExpectSameKey(World& world, const Host& a, const Host& b) {
   EXPECT_EQ(KeyOf(a), KeyOf(b));
 }
 
-inline void Restart(World& world, Host& host) {
+inline void RestartHost(World& world, Host& host) {
   host.node = nullptr;
   StartHost(world, host);
 }
