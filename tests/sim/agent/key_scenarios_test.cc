@@ -346,6 +346,20 @@ TEST(KeyProgress, TwoHostsReturnWithDifferentOldKeys) {
   });
 }
 
+TEST(KeyProgress, ASideDoesNotWaitForMembersThatRemovedItsKey) {
+  Play({kOwn, kOwnWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    c.side = d.side = 1;
+    const KeyId key = RotateAndWait(world, a);
+    Wait(world, 60);
+    for (const Host* host : {&a, &b}) EXPECT_EQ(host->node->ring().Find(KeyOf(d)), nullptr);
+    c.side = d.side = 0;
+    EXPECT_TRUE(RunStream(*a.node, *d.node, false));
+    Wait(world, 4);  // less than it takes to declare a member dead
+    EXPECT_EQ(KeyOf(c), key);
+    EXPECT_EQ(KeyOf(d), key);
+  });
+}
+
 TEST(KeyProgress, TwoHostsGetDifferentManualKeysAtOnce) {
   Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
     const std::set<KeyId> keys = {UpdateRowOn(world, a), UpdateRowOn(world, b)};

@@ -17,6 +17,8 @@ namespace {
 constexpr size_t kDeputies = 2;
 // How long a member waits for the order to use a key, once it sees frames under it.
 constexpr int64_t kOrderWaitMs = 1'500;
+// The members of another side can appear this long before their key is seen in use.
+constexpr int64_t kArrivalMarginMs = 1'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
@@ -58,6 +60,17 @@ bool IsUpcomingKeyInUse(const KeyRows& rows, KeyId own, const KeyGossip::Reports
 bool IsLeadersTable(const KeyRows& rows, const KeyContext& context) {
   const std::string leader = context.env.View()->leader;
   return rows.LookUpMember(leader).value_or(nullptr) != nullptr && !context.sharing.IsApart(leader);
+}
+
+// The members that appeared together with a newer key may have removed this node's key. They then
+// cannot decrypt its queries, and never answer.
+void DropSilentArrivals(const NodeView& view, Instant since, std::vector<LivingMember>* living) {
+  std::set<std::string_view> arrivals;
+  for (const MemberInfo& member : view.members) {
+    if (member.since >= since && !member.is_self) arrivals.insert(member.name);
+  }
+  std::erase_if(*living,
+                [&](const LivingMember& one) { return !one.held && arrivals.contains(one.name); });
 }
 
 }  // namespace
@@ -166,13 +179,18 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
   if (!reports.in_use || reports.in_use->id != next.id) return false;
   // Without an order, one member asks all others and then gives the order.
   const int64_t heard_ms = context_.env.SteadyMs() - reports.in_use->since_ms;
-  if (sotto::IsDueToFollow(rows, living, next.id, heard_ms)) {
-    survey_.NoteActivated(next.id);
-    return true;
-  }
   const bool has_driver = reports.announced && reports.announced->id == next.id;
   const auto rank = static_cast<int64_t>(RankAmong(living, context_.options.node));
   const int64_t delay_ms = (has_driver ? kOrderWaitMs : 0) + std::min<int64_t>(rank * 50, 1'000);
+  std::vector<LivingMember> awaited = living;
+  if (heard_ms >= delay_ms + kKeyQueryTimeoutMs) {
+    const Instant since = context_.env.Now() - Duration::Millis(heard_ms + kArrivalMarginMs);
+    DropSilentArrivals(*context_.env.View(), since, &awaited);
+  }
+  if (sotto::IsDueToFollow(rows, awaited, next.id, heard_ms)) {
+    survey_.NoteActivated(next.id);
+    return true;
+  }
   if (heard_ms >= delay_ms) AskPaced(context_, survey_, survey_.QueryFor(rows), heard_ms);
   context_.Wake(KeyWake::kNotified);
   return false;
