@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import re
+import signal
 import socket
 import subprocess
 import time
@@ -111,7 +112,8 @@ class Clients:
 
     def _record_exit(self, words: str, process: subprocess.Popen[bytes]) -> None:
         code, now = process.wait(), self._history.now()
-        self._history.add(Command(self._machine.id, now, now, words, code))
+        if code != -signal.SIGTERM:  # an upgrade can stop a program that is still starting
+            self._history.add(Command(self._machine.id, now, now, words, code))
 
     def _publish(self) -> None:
         machine, start, number = self._machine, self._history.now(), next(numbers)

@@ -204,6 +204,9 @@ class Operators:
         machine.stop(signal.SIGUSR1)
         machine.install(None if machine.host.programs else self._deployment.old_release)
         machine.start()
+        # The installers restart `sotto vip` too. The client starts it again.
+        if vip := self._deployment.cluster.processes.get(f"{machine.id}-vip"):
+            vip.terminate()
 
     # Removal
 
