@@ -22,6 +22,8 @@ namespace {
 
 // Health gives the issuers this time to renew a certificate that lacks the mark.
 constexpr int64_t kMarkWithinS = 60;
+// A rejoin revokes the former certificate, and dates the new one at most this much later.
+constexpr int64_t kRejoinSpanMs = 60'000;
 constexpr size_t kAuditNamesShownMax = 10;
 
 int64_t RuleChangedS(const ClusterRecord& record, const std::string& group) {
@@ -88,6 +90,8 @@ absl::StatusOr<std::string> GroupAudit::LostGroup(const Issuer& issuer, const Cl
       HistoryOfName(record, name).FateOf(AdmittedMs(used)) != HostFate::kReadmitted) {
     return std::string();
   }
+  // The revocation belongs to an earlier host's rejoin, and this host took the free name later.
+  if (AdmittedMs(used) - record.evictions().UntilMs(name) > kRejoinSpanMs) return std::string();
   SOTTO_ASSIGN_OR_RETURN(const GroupMark former,
                          tokens_.invitations().LastMarkOf(name, {issuer.LastIssued(name)}));
   // A host without the mark may have left its group before the first rule.
