@@ -576,6 +576,18 @@ class VoterRemovalTest(WaitingTest):
         self.on("a", "lock", "job", "--", "true")
         self.on("a", "evict", "b", "--keep-key", "--yes-stop-locks")
 
+    def test_an_eviction_that_forces_a_reset_needs_consent(self):
+        self.expect(lambda: self.voters() == ["voting"] * 3)
+        for name in "bc":
+            self.cluster.kill(name)
+        (self.cluster.home("c") / "state/leases").unlink()
+        self.cluster.start("c")
+        self.expect(lambda: self.voters() == ["voting", "unreachable", "lost_state"])
+        self.assertRaisesRegex(AssertionError, "(?s)exit 5.*no majority without b",
+                               self.on, "a", "evict", "b", "--keep-key")
+        self.cluster.start("b")
+        self.expect(lambda: self.voters() == ["voting"] * 3)
+
     def test_a_worker_needs_consent_to_become_the_only_voter(self):
         self.cluster.join("w", self.cluster.invite("a", "--group", "workers", "--valid", "1d",
                                                    "--ephemeral", "10m"))

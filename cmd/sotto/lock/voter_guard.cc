@@ -57,6 +57,9 @@ bool DestroysVoterMajority(const VoterSurvey& survey, VoterLoss loss) {
   if (counts.others_working >= counts.majority || state == "lost_state") return false;
   if (counts.renewing >= counts.majority && state != "unreachable") return true;
   // Locks have already stopped, but this voter's state may be needed to resume without a reset.
+  if (loss == VoterLoss::kEviction) {
+    return counts.lost > 0 && survey.states.size() - counts.lost == counts.majority;
+  }
   return loss == VoterLoss::kDeletion && counts.lost < counts.majority && !survey.is_cut_off;
 }
 
