@@ -75,6 +75,7 @@ class SimulationTest(unittest.TestCase):
                        for file in mutated}
         rest = [*(path for path in CORE.glob("*.cc") if path.name not in mutated),
                 CORE.parent / "rng.cc", CORE.parent / "fixed_point.cc",
+                ROOT / "gossip/base/group_rule.cc",
                 ROOT / "tests/lease/world.cc", ROOT / "tests/lease/explore.cc"]
         cls.objects["rest"] = cls.compile("rest", "".join(f'#include "{path}"\n' for path in rest),
                                           "-O1")
