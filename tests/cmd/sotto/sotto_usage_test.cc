@@ -359,7 +359,7 @@ TEST(Explain, KnowsEveryWordOfEvents) {
   }
   for (const std::string word :
        {"lock_acquired", "lock_released", "lock_expired", "service_passing", "service_failing",
-        "service_draining", "service_removed"}) {
+        "service_draining", "service_removed", "cluster_changed"}) {
     EXPECT_NE(words.find("\n" + word + " "), std::string::npos) << word;
     ++count;
   }

@@ -242,7 +242,7 @@ void AddInvite(Verb& root) {
       .Text("--valid", &flags->valid, "TIME",
             "Lifetime of the token, at most 7d, or 36500d with --group (default: 1h)")
       .Text("--group", &flags->group, "GROUP",
-            "Create a token for autoscaling: any number of hosts can use it at any issuer")
+            "Create an autoscaling token, for any number of hosts and any issuer")
       .Seconds("--ephemeral", &flags->ephemeral_s,
                "With --group: forget a host this long after it dies or leaves, at most 1d")
       .ListOfWords(
