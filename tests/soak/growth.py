@@ -33,7 +33,7 @@ def sample(pid: int, directory: pathlib.Path) -> Usage:
 
 def baseline(samples: Sequence[Usage]) -> Usage:
     """The minimum of each resource. A leak raises it, and work in progress does not."""
-    return Usage(*map(min, zip(*samples)))
+    return Usage(*(min(column) for column in zip(*samples)))
 
 
 def findings(samples: Sequence[Usage]) -> list[str]:
