@@ -12,6 +12,7 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/invite.pb.h"
+#include "cmd/agent/enroll/replacement.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
@@ -205,6 +206,34 @@ TEST_F(AgentScenario, TheFirstRuleMarksTheCertificatesOfItsGroupOrHealthWarns) {
   world_.Wait(30'000);
   EXPECT_TRUE(MemberGroupOf(*db_.node->MemberCertificates().at("worker")).requires_rule);
   EXPECT_THAT(HealthOf(db_), ::testing::Not(HasSubstr("GROUP_RULES_NOT_ENFORCED")));
+}
+
+TEST(LimitedGroup, TheAuditRevokesARejoinWithoutTheGroupButNotALaterHostWithTheName) {
+  for (const bool is_rejoin : {true, false}) {
+    SCOPED_TRACE(is_rejoin);
+    CaCluster world(1, TokenLayout(2));
+    Host &auditor = world.hosts[0], &other = world.hosts[1];
+    ASSERT_NE(JoinWorker(world, auditor, kWorkerRule), nullptr);
+    const CertificateIdentity member{kCluster, CertificateRole::kNode, "reused"};
+    ASSERT_EQ(TryToken(world, auditor, world.tokens.back(), member.name, 2), "admitted");
+    world.Wait(10'000);
+
+    // The other issuer revokes the limited certificate, and signs one without the group.
+    const Issuer issuer = Issuer::Open(other.directory).value();
+    other.node->Run(
+        [&] { EXPECT_TRUE(RevokeReplaced(*other.node, issuer, member, world.now_ms).ok()); });
+    world.Wait(is_rejoin ? 1'000 : 120'000);
+    const CertificateRef unlimited =
+        issuer.Sign(member, CertificateRequest(3), kSession, {}, world.now_ms).value();
+    const auto is_revoked = [&] {
+      return auditor.node->record().evictions().UntilMs(member.name) >= AdmittedMs(*unlimited);
+    };
+    ASSERT_FALSE(is_revoked());
+    world.answer_for_crowd = [](const std::string&, const QueryParams&) { return std::string(); };
+    auditor.node->SetCrowdMember(member.name, unlimited);
+    EXPECT_EQ(world.Wait(30'000, is_revoked), is_rejoin) << world.result.history;
+    EXPECT_EQ(world.result.violation, "") << world.result.history;
+  }
 }
 
 TEST_F(AgentScenario, AWorkerThatBecameAnIssuerBeyondAPartitionIsReported) {
