@@ -92,6 +92,34 @@ TEST(CaRotation, WaitsForAHostThatJoinedAndStoppedWhileTheIssuerWasDown) {
   }
 }
 
+TEST(CaRotation, StopsWaitingForAReportedHostThatAnotherMemberForgetsOrEvicts) {
+  for (const bool evicts : {false, true}) {
+    SCOPED_TRACE(evicts);
+    CaCluster world(1, TokenLayout(3));
+    Host &issuer = world.hosts[0], &other = world.hosts[1];
+    world.Wait(4'000);
+    issuer.node = nullptr;
+    Host* const host = JoinAs(world, other, *Invite(world, other, {.uses = 1}), "late");
+    ASSERT_NE(host, nullptr);
+    world.Wait(5'000);
+    SayGoodbye(*host->node);
+    host->node = nullptr;
+    StartHost(world, issuer);
+    world.Wait(5'000);
+    world.RotateCa(issuer);
+    world.Wait(120'000);
+    ASSERT_THAT(CaHealthOf(*issuer.node), HasSubstr("Down: late."));
+    if (evicts) {
+      EvictThrough(world, other, *host);
+    } else {
+      ForgetThrough(world, other, *host);
+    }
+    world.Wait(180'000);
+    EXPECT_EQ(world.FindUnfinished(), "");
+    EXPECT_EQ(world.result.violation, "") << world.result.history;
+  }
+}
+
 TEST_F(AgentScenario, ACaRotationLearnsOfMoreStoppedHostsThanFitIntoOneAnswer) {
   world_.Wait(4'000);
   first_.node = nullptr;
