@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <set>
 #include <string>
@@ -13,6 +14,8 @@
 #include "absl/strings/str_format.h"
 #include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/keys/key_reconciler.h"
+#include "cmd/agent/keys/keyring/key_cache_keeper.h"
+#include "gossip/base/clock.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "store/open_store.h"
@@ -77,7 +80,8 @@ enum class StoreKind : uint8_t { kOwnFile, kLocalServer, kRemoteServer };
 
 class LargeCluster final : public NodeEnv, public KeyScheduler {
  public:
-  LargeCluster(size_t members, size_t own_rank, StoreKind store = StoreKind::kOwnFile)
+  LargeCluster(size_t members, size_t own_rank, StoreKind store = StoreKind::kOwnFile,
+               std::shared_ptr<KeyCacheKeeper> cache = nullptr)
       : NodeEnv(nullptr, nullptr) {
     const auto claims =
         std::make_shared<const AliveClaims>(AliveClaims{.capabilities = kCapabilityState});
@@ -110,6 +114,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
         std::make_unique<CountingDriver>(dir.File("keys.db"), &rows_read_), std::chrono::minutes(1),
         false);
     options.keyring = agent;
+    options.cache = std::move(cache);
     keys = std::make_unique<KeyReconciler>(options, this, &roster, this);
     keys->Step();
   }
@@ -188,7 +193,10 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   FrameCounts CountFrames() const override { return {}; }
   std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
   std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
-  absl::Status RefreshKeys() override { return absl::OkStatus(); }
+  absl::Status RefreshKeys() override {
+    if (on_refresh) on_refresh();
+    return absl::OkStatus();
+  }
   void SyncSoon(std::string_view member) override { sought.emplace_back(member); }
   absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback&,
                           const QueryEndCallback&) override {
@@ -204,6 +212,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   uint64_t last_query = 0;
   std::string last_payload;
   int answers = 0;
+  std::function<void()> on_refresh;
   std::vector<std::string> sought;
   KeyWake last_wake = KeyWake::kNow;
   Roster roster{{.state_dir = dir.path(), .unix_ms = [this] { return now_ms; }}};
@@ -259,6 +268,24 @@ TEST(KeysAtScale, ARotationWaitsForTheLastMember) {
   EXPECT_NE(cluster.Rows().active()->id, key);
   cluster.Hold(key, kLarge - 1, kLarge);
   EXPECT_EQ(cluster.Rows().active()->id, key);
+}
+
+TEST(KeysAtScale, TheCacheHasTheActiveKeyBeforeTheNodeUsesIt) {
+  const TempDir dir;
+  const KeyCachePlace place{dir.path(), kCluster, "n1"};
+  const auto keeper = std::make_shared<KeyCacheKeeper>(
+      place, [](const LogRecord&) {}, /*allows_plain=*/true);
+  keeper->SetKeks(nullptr);
+  LargeCluster cluster(32, 0, StoreKind::kOwnFile, keeper);
+  uint64_t used = 0;
+  cluster.on_refresh = [&] {
+    used = cluster.keys->context().keyring->ring().sealing_generation();
+    const absl::StatusOr<KeyCache> cache = ReadKeyCache(place, *PlainCacheKeks(), UnixSeconds());
+    SOTTO_ASSERT_OK(cache);
+    EXPECT_EQ(cache->active()->generation(), used);
+  };
+  cluster.Rotate();
+  EXPECT_EQ(used, 2U);
 }
 
 TEST(KeysAtScale, TheLastMemberToAnswerCanStillRefuseKeys) {
