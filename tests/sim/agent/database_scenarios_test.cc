@@ -24,6 +24,21 @@ std::string Sql(const Host& host, const std::string& sql) {
   return text == nullptr ? "" : *text;
 }
 
+TEST(MovedTable, ARotationReportsTheMoveAndNoDiskFault) {
+  Play({kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    const KeyId before = KeyOf(a);
+    Sql(b, "INSERT INTO ClusterMoves VALUES ('sim', 'postgres://database.invalid/sim', 1, 'test')");
+    RotateOn(world, a);
+    Wait(world, 8);
+    EXPECT_GT(world.result.counts["key_not_stored"], 0U);
+    EXPECT_EQ(ErrorCode(b.node->reconciler()->Report().status), "STORE_MOVED");
+    EXPECT_FALSE(Reports(*b.node, "STATE_UNWRITABLE"));
+    Sql(b, "DELETE FROM ClusterMoves");
+    ExpectSameKey(world, a, b);
+    EXPECT_NE(KeyOf(b), before);
+  });
+}
+
 TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
   for (const bool is_lost : {false, true}) {
     Play({kShared, kSharedWithKek}, [is_lost](World& world, Host& a, Host& b, Host&, Host&) {
