@@ -17,7 +17,10 @@
 namespace sotto {
 namespace {
 
-constexpr size_t kSocketReadBytes = size_t{256} << 10;
+// The read buffer grows with the traffic. The unused part of a large buffer would keep the pages
+// of earlier allocations resident.
+constexpr size_t kSocketReadBytesMin = size_t{4} << 10;
+constexpr size_t kSocketReadBytesMax = size_t{256} << 10;
 constexpr size_t kFrameLengthBytes = 2;
 constexpr size_t kWireFrameBytesMax = kStreamChunkBytesMax + kFrameOverheadBytes;
 // An incomplete frame and one TLS record.
@@ -80,7 +83,7 @@ std::span<const uint8_t> SpanOfText(std::string_view text) {
 PipelinedChannel::PipelinedChannel(std::shared_ptr<StreamChannel> channel, Handlers handlers)
     : channel_(std::move(channel)),
       handlers_(std::move(handlers)),
-      socket_input_(new char[kSocketReadBytes]),
+      socket_input_(kSocketReadBytesMin),
       sealed_input_(new char[kSealedInputBytes]) {}
 
 absl::Status PipelinedChannel::Start() {
@@ -169,7 +172,7 @@ absl::Status PipelinedChannel::SendRecords() {
 
 void PipelinedChannel::Read() {
   channel_->stream_.next_layer().async_read_some(
-      boost::asio::buffer(socket_input_.get(), kSocketReadBytes),
+      boost::asio::buffer(socket_input_),
       [self = shared_from_this()](boost::system::error_code ec, size_t size) {
         if (self->is_closed_) return;
         // An eviction closes the channel. Bytes that were read just before it must not be used.
@@ -184,7 +187,7 @@ void PipelinedChannel::Read() {
 
 absl::Status PipelinedChannel::OnRead(size_t size) {
   SSL* ssl = channel_->stream_.native_handle();
-  records_.received = {socket_input_.get(), size};
+  records_.received = {socket_input_.data(), size};
   ERR_clear_error();  // SSL_get_error reads this thread's error queue
   size_t read = 0;
   while (SSL_read_ex(ssl, sealed_input_.get() + sealed_input_size_,
@@ -193,6 +196,9 @@ absl::Status PipelinedChannel::OnRead(size_t size) {
     SOTTO_RETURN_IF_ERROR(OpenFrames());
   }
   if (SSL_get_error(ssl, 0) != SSL_ERROR_WANT_READ) return TlsStreamFailure("reading");
+  if (size == socket_input_.size() && size < kSocketReadBytesMax && records_.received.empty()) {
+    socket_input_ = std::vector<char>(2 * size);
+  }
   SOTTO_ASSIGN_OR_RETURN(const size_t consumed, handlers_.on_input(plain_input_));
   plain_input_.erase(0, consumed);
   return absl::OkStatus();

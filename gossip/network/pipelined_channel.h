@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -64,7 +65,7 @@ class PipelinedChannel : public std::enable_shared_from_this<PipelinedChannel> {
   std::string sealed_;
   size_t sent_ = 0;  // of records_.unsent
 
-  const std::unique_ptr<char[]> socket_input_;
+  std::vector<char> socket_input_;
   const std::unique_ptr<char[]> sealed_input_;
   size_t sealed_input_size_ = 0;
   std::string plain_input_;
