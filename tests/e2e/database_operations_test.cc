@@ -189,7 +189,7 @@ TEST_P(DatabaseOperations, ANodeThatStartedFromItsCacheWaitsForADataLoad) {
   Sql("CREATE TABLE Posts (Id BIGINT PRIMARY KEY)");
   ASSERT_NO_FATAL_FAILURE(StartCluster(1, "500ms", "when_down = \"cached-plain\"\n"));
   ASSERT_EQ(Sotto(0, {"keys", "rotate"}), 0) << last_;
-  // The node uses the new key first, then writes its cache, and then updates its row.
+  // The node writes its cache before it updates its row.
   ASSERT_TRUE(Eventually([&] { return Sql("SELECT GenerationSealing FROM ClusterMembers") == "2"; },
                          Seconds(60)));
   lab_->Kill(0);

@@ -285,6 +285,12 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   if (announced && context_.keyring->DropUnnumbered(announced->id)) refresh_due_ = true;
   // The node's generation is on disk before it encrypts with a newer key.
   if (refresh_due_) write_status_.Update(context_.ledger.Save());
+  // A start rejects a cache that is older than that generation, so the cache also precedes the
+  // switch. A key that is only added must not wait, because the node already reports holding it.
+  if (refresh_due_ && context_.options.cache != nullptr) {
+    const NodeKeys ring = context_.keyring->ring();
+    if (ring.sealing != context_.env.View()->sealing_key) context_.options.cache->Note(ring);
+  }
   RefreshNode();
   if (context_.options.cache != nullptr) context_.options.cache->Note(context_.keyring->ring());
   if (!refresh_due_) Acknowledge(*rows, table);
