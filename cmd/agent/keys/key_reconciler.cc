@@ -230,7 +230,8 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
     context_.Wake(KeyWake::kHint);
   }
   taken_log_.Report(context_.env, "key_not_stored", UnlessRaced(status), LogLevel::kError);
-  write_status_.Update(UnlessRaced(status));
+  // The read of a moved table already reports STORE_MOVED, which has the right advice.
+  if (ErrorCode(status) != codes::kStoreMoved) write_status_.Update(UnlessRaced(status));
   return !taken.empty() && status.ok();
 }
 
