@@ -5,8 +5,8 @@ cluster created by `sotto init`.
 
   tests/package/fresh_debian.py [--config C] [--older COMMIT]     needs root and debootstrap
 
-The older package is built from an older commit, which takes minutes. If the clone lacks that commit
-or the commit has no packaging, the test reports it and packages this tree with a lower version.
+The older package is built from an older commit, which takes minutes. The test fails if the clone
+lacks that commit.
 
 systemd does not run there. The test records the systemctl calls of the package's scripts, and runs
 the unit's commands itself. The unit's restrictions are not tested.
@@ -34,6 +34,9 @@ ROOT = str(SOURCE_ROOT)
 OLDER = "0dfed7a"  # the first commit whose packages install
 AUTHORITY = "/etc/sotto/ca"
 NODES = {"gw-1": "/etc/sotto", "gw-2": "/etc/sotto/gw-2", "gw-3": "/etc/sotto/gw-3"}
+
+# What this tree's package asks of systemd in an upgrade. The older package restarts only sottod.
+RESTARTS = ("try-restart sotto-render@*.service sotto-vip@*.service", "try-restart")
 
 SEEN = "/run/sotto/seen"
 HANDLER = """
@@ -112,7 +115,7 @@ esac
     def expect(self, what: str, *requests: str) -> None:
         """Checks the requests since the last call. A verb without a unit is for sottod."""
         asked = self.host.run("touch /run/asked; cat /run/asked; rm /run/asked").splitlines()
-        found = [" ".join(line.split()[-2:]).removesuffix(" sottod.service") for line in asked]
+        found = [re.sub(r"^(--\S+ )+", "", line).removesuffix(" sottod.service") for line in asked]
         expect(f"{what} asks systemd for {requests}, not {asked}", found == list(requests))
 
 
@@ -231,7 +234,7 @@ done >/run/sotto/load 2>&1; echo "$n"
     with subprocess.Popen(load, stdout=subprocess.PIPE, text=True) as loading:
         try:
             install(host, package)
-            systemctl.expect("an upgrade", "try-restart")
+            systemctl.expect("an upgrade", *RESTARTS)
             after = host.run("dpkg-query -W -f '${Version}' sotto")
             host.run(f"dpkg --compare-versions '{before}' lt '{after}'")
             for node in NODES:
@@ -260,13 +263,13 @@ def check_way_back(cluster: Cluster, older: str, newer: str) -> None:
 
 def check_removal(cluster: Cluster, systemctl: Systemctl, package: str) -> None:
     cluster.host.run("systemctl enable sottod")
-    systemctl.expect("an upgrade and the way back", *["try-restart"] * 2)
+    systemctl.expect("a rollback and an upgrade", "try-restart", *RESTARTS)
     cluster.host.apt("remove sotto")
     systemctl.expect("removing", "stop sotto-render@*.service", "stop sotto-vip@*.service", "stop")
     for node in NODES:
         cluster.unit.stop(node)
     install(cluster.host, package)
-    systemctl.expect("installing again", "try-restart", "start")  # try-restart has nothing to do
+    systemctl.expect("installing again", *RESTARTS, "start")  # try-restart has nothing to do
     for node in NODES:
         cluster.unit.start(node)
     cluster.wait()
