@@ -77,6 +77,30 @@ class Removal(unittest.TestCase):
         self.assertTrue(cluster.data("x", "issuer", "remove", "--yes-last-issuer")["changed"])
         self.assertFalse(self.has_ca_key("x"))
 
+    def test_a_removed_issuer_keeps_its_revocation_list(self):
+        cluster, authority = self.cluster, self.cluster.home("a") / "state/authority"
+        cluster.run("a", "issuer", "add", "x")
+        cluster.local("a", "certs", "issue", "old", "--dir", str(authority))
+        cluster.local("a", "certs", "revoke", "old", "--dir", str(authority), "--yes")
+        cluster.host("a").settings["sync.tls.crl"] = str(authority / "ca.crl")
+        before = set(os.listdir(authority))
+        wait_for("the removal", lambda: cluster.attempt("a", "issuer", "remove").returncode == 0)
+        self.assertEqual(before - set(os.listdir(authority)), {"ca.key", "ca.crt"})
+        self.restart_a()
+        wait_for("the return", lambda: cluster.attempt("x", "issuer", "add", "a").returncode == 0
+                 and self.has_ca_key("a"))
+
+    def test_a_ca_key_behind_a_link_is_not_reported_as_deleted(self):
+        for name in ("authority", "authority/ca.key"):
+            link, target = self.cluster.home("a") / "state" / name, self.cluster.home("a") / "copy"
+            link.symlink_to(link.rename(target))
+            removal = self.cluster.attempt("a", "issuer", "remove", "--yes-last-issuer")
+            self.assertIn(f"{name} is a symbolic link", removal.stderr)
+            self.assertNotEqual(removal.returncode, 0)
+            self.assertTrue(self.has_ca_key("a"))
+            link.unlink()
+            target.rename(link)
+
     def test_two_issuers_that_are_removed_at_once_keep_one_key(self):
         cluster = self.cluster
         cluster.run("a", "issuer", "add", "x")

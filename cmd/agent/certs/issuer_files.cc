@@ -13,7 +13,9 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/renewed_pair.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "store/files/file_info.h"
+#include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
@@ -55,13 +57,20 @@ absl::Status DeleteAuthority(const std::string& state_dir) {
   const AuthorityLock lock(directory);
   std::error_code error;
   // A link can lead to the operator's own copy of the CA.
-  if (!std::filesystem::is_symlink(directory, error)) {
-    std::filesystem::remove(CaKeyPathIn(state_dir), error);
+  for (const std::string& path : {directory, CaKeyPathIn(state_dir)}) {
+    if (!std::filesystem::is_symlink(path, error)) continue;
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kStateUnwritable,
+                        absl::StrCat("the CA key was not deleted, because ", path,
+                                     " is a symbolic link. Remove the link, and its target if you "
+                                     "no longer need it. Then repeat this command"));
   }
-  if (!error) std::filesystem::remove_all(directory, error);
+  // The other files can be the only copies of a revocation list or of issued certificates.
+  RemoveTemporaryFiles(directory);
+  std::filesystem::remove(CaKeyPathIn(state_dir), error);
+  if (!error) std::filesystem::remove(CaCertificatePathIn(state_dir), error);
   if (!error) return absl::OkStatus();
   return CodedError(absl::StatusCode::kUnavailable, codes::kStateUnwritable,
-                    absl::StrCat("cannot delete ", directory, ": ", error.message()));
+                    absl::StrCat("cannot delete the CA in ", directory, ": ", error.message()));
 }
 
 std::string CertificateFilesStamp(const std::string& state_dir) {

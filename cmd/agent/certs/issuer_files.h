@@ -20,7 +20,7 @@ struct IssuerContact {
 
 // False only if the file of the CA key certainly does not exist.
 bool MayHaveCaKey(const std::string& state_dir);
-// Deletes the CA's directory, and the key first. STATE_UNWRITABLE.
+// Deletes the CA's key, and then its certificate. STATE_UNWRITABLE.
 absl::Status DeleteAuthority(const std::string& state_dir);
 // Changes whenever the CA, its key or the renewed certificate does, or their owner or mode.
 std::string CertificateFilesStamp(const std::string& state_dir);

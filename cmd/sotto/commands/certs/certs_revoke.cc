@@ -141,7 +141,8 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
       CreateRevocationList(authority.pem.pair, serials, now, valid_s, former);
   if (!list.ok()) {
     return WithLine(WithContext(list.status(), path), "do",
-                    "restore ca.crl from a node; a new list would lose the earlier revocations");
+                    "restore ca.crl from a node; a new list would lose the earlier revocations. "
+                    "If the list belongs to a CA that was replaced, rename it instead");
   }
   SOTTO_RETURN_IF_ERROR(AtomicWrite(path, *list, 0644));
   return list;
