@@ -201,7 +201,12 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
 }
 
 absl::StatusOr<bool> AgentAdmin::RemoveIssuer(bool allow_last) {
-  return parts_.issuers->Remove(allow_last);
+  SOTTO_ASSIGN_OR_RETURN(const bool had_key, parts_.issuers->Remove(allow_last));
+  // The tokens would otherwise work again if this node got the CA key back.
+  if (const absl::Status revoked = parts_.tokens->RevokeLocal(); !revoked.ok()) {
+    return WithContext(revoked, "this node has no CA key now, but its tokens were not revoked");
+  }
+  return had_key;
 }
 
 absl::StatusOr<std::string> AgentAdmin::Invite(const InviteParams& params) {

@@ -90,6 +90,18 @@ class Removal(unittest.TestCase):
         wait_for("the return", lambda: cluster.attempt("x", "issuer", "add", "a").returncode == 0
                  and self.has_ca_key("a"))
 
+    def test_a_removed_issuer_revokes_its_tokens_except_those_of_groups(self):
+        cluster = self.cluster
+        cluster.run("a", "issuer", "add", "x")
+        cluster.invite("x", "new")
+        cluster.invite("x", "--group", "web", "--valid", "1d")
+        wait_for("the removal", lambda: cluster.attempt("x", "issuer", "remove").returncode == 0)
+        wait_for("the return", lambda: cluster.attempt("a", "issuer", "add", "x").returncode == 0
+                 and self.has_ca_key("x"))
+        states = {row["group"] or row["name"]: row["state"]
+                  for row in cluster.data("x", "invite", "--list")}
+        self.assertEqual(states, {"new": "revoked", "web": "valid"})
+
     def test_a_ca_key_behind_a_link_is_not_reported_as_deleted(self):
         for name in ("authority", "authority/ca.key"):
             link, target = self.cluster.home("a") / "state" / name, self.cluster.home("a") / "copy"

@@ -164,7 +164,7 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
     out.push_back(
         {codes::kEvictedIssuer, NoteLevel::kYellow,
          absl::StrCat(
-             "an evicted or replaced host still has the CA key (", ListOf(names),
+             "an evicted or replaced host may still have the CA key (", ListOf(names),
              "). Its copy can still sign certificates that this cluster accepts. Run `sotto ca "
              "rotate`, or `sotto ca rotate --compromised` if someone else may have its disk"),
          names});

@@ -189,6 +189,16 @@ absl::StatusOr<RevokeAllOutcome> TokenDesk::RevokeAllAndConfirm() {
   return outcome;
 }
 
+absl::Status TokenDesk::RevokeLocal() {
+  const int64_t now = env_.UnixS();
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<TokenInfo> tokens, invitations_.List(now));
+  for (const TokenInfo& token : tokens) {
+    if (!token.group.empty() || token.expires_unix_s <= now) continue;
+    SOTTO_RETURN_IF_ERROR(invitations_.End(token.id, now).status());
+  }
+  return absl::OkStatus();
+}
+
 absl::Status TokenDesk::Reconcile() {
   const MutexLock lock(reconcile_mutex_);
   const absl::StatusOr<Issuer> issuer = Issuer::OpenTrusted(state_dir_, env_.Tls().ca_pem);

@@ -41,6 +41,8 @@ class TokenDesk {
   absl::StatusOr<size_t> RevokeAll();
   // Also asks whether every issuer has the same record, and so no other group token. NO_ISSUER.
   absl::StatusOr<RevokeAllOutcome> RevokeAllAndConfirm();
+  // Revokes the unexpired tokens that only this node accepts. It needs no CA key.
+  absl::Status RevokeLocal();
   // Applies the record to the tokens, and adds to the record what it lacks.
   absl::Status Reconcile();
   // Changes whenever Reconcile could give another result.

@@ -144,7 +144,7 @@ TEST_F(Evict, WarnsThatAnEvictedIssuerHasTheCaKey) {
   Answers(R"({"name":"gw-3","refused_by":["gw-1","gw-2"],"unheard":[],"was_issuer":true})");
   const RunResult result = Run({"gw-3", "--yes"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.err, AllOf(HasSubstr("gw-3 was an issuer and still has the CA private key"),
+  EXPECT_THAT(result.err, AllOf(HasSubstr("gw-3 was an issuer and may still have the CA key"),
                                 HasSubstr("`sotto ca rotate --compromised`")));
 }
 

@@ -174,6 +174,10 @@ int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
   const auto envelope = client->Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
+  if (ErrorCode(envelope.status()) == codes::kApiUnknownCall) {
+    return context.Fail(CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
+                                   "the running sottod is an older release without this command"));
+  }
   if (!envelope.ok()) return context.Fail(envelope.status());
   if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");
   const int exit = PrintDone(context, *envelope,

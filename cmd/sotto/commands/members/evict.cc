@@ -158,7 +158,7 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
                  RemoveAccessAdvice(name));
   }
   if (data.was_issuer) {
-    context.Note(name + " was an issuer and still has the CA private key, so it can admit hosts. " +
+    context.Note(name + " was an issuer and may still have the CA key, which can admit hosts. " +
                  "If you do not trust it, run `sotto ca rotate --compromised`.");
   }
 }
