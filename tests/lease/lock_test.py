@@ -163,6 +163,7 @@ class LockTest(WaitingTest):
         wrapper.terminate()
         self.assertEqual(wrapper.wait(LIMIT_S), 6)
         self.assertIn("cron", self.holders())
+        self.assertIn("another node may run the command again", wrapper.stderr.read())
 
     def test_a_drain_stops_the_command_and_shows_in_events(self):
         self.sotto("b", "services", "add", "db", "5432")

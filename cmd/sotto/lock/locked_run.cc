@@ -87,10 +87,12 @@ class LockHolder {
   // False if the time was cut short. The lease must then run out, to cover as much of it as it can.
   bool HoldUntil(Instant end) {
     while (BootNow() < end) {
-      if (was_told_to_end_) return false;
-      if (BootNow() >= KillTime()) {
+      if (was_told_to_end_ && end <= candidate_.deadline()) return false;
+      if (was_told_to_end_ || BootNow() >= KillTime()) {
         context_.err() << "warning: another node may run the command again, because "
-                       << candidate_.DescribeLoss() << ".\n";
+                       << (was_told_to_end_ ? "a signal ended the hold early"
+                                            : candidate_.DescribeLoss())
+                       << ".\n";
         return false;
       }
       TakeSignal(std::min(end, candidate_.NextStep()) - BootNow() + Duration::Millis(1));
