@@ -1,8 +1,10 @@
 // sottod: one member of a sotto cluster.
+#include <malloc.h>
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <chrono>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -141,7 +143,16 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart);
 }
 
+// Threads start on demand and take any free arena, so each arena would slowly grow to the peak of
+// every job. malloc_trim releases the top of only the main arena.
+void UseOneHeapArena() {
+#ifdef __GLIBC__
+  if (std::getenv("MALLOC_ARENA_MAX") == nullptr) mallopt(M_ARENA_MAX, 1);
+#endif
+}
+
 int Main(int argc, char** argv) {
+  UseOneHeapArena();
   const bool secrets_locked = HardenProcess();
   CLI::App app;
   DaemonFlags flags;
