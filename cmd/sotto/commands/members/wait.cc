@@ -183,11 +183,14 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
       codes::kWaitDeadline,
       "timed out after " + HumanDuration(timeout_s) + " waiting for " + JoinWords(asked),
       {}};
+  // The deadline can cut the last poll short. The answer before it still says what is missing.
+  if (!standing.missing.empty()) {
+    complaint.Add("what", "still waiting for " + JoinWords(standing.missing));
+  }
   if (!last_error.ok()) {
     complaint.Add("state", Describe(last_error));
     complaint.Add("do", "sotto explain " + ErrorCode(last_error));
   } else {
-    complaint.Add("what", "still waiting for " + JoinWords(standing.missing));
     complaint.Add("state", standing.text);
     const size_t shown = std::min(standing.faults.size(), kFaultsShown);
     for (size_t i = 0; i < shown; ++i) complaint.Add("state", standing.faults[i]);
