@@ -186,17 +186,17 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
   // The deadline can cut the last poll short. The answer before it still says what is missing.
   if (!standing.missing.empty()) {
     complaint.Add("what", "still waiting for " + JoinWords(standing.missing));
-  }
-  if (!last_error.ok()) {
-    complaint.Add("state", Describe(last_error));
-    complaint.Add("do", "sotto explain " + ErrorCode(last_error));
-  } else {
     complaint.Add("state", standing.text);
     const size_t shown = std::min(standing.faults.size(), kFaultsShown);
     for (size_t i = 0; i < shown; ++i) complaint.Add("state", standing.faults[i]);
     if (const size_t more = standing.faults.size() - shown; more > 0) {
       complaint.Add("state", "and " + std::to_string(more) + " more: sotto status");
     }
+  }
+  if (!last_error.ok()) {
+    complaint.Add("state", Describe(last_error));
+    complaint.Add("do", "sotto explain " + ErrorCode(last_error));
+  } else {
     complaint.Add("do", "Run `sotto status` and `sotto members --all` for details.");
   }
   return context.Fail(complaint);
