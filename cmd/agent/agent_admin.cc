@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_parts.h"
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
@@ -201,7 +202,9 @@ absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
 }
 
 absl::StatusOr<bool> AgentAdmin::RemoveIssuer(bool allow_last) {
-  SOTTO_ASSIGN_OR_RETURN(const bool had_key, parts_.issuers->Remove(allow_last));
+  absl::StatusOr<bool> had_key = parts_.issuers->Remove(allow_last);
+  // The removal can also fail after it has deleted the key.
+  if (!had_key.ok() && MayHaveCaKey(parts_.config.node.state_dir)) return had_key;
   // The tokens would otherwise work again if this node got the CA key back.
   if (const absl::Status revoked = parts_.tokens->RevokeLocal(); !revoked.ok()) {
     return WithContext(revoked, "this node has no CA key now, but its tokens were not revoked");

@@ -102,6 +102,20 @@ class Removal(unittest.TestCase):
                   for row in cluster.data("x", "invite", "--list")}
         self.assertEqual(states, {"new": "revoked", "web": "valid"})
 
+    def test_an_unfinished_issuer_removal_revokes_the_tokens_too(self):
+        cluster, state = self.cluster, self.cluster.home("x") / "state"
+        cluster.run("a", "issuer", "add", "x")
+        cluster.invite("x", "new")
+        cluster.kill("x")
+        shutil.rmtree(state / "authority")
+        (state / "issuer-withdrawal").unlink()
+        cluster.start("x")
+        self.assertIn("ISSUER_PENDING", cluster.attempt("x", "issuer", "remove").stderr)
+        wait_for("the return", lambda: cluster.attempt("a", "issuer", "add", "x").returncode == 0
+                 and self.has_ca_key("x"))
+        token, = cluster.data("x", "invite", "--list")
+        self.assertEqual(token["state"], "revoked")
+
     def test_a_ca_key_behind_a_link_is_not_reported_as_deleted(self):
         for name in ("authority", "authority/ca.key"):
             link, target = self.cluster.home("a") / "state" / name, self.cluster.home("a") / "copy"
