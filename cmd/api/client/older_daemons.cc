@@ -54,4 +54,13 @@ bool IsUnknownOption(const absl::Status& error) {
           absl::StartsWith(error.message(), "unknown query parameter"));
 }
 
+absl::Status ExplainOldDaemon(const absl::Status& status) {
+  const auto without = [](const std::string& feature) {
+    return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
+                      "the running sottod is an older release without " + feature);
+  };
+  if (IsUnknownOption(status)) return without("this option: " + std::string(status.message()));
+  return ErrorCode(status) == codes::kApiUnknownCall ? without("this feature") : status;
+}
+
 }  // namespace sotto::api

@@ -23,6 +23,9 @@ std::string ExpiryOf(const Certificate& certificate);
 // Whether the daemon refused a request because it does not know a field or a query parameter.
 bool IsUnknownOption(const absl::Status& error);
 
+// Turns the refusal of an unknown route or option into DAEMON_TOO_OLD. Other errors stay unchanged.
+absl::Status ExplainOldDaemon(const absl::Status& status);
+
 }  // namespace sotto::api
 
 #endif  // SOTTO_CMD_API_CLIENT_OLDER_DAEMONS_H_

@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
@@ -219,7 +220,7 @@ class RenderLoop {
       is_connected_ = false;
       if (!status.ok()) {
         // A wrong socket or a missing permission shows as a failed start.
-        if (!was_ready_ && !MayPass(status)) return context_.Fail(ExplainOldDaemon(status));
+        if (!was_ready_ && !MayPass(status)) return context_.Fail(api::ExplainOldDaemon(status));
         Warn(status, "The file stays as it is until sottod is ready.", &stream_warning_);
       }
       if (interrupt_.Sleep(2 * kRenderTickSeconds)) Step();

@@ -34,6 +34,7 @@ TEST(ServiceCommands, ExplainAnOlderDaemon) {
   const std::pair<const char*, Words> calls[] = {
       {"GET /v1/state", {"state"}},
       {"GET /v1/state/stream", {"state", "watch"}},
+      {"POST /v1/issuers/remove", {"issuer", "remove"}},
       {"POST /v1/services/drain", {"services", "drain", "web"}}};
   for (const auto& [call, words] : calls) {
     daemon.Answer(call, R"({"status":404,"code":"API_UNKNOWN_CALL","detail":"no route"})", 404);

@@ -9,6 +9,7 @@
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/groups/stored_rules.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/config/check_config.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/commands.h"
@@ -174,11 +175,7 @@ int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kTransferTimeoutS));
   const auto envelope = client->Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
-  if (ErrorCode(envelope.status()) == codes::kApiUnknownCall) {
-    return context.Fail(CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                                   "the running sottod is an older release without this command"));
-  }
-  if (!envelope.ok()) return context.Fail(envelope.status());
+  if (!envelope.ok()) return context.Fail(api::ExplainOldDaemon(envelope.status()));
   if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");
   const int exit = PrintDone(context, *envelope,
                              "This node has deleted its CA key, and is no longer an issuer.");

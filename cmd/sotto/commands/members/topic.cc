@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/api/topics/frames.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -46,12 +47,6 @@ struct TopicFlags {
   bool prefix = false;
   bool end_with_daemon = false;
 };
-
-absl::Status ExplainMissingTopics(const absl::Status& status) {
-  if (ErrorCode(status) != codes::kApiUnknownCall) return status;
-  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                    "the running sottod is an older release without topics");
-}
 
 // Returns what is available, so that a line is published without waiting for the next one. An
 // empty result is the end of the input.
@@ -175,7 +170,7 @@ int RunTopicPublish(Context& context, const TopicFlags& flags) {
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kPublishTimeoutS));
   TopicPublisher publisher(context, *client, flags.name);
-  const absl::Status status = ExplainMissingTopics(PublishInput(context, flags, publisher));
+  const absl::Status status = api::ExplainOldDaemon(PublishInput(context, flags, publisher));
   const api::Published& total = publisher.total();
   const std::string messages = Plural(total.published, "message");
   if (!status.ok()) {
@@ -278,7 +273,7 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
       return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                         "the running sottod is an older release without prefix subscriptions");
     }
-    if (flags.end_with_daemon || !MayPass(status)) return ExplainMissingTopics(status);
+    if (flags.end_with_daemon || !MayPass(status)) return api::ExplainOldDaemon(status);
     if (is_open) {
       lost = std::chrono::steady_clock::now();
       printer.Print({TopicPrinter::Kind::kGap, "", "disconnected"});

@@ -12,7 +12,6 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/commands/services/state_call.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -157,7 +156,7 @@ std::string WantedInstances(const WaitFlags& flags) {
 // Adds the condition of --service to `standing`.
 absl::Status JudgeService(const ApiClient& client, const WaitFlags& flags, Standing* standing) {
   const auto served = client.Call(api::kGetServices, {.name = flags.service, .tag = flags.tag});
-  if (!served.ok()) return ExplainOldDaemon(served.status());
+  if (!served.ok()) return api::ExplainOldDaemon(served.status());
   // The health of a stale instance is unknown.
   const int64_t count = std::ranges::count_if(
       served->data, [](const api::Instance& instance) { return instance.reason != "stale"; });

@@ -15,6 +15,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/payload.h"
 #include "cmd/sotto/commands/services/state_call.h"
@@ -252,7 +253,8 @@ absl::Status WatchState(Context& context, const StateFlags& flags) {
   std::optional<Clock::time_point> lost;
   while (!context.ReaderGone()) {
     const absl::Status status = client.Watch(api::kGetStateStream, request, handler);
-    if (status.ok() || flags.end_with_daemon || !MayPass(status)) return ExplainOldDaemon(status);
+    if (status.ok() || flags.end_with_daemon || !MayPass(status))
+      return api::ExplainOldDaemon(status);
     if (watcher.TakeHasEvents() || (!lost && ErrorCode(status) == codes::kStateNotReady)) {
       lost = Clock::now();
       context.Note("note: " + std::string(status.message()) + "; trying again");

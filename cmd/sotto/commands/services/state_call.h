@@ -4,28 +4,12 @@
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_SERVICES_STATE_CALL_H_
 
-#include <string>
-
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/context.h"
-#include "gossip/base/coded_error.h"
 
 namespace sotto::cli {
-
-// Turns the refusal of an unknown route or option into DAEMON_TOO_OLD. Other errors stay unchanged.
-inline absl::Status ExplainOldDaemon(const absl::Status& status) {
-  if (api::IsUnknownOption(status)) {
-    const std::string message(status.message());
-    return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                      "the running sottod is an older release without this option: " + message);
-  }
-  if (ErrorCode(status) != codes::kApiUnknownCall) return status;
-  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                    "the running sottod is an older release without state and services");
-}
 
 template <typename R>
 absl::StatusOr<api::Response<typename R::Data>> CallStateRoute(
@@ -33,7 +17,7 @@ absl::StatusOr<api::Response<typename R::Data>> CallStateRoute(
   const absl::StatusOr<ApiClient> client = context.Client();
   if (!client.ok()) return client.status();
   auto response = client->Call(route, request);
-  if (!response.ok()) return ExplainOldDaemon(response.status());
+  if (!response.ok()) return api::ExplainOldDaemon(response.status());
   return response;
 }
 
