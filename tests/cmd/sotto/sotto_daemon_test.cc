@@ -478,6 +478,18 @@ TEST(Wait, SaysAtItsDeadlineWhatIsMissing) {
   EXPECT_NO_THROW(boost::json::parse(result.err.substr(0, result.err.find('\n'))));
 }
 
+TEST(Wait, KeepsTheLastAnswerIfLaterPollsFail) {
+  const TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/status", StatusWith(3, 2, 2));
+  daemon.Answer("GET /v1/status", Problem(503, "API_BUSY", ""), 503);
+  const RunResult result =
+      RunSotto({"--target", dir.File("s"), "wait", "--members", "5", "--timeout", "2s"});
+  EXPECT_EQ(result.exit, 6);
+  const std::string error = result.err.substr(result.err.find("error WAIT_DEADLINE"));
+  EXPECT_TRUE(Has(error, "3 of 5 members alive")) << error;
+}
+
 // Text that calls `then` once, when it first holds `phrase` and is flushed.
 class Trigger : public std::stringbuf {
  public:
