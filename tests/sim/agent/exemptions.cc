@@ -52,6 +52,21 @@ bool HasMet(const Host& host, const Host& other) {
   return host.peers.contains(other.index) || (host.node && host.node->SeesAlive(other));
 }
 
+// Whether the node, or a member that it can ask, has met `other`.
+bool CanKnow(const SimNode& node, const Host& other) {
+  return std::ranges::any_of(node.world().hosts, [&](const Host& member) {
+    const bool is_asked = &member == &node.host() || (member.is_honest() && node.SeesAlive(member));
+    return is_asked && HasMet(member, other);
+  });
+}
+
+bool HasOnlyEvictedIssuers(const SimNode& node, const Host& other) {
+  const auto is_evicted = [&](const auto& issuer) {
+    return node.Refuses(node.world().hosts[issuer.first]);
+  };
+  return !other.admitted_by.empty() && std::ranges::all_of(other.admitted_by, is_evicted);
+}
+
 }  // namespace
 
 void UpdateExemptions(World& world) {
@@ -73,10 +88,11 @@ bool HasExemptHost(const World& world) {
   });
 }
 
-void ExcuseAbsentEphemeralHosts(SimNode& node) {
+void ExcuseUnawaitedHosts(SimNode& node) {
   if (!MayHaveCaKey(node.host().directory)) return;
   for (Host& other : node.world().hosts) {
     if (other.ephemeral_s > 0 && !node.SeesAlive(other)) other.may_be_locked_out = true;
+    if (HasOnlyEvictedIssuers(node, other) && !CanKnow(node, other)) other.may_be_locked_out = true;
   }
 }
 
@@ -84,14 +100,7 @@ void ExcuseUnknownHosts(SimNode& node) {
   World& world = node.world();
   for (Host& other : world.hosts) {
     if (&other == &node.host()) continue;
-    const auto vouches = [&](const Host& member) {
-      const bool is_asked =
-          &member == &node.host() || (member.is_honest() && node.SeesAlive(member));
-      return is_asked && HasMet(member, other);
-    };
-    if (other.ephemeral_s > 0 || std::ranges::none_of(world.hosts, vouches)) {
-      other.may_be_locked_out = true;
-    }
+    if (other.ephemeral_s > 0 || !CanKnow(node, other)) other.may_be_locked_out = true;
   }
 }
 

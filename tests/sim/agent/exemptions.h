@@ -7,6 +7,7 @@
 //   lock-out    The operator agreed to lock the host out. Or keys were destroyed while the host was
 //               ephemeral, or unknown to the destroying node and to all members that it saw.
 //               Or an issuer retired a CA while the host was ephemeral and out of its reach.
+//               The same holds for an unknown host that an evicted issuer admitted.
 //
 // The last two expire once all hosts have agreed for kExpireAfterMs. Threads: none.
 #ifndef SOTTO_TESTS_SIM_AGENT_EXEMPTIONS_H_
@@ -26,7 +27,7 @@ bool HasExemptHost(const World& world);
 // The node destroys leaked keys.
 void ExcuseUnknownHosts(SimNode& node);
 // The node has stopped trusting a CA.
-void ExcuseAbsentEphemeralHosts(SimNode& node);
+void ExcuseUnawaitedHosts(SimNode& node);
 
 }  // namespace sotto::agent_sim
 

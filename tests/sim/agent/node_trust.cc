@@ -89,7 +89,7 @@ absl::Status SimNode::Load(std::string ca_pem, const CertificateRef& own,
   for (const CertificateRef& one : trust_->authorities()) in_use_.ca_pem += ToPem(*one);
   in_use_.evicted = record().Text();
   if (former && next->authorities().size() < former->authorities().size()) {
-    ExcuseAbsentEphemeralHosts(*this);
+    ExcuseUnawaitedHosts(*this);
   }
   DropUntrusted();
   if (former == nullptr || former->record().Digest() == record().Digest()) return absl::OkStatus();
