@@ -183,6 +183,12 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
   }
   absl::StatusOr<PemPair> renewed = Verify(certificate, used, key_pem);
   if (renewed.ok()) {
+    // The node cannot start with a certificate whose CA is not stored. The issuer will repeat it.
+    if (const absl::Status ca = WriteEvictedIfCasChanged(state_dir_, used.evicted); !ca.ok()) {
+      WipeText(&renewed->key_pem);
+      LogRefusal(ca);
+      return std::nullopt;
+    }
     const absl::Status kept = KeepRenewedPair(state_dir_, configured, *renewed);
     if (!kept.ok()) {
       const MutexLock lock(mutex_);

@@ -50,6 +50,21 @@ TEST(CaSim, AReplacementThatMeetsADiskErrorFinishesOrChangesNothing) {
   }
 }
 
+TEST(CaSim, ACertificateIsNotStoredBeforeItsCa) {
+  CaCluster cluster(1, 2, 1);
+  Host& host = cluster.hosts[1];
+  host.storage.writes_left = 0;
+  cluster.RotateCa(cluster.hosts[0]);
+  cluster.Wait(30'000);
+  ASSERT_GT(cluster.result.counts["certificate_not_renewed"], 0u);
+  host.storage = {};
+  AgentOf(host).tls->keeper()->Repair();
+  cluster.Crash(host);
+  cluster.Heal();
+  cluster.CheckFinishes();
+  EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
+}
+
 TEST(CaSim, AResetThatWaitsForTheDiskReplacesTheClusterKeyOnce) {
   CaCluster cluster(1, 2, 1);
   CaKeeper& ca = *AgentOf(cluster.hosts[0]).ca;
