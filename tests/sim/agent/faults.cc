@@ -23,11 +23,12 @@ void StartLater(World& world, Host& host) {
   world.After(FaultMs(world), [&world, &host] { StartHost(world, host); });
 }
 
-void LoseState(Host& host) {
+void LoseState(World& world, Host& host) {
   host.node = nullptr;
   host.confirmed = {};
   host.has_lost_state = true;
   ++host.state_losses;
+  world.disagreed_ms = world.now_ms;  // an earlier agreement says nothing about the new state
 }
 
 bool MayLoseHost(const World& world) {
@@ -127,7 +128,7 @@ void RestoreSnapshot(World& world) {
   world.After(FaultMs(world), [&world, host, copy, peers = host->peers] {
     if (host->is_gone) return;
     world.Note("restore", host->name);
-    LoseState(*host);
+    LoseState(world, *host);
     host->peers = peers;
     host->database = world.shared_database;
     fs::remove_all(host->directory);
@@ -149,7 +150,7 @@ void DamageFile(World& world) {
   const bool is_deleted = world.rng.Chance(1, 2);
   world.Note(is_deleted ? "file_deleted" : "file_damaged", absl::StrCat(host->name, " ", file));
   const bool was_writable = host->storage.writes_left == Storage::kUnlimited;
-  LoseState(*host);
+  LoseState(world, *host);
   fs::remove(path);
   if (!is_deleted) {
     text.resize(text.size() / 2);
