@@ -51,6 +51,14 @@ bool IsKnownEntry(const std::string& name, std::string_view content) {
                                  KindOfState(file, content) == StateKind::kData);
 }
 
+// A release backs up the state files that it does not know. After a rollback, these include the
+// caches of a later release.
+bool IsTransientEntry(const std::string& name) {
+  return std::ranges::any_of(AllStateFiles(), [&](const StateFileInfo& info) {
+    return info.kind == StateKind::kTransient && name == EntryOf(info.file);
+  });
+}
+
 // Moves the first entry of `rest` to `archive`.
 absl::Status TakeEntry(std::string_view* rest, Archive* archive) {
   const std::string_view line = rest->substr(0, rest->find('\n'));
@@ -68,6 +76,7 @@ absl::Status TakeEntry(std::string_view* rest, Archive* archive) {
   }
   const std::string_view content = rest->substr(0, size);
   rest->remove_prefix(size + 1);
+  if (IsTransientEntry(name)) return absl::OkStatus();
   if (!IsKnownEntry(name, content)) return InvalidBackup("unexpected entry " + name);
   const bool is_in_order = archive->empty() || archive->rbegin()->first < name;
   if (!is_in_order || archive->contains(name.substr(0, name.rfind('/')))) {

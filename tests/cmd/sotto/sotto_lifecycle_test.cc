@@ -290,6 +290,16 @@ TEST_F(Lifecycle, BadBackupsAreRefusedBeforeAnythingIsWritten) {
   }
 }
 
+TEST_F(Lifecycle, ARestoreSkipsTransientFiles) {
+  cli::Archive archive = *cli::DecodeArchive(Backup("a"));
+  const std::vector<std::string> names = {"last-served", "renders", "leases"};
+  for (const std::string& name : names) archive["state/" + name] = "sotto-" + name + " 1\n";
+  Write("backup", cli::EncodeArchive(archive));
+  const RunResult restored = Restore("b");
+  EXPECT_EQ(restored.exit, 0) << restored.err;
+  for (const std::string& name : names) EXPECT_FALSE(fs::exists(Path("b/state/" + name))) << name;
+}
+
 TEST_F(Lifecycle, ARestoreAsksBeforeItStartsHandlersAndNamesAMissingKek) {
   Write("a/conf.d/10.toml", "encryption.kek = 'file:" + Path("kek") +
                                 "'\n[[handler]]\non = ['member_died']\nrun = ['/bin/true']\n");
