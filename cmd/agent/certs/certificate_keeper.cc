@@ -183,12 +183,6 @@ std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificat
   }
   absl::StatusOr<PemPair> renewed = Verify(certificate, used, key_pem);
   if (renewed.ok()) {
-    // The node cannot start with a certificate whose CA is not stored. The issuer will repeat it.
-    if (const absl::Status ca = WriteEvictedIfCasChanged(state_dir_, used.evicted); !ca.ok()) {
-      WipeText(&renewed->key_pem);
-      LogRefusal(ca);
-      return std::nullopt;
-    }
     const absl::Status kept = KeepRenewedPair(state_dir_, configured, *renewed);
     if (!kept.ok()) {
       const MutexLock lock(mutex_);
@@ -243,7 +237,12 @@ absl::StatusOr<PemPair> CertificateKeeper::Verify(const std::string& der, const 
       const CertificateIdentity who,
       trust->Verify(*pair->certificate(), pair->chain(), CertificateRole::kNode, unix_s_()));
   if (who.name != name_) return Refused("the new certificate is for node " + who.name);
-  const bool succeeds = IsSuccessor(SignerNameOf(*offered, *trust), *present, trust->authorities());
+  const std::string signer = SignerNameOf(*offered, *trust);
+  // The next start would fail without the CA. The issuer sends the certificate again.
+  if (signer != SignerNameOf(*present, *trust) && !HasStoredCaEntries(state_dir_, used.evicted)) {
+    return Refused("this node has not stored the new certificate's CA yet");
+  }
+  const bool succeeds = IsSuccessor(signer, *present, trust->authorities());
   SOTTO_RETURN_IF_ERROR(CheckRenewal(*present, *offered, succeeds, unix_s_()));
   PemPair renewed{ToPem(*offered), key_pem};
   for (const CertificateRef& above : pair->chain()) renewed.certificate_pem += ToPem(*above);

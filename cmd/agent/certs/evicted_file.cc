@@ -78,12 +78,12 @@ absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines
   return StateDirectory(state_dir).Write(StateFile::kEvicted, lines);
 }
 
-absl::Status WriteEvictedIfCasChanged(const std::string& state_dir, const std::string& lines) {
+bool HasStoredCaEntries(const std::string& state_dir, const std::string& lines) {
   const std::string cas = CaLinesOf(lines), stored = ReadEvicted(state_dir);
   for (const absl::string_view line : absl::StrSplit(cas, '\n', absl::SkipEmpty())) {
-    if (!absl::StrContains(stored, line)) return WriteEvicted(state_dir, lines);
+    if (!absl::StrContains(stored, line)) return false;
   }
-  return absl::OkStatus();
+  return true;
 }
 
 }  // namespace sotto

@@ -17,8 +17,8 @@ namespace sotto {
 std::string ReadEvicted(const std::string& state_dir, absl::Status* problem = nullptr);
 // Durable on return. STATE_UNWRITABLE.
 absl::Status WriteEvicted(const std::string& state_dir, const std::string& lines);
-// The same, but only if `lines` add or retire a CA that the stored record does not.
-absl::Status WriteEvictedIfCasChanged(const std::string& state_dir, const std::string& lines);
+// Whether the stored record has every entry of `lines` that adds or retires a CA.
+bool HasStoredCaEntries(const std::string& state_dir, const std::string& lines);
 
 }  // namespace sotto
 
