@@ -60,11 +60,21 @@ bool CanKnow(const SimNode& node, const Host& other) {
   });
 }
 
-bool HasOnlyEvictedIssuers(const SimNode& node, const Host& other) {
-  const auto is_evicted = [&](const auto& issuer) {
-    return node.Refuses(node.world().hosts[issuer.first]);
+// Whether evicted issuers admitted `other`, and no host that `node` accepts has heard of it.
+bool IsKnownOnlyToEvictedIssuers(const SimNode& node, const Host& other) {
+  const auto has_only_evicted_issuers = [&](const Host& host) {
+    return !host.admitted_by.empty() && std::ranges::all_of(host.admitted_by, [&](const auto& by) {
+      return node.Refuses(node.world().hosts[by.first]);
+    });
   };
-  return !other.admitted_by.empty() && std::ranges::all_of(other.admitted_by, is_evicted);
+  const auto knows = [&](const Host& host) {
+    if (node.Refuses(host) || has_only_evicted_issuers(host)) return false;
+    if (HasMet(host, other)) return true;
+    return host.node && std::ranges::count(AgentOf(host).roster().Newcomers(), other.name,
+                                           &Roster::Newcomer::name) > 0;
+  };
+  return has_only_evicted_issuers(other) && !CanKnow(node, other) &&
+         std::ranges::none_of(node.world().hosts, knows);
 }
 
 }  // namespace
@@ -92,7 +102,7 @@ void ExcuseUnawaitedHosts(SimNode& node) {
   if (!MayHaveCaKey(node.host().directory)) return;
   for (Host& other : node.world().hosts) {
     if (other.ephemeral_s > 0 && !node.SeesAlive(other)) other.may_be_locked_out = true;
-    if (HasOnlyEvictedIssuers(node, other) && !CanKnow(node, other)) other.may_be_locked_out = true;
+    if (IsKnownOnlyToEvictedIssuers(node, other)) other.may_be_locked_out = true;
   }
 }
 
