@@ -168,7 +168,7 @@ class VipTest(NamespaceCase):
         cluster = self.system.cluster
         self.compete(0)
         self.expect_finding(0, "VIP_NO_STANDBY")
-        self.expect(lambda: "_sotto/vip/vip" in self.sotto(2, "state", "ls", "_sotto/"))
+        self.expect(lambda: "_sotto/vip/vip" in cluster.attempt(2, "state", "ls", "_sotto/").stdout)
         for host in systems.HOSTS:
             cluster.send_signal(host, signal.SIGUSR1)
         self.expect(lambda: all(cluster.exit_code(host) == 0 for host in systems.HOSTS))
