@@ -36,7 +36,7 @@ bool IsNewest(const Credentials& ca, const TrustStore& trust) {
 
 bool IsCaStored(const CertContext& context, const std::string& fingerprint) {
   const std::string line = context.env->Trust()->record().LineOf("ca-new", fingerprint);
-  return ReadEvicted(context.state_dir).find(line) != std::string::npos;
+  return HasStoredCaEntries(context.state_dir, line);
 }
 
 }  // namespace
