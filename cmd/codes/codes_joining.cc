@@ -111,9 +111,10 @@ constexpr CodeInfo kJoiningPages[] = {
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "
      "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`."},
     {"RENEWAL_REFUSED", "This node rejected a renewed certificate.",
-     "The new certificate is for another node, or it expires no later than the current one.",
-     "On the issuer, check the CA's expiry date with `sotto certs ls --dir "
-     "/var/lib/sotto/authority`."},
+     "The new certificate is for another node, or it expires no later than the current one. "
+     "A node also refuses a certificate until it has stored the new CA.",
+     "Check that this node's disk is writable. On the issuer, check the CA's expiry date with "
+     "`sotto certs ls --dir /var/lib/sotto/authority`."},
     {"REQUEST_INVALID", "The issuer rejected a certificate request.",
      "The request is corrupt, belongs to another TLS session, or is signed with the wrong key.",
      "Run the same `sotto join` command again. If it still fails, compare `sotto version` on both "
