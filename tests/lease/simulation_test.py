@@ -10,6 +10,7 @@ alone runs one seed. The mutations always get the same seeds, which are known to
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -23,6 +24,7 @@ LONG = bool(os.environ.get("SOTTO_LONG"))
 FIRST_SEED = int(os.environ.get("SIM_SEED") or 1)
 SEEDS = int(os.environ.get("SIM_SEEDS")
             or (1 if os.environ.get("SIM_SEED") else 10_000 if LONG else 300))
+MUTATION_SEEDS = 2_000
 SAFETY = "overlap|does not rise|after its deadline|two successors"
 
 # The file, a text that occurs once in it, and the replacement.
@@ -54,6 +56,23 @@ MORE_MUTATIONS = {
 }
 
 
+def explore(program: pathlib.Path, first: int, seeds: int) -> str:
+    return subprocess.run([program, str(first), str(seeds)], stdout=subprocess.PIPE, text=True,
+                          check=False, timeout=600).stdout.strip()
+
+
+def find_safety_violation(program: pathlib.Path) -> str:
+    """Returns the output of the last run. It continues after a seed that only breaks liveness."""
+    done = 0
+    while done < MUTATION_SEEDS:
+        output = explore(program, done + 1, MUTATION_SEEDS - done)
+        failed = re.match(r"seed (\d+): ", output)
+        if not failed or re.search(SAFETY, output):
+            break
+        done = int(failed[1])
+    return output
+
+
 class SimulationTest(unittest.TestCase):
     work: pathlib.Path
     objects: dict[str, pathlib.Path]
@@ -80,16 +99,15 @@ class SimulationTest(unittest.TestCase):
         cls.objects["rest"] = cls.compile("rest", "".join(f'#include "{path}"\n' for path in rest),
                                           "-O1")
 
-    def explore(self, first: int, seeds: int, replaced: dict[str, pathlib.Path]) -> str:
+    def link(self, replaced: dict[str, pathlib.Path]) -> pathlib.Path:
         program = self.work / "explore"
         # Of two copies of an inline function, the linker keeps the first, optimised one.
         kept = [path for file, path in self.objects.items() if file not in replaced]
         subprocess.run(["g++", "-o", program, *kept, *replaced.values()], check=True)
-        return subprocess.run([program, str(first), str(seeds)], stdout=subprocess.PIPE, text=True,
-                              check=False, timeout=600).stdout.strip()
+        return program
 
     def test_production_code_has_no_violation(self) -> None:
-        output = self.explore(FIRST_SEED, SEEDS, {})
+        output = explore(self.link({}), FIRST_SEED, SEEDS)
         print(output)
         self.assertRegex(output, "no violation$")
         if SEEDS != 1:  # the limit is for an average, which a single replayed seed can miss
@@ -102,7 +120,7 @@ class SimulationTest(unittest.TestCase):
                 source = (CORE / file).read_text()
                 self.assertEqual(source.count(old), 1)
                 mutant = self.compile("mutant", source.replace(old, new), "-O0")
-                output = self.explore(1, 2_000, {file: mutant})
+                output = find_safety_violation(self.link({file: mutant}))
                 print(f"{name}: {output}")
                 self.assertRegex(output, SAFETY)
 
