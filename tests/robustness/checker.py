@@ -394,10 +394,27 @@ _CAUSES = {
 }
 
 
+def _restore_deleted_ca_key(history: History, step: ManualStep) -> bool:
+    """Whether the machine was restored from a backup that predates an `issuer add` for it."""
+    name = next((view.name for view in history.all(Snapshot) if view.machine == step.machine), "")
+    commands = [command for command in history.all(Command) if command.at < step.at]
+
+    def last(verb: str, before: float) -> float:
+        return max((command.at for command in commands
+                    if command.machine == step.machine and command.words.startswith(verb)
+                    and command.exit_code == 0 and command.at < before), default=0)
+
+    restored_at = last("restore", step.at)
+    return any(command.words.startswith(f"issuer add {name} ") and command.at < restored_at
+               and last("backup", restored_at) < command.until for command in commands)
+
+
 @invariant({})
 def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
     set_up_at = min((change.until for change in history.all(VoterChange)), default=0)
     for step in history.all(ManualStep):
+        if step.kind == "add the issuer" and _restore_deleted_ca_key(history, step):
+            continue
         if not any(command.at < step.at and command.words.startswith(_CAUSES[step.kind])
                    for command in history.all(Command, set_up_at)):
             yield Violation.of(step, f'needed the step "{step.kind}", which no command explains')
