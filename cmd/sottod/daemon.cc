@@ -52,6 +52,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/node_state.h"
 
 namespace sotto {
 namespace {
@@ -707,7 +708,9 @@ DaemonExit RunDaemon(const ConfigSources& sources, const ConfigResult& loaded, D
   Daemon daemon(sources, loaded, log, &guard, restart);
   if (const absl::Status status = daemon.Start(secrets_locked, accept_rollback); !status.ok()) {
     LogRecord record = FailureRecord("start_failed", status);
-    const DaemonExit code = ExitCodeOf(status);
+    const auto& node = loaded.config.node;
+    const auto stored = NodeState::Read(node.state_dir, node.cluster, node.name);
+    const DaemonExit code = ExitCodeOf(status, stored.ok() && stored->boot_number > 0);
     record.fields.emplace_back("exit", absl::StrCat(static_cast<int>(code)));
     log->Write(record);
     log->Finish();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/retry.h"
@@ -10,9 +11,11 @@
 
 namespace sotto {
 
-DaemonExit ExitCodeOf(const absl::Status& status) {
+DaemonExit ExitCodeOf(const absl::Status& status, bool has_run_before) {
   if (status.ok()) return kExitOk;
   if (IsRetryable(status, RetryWithin::kService)) return kExitTryAgain;
+  // The database rejects a member's login for a while during a password change or a restore.
+  if (has_run_before && ErrorCode(status) == codes::kDbAuthFailed) return kExitTryAgain;
   return absl::IsInternal(status) || absl::IsUnknown(status) ? kExitFailed : kExitBadConfig;
 }
 

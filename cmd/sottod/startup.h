@@ -21,7 +21,7 @@ enum DaemonExit : int {
 };
 
 // The exit code of a start that failed with `status`.
-DaemonExit ExitCodeOf(const absl::Status& status);
+DaemonExit ExitCodeOf(const absl::Status& status, bool has_run_before = false);
 
 // What is odd about the addresses that others will be told; nothing when all is well.
 std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& view);

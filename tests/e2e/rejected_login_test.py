@@ -1,0 +1,35 @@
+"""Starts sottod while PostgreSQL rejects its login. The exit code tells systemd what to do."""
+
+import os
+import unittest
+
+import postgres
+from local_cluster import Cluster, skip_without_root, temporary_directory
+
+
+class RejectedLoginTest(unittest.TestCase):
+    def setUp(self):
+        skip_without_root()
+        self.server = self.enterContext(postgres.on_loopback())
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        self.cluster.create("a", *self.server.store_flags())
+
+    def assert_start_exits(self, code):
+        done = self.cluster.execute(self.cluster.argv("a"))
+        self.assertIn("DB_AUTH_FAILED", done.stderr)
+        self.assertEqual(done.returncode, code)
+
+    def test_a_first_start_with_a_wrong_password_is_not_retried(self):
+        self.server.change_password()
+        self.assert_start_exits(os.EX_CONFIG)
+
+    def test_a_member_is_retried_until_its_login_works_again(self):
+        self.cluster.start("a")
+        self.cluster.stop("a")
+        self.server.query("ALTER ROLE sotto NOLOGIN")
+        self.assert_start_exits(os.EX_TEMPFAIL)
+        self.server.query("ALTER ROLE sotto LOGIN")
+        self.server.change_password()
+        self.assert_start_exits(os.EX_TEMPFAIL)
+        self.server.store_flags()  # rewrites the password file
+        self.cluster.start("a")
