@@ -395,7 +395,7 @@ _CAUSES = {
 
 
 def _restore_deleted_ca_key(history: History, step: ManualStep) -> bool:
-    """Whether the machine was restored from a backup that predates an `issuer add` for it."""
+    """Whether the machine became an issuer only between its backup and its restore."""
     name = next((view.name for view in history.all(Snapshot) if view.machine == step.machine), "")
     commands = [command for command in history.all(Command) if command.at < step.at]
 
@@ -405,8 +405,11 @@ def _restore_deleted_ca_key(history: History, step: ManualStep) -> bool:
                     and command.exit_code == 0 and command.at < before), default=0)
 
     restored_at = last("restore", step.at)
-    return any(command.words.startswith(f"issuer add {name} ") and command.at < restored_at
-               and last("backup", restored_at) < command.until for command in commands)
+    backup_at = last("backup", restored_at)
+    adds = [command for command in commands if command.words.startswith(f"issuer add {name} ")]
+    # A command that failed or timed out can still take effect.
+    between = [add for add in adds if backup_at < add.until and add.at < restored_at]
+    return bool(between) and all(add in between for add in adds if add.exit_code == 0)
 
 
 @invariant({})

@@ -151,15 +151,17 @@ class CheckerTest(unittest.TestCase):
                                       ManualStep("h0", NOW, "reset the voters"))), set())
 
     def test_only_a_backup_without_the_ca_key_explains_adding_the_issuer(self):
-        def after(backup_at, restored_machine):
+        def after(backup_at, restored_machine, adds=(10,)):
             return reported(add(Command("h3", backup_at, backup_at, "backup FILE", 0),
-                                Command("h0", 10, 11, "issuer add h3 --timeout 5s", 0),
+                                *(Command("h0", at, at, "issuer add h3 --yes", 0) for at in adds),
                                 *restored(restored_machine, 20),
                                 ManualStep("h3", NOW, "add the issuer")))
 
         self.assertEqual(after(5, "h3"), set())
         self.assertEqual(after(15, "h3"), {"faults_alone_need_no_person"})
         self.assertEqual(after(5, "h1"), {"faults_alone_need_no_person"})
+        for adds in (3, 10), (10, 30):
+            self.assertEqual(after(5, "h3", adds), {"faults_alone_need_no_person"})
 
     def test_locks_need_only_a_majority_of_the_voters(self):
         down, wiped = add(Period("h0", 50, State.DOWN)), add(Period("h2", 60, State.WIPED, 61))
