@@ -57,6 +57,24 @@ TEST(SharedTable, ALaggingOrLostTableGetsTheKeyBack) {
   }
 }
 
+TEST(SharedTable, AStartingNodeDoesNotActivateAKeyThatALiveMemberLacks) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    const KeyId before = KeyOf(a);
+    d.storage.is_database_away = true;
+    RotateOn(world, a);
+    Wait(world, 3);
+    b.side = 1;  // its first sync takes longer than its first read of the table
+    RestartHost(world, b);
+    Wait(world, 2);
+    b.side = 0;
+    Wait(world, 30);
+    EXPECT_EQ(KeyOf(a), before);
+    d.storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_NE(KeyOf(a), before);
+  });
+}
+
 TEST(SharedTable, ANodeThatGotItsKeyFromAMemberRepairsWithANewKey) {
   Play({kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
     d.storage.is_database_away = true;

@@ -19,6 +19,8 @@ constexpr size_t kDeputies = 2;
 constexpr int64_t kOrderWaitMs = 1'500;
 // The members of another side can appear this long before their key is seen in use.
 constexpr int64_t kArrivalMarginMs = 1'000;
+// After a start, the time to learn the member list.
+constexpr int64_t kFirstSyncWaitMs = 5'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
@@ -99,7 +101,7 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
   Follow(rows, living, table);
   Announce(rows, living);
   RotationPlan plan = Plan(rows, living);
-  if (AsksFirst(plan, rows)) return std::nullopt;
+  if (AsksFirst(plan, rows) || AwaitsMemberList(plan, rows, living)) return std::nullopt;
   if (plan.step != RotationStep::kNone) {
     plan.blocked = DoStep(plan, rows, living, table);
     if (!plan.blocked.ok()) context_.Wake(KeyWake::kHint);
@@ -334,6 +336,19 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
   if (!is_new && !is_first && !is_stale) return false;
   first_ask_ = survey_.Ask(survey_.QueryFor(rows));
   return first_ask_ != 0;
+}
+
+// A starting node lists only itself. Its activation would cut off a live member that cannot read
+// the shared table.
+bool RotationDriver::AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
+                                      const std::vector<LivingMember>& living) {
+  if (plan.step != RotationStep::kActivate || context_.own_store || living.size() > 1) return false;
+  if (context_.env.SteadyMs() - started_ms_ >= kFirstSyncWaitMs) return false;
+  const bool may_cut_off = std::ranges::any_of(rows.members, [&](const KeyMember& row) {
+    return row.name != context_.options.node && row.held.value_or(0) < plan.generation;
+  });
+  if (may_cut_off) context_.Wake(KeyWake::kHint);
+  return may_cut_off;
 }
 
 // ---- steps --------------------------------------------------------------------------------------

@@ -83,6 +83,8 @@ class RotationDriver {
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;
   bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
+  bool AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
+                        const std::vector<LivingMember>& living);
   absl::Status DoStep(const RotationPlan& plan, const KeyRows& rows,
                       const std::vector<LivingMember>& living, KeyTable& table);
   void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
@@ -90,6 +92,7 @@ class RotationDriver {
   KeyContext& context_;
   KeyGossip& gossip_;
   KeySurvey& survey_;
+  const int64_t started_ms_ = context_.env.SteadyMs();
   std::mutex mutex_;           // guards made_
   std::optional<KeyId> made_;  // the last key that this process made
 
