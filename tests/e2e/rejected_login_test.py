@@ -14,9 +14,9 @@ class RejectedLoginTest(unittest.TestCase):
         self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
         self.cluster.create("a", *self.server.store_flags())
 
-    def assert_start_exits(self, code):
+    def assert_start_exits(self, code, error="DB_AUTH_FAILED"):
         done = self.cluster.execute(self.cluster.argv("a"))
-        self.assertIn("DB_AUTH_FAILED", done.stderr)
+        self.assertIn(error, done.stderr)
         self.assertEqual(done.returncode, code)
 
     def test_a_first_start_with_a_wrong_password_is_not_retried(self):
@@ -29,6 +29,9 @@ class RejectedLoginTest(unittest.TestCase):
         self.server.query("ALTER ROLE sotto NOLOGIN")
         self.assert_start_exits(os.EX_TEMPFAIL)
         self.server.query("ALTER ROLE sotto LOGIN")
+        self.server.query("REVOKE CONNECT ON DATABASE app FROM public, sotto")
+        self.assert_start_exits(os.EX_TEMPFAIL, "DB_PERMISSION")
+        self.server.query("GRANT CONNECT ON DATABASE app TO sotto")
         self.server.change_password()
         self.assert_start_exits(os.EX_TEMPFAIL)
         self.server.store_flags()  # rewrites the password file
