@@ -387,6 +387,7 @@ _CAUSES = {
     "contact a member": ("leave", "restore", "forget"),
     "rejoin": ("keys rotate --now", "ca rotate"),
     "add the issuer": ("ca rotate",),
+    "recover the CA key": ("evict", "restore"),  # of the only host with a new CA's key
     "replace the CA": ("evict", "join TOKEN"),
     "set the voters": ("evict", "join TOKEN", "restore"),
     "reset the voters": ("evict", "join TOKEN", "restore"),

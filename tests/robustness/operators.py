@@ -1,7 +1,8 @@
 """The operators' commands. Each action takes the two machines of a schedule's step.
 
 Any command may fail, but exit code 0 is a claim that the checker verifies. The operators are
-careless with voters. They never destroy the last CA key or the only copy of an eviction.
+careless with voters. They never destroy the only copy of an eviction. They keep an issuer, but one
+operator can remove a host just after another has created a new CA there.
 """
 
 import json

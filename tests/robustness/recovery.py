@@ -2,13 +2,14 @@
 
 import collections
 import json
+import os
 import time
 from collections.abc import Callable, Iterator
 from functools import partial
 
 from checker import divergences
 from clients import numbers, resolve
-from deployment import Deployment
+from deployment import ROOT, Deployment
 from history import EVERY_MACHINE, AddressProbe, Frame, Lease, ManualStep, Period, Snapshot, State
 from machine import Machine
 from operators import Operators
@@ -107,8 +108,11 @@ class Recovery:
         if has_waited:
             for machine, view in views.items():
                 yield from self._host_remedies(machine, view, best)
+            if "CA_ROTATION_PENDING" in views[best].findings and not operators.issuer(best):
+                yield "recover the CA key", None, partial(self._recover_ca_key, best)
         if not all(member.set_up_command for member in self._members):
-            if has_waited or len(views[best].alive) == len(names) - 1:
+            is_due = has_waited or len(views[best].alive) == len(names) - 1
+            if is_due and operators.issuer(best):
                 yield "repeat the join", None, partial(operators.join, best)
         if not are_all_alive:
             return
@@ -146,6 +150,11 @@ class Recovery:
         if machine.is_in(State.OLD_RELEASE):
             if evicted := view.failed - {member.name for member in self._members}:
                 yield "forget", machine, partial(machine.attempt, f"forget {' '.join(evicted)}")
+
+    def _recover_ca_key(self, machine: Machine) -> None:
+        for path in sorted(ROOT.glob("*.recovery"), key=os.path.getmtime, reverse=True):
+            if not machine.api("ca").get("has_key"):
+                machine.attempt(f"issuer add --replace --recovery {path}")
 
     def _update_seeds(self, machine: Machine) -> None:
         machine.edit_config("join", json.dumps(
