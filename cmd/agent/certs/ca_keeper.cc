@@ -33,6 +33,12 @@ std::string TrustedCas(const TrustStore& trust) {
   return names;
 }
 
+bool ListsTrustedCas(const CaStatus& status, const TrustStore& trust) {
+  return status.cas.size() == trust.authorities().size() &&
+         std::ranges::all_of(
+             status.cas, [&](const auto& ca) { return FindCa(trust, ca.fingerprint) != nullptr; });
+}
+
 bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
   return a.phase == b.phase &&
          std::equal(a.hosts.begin(), a.hosts.end(), b.hosts.begin(), b.hosts.end(),
@@ -252,9 +258,14 @@ absl::Status CaKeeper::RemoveForgotten() {
 }
 
 CaStatus CaKeeper::Status() {
-  // A step can wait seconds for a member that hangs. Its last result is recent enough.
+  // A step can wait seconds for a member that hangs. Its last result is recent enough, unless the
+  // trusted CAs have changed since.
   if (!work_mutex_.try_lock()) {
-    if (const MutexLock lock(mutex_); status_.phase != CaPhase::kStable) return status_;
+    const TrustStoreRef trust = env_.Trust();
+    if (const MutexLock lock(mutex_);
+        status_.phase != CaPhase::kStable && ListsTrustedCas(status_, *trust)) {
+      return status_;
+    }
     work_mutex_.lock();
   }
   CaStatus status = Publish(Hosts());

@@ -21,7 +21,7 @@ struct Advice {
 constexpr Advice kAdvice[] = {
     {CaStep::kRenewing,
      "No new certificate yet: HOSTS. If this lasts, run sotto doctor there and check that an "
-     "issuer is up"},
+     "issuer with the new CA's key is up"},
     {CaStep::kStoring, "Not yet stored by: HOSTS. If this lasts, run sotto doctor there"},
     {CaStep::kNeedsKey,
      "No new CA key yet: HOSTS. If this lasts, run sotto issuer add NAME on another issuer"},

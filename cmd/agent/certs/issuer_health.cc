@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/error_codes.h"
@@ -39,6 +40,15 @@ Presence PresenceOf(const IssuerFacts& facts) {
     }
   }
   return best;
+}
+
+// Whether `ca` is the new CA of a rotation, and no live member is listed with its key.
+bool IsNewKeyUnavailable(const IssuerFacts& facts, const std::string& ca) {
+  if (!IsRotatingCa(*facts.trust) || CaKeyId(*NewestCa(*facts.trust)) != ca) return false;
+  return std::ranges::none_of(Issuers(facts.trust->record()), [&](const IssuerEntry& issuer) {
+    const MemberFacts* member = FindMember(facts, issuer);
+    return issuer.ca == ca && member != nullptr && member->is_live();
+  });
 }
 
 std::string ListOf(std::vector<std::string> names) {
@@ -145,6 +155,10 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
   const auto error = facts.transfer_errors.find(name);
   if (error != facts.transfer_errors.end()) return absl::StrCat(error->second, ". Retrying");
   const Presence presence = PresenceOf(facts);
+  if (presence == Presence::kLive && IsNewKeyUnavailable(facts, issuer.ca)) {
+    return "No running issuer has the key of the new CA. Start the host that began the rotation. "
+           "If that host is lost or evicted, run `sotto ca rotate --restart` on an issuer";
+  }
   if (presence == Presence::kLive) {
     return "An issuer is sending it. If this lasts, run `sotto status` on the issuer";
   }

@@ -65,6 +65,40 @@ TEST(CaSim, ACertificateIsNotStoredBeforeItsCa) {
   EXPECT_EQ(cluster.result.violation, "") << cluster.result.history;
 }
 
+TEST(CaSim, TheStatusNeverListsARetiredCa) {
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    int outdated = 0, current = 0;
+    CaCluster cluster(seed, 3, 3);
+    cluster.loss_percent = 20;  // a step then waits for answers while the retirement arrives
+    cluster.RotateCa(cluster.hosts[0]);
+    SimNode* node = cluster.NodeOf("gw-1");
+    const std::string old_ca = CaFingerprint(*NewestCa(*node->Trust()));
+    node->Spawn(20, [&] {
+      while (FindCa(*node->Trust(), old_ca) != nullptr) {
+        if (!node->Sleep(std::chrono::milliseconds(10))) return;
+      }
+      ++(node->agent().ca->Status().cas.size() == 1 ? current : outdated);
+    });
+    cluster.Wait(200'000);
+    EXPECT_EQ(outdated, 0) << seed;
+    EXPECT_EQ(current, 1) << seed;
+  }
+}
+
+TEST(CaSim, HealthSaysThatNoRunningIssuerHasTheNewKey) {
+  CaCluster cluster(1, 3, 2);
+  cluster.hosts[1].side = 1;
+  cluster.RotateCa(cluster.hosts[0]);
+  cluster.Wait(30'000);
+  cluster.Crash(cluster.hosts[0]);
+  cluster.hosts[1].side = 0;
+  cluster.Wait(60'000);
+  for (const auto& [name, node] : cluster.Running()) {
+    const std::string health = CaHealthOf(*node);
+    EXPECT_NE(health.find("No running issuer has the key of the new CA"), health.npos) << health;
+  }
+}
+
 TEST(CaSim, AResetThatWaitsForTheDiskReplacesTheClusterKeyOnce) {
   CaCluster cluster(1, 2, 1);
   CaKeeper& ca = *AgentOf(cluster.hosts[0]).ca;
