@@ -262,7 +262,7 @@ def a_lost_access_removal_needs_a_confirmation(history: History) -> Iterator[Vio
             yield Violation.of(loss, "the key was written back without a confirmation")
 
 
-# Availability. A database outage, a busy application or a clock that is ahead excuses nothing.
+# Availability. A database outage alone, a busy application or a clock ahead excuses nothing.
 
 _SERVICE_EXEMPTIONS = {State.DOWN: 15, State.CUT_OFF: 15, State.CLOCK_BEHIND: 15,
                        State.RETURNING: 15, State.EVICTED: 0, State.KEY_WITHHELD: 15}

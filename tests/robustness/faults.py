@@ -31,6 +31,29 @@ def _both_ways(*side: Machine) -> Links:
     return _outgoing(*side) | _reverse(_outgoing(*side))
 
 
+def _generation(machine: Machine) -> int:
+    """The generation of the active key, or 0 if the daemon does not answer."""
+    return int((machine.api("status").get("key") or {}).get("generation", 0))
+
+
+def _mark_missed_keys(deployment: Deployment) -> None:
+    """Without a KEK, a member that has missed a key change needs the database to catch up.
+
+    Only a network fault, or its own downtime or wrong clock, explains that it missed the change.
+    """
+    history, members = deployment.history, list(deployment.members)
+    recently = history.now() - 5 * history.patience
+    periods = [period for period in history.all(Period) if period.until > recently]
+    for member in members:
+        own = [period for period in periods if period.machine in (member.id, EVERY_MACHINE)]
+        is_offline = any(one.state == State.NO_DATABASE and not one.has_ended() for one in own)
+        if not is_offline or not 0 < _generation(member) < max(map(_generation, members)):
+            member.leave(State.KEY_WITHHELD)
+        elif (any(period.state == State.CUT_OFF for period in periods)
+              or any(period.state in (State.DOWN, State.CLOCK_BEHIND) for period in own)):
+            member.enter(State.KEY_WITHHELD)
+
+
 class Faults:
     """Only the thread that runs the schedule may call it."""
 
@@ -38,6 +61,8 @@ class Faults:
         self._deployment, self._history = deployment, deployment.history
         self._active: list[tuple[Callable[[], object], tuple[Period, ...]]] = []
         self._blocks: list[tuple[Links, str]] = []
+        if deployment.database and "kek" not in deployment.features:
+            deployment.repeat(lambda: _mark_missed_keys(deployment), 1)
 
     def on_heal(self, undo: Callable[[], object], *periods: Period) -> None:
         self._active.append((undo, periods))

@@ -30,7 +30,7 @@ class State(enum.Enum):
     VOTER_RESET = "the operator resets the voters"
     LIMITED = "the machine is in a limited group"
     REMOVAL_LOST = "a restore undid an access removal, so the database gets no key"
-    KEY_WITHHELD = "the machine lacks that key, and can get it only from the database"
+    KEY_WITHHELD = "the machine lacks the active key, and can get it only from the database"
     KEY_CACHED = "the machine has noticed that restore, and has the key in its cache"
 
 
