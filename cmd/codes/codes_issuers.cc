@@ -22,7 +22,8 @@ constexpr CodeInfo kIssuersPages[] = {
      "daemons keep trying.",
      "Start or repair the member. If it is gone for good, run `sotto evict NAME`. If every "
      "issuer has lost the CA key, run `sotto issuer add --recovery FILE`. Without a recovery file, "
-     "delete the state of all nodes and create a new cluster."},
+     "delete the state of all nodes and create a new cluster. If only the new key of a CA rotation "
+     "is lost, run `sotto ca rotate --restart` on an issuer instead."},
     {"ISSUER_UNSUPPORTED", "The key of this CA cannot be transferred between members.",
      "The CA has neither a P-256 nor an Ed25519 key, or it is an intermediate CA that is not "
      "listed in sync.tls.ca.",

@@ -44,6 +44,7 @@ Presence PresenceOf(const IssuerFacts& facts) {
 
 // Whether `ca` is the new CA of a rotation, and no live member is listed with its key.
 bool IsNewKeyUnavailable(const IssuerFacts& facts, const std::string& ca) {
+  if (facts.up_s < kLearnMembersS) return false;
   if (!IsRotatingCa(*facts.trust) || CaKeyId(*NewestCa(*facts.trust)) != ca) return false;
   return std::ranges::none_of(Issuers(facts.trust->record()), [&](const IssuerEntry& issuer) {
     const MemberFacts* member = FindMember(facts, issuer);

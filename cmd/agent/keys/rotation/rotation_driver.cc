@@ -338,14 +338,15 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
   return first_ask_ != 0;
 }
 
-// A starting node lists only itself. Its activation would cut off a live member that cannot read
-// the shared table.
+// A starting node does not list all live members yet. Its activation would cut off one that cannot
+// read the shared table.
 bool RotationDriver::AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
                                       const std::vector<LivingMember>& living) {
-  if (plan.step != RotationStep::kActivate || context_.own_store || living.size() > 1) return false;
+  if (plan.step != RotationStep::kActivate || context_.own_store) return false;
   if (context_.env.SteadyMs() - started_ms_ >= kFirstSyncWaitMs) return false;
   const bool may_cut_off = std::ranges::any_of(rows.members, [&](const KeyMember& row) {
-    return row.name != context_.options.node && row.held.value_or(0) < plan.generation;
+    return row.held.value_or(0) < plan.generation &&
+           std::ranges::find(living, row.name, &LivingMember::name) == living.end();
   });
   if (may_cut_off) context_.Wake(KeyWake::kHint);
   return may_cut_off;
