@@ -164,8 +164,11 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
       out->cannot_confirm.push_back(member.name);
     }
   }
+  if (ledger.HasLeak()) out->needing = keys_.cleanup().Needing(rows);
+  // The reconciler may have destroyed the keys meanwhile. That ends the consent to lock hosts out,
+  // so the list would name them.
   out->has_leaked_keys = ledger.HasLeak();
-  if (out->has_leaked_keys) out->needing = keys_.cleanup().Needing(rows);
+  if (!out->has_leaked_keys) out->needing.clear();
   const KeyLabels labels = ledger.labels();
   if (labels.leaks.size() > labels.OpenLeaks().size() ||
       !ledger.marks().With(KeyMark::kDestroyed).empty())
