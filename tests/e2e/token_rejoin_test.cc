@@ -1,7 +1,9 @@
 // Real daemons are evicted or locked out, and rejoin with a token.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <boost/json/parse.hpp>
@@ -32,6 +34,15 @@ namespace fs = std::filesystem;
 using std::chrono::seconds;
 using testing::HasSubstr;
 using testing::Not;
+
+// Waits until every thread of the process has exited. Until then, its sockets can be open.
+bool Exits(const std::string& pid) {
+  pollfd process{static_cast<int>(syscall(SYS_pidfd_open, std::stoi(pid), 0)), POLLIN, 0};
+  if (process.fd < 0) return kill(std::stoi(pid), 0) != 0;
+  const bool has_exited = Eventually([&] { return poll(&process, 1, 0) == 1; }, seconds(40));
+  close(process.fd);
+  return has_exited;
+}
 
 class TokenRejoin : public testing::Test {
  protected:
@@ -113,8 +124,7 @@ class TokenRejoin : public testing::Test {
     const std::string pid = Get(host, "/v1/status", "data.pid");
     if (pid.empty()) return;
     kill(std::stoi(pid), SIGKILL);
-    EXPECT_TRUE(
-        Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
+    EXPECT_TRUE(Exits(pid));
   }
   void Start(int host) {
     daemons_.push_back(
@@ -207,8 +217,7 @@ TEST_F(TokenRejoin, LeaveWritesAMarkerThatTheNextStartDeletes) {
   Add(2);
   const std::string pid = Get(2, "/v1/status", "data.pid"), marker = Dir(2) + "/state/left";
   ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
-  ASSERT_TRUE(
-      Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
+  ASSERT_TRUE(Exits(pid));
   EXPECT_TRUE(fs::exists(marker));
   ChildProcess::Options options;
   options.argv = {"/usr/bin/env", "SOTTO_CONFIG=" + Dir(2) + "/sottod.toml", "cmd/sottod/sottod"};
@@ -273,8 +282,7 @@ TEST_F(TokenRejoin, AMemberAcceptsATokenOfItsOwnClusterAndStaysOutAfterALeave) {
   EXPECT_THAT(Join(2, foreign).output, HasSubstr("HOST_SET_UP"));
   EXPECT_EQ(Get(2, "/v1/status", "data.pid"), pid);
   ASSERT_EQ(On(2, {"leave", "--yes"}).exit, 0);
-  ASSERT_TRUE(
-      Eventually([&] { return ReadFile("/proc/" + pid + "/cmdline").empty(); }, seconds(40)));
+  ASSERT_TRUE(Exits(pid));
   const Result left = Join(2, token);
   EXPECT_EQ(left.exit, 0) << left.output;
   EXPECT_THAT(left.output, HasSubstr("To bring the node back, run: sottod --config"));
