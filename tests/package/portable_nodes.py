@@ -41,7 +41,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=l
   -addext basicConstraints=CA:FALSE -keyout server.key -out server.crt
 install -o postgres -m 600 server.key postgres.key
 install -o mysql -m 600 server.key mysql.key
-pg_conftool set port 5432  # the package chooses another if this machine uses that port
+pg_conftool set port 5432  # the package chooses another port if 5432 is in use
 pg_conftool set ssl_cert_file /srv/tls/server.crt
 pg_conftool set ssl_key_file /srv/tls/postgres.key
 service postgresql start

@@ -165,8 +165,8 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
     }
   }
   if (ledger.HasLeak()) out->needing = keys_.cleanup().Needing(rows);
-  // The reconciler may have destroyed the keys meanwhile. That ends the consent to lock hosts out,
-  // so the list would name them.
+  // The reconciler can destroy the keys during Needing(). The lock-out consent then expires, so the
+  // list includes hosts that the operator agreed to lock out.
   out->has_leaked_keys = ledger.HasLeak();
   if (!out->has_leaked_keys) out->needing.clear();
   const KeyLabels labels = ledger.labels();

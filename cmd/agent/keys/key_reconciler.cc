@@ -445,6 +445,8 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
       // A host with a row needs no old key, so only a complete read can name a host.
       if (rows.has_all_members() && absent.contains(name)) down.push_back(std::move(name));
     }
+    // The lock-out consent expires if another thread destroys the keys during Needing().
+    if (!context_.ledger.HasLeak()) down.clear();
     std::vector<std::string> behind = reports.waits_for;
     std::erase(behind, context_.options.node);  // its own key is fresh
     std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });

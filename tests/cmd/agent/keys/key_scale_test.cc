@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_format.h"
 #include "cmd/agent/hosts/name_cursor.h"
+#include "cmd/agent/keys/key_operations.h"
 #include "cmd/agent/keys/key_reconciler.h"
 #include "cmd/agent/keys/keyring/key_cache_keeper.h"
 #include "gossip/base/clock.h"
@@ -189,7 +190,11 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   bool Await(int64_t, const std::function<bool()>& is_done) override { return is_done(); }
   void Wake(KeyWake wake) override { last_wake = wake; }
   void Log(const LogRecord&) override {}
-  std::shared_ptr<const NodeView> View() const override { return view_; }
+  std::shared_ptr<const NodeView> View() const override {
+    if (on_view) on_view();
+    return view_;
+  }
+  std::vector<Refusal> Refusals() const override { return {}; }
   FrameCounts CountFrames() const override { return {}; }
   std::map<std::string, CertificateRef> MemberCertificates() const override { return {}; }
   std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
@@ -213,6 +218,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   std::string last_payload;
   int answers = 0;
   std::function<void()> on_refresh;
+  std::function<void()> on_view;
   std::vector<std::string> sought;
   KeyWake last_wake = KeyWake::kNow;
   Roster roster{{.state_dir = dir.path(), .unix_ms = [this] { return now_ms; }}};
@@ -448,6 +454,32 @@ void OrderWithoutConfirmation(LargeCluster& cluster) {
   ASSERT_EQ(cluster.keys->context().ledger.marks().Of(old.id), KeyMark::kDestroyed);
   cluster.keys->Step();
   ASSERT_THAT(cluster.keys->cleanup().Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
+}
+
+// Each run destroys the keys at a later point of the status call.
+TEST(KeysAtScale, AStatusDuringKeyDestructionDoesNotAskForConsentAgain) {
+  for (int point = 1, views = 1; point <= views; ++point) {
+    LargeCluster cluster(3, 0);
+    SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({NameOf(2)}));
+    cluster.Rotate();
+    cluster.Leave(2);
+    cluster.keys->Step();
+    KeyLedger& ledger = cluster.keys->context().ledger;
+    ASSERT_TRUE(ledger.HasLeak());
+    views = 0;
+    cluster.on_view = [&] {
+      if (++views != point) return;
+      ledger.Destroy(ledger.Leaked());
+      ledger.CloseLeaks(ledger.labels().OpenLeaks());
+    };
+    const auto status = KeyOperations(cluster.keys.get()).Keys(/*ask=*/false, /*removed=*/false);
+    SOTTO_ASSERT_OK(status);
+    EXPECT_EQ(ledger.HasLeak(), views < point);
+    EXPECT_THAT(status->needing, testing::Not(testing::Contains(NameOf(2)))) << point;
+    for (const Unmet& unmet : status->unmet) {
+      EXPECT_THAT(unmet.message, testing::Not(HasSubstr("--yes-lock-out"))) << point;
+    }
+  }
 }
 
 TEST(KeysAtScale, ALeakCoversLateKeysWithoutATimeLimitButNotTheNextRotation) {
