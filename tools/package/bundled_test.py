@@ -29,6 +29,7 @@ int main(void) {
 """
 
 
+@unittest.skipUnless(machine.is_debian_12(), "a release needs Debian 12")
 class Sbom(unittest.TestCase):
     def test_trivy_finds_the_distribution_and_the_source_version(self):
         with mock.patch.object(machine.Machine, "version_of", return_value="1:3.0.2-1~deb12u2+b1"):
