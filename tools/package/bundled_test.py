@@ -29,8 +29,9 @@ int main(void) {
 """
 
 
-@unittest.skipUnless(machine.is_debian_12(), "a release needs Debian 12")
 class Sbom(unittest.TestCase):
+    # The package name of libstdc++ differs between Debian releases.
+    @mock.patch.object(bundled, "IN_IMAGE", bundled.LIBRARIES)
     def test_trivy_finds_the_distribution_and_the_source_version(self):
         with mock.patch.object(machine.Machine, "version_of", return_value="1:3.0.2-1~deb12u2+b1"):
             system, *libraries = json.loads(bundled.sbom(machine.native(), "1.0"))["components"]
