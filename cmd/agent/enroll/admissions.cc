@@ -186,7 +186,13 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
                                    [&](const MemberInfo& one) { return one.name == name; });
   const bool is_known = member != view->members.end() && member->state != MemberState::kForgotten;
   if (is_known && member->is_self) {
-    return Refused(codes::kNameTaken, absl::StrCat(name, " is the name of the inviting host"));
+    std::string message = absl::StrCat(name, " is the name of the inviting host");
+    if (applicant.grant.is_for_name) {
+      message +=
+          ". Create the token on another issuer. If there is none, first run `sotto issuer add "
+          "--recovery FILE` on another member";
+    }
+    return Refused(codes::kNameTaken, message);
   }
   const bool is_same_host =
       applicant.grant.is_for_name && HasKey(applicant.in_use, applicant.previous_key);

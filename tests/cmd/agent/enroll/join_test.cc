@@ -286,6 +286,15 @@ TEST_F(JoinTest, EachRefusalHasACode) {
   EXPECT_EQ(Say(**channel, request).code(), "JOIN_VERSION");
 }
 
+TEST_F(JoinTest, AnIssuerThatInvitesItselfIsToldHowToRejoin) {
+  const auto advice = ::testing::HasSubstr("`sotto issuer add --recovery FILE` on another member");
+  const auto refusal = [&](const InviteToken& token) {
+    return std::string(AskToJoin(token, "gw-1", NewKey(), kWithin).status().message());
+  };
+  EXPECT_THAT(refusal(Invite({.name = "gw-1"})), advice);
+  EXPECT_THAT(refusal(Invite()), ::testing::Not(advice)) << "a new host only needs another name";
+}
+
 TEST_F(JoinTest, AnOfflineHostWithACertificateKeepsItsName) {
   const auto issuer = Issuer::Open(folder_.path());
   SOTTO_ASSERT_OK(issuer);
