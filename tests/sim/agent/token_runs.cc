@@ -206,6 +206,15 @@ class TokenRun {
     }
   }
 
+  // If neither host has the other's address, their partition lasts until this command.
+  void JoinByAddress(Host& host, Host& issuer) {
+    if (!host.node->Dials(issuer) && !issuer.node->Dials(host)) {
+      world_.Note("partition_joined", host.name);
+      host.disturbed_ms = world_.now_ms;
+    }
+    Dial(*host.node, issuer);
+  }
+
   // The operator repeats lost evictions, forgets the permanent hosts that are gone, and runs
   // `sotto join ADDRESS` on hosts that know no remaining member.
   void Repair() {
@@ -228,7 +237,7 @@ class TokenRun {
       } else if (host.is_honest() && issuer.node->Refuses(host)) {
         Remove(world_, host);
       } else if (host.is_honest()) {
-        if (&host != &issuer && !issuer.node->SeesAlive(host)) Dial(*host.node, issuer);
+        if (&host != &issuer && !issuer.node->SeesAlive(host)) JoinByAddress(host, issuer);
         DropLostSeeds(host);
       } else if (host.ephemeral_s == 0 && world_.Pick(is_successor) == nullptr) {
         ForgetThrough(world_, issuer, host);
