@@ -3,7 +3,7 @@
 //   disturbed   The host has a fault or a broken link, or there is a partition or an accepted liar.
 //               It expires kGraceMs after the fault. A restore lasts until the operator has
 //               confirmed the access removals again. A partition between hosts that lack each
-//               other's address lasts until the operator joins them.
+//               other's address lasts until the operator runs `sotto join ADDRESS`.
 //   lost state  The host's files were restored or damaged, or it joined through such a host.
 //   lock-out    The operator agreed to lock the host out. Or keys were destroyed while the host was
 //               ephemeral, or unknown to the destroying node and to all members that it saw.

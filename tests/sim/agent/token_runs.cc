@@ -206,9 +206,15 @@ class TokenRun {
     }
   }
 
-  // If neither host has the other's address, their partition lasts until this command.
+  // If nothing else can connect the two hosts, their partition lasts until this command.
   void JoinByAddress(Host& host, Host& issuer) {
-    if (!host.node->Dials(issuer) && !issuer.node->Dials(host)) {
+    const auto connects = [&](const Host& one) {
+      const auto reaches = [&](const Host& end) {
+        return &one == &end || one.node->SeesAlive(end) || one.node->Dials(end);
+      };
+      return one.node && one.is_honest() && reaches(host) && reaches(issuer);
+    };
+    if (std::ranges::none_of(world_.hosts, connects)) {
       world_.Note("partition_joined", host.name);
       host.disturbed_ms = world_.now_ms;
     }
