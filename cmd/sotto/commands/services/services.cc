@@ -21,6 +21,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/sotto/vip/drain_warning.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/number.h"
