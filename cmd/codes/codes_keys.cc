@@ -13,10 +13,12 @@ constexpr CodeInfo kKeysPages[] = {
      "Check free memory, and list the providers with `openssl list -providers`."},
     {"DB_AUTH_FAILED", "The database server rejected the login.",
      "The user or password is wrong, or no access rule on the server matches (pg_hba.conf, or the "
-     "host part of a MySQL account).",
+     "host part of a MySQL account). The account may also be locked, or use an authentication "
+     "plugin that is disabled or unsupported.",
      "Check the user in store.url and the password in store.password_file. sottod reads that file "
      "for each connection. A password from the environment or from a systemd credential needs a "
-     "restart. The database server's log has details."},
+     "restart. On MySQL, ALTER USER can unlock the account (ACCOUNT UNLOCK) or change its plugin "
+     "(IDENTIFIED WITH caching_sha2_password BY ...). The server's log may have details."},
     {"DB_BINLOG_FORMAT",
      "The MySQL server's binary log format is incompatible with sotto's writes.",
      "The server uses statement-based logging, or a table's storage engine does not support the "

@@ -89,6 +89,7 @@ constexpr ErrorRow kErrors[] = {
     {1226, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
     {1227, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
     {1251, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {1275, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
     {1290, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
     {1317, absl::StatusCode::kAborted, codes::kDbConflict},
     {1370, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
@@ -134,6 +135,7 @@ constexpr ErrorRow kErrors[] = {
     {4031, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
     {4150, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
     {4151, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {5010, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
 };
 
 // The errno in "Can't connect to server on 'db' (111)"; 0 if there is none.

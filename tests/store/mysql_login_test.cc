@@ -1,4 +1,4 @@
-// MySQL and MariaDB reject logins with many error numbers. None of them must look like an outage.
+// MySQL and MariaDB reject logins with many error numbers. sotto must not report an outage for them.
 #include <gtest/gtest.h>
 
 #include <chrono>
@@ -12,6 +12,11 @@
 
 namespace sotto {
 namespace {
+
+// The kind decides whether a node starts from its key cache.
+auto IsRejected() {
+  return testing::AllOf(HasCode("DB_AUTH_FAILED"), HasKind(absl::StatusCode::kUnauthenticated));
+}
 
 class MysqlLogin : public testing::Test {
  protected:
@@ -40,7 +45,7 @@ class MysqlLogin : public testing::Test {
 // MySQL 8.4 picks a random plugin for each unknown user, and one of the plugins is disabled.
 TEST_F(MysqlLogin, UnknownUsers) {
   for (int i = 0; i < 30; ++i) {
-    ASSERT_THAT(LogIn(absl::StrCat("unknown", i)), HasCode("DB_AUTH_FAILED"));
+    ASSERT_THAT(LogIn(absl::StrCat("unknown", i)), IsRejected());
   }
 }
 
@@ -50,24 +55,34 @@ TEST_F(MysqlLogin, AnAccountWhosePluginIsNotLoaded) {
                        : "UPDATE mysql.user SET plugin = 'missing'",
                    " WHERE User = 'guest'"));
   Sql("FLUSH PRIVILEGES");
-  EXPECT_THAT(LogIn("guest"), HasCode("DB_AUTH_FAILED"));
+  EXPECT_THAT(LogIn("guest"), IsRejected());
+}
+
+TEST_F(MysqlLogin, AnAccountWithAnUnsupportedPlugin) {
+  if (!IsMariadb()) GTEST_SKIP() << "MySQL has no mysql_old_password plugin";
+  Sql("ALTER USER guest IDENTIFIED VIA mysql_old_password USING PASSWORD('old')");
+  // Without secure_auth, the client refuses the plugin. With it, the server does.
+  for (const std::string value : {"OFF", "ON"}) {
+    Sql("SET GLOBAL secure_auth = " + value);
+    EXPECT_THAT(LogIn("guest"), IsRejected()) << value;
+  }
 }
 
 TEST_F(MysqlLogin, ALockedAccount) {
   Sql("ALTER USER guest ACCOUNT LOCK");
-  EXPECT_THAT(LogIn("guest"), HasCode("DB_AUTH_FAILED"));
+  EXPECT_THAT(LogIn("guest"), IsRejected());
 }
 
 TEST_F(MysqlLogin, AnExpiredPassword) {
   Sql("ALTER USER guest PASSWORD EXPIRE");
-  EXPECT_THAT(LogIn("guest"), HasCode("DB_AUTH_FAILED"));
+  EXPECT_THAT(LogIn("guest"), IsRejected());
 }
 
 TEST_F(MysqlLogin, AnAccountThatIsBlockedAfterWrongPasswords) {
   Sql("ALTER USER guest IDENTIFIED BY 'changed'");
   Sql(IsMariadb() ? "SET GLOBAL max_password_errors = 2"
                   : "ALTER USER guest FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1");
-  for (int i = 0; i < 3; ++i) EXPECT_THAT(LogIn("guest"), HasCode("DB_AUTH_FAILED"));
+  for (int i = 0; i < 3; ++i) EXPECT_THAT(LogIn("guest"), IsRejected());
   EXPECT_THAT(std::string(LogIn("guest").message()), testing::HasSubstr("blocked"));
   if (IsMariadb()) Sql("SET GLOBAL max_password_errors = DEFAULT");
 }
