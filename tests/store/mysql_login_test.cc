@@ -1,4 +1,4 @@
-// MySQL and MariaDB reject logins with many error numbers. sotto must not report an outage for them.
+// MySQL and MariaDB reject logins with many error numbers. sotto must not treat them as outages.
 #include <gtest/gtest.h>
 
 #include <chrono>
