@@ -129,6 +129,7 @@ std::string EncodeMessage(const Message& message) {
   PutWaitNames(message.wait_names, &out);
   out.set_write_limit_ms(ToMillis(message.write_limit));
   out.set_priority(message.priority);
+  out.set_is_awaited(message.is_awaited);
   out.set_user(EncodeUser(message.user));
   if (message.usage) PutUsage(*message.usage, out.mutable_usage());
   for (const GrantInfo& grant : message.grants) {
@@ -169,7 +170,8 @@ std::optional<Message> DecodeMessage(std::string_view bytes) {
                   .write_limit = Duration::Millis(in.write_limit_ms()),
                   .priority = in.priority(),
                   .user = DecodeUser(in.user()),
-                  .usage = GetUsage(in.usage())};
+                  .usage = GetUsage(in.usage()),
+                  .is_awaited = in.is_awaited()};
   const bool is_valid = (in.name().empty() || IsValidLeaseName(in.name())) &&
                         message.time <= kTtlMax && message.priority <= kPriorityMax &&
                         (in.token() | in.ballot()) < kCounterMax &&

@@ -86,6 +86,7 @@ struct LeaseOverview {
   std::string state;
   std::vector<LeaseVoter> voters;
   std::vector<HeldLease> leases;
+  bool awaited = false;  // a host has asked for a lease in the last seconds
   static const Type& Describe();
 };
 

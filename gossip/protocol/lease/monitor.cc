@@ -115,6 +115,7 @@ void Monitor::EndListing() {
   for (const Reading& reading : std::exchange(readings_, {})) {
     if (reading.status.name.empty()) continue;
     result.voters.push_back(reading.status);
+    result.is_awaited |= reading.is_awaited;
     const Verdict verdict = reading.status.verdict;
     if (verdict == Verdict::kSilent || verdict == Verdict::kNotVoter) ++unknown;
   }
@@ -144,6 +145,7 @@ void Monitor::OnReply(const std::string& from, const Message& reply) {
   for (Reading& reading : readings_) {
     if (!reading.page.Take(from, reply)) continue;
     reading.status = status;
+    reading.is_awaited = reply.is_awaited;
     for (const GrantInfo& grant : reply.grants) {
       HeldLease& lease =
           leases_.try_emplace({grant.name, grant.token}, HeldLease{grant}).first->second;

@@ -53,6 +53,7 @@ class Monitor {
   struct Reading {
     VoterStatus status;
     Round page;
+    bool is_awaited = false;
   };
 
   bool MissesList() const { return voter_.state().had_voters && !voter_.list().exists(); }

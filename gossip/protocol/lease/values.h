@@ -164,6 +164,7 @@ struct Message {
   uint32_t priority = 0;  // of a waiter; in a reply: the highest of another member's waiters
   User user{};
   std::optional<Usage> usage{};  // in a reply to kStatus, if a limit is nearly used up
+  bool is_awaited = false;       // in a reply to kGrants: a host has recently asked for a lease
 };
 
 struct StoredGrant {
@@ -263,6 +264,7 @@ struct Result {
   uint32_t waiting_priority = 0;  // after a renewal: the highest of another member's waiters
   bool is_changed = false;        // the list differs from the one that the change found
   bool is_ephemeral = false;      // after a change: most voters are ephemeral
+  bool is_awaited = false;        // in a listing: a host has recently asked for a lease
 };
 
 }  // namespace sotto::lease

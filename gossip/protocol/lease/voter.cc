@@ -141,6 +141,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
 }
 
 Verdict Voter::OnQuery(const std::string& from, const Message& request, Message* reply) {
+  awaited_until_ = ctx_.now + kPriorityLasts;
   if (VotingState() != Verdict::kYes) return VotingState();
   const bool has_room = MakeRoom(request.name);  // it may raise the floor
   reply->token = HighestToken(request.name);
@@ -236,6 +237,7 @@ Verdict Voter::OnStatus(const Message& request, Message* reply) {
        ++it) {
     if (FindLive(it->first)) reply->grants.push_back(Describe(it->first, it->second));
   }
+  reply->is_awaited = request.kind == Kind::kGrants && ctx_.now < awaited_until_;
   reply->time = WaitLeft();
   if (VotingState() != Verdict::kYes) return VotingState();
   if (request.kind == Kind::kStatus) reply->usage = HighUsage();

@@ -125,6 +125,7 @@ class Voter {
   WaitNames retired_names_;
   std::set<std::string> moved_;  // renewed under the current list during its wait
   Instant changing_since_;
+  Instant awaited_until_;  // each request for a lease extends it
   Instant sweep_at_ = Instant::Never();
 
   uint64_t version_ = 0;          // rises with each change of state_
