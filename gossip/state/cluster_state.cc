@@ -9,6 +9,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/state/fallbacks.h"
 #include "gossip/state/placement.h"
 #include "gossip/state/state_update.h"
 
@@ -102,10 +103,15 @@ StateDocument WithoutForbiddenEntries(StateDocument document) {
   return document;
 }
 
-bool IsServedStale(const ServiceInstance& instance, const StaleSet& stale) {
-  return !instance.served && instance.member_state <= MemberState::kDead &&
-         instance.service.status == ServiceStatus::kPassing &&
-         stale.accepting.contains({instance.member, instance.service.name, instance.endpoint});
+ServiceInstance WithProbeResult(ServiceInstance instance, const StaleSet& stale) {
+  if (instance.served || instance.member_state > MemberState::kDead ||
+      instance.service.status != ServiceStatus::kPassing) {
+    return instance;
+  }
+  const std::tuple key(instance.member, instance.service.name, instance.endpoint);
+  instance.served = instance.stale = stale.accepting.contains(key);
+  instance.fallback = !instance.served && stale.fallbacks.contains(key);
+  return instance;
 }
 
 }  // namespace
@@ -152,6 +158,11 @@ std::vector<const ServiceInstance*> ClusterState::Select(std::string_view servic
 
 absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string_view service,
                                                                      InstanceFilter filter) const {
+  return InstancesWithTag(service, {}, filter);
+}
+
+absl::StatusOr<std::vector<ServiceInstance>> ClusterState::InstancesWithTag(
+    std::string_view service, std::string_view tag, InstanceFilter filter) const {
   SOTTO_RETURN_IF_ERROR(CheckReady());
   std::vector<const ServiceInstance*> selected = Select(service, InstanceFilter::kAll);
   for (const ServiceInstance& instance : stale_->restored) {
@@ -164,14 +175,20 @@ absl::StatusOr<std::vector<ServiceInstance>> ClusterState::Instances(std::string
   std::vector<ServiceInstance> instances;
   instances.reserve(selected.size());
   for (const ServiceInstance* instance : selected) {
-    if (IsServedStale(*instance, *stale_)) {
-      instances.push_back(*instance);
-      instances.back().served = instances.back().stale = true;
-    } else if (instance->served || filter == InstanceFilter::kAll ||
-               (filter == InstanceFilter::kLiving && StateOf(instance->member) != nullptr)) {
-      instances.push_back(*instance);
-    }
+    if (!tag.empty() && !instance->service.HasTag(tag)) continue;
+    instances.push_back(WithProbeResult(*instance, *stale_));
   }
+  for (auto first = instances.begin(); first != instances.end();) {
+    const auto last = std::find_if(first, instances.end(), [first](const ServiceInstance& one) {
+      return one.service.name != first->service.name;
+    });
+    ServeFallbacks(first, last, [](ServiceInstance& one) { one.stale = true; });
+    first = last;
+  }
+  std::erase_if(instances, [this, filter](const ServiceInstance& one) {
+    if (one.served || filter == InstanceFilter::kAll) return false;
+    return filter == InstanceFilter::kServed || StateOf(one.member) == nullptr;
+  });
   return instances;
 }
 

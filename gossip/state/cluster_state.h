@@ -32,6 +32,8 @@ struct ServiceInstance {
   Endpoint endpoint;    // the address and port of `service`
   bool served = false;  // it is passing, and its member is alive or suspect; or it is stale
   bool stale = false;   // gossip has lost its member, but its port accepts connections
+  // It is not served here, but a lookup by tag serves it as stale if that finds nothing else.
+  bool fallback = false;
 
   friend bool operator==(const ServiceInstance&, const ServiceInstance&) = default;
 };
@@ -50,7 +52,7 @@ struct Placement {
 
 // What an Agent adds to gossip about the instances of lost members. Not a stable interface.
 struct StaleSet {
-  // The instances that stay served. Each entry has a member, a service and an endpoint.
+  // The instances that every lookup serves. Each entry has a member, a service and an endpoint.
   std::set<std::tuple<std::string, std::string, Endpoint>> accepting{};
   // The instances that the node knows only from before its start.
   std::vector<ServiceInstance> restored{};
@@ -60,6 +62,8 @@ struct StaleSet {
   bool is_cut_off = false;
   // DNS and the Consul API answer from this set, although the node's state is not ready yet.
   bool is_served_early = false;
+  // The instances that a lookup serves only if it finds no other.
+  std::set<std::tuple<std::string, std::string, Endpoint>> fallbacks{};
 
   friend bool operator==(const StaleSet&, const StaleSet&) = default;
 };
@@ -87,6 +91,11 @@ class ClusterState {
   // another member's loopback or link-local address, unless that member advertises the same kind.
   absl::StatusOr<std::vector<ServiceInstance>> Instances(
       std::string_view service, InstanceFilter filter = InstanceFilter::kServed) const;
+  // The same for the instances with `tag`, unless it is empty. If no live member serves one, the
+  // result can have stale instances that a lookup without the tag omits.
+  absl::StatusOr<std::vector<ServiceInstance>> InstancesWithTag(
+      std::string_view service, std::string_view tag,
+      InstanceFilter filter = InstanceFilter::kServed) const;
   // Up to `count` owners of `key` among the served instances, by rendezvous hashing. Ownership is
   // not exclusive: each side of a partition has its own owner. A `tag` limits the candidates.
   // A stale instance owns no key.

@@ -51,6 +51,7 @@ struct DocumentChange {
 struct StateUpdated {
   uint64_t version = 0;
   bool changed = true;
+  Strings taken_over{};  // keys that an application had set, and that it can no longer change
   static const Type& Describe();
 };
 
@@ -75,6 +76,8 @@ struct Instance {
   std::string reason;   // why it is failing; otherwise empty
   bool served = false;  // it passes, and its member is alive or suspect
   Strings tags{};       // free text
+  // It is not served here, but a lookup by tag serves it as stale if that finds nothing else.
+  bool fallback = false;
   static const Type& Describe();
 };
 
