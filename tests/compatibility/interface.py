@@ -33,7 +33,10 @@ CHANGES = (
     "issuer add b", "invite c", "invite --group web --valid 1d --ephemeral 10m", "reload",
     "keys generate --cluster edge --to new.key", "kek generate --to new.kek",
     "certs issue c --dir ca", "backup node.tar", "keys rotate",
-    "wait --members 2 --key-agreed")
+    "wait --members 2 --key-agreed", "tags set zone=a --persist", "tags unset zone --persist",
+    "invite --group api --valid 1d --allow service:api",
+    "invite --group api --allow service:api,lock:api --no-token", "topic publish news hello",
+    "lock cron --every 1m -- true", "store take-over")
 # Each runs with JSON and with TSV.
 READS = (
     "status", "members", "members show b", "tags", "events", "reach", "ping b --count 1",
@@ -41,7 +44,7 @@ READS = (
     "kek ls", "certs", "certs ls --dir ca", "certs show ca/ca.crt", "ca status", "invite --list",
     "state ls", "state get color", "services", "services local", "owner key --service web",
     "lock ls", "lock voters", "config show", "config check", "explain", "explain CERT_EXPIRED",
-    "version")
+    "version", "invite --rules", "state set color blue")
 # These can fail for a moment on a busy machine, so they repeat until they succeed.
 PROBES = ("status", "reach", "ping b --count 1", "query load", "keys status")
 FAILURES = (
@@ -51,7 +54,9 @@ FAILURES = (
     "lock other -- false", "keys import --from missing", "certs show ./missing.crt",
     "wait --members 9 --timeout 2s", "check --members-min 9")
 USAGE_ERRORS = ("no-such-command", "members --no-such-option", "forget")
-LAST_CHANGES = ("forget b", "invite --end", "evict b --keep-key")
+LAST_CHANGES = (
+    "forget b", "invite --end", "evict b --keep-key", "invite --group api --unlimited",
+    "issuer remove", "issuer remove --yes-last-issuer")
 WITHOUT_DAEMON = ("status", "members", "check", "services", "lock job --no-wait -- true")
 
 # Whether these have content depends on timing. Only a release build has `bundled`.

@@ -3,8 +3,8 @@
 
   tests/e2e/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
-SOTTO_RELEASED_FIRST, SOTTO_RELEASED, SOTTO_RELEASED_0_2 and SOTTO_RELEASED_0_3 name directories
-with the sotto and sottod of the four releases.
+SOTTO_RELEASED_FIRST, SOTTO_RELEASED, SOTTO_RELEASED_0_2, SOTTO_RELEASED_0_3 and SOTTO_RELEASED_0_4
+name directories with the sotto and sottod of the five releases.
 Without them, this test builds each release once from its commit, which takes minutes.
 """
 
@@ -36,6 +36,7 @@ from sotto_client import Client  # noqa: E402
 
 # Neither new node is a seed, so they learn of each other only through old nodes.
 OLD, NEW = [0, 1, 2, 3], [4, 5]
+RELEASE_0_4 = "SOTTO_RELEASED_0_4", "8b95635"
 
 
 @functools.cache
@@ -352,7 +353,19 @@ class StoredState(unittest.TestCase):
     def test_0_3_with_rollbacks_and_backups(self):
         self.roll_back_and_restore(self.start("SOTTO_RELEASED_0_3", "d8f4b08"))
 
-    def roll_back_and_restore(self, cluster):
+    def test_0_4_with_rollbacks_and_backups(self):
+        cluster = self.start(*RELEASE_0_4)
+        cluster.run(0, "tags", "set", "zone=a", "--persist")
+        cluster.invite(0, "--group", "web", "--valid", "1d", "--allow", "service:web")
+
+        def check_additions_of_0_4():
+            self.assertEqual(cluster.data(0, "members", "show", cluster.names[0])["tags"],
+                             {"zone": "a"})
+            self.assertIn("service:web", cluster.run(0, "invite", "--rules"))
+
+        self.roll_back_and_restore(cluster, check_additions_of_0_4)
+
+    def roll_back_and_restore(self, cluster, after_each_step=lambda: None):
         cluster.run(0, "services", "add", "web", "8080")
 
         def restore(node):
@@ -375,6 +388,7 @@ class StoredState(unittest.TestCase):
                 1, "state", "ls").stdout)
             self.assertIn("web", cluster.run(0, "services", "local"))
             self.assertEqual([row["id"] for row in cluster.data(0, "invite", "--list")], tokens)
+            after_each_step()
 
 
 class SharedDatabase(unittest.TestCase):
@@ -447,7 +461,12 @@ class SharedDatabase(unittest.TestCase):
         self.upgrade("SOTTO_RELEASED_0_2", "eec99be")
 
     def test_0_3_with_a_rollback(self):
-        cluster = self.upgrade("SOTTO_RELEASED_0_3", "d8f4b08")
+        self.roll_back_and_upgrade(self.upgrade("SOTTO_RELEASED_0_3", "d8f4b08"))
+
+    def test_0_4_with_a_rollback(self):
+        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_4))
+
+    def roll_back_and_upgrade(self, cluster):
         self.switch([0], cluster.released)
         self.rotate_by_sql()
         self.switch([1, 2], cluster.released)
