@@ -6,12 +6,14 @@
 The example uses the directory in place of a shared database.
 """
 
+import contextlib
 import hashlib
 import os
 import pathlib
 import sys
 import threading
 import time
+from collections.abc import Iterator
 
 from sotto_client import Client, SottoError
 
@@ -21,19 +23,30 @@ MAX_AGE_S = 60
 
 
 class Cache:
-    """Safe to share between threads."""
+    """Safe to share between threads, and to create before a server forks its workers."""
 
     def __init__(self, sotto: Client, store: pathlib.Path) -> None:
         self._sotto, self._store = sotto, store
-        self._lock = threading.Lock()
+        self._locks: dict[int, threading.Lock] = {}  # by process, because fork() copies a held lock
+        self._pid = 0
         self._values: dict[str, tuple[str, float]] = {}  # with the time of expiry
         self._is_subscribed = False
-        threading.Thread(target=self._follow, daemon=True).start()
+        with self._locked():  # starts the subscription
+            pass
+
+    @contextlib.contextmanager
+    def _locked(self) -> Iterator[None]:
+        """Subscribes at the first use in each process. A child inherits values, but no thread."""
+        with self._locks.setdefault(os.getpid(), threading.Lock()):
+            if self._pid != os.getpid():
+                self._pid, self._values, self._is_subscribed = os.getpid(), {}, False
+                threading.Thread(target=self._follow, daemon=True).start()
+            yield
 
     def get(self, key: str) -> tuple[str, bool]:
         """Returns the value, and whether it came from the cache."""
         # The lock covers the read, so that an invalidation cannot come between it and the insert.
-        with self._lock:
+        with self._locked():
             value, expiry = self._values.get(key, ("", 0.0))
             if time.monotonic() < expiry:
                 return value, True
@@ -47,7 +60,7 @@ class Cache:
         staged = self._store / f"staged-{os.urandom(8).hex()}"
         staged.write_text(value)
         staged.replace(self._path(key))
-        with self._lock:
+        with self._locked():
             self._values.pop(key, None)
         self._sotto.publish(TOPIC, key)
 
@@ -58,7 +71,7 @@ class Cache:
         while True:
             try:
                 for item in self._sotto.subscribe(TOPIC):
-                    with self._lock:
+                    with self._locked():
                         if item.kind == "message":
                             self._values.pop(item.payload.decode(errors="replace"), None)
                         elif item.kind == "ready":
