@@ -1,5 +1,5 @@
 """Defines the repositories that a workspace needs to use sotto: Debian's packages and small parts
-of sotto's own tree. Nothing is downloaded (docs/internals/decisions/0002-bazel-from-debian.md).
+of sotto's own tree. Nothing is downloaded (docs/internals/decisions/0038-cmake-and-bzlmod.md).
 
     load("@sotto//tools/bazel:repositories.bzl", "sotto_repositories")
 
