@@ -2,21 +2,22 @@
 
 An invariant lists its exemptions as a state and a number of seconds. A violation is excused if one
 of its machines was in that state. The exemption expires that many seconds after the state ends.
+For lookups and locks, serving.py and votes.py derive what the state of the cluster allows.
 """
 
 import collections
 import itertools
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AccessRemoval, AddressProbe, Claim,
-                     Command, EvictionConfirmed, Exit, Frame, History, Lease, Lookup, ManualStep,
-                     Period, Published, Record, SanitizerReport, Snapshot, State, StateRead, Usage,
-                     VoterChange)
-from schedule import HOSTS
-
-Exemptions = Mapping[State, float]
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AccessRemoval, AddressProbe, Change,
+                     Claim, Command, Demand, Effect, EvictionConfirmed, Exit, Frame, Goal, History,
+                     Lease, Lookup, ManualStep, Period, Played, Published, Record, SanitizerReport,
+                     Snapshot, State, StateRead, Usage, VoterChange)
+from serving import Reason, judgements
+from timeline import Exempt, Exemptions, Timeline
+from votes import votes_of
 
 
 class Violation(NamedTuple):
@@ -45,29 +46,17 @@ def invariant(exemptions: Exemptions) -> Callable[[Invariant], Invariant]:
     return register
 
 
-class _Exempt:
-    """The times in which each machine is exempt."""
-
-    def __init__(self, history: History, exemptions: Exemptions) -> None:
-        self._times = [
-            (period.machine, period.at, period.until + exemptions[period.state] * history.patience)
-            for period in history.all(Period) if period.state in exemptions]
-
-    def covers(self, machine: str, at: float, until: float) -> bool:
-        return any(name in (machine, EVERY_MACHINE) and start <= until and at <= end
-                   for name, start, end in self._times)
+def unexcused(function: Invariant, history: History) -> list[Violation]:
+    exempt = Exempt(history, INVARIANTS[function])
+    return [violation for violation in function(history)
+            if not any(exempt.covers(machine, violation.at, violation.until)
+                       for machine in violation.machines)]
 
 
 def check(history: History) -> dict[str, list[Violation]]:
     """The violations that have no exemption, by invariant."""
-    found = collections.defaultdict(list)
-    for function, exemptions in INVARIANTS.items():
-        exempt = _Exempt(history, exemptions)
-        for violation in function(history):
-            if not any(exempt.covers(machine, violation.at, violation.until)
-                       for machine in violation.machines):
-                found[function.__name__].append(violation)
-    return dict(found)
+    return {function.__name__: violations for function in INVARIANTS
+            if (violations := unexcused(function, history))}
 
 
 # Processes
@@ -92,16 +81,15 @@ def daemons_start(history: History) -> Iterator[Violation]:
             yield Violation.of(end, "sottod exited with a temporary error")
 
 
-@invariant({State.DISK_FULL: 5, State.CLOCK_BEHIND: 5, State.EVICTED: 0, State.RETURNING: 0,
-            State.OLD_RELEASE: 0})
+@invariant({State.DISK_FULL: 5, State.CLOCK_BEHIND: 5, State.EVICTED: 0, State.RETURNING: 0})
 def daemons_start_from_the_key_cache(history: History) -> Iterator[Violation]:
     """The state of the database does not excuse a machine that has the withheld key."""
-    cached = _Exempt(history, {State.KEY_CACHED: 0})
+    cached = Exempt(history, {State.KEY_CACHED: 0})
     return (violation for violation in daemons_start(history)
             if cached.covers(violation.machines[0], violation.at, violation.until))
 
 
-@invariant({State.EVICTED: 0, State.OLD_RELEASE: 0})  # 0.3.0 gives up on a full disk
+@invariant({State.EVICTED: 0})
 def daemons_never_give_up(history: History) -> Iterator[Violation]:
     for end in history.all(Exit):
         if end.code == os.EX_CONFIG:
@@ -126,16 +114,13 @@ def nothing_leaks(history: History) -> Iterator[Violation]:
 
 @invariant({State.WIPED: 0})
 def exit_0_is_true(history: History) -> Iterator[Violation]:
-    """Of two concurrent voter changes, either can win. `keys rotate` of 0.3.0 can do nothing."""
-    old = _Exempt(history, {State.OLD_RELEASE: 0})
+    """Of two concurrent voter changes, either can win."""
     for claim in history.all(Claim):
         if claim.required <= claim.found and not claim.forbidden & claim.found:
             continue
         changes = sum(change.at <= claim.until and claim.at <= change.until
                       for change in history.all(VoterChange))
         if claim.words.startswith("lock voters") and changes > 1:
-            continue
-        if claim.words == "keys rotate" and old.covers(claim.ran_on, claim.at, claim.at):
             continue
         yield Violation([claim.machine], claim.at, claim.until,
                         f"has {sorted(claim.found)} after `{claim.words}` on {claim.ran_on}")
@@ -222,7 +207,7 @@ def evicted_hosts_stay_out(history: History) -> Iterator[Violation]:
         later = {message.number for message in history.all(Published, eviction.at)
                  if message.machine == eviction.evicted}
         for lookup in history.all(Lookup, eviction.at):
-            seen = lookup.alive | lookup.served
+            seen = set(lookup.alive).union(lookup.served, *lookup.served_by_tag.values())
             if lookup.machine == eviction.machine and eviction.evicted in seen:
                 yield Violation.of(lookup, f"lists or serves the evicted {eviction.evicted}")
         for frame in history.all(Frame, eviction.at):
@@ -248,7 +233,6 @@ def a_limited_host_stays_limited(history: History) -> Iterator[Violation]:
 
 @invariant({})
 def a_lost_access_removal_needs_a_confirmation(history: History) -> Iterator[Violation]:
-    """A member that runs 0.3.0 writes the key back, but the others must still warn."""
     periods, removals = history.all(Period), history.all(AccessRemoval)
     for loss in (period for period in periods if period.state == State.REMOVAL_LOST):
         earlier = [removal.new_key for removal in removals if removal.at < loss.at]
@@ -256,102 +240,94 @@ def a_lost_access_removal_needs_a_confirmation(history: History) -> Iterator[Vio
         repeated = next((removal for removal in removals if removal.at > loss.at), None)
         if key and not repeated:
             yield Violation.of(loss, "health did not ask for the access removal again")
-        if repeated and key & repeated.stored_keys and not any(
-                old.state == State.OLD_RELEASE and old.at < repeated.at and loss.at < old.until
-                for old in periods):
+        if repeated and key & repeated.stored_keys:
             yield Violation.of(loss, "the key was written back without a confirmation")
 
 
-# Availability. A database outage alone, a busy application or a clock ahead excuses nothing.
+# Availability. A database outage alone, a busy application, packet loss or a clock ahead excuses
+# nothing.
 
-_SERVICE_EXEMPTIONS = {State.DOWN: 15, State.CUT_OFF: 15, State.CLOCK_BEHIND: 15,
-                       State.RETURNING: 15, State.EVICTED: 0, State.KEY_WITHHELD: 15}
-_LOCK_EXEMPTIONS = {State.DOWN: 5, State.CUT_OFF: 5, State.CLOCK_BEHIND: 5, State.RETURNING: 5,
-                    State.DISK_FULL: 5, State.EVICTED: 0, State.VOTER_RESET: 60,
-                    State.KEY_WITHHELD: 5}
-_LONGEST_OUTAGE_S = 10
-
-
-def _majorities(history: History, exemptions: Exemptions) -> Callable[[float, float], set[str]]:
-    """The function returns the machines without an exemption, if they are a majority."""
-    exempt = _Exempt(history, exemptions)
-    machines = {lookup.machine for lookup in history.all(Lookup)}
-
-    def between(at: float, until: float) -> set[str]:
-        connected = {machine for machine in machines if not exempt.covers(machine, at, until)}
-        return connected if len(connected) > HOSTS / 2 else set()
-
-    return between
+def _wrong_answers(history: History, *reasons: Reason) -> Iterator[Violation]:
+    for lookup, tag, backend, reason, is_wrong in judgements(history):
+        if is_wrong and reason and reason in reasons:
+            verb = "does not serve" if reason.is_served else "serves"
+            yield Violation.of(lookup, f"{verb} {backend} for {tag or 'web'}, which {reason.value}")
 
 
-@invariant(_SERVICE_EXEMPTIONS)
+@invariant({})
 def healthy_backends_are_served(history: History) -> Iterator[Violation]:
-    majority = _majorities(history, _SERVICE_EXEMPTIONS)
-    for lookup in history.all(Lookup):
-        for backend in majority(lookup.at, lookup.until) - set(lookup.served):
-            yield Violation([lookup.machine], lookup.at, lookup.until, f"does not serve {backend}")
+    return _wrong_answers(history, Reason.HEALTHY, Reason.NOT_DEAD_YET)
 
 
-class Votes:
-    """Derives from the test's own actions which machines must have a vote.
-
-    A wiped or replaced voter must have its vote again after one window in which all voters were
-    connected, and most had a vote.
-    """
-
-    def __init__(self, history: History) -> None:
-        # The times in which most votes were connected, each with all connected machines.
-        self.windows: list[tuple[float, float, set[str]]] = []
-        self._changes = history.all(VoterChange)
-        self._wiped = _Exempt(history, {State.WIPED: 0})
-        self._restorations: list[tuple[float, float, set[str]]] = []
-        self._names = {message.machine: message.name for message in history.all(Published)}
-        majority = _majorities(history, _LOCK_EXEMPTIONS)
-        length = _LONGEST_OUTAGE_S * history.patience
-        end = max((lookup.at for lookup in history.all(Lookup)), default=0)
-        for at in range(int(end - length)):
-            until, connected = at + length, majority(at, at + length)
-            lists = self.possible_lists(at, until)
-            if lists and all(self.has_majority(change, at, connected) for change in lists):
-                self.windows.append((at, until, connected))
-                if all(self.names(change.voters) <= self.names(connected) for change in lists):
-                    self._restorations.append((at, until, connected))
-
-    def names(self, machines: Set[str]) -> set[str]:
-        return {self._names.get(machine, machine) for machine in machines}
-
-    def possible_lists(self, at: float, until: float) -> list[VoterChange]:
-        """The last successful change, and later ones. A failed command can still take effect."""
-        settled = [change.at for change in self._changes if change.succeeded and change.until < at]
-        return [change for change in self._changes
-                if settled and change.until >= max(settled) and change.at < until]
-
-    def has_majority(self, change: VoterChange, at: float, among: Set[str]) -> bool:
-        has_vote_since = dict.fromkeys(change.voters, change.at)
-        for start, end, machines in self._restorations:
-            if change.at <= start and end <= at:
-                has_vote_since.update(dict.fromkeys(machines, start))
-        voting = {machine for machine, since in has_vote_since.items()
-                  if machine in among and not self._wiped.covers(machine, since, at)}
-        return len(self.names(voting) & self.names(change.voters)) > len(change.voters) / 2
+@invariant({})
+def needed_stale_backends_are_served(history: History) -> Iterator[Violation]:
+    return _wrong_answers(history, Reason.STALE)
 
 
-@invariant(_LOCK_EXEMPTIONS)
+@invariant({})
+def dead_backends_are_not_served(history: History) -> Iterator[Violation]:
+    return _wrong_answers(history, Reason.NOT_NEEDED, Reason.REFUSING)
+
+
+@invariant({})
+def withdrawn_backends_are_not_served(history: History) -> Iterator[Violation]:
+    return _wrong_answers(history, Reason.DRAINED, Reason.LEFT)
+
+
+@invariant({})
+def stopped_daemons_are_declared_dead(history: History) -> Iterator[Violation]:
+    """The invariants above trust the member list. Without a majority, a verdict takes longer."""
+    timeline, lookups = Timeline(history), history.all(Lookup)
+    limit_s = 12 + 3 * history.patience
+    stops = [period for period in history.all(Period) if period.state == State.DOWN]
+    for stop, lookup in itertools.product(stops, lookups):
+        if stop.machine not in lookup.live or lookup.until >= stop.until:
+            continue
+        state, node = timeline.between(lookup.at - limit_s, lookup.until), lookup.machine
+        peers = [peer for peer in lookup.alive if not state.has(peer, State.DOWN)
+                 and state.has_udp(node, peer) and state.has_tcp(node, peer)]
+        has_majority = 2 * len(peers) > len(lookup.live | lookup.dead)
+        start = lookup.at - (limit_s if has_majority else 4 * limit_s)
+        state = timeline.between(start, lookup.until)
+        # A daemon can run while it starts, and while `sotto leave` waits.
+        if (stop.at < start and not state.has(stop.machine, State.STARTING, State.WITHDRAWN)
+                and not state.has(node, State.DOWN, State.EVICTED)):
+            yield Violation.of(lookup, f"still lists {stop.machine} as live")
+
+
+@invariant({})
 def locks_are_granted(history: History) -> Iterator[Violation]:
     leases = history.all(Lease)
-    for at, until, connected in Votes(history).windows:
+    for at, until, connected in votes_of(history).windows:
         held = {lease.lock for lease in leases if lease.at <= until and at <= lease.until}
         for lock in (connected | {"job"}) - held:
             yield Violation([EVERY_MACHINE], at, until,
                             f"the lock {lock} had no holder for {until - at:g} s")
 
 
-@invariant(_LOCK_EXEMPTIONS)
+@invariant({})
 def the_address_answers(history: History) -> Iterator[Violation]:
     probes = history.all(AddressProbe)
-    for at, until, _ in Votes(history).windows:
+    drained = Exempt(history, {State.DRAINED: 2, State.DRAIN_PENDING: 2})
+    for at, until, connected in votes_of(history).windows:
+        if all(drained.covers(machine, at, until) for machine in connected):
+            continue
         if {probe.answered for probe in probes if at <= probe.at <= until} == {False}:
             yield Violation([EVERY_MACHINE], at, until, f"no answer for {until - at:g} s")
+
+
+def checked_shares(history: History) -> dict[str, tuple[int, int]]:
+    """How much of the schedule the availability invariants have checked, and out of how much."""
+    shares = {}
+    for played in history.all(Played):
+        answers = [one for one in judgements(history) if played.at <= one.lookup.at <= played.until]
+        shares["DNS answers"] = sum(one.reason is not None for one in answers), len(answers)
+        votes = votes_of(history)
+        seconds = [at for at in range(int(played.at), int(played.until)) if votes.can_grant(at)]
+        shares["seconds with a lock majority"] = sum(
+            any(start <= at <= end for start, end, _ in votes.windows) for at in seconds
+        ), len(seconds)
+    return shares
 
 
 # After the faults have healed
@@ -378,20 +354,39 @@ def the_cluster_converges(history: History) -> Iterator[Violation]:
     return divergences(history.all(Snapshot))
 
 
-# Each manual step, with the earlier commands that can make it necessary.
+@invariant({})
+def the_recovered_cluster_makes_progress(history: History) -> Iterator[Violation]:
+    demands, views = history.all(Demand), history.all(Snapshot)
+    for demand in demands:
+        if not demand.is_met:
+            yield Violation.of(demand, f"could not {demand.goal.value}")
+    if views and not any(divergences(views)):
+        for goal in Goal.ROTATION, Goal.CA_REPLACEMENT, Goal.EVICTION:
+            if all(demand.goal != goal for demand in demands):
+                yield Violation.of(views[0], f"did not try to {goal.value}")
+
+
+class _Causes(NamedTuple):
+    anywhere: Sequence[Change] = ()
+    on_that_machine: Sequence[Change] = ()
+
+
+_REMOVED = (Change.EVICTED, Change.RESET)
+# Each manual step, with the earlier changes that can make it necessary.
 _CAUSES = {
-    "repeat the join": ("evict",),
-    "remove database access": ("evict",),
-    "accept the rollback": ("evict",),
-    "update the seed nodes": ("evict", "restore", "leave", "forget"),
-    "contact a member": ("leave", "restore", "forget"),
-    "rejoin": ("keys rotate --now", "ca rotate"),
-    "add the issuer": ("ca rotate",),
-    "recover the CA key": ("evict", "restore"),  # of the only host with a new CA's key
-    "replace the CA": ("evict", "join TOKEN"),
-    "set the voters": ("evict", "join TOKEN", "restore"),
-    "reset the voters": ("evict", "join TOKEN", "restore"),
-    "forget": ("evict",),  # 0.3.0 can list an evicted host as dead
+    "repeat the join": _Causes(_REMOVED),
+    "remove database access": _Causes([Change.EVICTED]),
+    "accept the rollback": _Causes([Change.REMOVAL_LOST]),
+    "update the seed nodes": _Causes(_REMOVED, [Change.RESTORED, Change.LEFT]),
+    "contact a member": _Causes(on_that_machine=[Change.RESTORED, Change.LEFT]),
+    "rejoin": _Causes([Change.KEYS_DESTROYED, Change.NEW_CA]),
+    "add the issuer": _Causes([Change.NEW_CA]),
+    "recover the CA key": _Causes([Change.ISSUER_REVOKED, Change.RESET, Change.RESTORED]),
+    "replace the CA": _Causes([Change.ISSUER_REVOKED]),
+    "set the voters": _Causes([*_REMOVED, Change.REJOINED, Change.RESTORED]),
+    "reset the voters": _Causes([*_REMOVED, Change.REJOINED, Change.RESTORED]),
+    "forget a reset host": _Causes([Change.RESET]),
+    "remove the oldest key": _Causes([Change.RING_FILLED]),
 }
 
 
@@ -415,12 +410,13 @@ def _restore_deleted_ca_key(history: History, step: ManualStep) -> bool:
 
 @invariant({})
 def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
-    set_up_at = min((change.until for change in history.all(VoterChange)), default=0)
     for step in history.all(ManualStep):
         if step.kind == "add the issuer" and _restore_deleted_ca_key(history, step):
             continue
-        if not any(command.at < step.at and command.words.startswith(_CAUSES[step.kind])
-                   for command in history.all(Command, set_up_at)):
+        causes = _CAUSES[step.kind]
+        if not any(effect.change in causes.anywhere
+                   or effect.change in causes.on_that_machine and effect.machine == step.machine
+                   for effect in history.all(Effect) if effect.at <= step.at):
             yield Violation.of(step, f'needed the step "{step.kind}", which no command explains')
 
 
@@ -428,8 +424,8 @@ def faults_alone_need_no_person(history: History) -> Iterator[Violation]:
 def voters_need_a_command_only_after_a_lasting_loss(history: History) -> Iterator[Violation]:
     """A new list needs a voter that is gone for good. A reset needs the loss of most votes."""
     members = {view.machine for view in history.all(Snapshot)}
+    votes = votes_of(history)
     for step in history.all(ManualStep):
-        votes = Votes(history)
         lists = votes.possible_lists(step.at, step.at)
         if step.kind == "set the voters" and all(
                 votes.names(change.voters) <= votes.names(members) for change in lists):

@@ -4,13 +4,19 @@ import dataclasses
 import unittest
 
 import checker
-from history import (EVERY_MACHINE, FORBIDDEN_LOCK, AccessRemoval, AddressProbe, Claim, Command,
-                     EvictionConfirmed, Exit, Frame, History, Lease, Lookup, ManualStep, Period,
-                     Published, SanitizerReport, Snapshot, State, StateRead, Usage, VoterChange)
+import votes
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, AccessRemoval, AddressProbe, Block,
+                     Change, Claim, Command, Demand, Effect, EvictionConfirmed, Exit, Frame, Goal,
+                     History, Lease, Lookup, ManualStep, Period, Played, Published, SanitizerReport,
+                     Snapshot, State, StateRead, Traffic, Usage, VoterChange, VoterView, tag_of)
 
 MEMBERS = {"h0", "h1", "h2", "h3", "h4"}
 END = 85
 NOW = 70  # the time of each planted fault
+
+
+def by_tag(served):
+    return {tag: {name for name in served if tag_of(name) == tag} for tag in TAGS}
 
 
 def correct_history():
@@ -18,12 +24,14 @@ def correct_history():
     records = [VoterChange("h0", 0, 0, {"h0", "h2", "h4"}, True), Frame("h0", 0, 1, "ready"),
                EvictionConfirmed("h0", 1, "h5"), Published("h5", NOW, "h5", 999),
                Claim("h0", 2, 3, "h1", "keys rotate", {"new"}, forbidden={"old"})]
+    records += [Demand("h0", END, goal, True) for goal in Goal]
     for at in range(1, END):
         records += [Lease("h1", at, at + 0.5, "job", 10 * at), StateRead("h0", at, at, at, at),
                     AddressProbe(EVERY_MACHINE, at, {"h1"}, True), Published("h1", at, "h1", at),
                     Frame("h0", at, 1, "message", "h1", at)]
         for name in MEMBERS:
-            records += [Lookup(name, at, at, MEMBERS, MEMBERS), Lease(name, at, at, name, at)]
+            records += [Lookup(name, at, at, MEMBERS, MEMBERS, by_tag(MEMBERS)),
+                        Lease(name, at, at, name, at)]
     for name in sorted(MEMBERS):
         records += [Usage(name, END, "threads", 14, 16), Exit(name, END, 0, 15), Snapshot(
             name, END, name, True, alive=MEMBERS, served=MEMBERS, fresh_messages=MEMBERS,
@@ -50,16 +58,49 @@ def change(kind, machine, seconds=0, /, **fields):
 
 def restored(machine, at):
     return [Command(machine, at, at, "restore FILE", 0), Period(machine, at, State.WIPED, at),
-            Period(machine, at, State.DOWN, at)]
+            Period(machine, at, State.DOWN, at), Effect(machine, at, Change.RESTORED)]
 
 
-def reported(*plants):
-    records = correct_history()
-    for plant in plants:
-        records = list(plant(records))
-    return set(checker.check(History(records=records)))
+def together(*plants):
+    def plant_all(records):
+        for plant in plants:
+            records = list(plant(records))
+        return records
+
+    return plant_all
 
 
+def reported(*plants, patience=1):
+    return set(checker.check(History(patience, records=together(*plants)(correct_history()))))
+
+
+def blocked(side, traffic, others=MEMBERS, at=50):
+    return add(Block(EVERY_MACHINE, at, {(one, other) for one in side for other in others - side},
+                     traffic))
+
+
+def all_see(**fields):
+    """Changes every lookup from second 50 on."""
+    return lambda records: [
+        dataclasses.replace(record, **fields) if isinstance(record, Lookup) and record.at >= 50
+        else record for record in records]
+
+
+def lost(dead, served, tagged):
+    """The daemons hang, but their backends accept connections."""
+    return together(add(*(Period(name, 50, State.DOWN) for name in dead)), all_see(
+        alive=MEMBERS - dead, dead=dead, served=served, served_by_tag=by_tag(tagged)))
+
+
+# The correct answers for each row of the table. Only h0 and h4 share a tag.
+BUT_H3, BUT_H4 = MEMBERS - {"h3"}, MEMBERS - {"h4"}
+SHARED_TAG_LOST = lost({"h4"}, BUT_H4, BUT_H4)
+OWN_TAG_LOST = lost({"h3"}, BUT_H3, MEMBERS)
+MAJORITY_LOST = lost({"h2", "h3", "h4"}, MEMBERS, MEMBERS)
+DRAINED = together(add(Period("h3", 40, State.DRAINED)),
+                   all_see(served=BUT_H3, served_by_tag=by_tag(BUT_H3)))
+SERVES_ALL = change(Lookup, "h0", served=MEMBERS)
+OMITS_H3 = change(Lookup, "h0", served=BUT_H3)
 NO_LOCKS = change(Lease, "h3", 10)
 LIMITED = Period("h3", 0, State.LIMITED)
 LOST_REMOVAL = AccessRemoval("h0", 5, {"old"}, {"new"}), Period("*", 6, State.REMOVAL_LOST, NOW)
@@ -104,8 +145,32 @@ FAULTS = {
         Claim("h0", NOW, NOW, "h3", "keys rotate", set()))],
     checker.a_lost_access_removal_needs_a_confirmation: [
         add(*LOST_REMOVAL), add(*LOST_REMOVAL, AccessRemoval("h0", NOW, {"old", "new"}))],
-    checker.healthy_backends_are_served: [change(Lookup, "h0", served=MEMBERS - {"h3"})],
-    checker.locks_are_granted: [NO_LOCKS],
+    checker.healthy_backends_are_served: [
+        OMITS_H3, change(Lookup, "h0", served_by_tag=by_tag(BUT_H3)),
+        together(add(Period("h3", 60, State.DOWN, 62)), OMITS_H3),
+        together(blocked({"h3"}, Traffic.ALL), all_see(alive=BUT_H3, suspect={"h3"}), OMITS_H3),
+        *(together(fault, change(Lookup, "h0", served=BUT_H3, alive=BUT_H3, dead={"h3"}))
+          for fault in (blocked({"h3"}, Traffic.UDP), blocked({"h3"}, Traffic.TCP),
+                        blocked({"h3"}, Traffic.SOME), blocked({"h3"}, Traffic.ALL, {"h0"})))],
+    checker.needed_stale_backends_are_served: [
+        lost({"h3"}, BUT_H3, BUT_H3), together(MAJORITY_LOST, OMITS_H3)],
+    checker.dead_backends_are_not_served: [
+        lost({"h3"}, MEMBERS, MEMBERS), lost({"h4"}, BUT_H4, MEMBERS),
+        together(OWN_TAG_LOST, SERVES_ALL), together(OWN_TAG_LOST, blocked({"h3"}, Traffic.TCP)),
+        together(MAJORITY_LOST, add(Period("h3", 50, State.PORT_CLOSED)))],
+    checker.withdrawn_backends_are_not_served: [
+        add(Period("h3", 50, State.DRAINED)), together(DRAINED, SERVES_ALL),
+        together(DRAINED, add(Period("h3", NOW, State.DOWN)),
+                 change(Lookup, "h0", END, alive=BUT_H3, dead={"h3"},
+                        served_by_tag=by_tag(MEMBERS))),
+        together(OWN_TAG_LOST, all_see(dead=set(), left={"h3"}))],
+    checker.stopped_daemons_are_declared_dead: [
+        together(OWN_TAG_LOST, change(Lookup, "h0", suspect={"h3"}, dead=set()))],
+    checker.locks_are_granted: [NO_LOCKS, *(together(NO_LOCKS, fault) for fault in (
+        together(blocked({"h3"}, Traffic.TCP),
+                 add(VoterView("h3", 40, {"h0": "voting", "h2": "voting", "h4": "voting"}))),
+        blocked({"h3"}, Traffic.SOME),
+        blocked({"h3"}, Traffic.ALL, {"h0"}), add(Period("h3", 60, State.DOWN, NOW - 2))))],
     checker.the_address_answers: [change(AddressProbe, EVERY_MACHINE, 10, answered=False)],
     checker.the_cluster_converges: [
         change(Snapshot, "h3", END, **{field: value}) for field, value in dict(
@@ -113,7 +178,15 @@ FAULTS = {
             fresh_messages={"h3"}, fresh_state={"h3"}, key="old", has_next_key=True,
             evicted_with_key={"h5"}, cas={"ca", "next"}, got_lock=False, address_answers=False,
         ).items()],
-    checker.faults_alone_need_no_person: [add(ManualStep("h0", NOW, "rejoin"))],
+    checker.the_recovered_cluster_makes_progress: [
+        change(Demand, "h0", END), *(add(Demand("h0", END, goal, False)) for goal in Goal)],
+    checker.faults_alone_need_no_person: [
+        add(ManualStep("h0", NOW, "rejoin")),
+        add(Command("h0", 9, 9, "evict h3", 5), ManualStep("*", NOW, "remove database access")),
+        add(Effect("h5", 9, Change.EVICTED), ManualStep("*", NOW, "replace the CA")),
+        add(Effect("h1", 9, Change.LEFT), ManualStep("h0", NOW, "contact a member")),
+        add(Effect("h5", END, Change.RESET), ManualStep("h0", NOW, "forget a reset host")),
+        add(ManualStep("h0", NOW, "remove the oldest key"))],
     checker.voters_need_a_command_only_after_a_lasting_loss: [
         add(*restored("h2", 60), ManualStep("h0", NOW, "set the voters")),
         add(*restored("h2", 10), *restored("h4", 60), ManualStep("h0", NOW, "reset the voters"))],
@@ -136,12 +209,47 @@ class CheckerTest(unittest.TestCase):
         for invariant, exemptions in checker.INVARIANTS.items():
             for state, seconds in exemptions.items():
                 def after(machine, until):
-                    return reported(FAULTS[invariant][0], add(Period(machine, 0, state, until)))
+                    plant = together(FAULTS[invariant][0], add(Period(machine, 0, state, until)))
+                    return checker.unexcused(invariant, History(records=plant(correct_history())))
 
                 with self.subTest(invariant.__name__, state=state.name):
-                    self.assertEqual(after(EVERY_MACHINE, NOW - seconds), set())
-                    self.assertEqual(after(EVERY_MACHINE, NOW - seconds - 1), {invariant.__name__})
-                    self.assertEqual(after("h1", END), {invariant.__name__})
+                    self.assertFalse(after(EVERY_MACHINE, NOW - seconds))
+                    self.assertTrue(after(EVERY_MACHINE, NOW - seconds - 1))
+                    self.assertTrue(after("h1", END))
+
+    def test_the_answers_of_the_table_pass(self):
+        for plant in SHARED_TAG_LOST, OWN_TAG_LOST, MAJORITY_LOST, DRAINED:
+            self.assertEqual(reported(plant), set())
+
+    def test_only_the_old_member_may_keep_its_stale_policy(self):
+        for old, expected in ("h0", set()), ("h3", {"dead_backends_are_not_served"}):
+            self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL,
+                                      add(Period(old, 0, State.OLD_RELEASE))), expected)
+
+    def test_patience_excuses_only_a_short_wrong_answer(self):
+        self.assertEqual(reported(OMITS_H3, patience=2), set())
+        self.assertEqual(reported(change(Lookup, "h0", 3, served=BUT_H3), patience=2),
+                         {"healthy_backends_are_served"})
+
+    def test_the_checked_share_falls_with_an_exemption(self):
+        def shares(*records):
+            return list(checker.checked_shares(History(
+                records=[*correct_history(), Played("*", 20, 60), *records])).values())
+
+        self.assertEqual(shares(), [(2050, 2050), (40, 40)])
+        for checked, total in shares(Period("*", 0, State.CLOCK_BEHIND, 40)):
+            self.assertAlmostEqual(checked / total, 0.4, delta=0.1)
+
+    def test_a_lock_exemption_covers_only_its_machine(self):
+        for state in votes.EXEMPTIONS:
+            for machine, expected in ("h3", set()), ("h1", {"locks_are_granted"}):
+                self.assertEqual(reported(NO_LOCKS, add(Period(machine, NOW, state))), expected)
+        self.assertEqual(reported(NO_LOCKS, blocked({"h3"}, Traffic.UDP)), set())
+
+    def test_a_change_explains_its_manual_step(self):
+        self.assertEqual(reported(add(
+            Effect("h5", 9, Change.ISSUER_REVOKED), ManualStep("*", NOW, "replace the CA"),
+            Effect("h0", 9, Change.LEFT), ManualStep("h0", NOW, "contact a member"))), set())
 
     def test_a_gap_excuses_a_lost_message(self):
         self.assertEqual(reported(change(Frame, "h0", kind="gap")), set())
@@ -164,8 +272,15 @@ class CheckerTest(unittest.TestCase):
             self.assertEqual(after(5, "h3", adds), {"faults_alone_need_no_person"})
 
     def test_locks_need_only_a_majority_of_the_voters(self):
-        down, wiped = add(Period("h0", 50, State.DOWN)), add(Period("h2", 60, State.WIPED, 61))
+        down, wiped = SHARED_TAG_LOST, add(Period("h2", 60, State.WIPED, 61))
         named_again = add(VoterChange("h1", 62, 63, {"h0", "h2", "h4"}, True))
         self.assertEqual(reported(NO_LOCKS, down), {"locks_are_granted"})
         self.assertEqual(reported(NO_LOCKS, down, wiped), set())
         self.assertEqual(reported(NO_LOCKS, down, wiped, named_again), {"locks_are_granted"})
+        votes_again = add(VoterView("h2", 62, {"h2": "voting"}))
+        self.assertEqual(reported(NO_LOCKS, down, wiped, votes_again), {"locks_are_granted"})
+
+    def test_a_failed_voter_change_counts_only_if_it_took_effect(self):
+        failed = together(NO_LOCKS, SHARED_TAG_LOST, add(VoterChange("h0", 9, 9, {"h4"}, False)))
+        self.assertEqual(reported(failed), {"locks_are_granted"})
+        self.assertEqual(reported(failed, add(VoterView("h0", 10, {"h4": "voting"}))), set())

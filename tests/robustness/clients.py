@@ -10,26 +10,28 @@ import subprocess
 import time
 
 from deployment import Deployment
-from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AddressProbe, Command, Frame, Lease,
-                     Lookup, Published, State, StateRead)
+from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, TOPIC, AddressProbe, Command, Frame,
+                     Lease, Lookup, Published, State, StateRead, VoterView)
 from machine import DNS_PORT, NO_ANSWER, Machine
 
 _VIRTUAL_ADDRESS = "10.77.0.100"
 _TTL_S = 3
 _JOB = 'for _ in {1..6}; do echo "$SOTTO_LOCK_TOKEN $EPOCHREALTIME"; sleep 0.4; done'
-_DNS_QUERY = b"\0\1\0\0\0\1\0\0\0\0\0\0\3web\5sotto\10internal\0\0\1\0\1"
+_DNS_HEADER = b"\0\1\0\0\0\1\0\0\0\0\0\0"
+_DNS_QUESTION = b"\3web\5sotto\10internal\0\0\1\0\1"
 _A_RECORD = re.compile(b"\0\1\0\1....\0\4(....)", re.DOTALL)
 
 numbers = itertools.count(1)  # for messages, state values and subscriptions
 
 
-def resolve(deployment: Deployment, machine: Machine) -> list[Machine]:
+def resolve(deployment: Deployment, machine: Machine, tag: str = "") -> list[Machine]:
     """The backends that the machine's DNS server returns."""
+    query = _DNS_HEADER + (bytes([len(tag)]) + tag.encode() if tag else b"") + _DNS_QUESTION
     with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as client:
         client.settimeout(3 * deployment.history.patience)
         client.connect((machine.host.address, DNS_PORT))
-        client.send(_DNS_QUERY)
-        answers = client.recv(512)[len(_DNS_QUERY):]
+        client.send(query)
+        answers = client.recv(512)[len(query):]
         return deployment.machines_at(map(socket.inet_ntoa, _A_RECORD.findall(answers)))
     return []
 
@@ -65,7 +67,7 @@ class Clients:
         """The clients run until the machine is retired."""
         compete = self._run_job if self._machine.number % 2 else lambda: self._hold("job", 3)
         pauses_s = {compete: 2, self._take_own_lock: 2, self._subscribe: 0.5, self._publish: 0.7,
-                    self._use_state: 1.5, self._look_up: 1}
+                    self._use_state: 1.5, self._look_up: 1, self._read_voters: 3}
         if "vip" in self._deployment.features:
             pauses_s[self._hold_address] = 2
         if self._machine.is_in(State.LIMITED):
@@ -93,6 +95,12 @@ class Clients:
             lease.until = asked_at + grant["valid_s"]
         lease.until = min(lease.until, now())
         machine.api("leases/release", {"handle": grant["handle"]})
+
+    def _read_voters(self) -> None:
+        start = self._history.now()
+        if voters := self._machine.api("leases").get("voters"):
+            self._history.add(VoterView(self._machine.id, start,
+                                        {voter["name"]: voter["state"] for voter in voters}))
 
     def _run_job(self) -> None:
         machine, lease = self._machine, None
@@ -140,18 +148,25 @@ class Clients:
         if not (own := next((document for document in documents if document["self"]), None)):
             return
         now, number = self._history.now(), next(numbers)
-        # 0.3.0 returns an empty document with version 0 while it stops.
-        if own["version"] or not machine.is_in(State.OLD_RELEASE):
-            self._history.add(StateRead(machine.id, now, int(own["values"].get("n", 0)),
-                                        self._written, self._written_at))
+        self._history.add(StateRead(machine.id, now, int(own["values"].get("n", 0)),
+                                    self._written, self._written_at))
         # An unconditional write could hide the loss of the previous one.
         if machine.api("state", {"set": {"n": str(number)}, "if_version": own["version"]}):
             self._written, self._written_at = number, now
 
     def _look_up(self) -> None:
+        def listed(*states: str) -> set[str]:
+            return {peer.id for peer in deployment.machines_at(
+                address for row in rows if row["state"] in states for address in row["addresses"])}
+
+        def served(tag: str) -> set[str]:
+            is_down = machine.is_in(State.DOWN)
+            return set() if is_down else {peer.id for peer in resolve(deployment, machine, tag)}
+
         deployment, machine, start = self._deployment, self._machine, self._history.now()
-        alive, served = deployment.machines_at(machine.alive()), resolve(deployment, machine)
-        self._history.add(Lookup(machine.id, start, self._history.now(),
-                                 {peer.id for peer in alive}, {peer.id for peer in served}))
-        if set(alive) >= {member for member in deployment.members if member.set_up_command}:
+        rows = machine.api("members")
+        alive, untagged, tagged = listed("alive"), served(""), {tag: served(tag) for tag in TAGS}
+        self._history.add(Lookup(machine.id, start, self._history.now(), alive, untagged, tagged,
+                                 listed("suspect"), listed("dead"), listed("left", "forgotten")))
+        if alive >= {member.id for member in deployment.members if member.set_up_command}:
             machine.leave(State.RETURNING, if_entered_before=start)

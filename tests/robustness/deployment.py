@@ -9,12 +9,13 @@ import time
 import traceback
 from collections.abc import Callable, Iterable, Set
 
+from backend import Backend
 from history import History, State
 from host_network import HostNetwork
 from local_cluster import GOSSIP_PORT, Cluster, Host, Programs
 from machine import Machine
 from postgres import Postgres
-from schedule import HOSTS, WORKER
+from schedule import HOSTS, WORKER, size_of
 
 MAX_MACHINES = HOSTS + 5
 OUTSIDE = MAX_MACHINES  # the host of the database and of this process
@@ -38,7 +39,7 @@ class Deployment:
         self.database = (Postgres(cluster, ROOT / "postgres", self.network.ip(OUTSIDE))
                          if "postgres" in features else None)
         self.machines: list[Machine] = []
-        self.members = [self.add_machine() for _ in range(HOSTS)]  # by position in the schedule
+        self.members = [self.add_machine() for _ in range(size_of(features))]  # by position
         if "old_release" in features:
             self.members[-1].install(old_release)
         if "worker" in features:
@@ -49,7 +50,8 @@ class Deployment:
         self.cluster.place(f"h{number}", Host(
             self.network.ip(number), GOSSIP_PORT, self.network.command(number, []),
             directory=f"{ROOT}/h{number}/node"))
-        machine = Machine(self.cluster, self.history, number, name or f"h{number}")
+        machine = Machine(self.cluster, self.history, number, name or f"h{number}",
+                          Backend(self.network, number))
         if self.database:
             machine.password.write_text(self.database.password)
         if "clock_jumps" in self.features:
@@ -69,6 +71,11 @@ class Deployment:
 
     def evicted(self) -> list[Machine]:
         return [machine for machine in self.machines if machine.is_in(State.EVICTED)]
+
+    def reset_names(self) -> set[str]:
+        """The names of the hosts that were reset, unless another host has taken the name."""
+        latest = {machine.name: machine for machine in self.machines}
+        return {name for name, machine in latest.items() if machine.is_reset}
 
     def machines_at(self, addresses: Iterable[str]) -> list[Machine]:
         """An address may have a port."""

@@ -9,10 +9,12 @@ import threading
 from collections.abc import Callable
 
 from deployment import MAX_MACHINES, OUTSIDE, Deployment
-from history import EVERY_MACHINE, Period, State
+from history import EVERY_MACHINE, Block, Period, State, Traffic
+from local_cluster import GOSSIP_PORT
 from machine import Machine
 
 _MAX_FAULTS = 3
+_LOSS_PERCENT = 10
 _CLOCK_JUMPS_S = (20, 300, 3600, 7200, 2 * 86400)
 
 Links = set[tuple[int, int]]  # senders and receivers
@@ -49,7 +51,7 @@ def _mark_missed_keys(deployment: Deployment) -> None:
         is_offline = any(one.state == State.NO_DATABASE and not one.has_ended() for one in own)
         if not is_offline or not 0 < _generation(member) < max(map(_generation, members)):
             member.leave(State.KEY_WITHHELD)
-        elif (any(period.state == State.CUT_OFF for period in periods)
+        elif (any(block.until > recently for block in history.all(Block))
               or any(period.state in (State.DOWN, State.CLOCK_BEHIND) for period in own)):
             member.enter(State.KEY_WITHHELD)
 
@@ -59,12 +61,12 @@ class Faults:
 
     def __init__(self, deployment: Deployment) -> None:
         self._deployment, self._history = deployment, deployment.history
-        self._active: list[tuple[Callable[[], object], tuple[Period, ...]]] = []
-        self._blocks: list[tuple[Links, str]] = []
+        self._active: list[tuple[Callable[[], object], tuple[Period | Block, ...]]] = []
+        self._blocks: list[tuple[Links, Traffic]] = []
         if deployment.database and "kek" not in deployment.features:
             deployment.repeat(lambda: _mark_missed_keys(deployment), 1)
 
-    def on_heal(self, undo: Callable[[], object], *periods: Period) -> None:
+    def on_heal(self, undo: Callable[[], object], *periods: Period | Block) -> None:
         self._active.append((undo, periods))
 
     def inject(self, action: str, machine: Machine, other: Machine) -> None:
@@ -87,6 +89,14 @@ class Faults:
     def kill(self, machine: Machine, _: Machine) -> None:
         machine.stop(signal.SIGKILL)
         self.on_heal(machine.start)
+
+    def power_off(self, machine: Machine, _: Machine) -> None:
+        machine.power_off()
+        self.on_heal(machine.start)
+
+    def drain(self, machine: Machine, _: Machine) -> None:
+        machine.drain(True)
+        self.on_heal(lambda: machine.drain(False))
 
     def terminate(self, machine: Machine, _: Machine) -> None:
         machine.stop(signal.SIGTERM)
@@ -131,53 +141,68 @@ class Faults:
     # The network between the machines. They still reach the database.
 
     def isolate(self, machine: Machine, _: Machine) -> None:
-        self._block(_both_ways(machine), machine)
+        self._block(_both_ways(machine))
 
     def partition(self, machine: Machine, other: Machine) -> None:
-        self._block(_both_ways(machine, other), machine, other)
+        self._block(_both_ways(machine, other))
 
     def no_udp(self, machine: Machine, _: Machine) -> None:
-        self._block(_both_ways(machine), machine, protocol="udp")
+        self._block(_both_ways(machine), Traffic.UDP)
 
     def no_tcp(self, machine: Machine, _: Machine) -> None:
-        self._block(_both_ways(machine), machine, protocol="tcp")
+        self._block(_both_ways(machine), Traffic.TCP)
 
     def drop_incoming(self, machine: Machine, _: Machine) -> None:
-        self._block(_reverse(_outgoing(machine)), machine)
+        self._block(_reverse(_outgoing(machine)))
 
     def drop_outgoing(self, machine: Machine, _: Machine) -> None:
-        self._block(_outgoing(machine), machine)
+        self._block(_outgoing(machine))
 
     def cut_one_way(self, machine: Machine, other: Machine) -> None:
-        self._block({(machine.number, other.number)}, machine)
+        self._block({(machine.number, other.number)})
+
+    def block_gossip(self, machine: Machine, _: Machine) -> None:
+        self._block(_both_ways(machine), Traffic.GOSSIP)
+
+    def split_gossip(self, machine: Machine, other: Machine) -> None:
+        self._block(_both_ways(machine, other), Traffic.GOSSIP)
+
+    def lose_packets(self, machine: Machine, _: Machine) -> None:
+        self._block(_both_ways(machine), Traffic.SOME)
 
     # The database
 
     def db_cut(self, machine: Machine, _: Machine) -> None:
-        self._block({(machine.number, OUTSIDE)}, machine, protocol="tcp", state=State.NO_DATABASE)
+        self._block({(machine.number, OUTSIDE)}, Traffic.TCP,
+                    self._history.begin(machine.id, State.NO_DATABASE))
 
     def db_stop(self, *_: Machine) -> None:
         if (database := self._deployment.database) and database.is_running:
             self.on_heal(database.start, self._history.begin(EVERY_MACHINE, State.NO_DATABASE))
             database.crash()
 
-    def _block(self, links: Links, *affected: Machine, protocol: str = "",
-               state: State = State.CUT_OFF) -> None:
-        """Each link must have an end in `affected`, so all other machines stay connected."""
+    def _block(self, links: Links, traffic: Traffic = Traffic.ALL,
+               period: Period | None = None) -> None:
         def unblock() -> None:
-            self._blocks.remove((links, protocol))
+            self._blocks.remove((links, traffic))
             self._apply_blocks()
 
-        self.on_heal(unblock, *(self._history.begin(machine.id, state) for machine in affected))
-        self._blocks.append((links, protocol))
+        named = {(f"h{sender}", f"h{receiver}") for sender, receiver in links}
+        self.on_heal(unblock, period or self._history.add(
+            Block(EVERY_MACHINE, self._history.now(), named, traffic)))
+        self._blocks.append((links, traffic))
         self._apply_blocks()
 
     def _apply_blocks(self) -> None:
         network = self._deployment.network
         network.clear()
-        for link, protocol in {(link, kind) for links, kind in self._blocks for link in links}:
-            if protocol:
-                network.block_protocol(*link, protocol)
-            else:
+        for link, traffic in {(link, kind) for links, kind in self._blocks for link in links}:
+            if traffic == Traffic.ALL:
                 network.cut_one_way(*link)
+            elif traffic == Traffic.GOSSIP:
+                network.block_port(*link, GOSSIP_PORT)
+            elif traffic == Traffic.SOME:
+                network.lose_packets(_LOSS_PERCENT, link[:1], link[1:])
+            else:
+                network.block_protocol(*link, traffic.value)
         network.apply()

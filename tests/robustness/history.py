@@ -8,30 +8,70 @@ import dataclasses
 import enum
 import math
 import time
-from collections.abc import Set
+from collections.abc import Mapping, Set
 from dataclasses import dataclass
 from typing import TextIO, TypeVar
 
 EVERY_MACHINE = "*"
 TOPIC = "count"  # also the prefix of the other topic
 FORBIDDEN_LOCK = "forbidden"  # for a limited machine
+TAGS = ("zone0", "zone1", "zone2", "zone3")
+
+
+def tag_of(machine: str) -> str:
+    """The tag of the machine's backend. Some backends share a tag, and others have their own."""
+    return TAGS[int(machine[1:]) % len(TAGS)]
 
 
 class State(enum.Enum):
     DOWN = "the daemon is stopped or frozen"
-    CUT_OFF = "a network fault affects the machine"
+    STARTING = "the daemon is starting"
+    WITHDRAWN = "the daemon was told to stop or leave, which withdraws its backend"
+    PORT_CLOSED = "the backend accepts no connection"
+    DRAINED = "the backend is drained"
+    DRAIN_PENDING = "a drain or its end is not confirmed yet"
     DISK_FULL = "the disk is full"
     CLOCK_BEHIND = "the clock is behind, so certificates are not valid yet"
     NO_DATABASE = "the database is unreachable, or is being restored"
     WIPED = "the operator replaces the state directory"
     RETURNING = "the machine was wiped or removed, and has not seen all members since"
     EVICTED = "the machine is evicted"
-    OLD_RELEASE = "the machine runs 0.3.0"
+    OLD_RELEASE = "the machine runs the previous release"
     VOTER_RESET = "the operator resets the voters"
     LIMITED = "the machine is in a limited group"
     REMOVAL_LOST = "a restore undid an access removal, so the database gets no key"
     KEY_WITHHELD = "the machine lacks the active key, and can get it only from the database"
     KEY_CACHED = "the machine has noticed that restore, and has the key in its cache"
+
+
+class Traffic(enum.Enum):
+    ALL = "all"
+    UDP = "udp"
+    TCP = "tcp"
+    GOSSIP = "the gossip port"
+    SOME = "a share of all packets"
+
+
+class Change(enum.Enum):
+    EVICTED = "an issuer has recorded the machine's eviction"
+    RESET = "the machine was reset"
+    RESTORED = "the machine was restored from its backup"
+    REJOINED = "the machine has rejoined with a token"
+    LEFT = "the machine has left, or was forgotten"
+    ISSUER_REVOKED = "the machine had the CA key, and its certificate was revoked"
+    NEW_CA = "the machine has created a CA"
+    KEYS_DESTROYED = "the machine has ordered the destruction of the old keys"
+    REMOVAL_LOST = "a database restore undid an access removal"
+    RING_FILLED = "the shared database holds four accepted keys"
+
+
+class Goal(enum.Enum):
+    RELOAD = "reload the configuration"
+    ROTATION = "rotate the key"
+    SQL_ROTATION = "rotate the key by SQL"
+    SCHEDULED_ROTATION = "rotate the key on schedule"
+    CA_REPLACEMENT = "replace the CA"
+    EVICTION = "evict a member"
 
 
 @dataclass
@@ -49,6 +89,37 @@ class Period(Record):
 
     def has_ended(self) -> bool:
         return self.until != math.inf
+
+
+@dataclass
+class Block(Record):
+    """A network fault between machines."""
+
+    links: Set[tuple[str, str]]  # senders and receivers
+    traffic: Traffic
+    until: float = math.inf
+
+
+@dataclass
+class Effect(Record):
+    """What a command has changed. A refused command has no such record."""
+
+    change: Change
+
+
+@dataclass
+class Demand(Record):
+    """Something that the recovered cluster had to do."""
+
+    goal: Goal
+    is_met: bool
+
+
+@dataclass
+class Played(Record):
+    """The time from the schedule's first step until all faults were healed."""
+
+    until: float
 
 
 @dataclass
@@ -88,6 +159,13 @@ class VoterChange(Record):
     until: float
     voters: Set[str]
     succeeded: bool
+
+
+@dataclass
+class VoterView(Record):
+    """The state of each voter by name, as the machine reported it."""
+
+    states: Mapping[str, str]
 
 
 @dataclass
@@ -135,11 +213,22 @@ class StateRead(Record):
 
 @dataclass
 class Lookup(Record):
-    """The machines that this one lists as alive, and those that its DNS server returns."""
+    """The machine's member list, and the backends that its DNS server returned just afterwards."""
 
     until: float
     alive: Set[str]
     served: Set[str]
+    served_by_tag: Mapping[str, Set[str]]
+    suspect: Set[str] = frozenset()
+    dead: Set[str] = frozenset()
+    left: Set[str] = frozenset()  # or forgotten
+
+    @property
+    def live(self) -> Set[str]:
+        return self.alive | self.suspect
+
+    def answer(self, tag: str) -> Set[str]:
+        return self.served_by_tag.get(tag, frozenset()) if tag else self.served
 
 
 @dataclass
@@ -190,7 +279,7 @@ class Snapshot(Record):
 Kind = TypeVar("Kind", bound=Record)
 
 
-@dataclass
+@dataclass(eq=False)
 class History:
     patience: float = 1  # multiplies the time limits, for slow machines and builds
     log_file: TextIO | None = None
@@ -210,14 +299,14 @@ class History:
 
     def add(self, record: Kind) -> Kind:
         self.records.append(record)
-        if isinstance(record, (Exit, ManualStep)):
+        if isinstance(record, (Exit, ManualStep, Effect, Demand)):
             self.log(record)
         return record
 
     def begin(self, machine: str, state: State) -> Period:
         return self.add(Period(machine, self.now(), state))
 
-    def end(self, *periods: Period) -> None:
+    def end(self, *periods: Period | Block) -> None:
         for period in periods:
             period.until = min(period.until, self.now())
 

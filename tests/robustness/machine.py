@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import json
 import os
 import pathlib
 import re
@@ -13,7 +14,8 @@ import tomllib
 from collections.abc import Set
 from typing import Any
 
-from history import Command, Exit, History, Period, State
+from backend import Backend
+from history import Change, Command, Effect, Exit, History, Period, State
 from local_cluster import GOSSIP_PORT, Cluster, Programs, call_api
 from waiting import Failure, holds_within
 
@@ -21,12 +23,19 @@ DNS_PORT = 7953
 NO_ANSWER = (OSError, ValueError, http.client.HTTPException, Failure)
 
 
+def _error_code(output: str) -> str:
+    with contextlib.suppress(ValueError, KeyError, TypeError):
+        return str(json.loads(output)["code"])
+    return ""
+
+
 class Machine:
     """Any thread may call any method."""
 
-    def __init__(self, cluster: Cluster, history: History, number: int, name: str) -> None:
+    def __init__(self, cluster: Cluster, history: History, number: int, name: str,
+                 backend: Backend) -> None:
         self.number, self.id, self.name = number, f"h{number}", name
-        self._cluster, self._history = cluster, history
+        self._cluster, self._history, self._backend = cluster, history, backend
         self.host, self.home = cluster.host(self.id), cluster.home(self.id)
         self.endpoint = f"{self.host.address}:{GOSSIP_PORT}"
         disk = self.home.parent
@@ -35,7 +44,9 @@ class Machine:
         self.backup, self.clock, self.password = (
             disk.with_suffix(suffix) for suffix in (".backup", ".clock", ".password"))
         self.set_up_command = ""  # empty until the machine has joined
-        self.is_frozen = self.is_retired = False
+        self.is_frozen = self.is_retired = self.is_reset = self.was_issuer = False
+        self.last_error = ""  # the error code of the latest command
+        self._wants_drain: bool | None = None
         self.evicted_by: Machine | None = None
         self.daemon: subprocess.Popen[bytes] | None = None
         self._periods: dict[State, Period] = {}
@@ -58,8 +69,17 @@ class Machine:
             if self.is_in(state) and self._periods[state].at < if_entered_before:
                 self._history.end(self._periods.pop(state))
 
+    def cancel(self, state: State) -> None:
+        """The command that would have caused this state was refused, so it excuses nothing."""
+        with self._mutex:
+            period = self._periods.pop(state)
+            period.at = period.until = float("-inf")
+
     def is_in(self, state: State) -> bool:
         return state in self._periods
+
+    def record(self, change: Change) -> None:
+        self._history.add(Effect(self.id, self._history.now(), change))
 
     # Commands and the API
 
@@ -67,10 +87,6 @@ class Machine:
         program = (self.host.programs or self._cluster.programs).sotto
         config = [] if "--dir" in words else ["--config", self._cluster.config(self.id)]
         return [*self.host.prefix, program, *config, "--yes", *words.split()]
-
-    def new_flags(self, flags: str) -> str:
-        """Omits flags that 0.3.0 lacks, if the machine runs it."""
-        return "" if self.is_in(State.OLD_RELEASE) else flags
 
     def attempt(self, words: str, interrupt_s: float = 0) -> subprocess.CompletedProcess[str]:
         """Runs a sotto command with JSON output. Only `interrupt_s` excuses one that hangs."""
@@ -81,6 +97,7 @@ class Machine:
             done = self._cluster.execute(argv, self.host.environment)
         except subprocess.TimeoutExpired:
             done = subprocess.CompletedProcess(argv, -signal.SIGKILL, "", "")
+        self.last_error = _error_code(done.stdout)
         words = re.sub(r"sotto1-\w+", "TOKEN", words)
         self._history.add(Command(self.id, start, self._history.now(), words, done.returncode))
         self._history.log("\n\t".join([f"{self.id}$ {words}: exit {done.returncode}",
@@ -131,6 +148,9 @@ class Machine:
 
     # Files
 
+    def has_ca_key(self) -> bool:
+        return (self.home / "state/authority/ca.key").exists()
+
     def seed_nodes(self) -> set[str]:
         with open(self._cluster.config(self.id), "rb") as config:
             return set(tomllib.load(config)["gossip"].get("join", []))
@@ -154,21 +174,56 @@ class Machine:
         self.host.programs = old_release
         if old_release:
             self.enter(State.OLD_RELEASE)
-            self.leave(State.KEY_CACHED)  # 0.3.0 deletes a plain cache
         else:
             self.leave(State.OLD_RELEASE)
+
+    # The backend
+
+    def power_off(self) -> None:
+        """The backend returns with the daemon's next start."""
+        with self._mutex:
+            self.stop(signal.SIGKILL)
+            if not self.is_in(State.PORT_CLOSED):
+                self.enter(State.PORT_CLOSED)
+                self._backend.close()
+
+    def drain(self, is_wanted: bool) -> None:
+        """The supervisor repeats the command until it succeeds."""
+        with self._mutex:
+            self._wants_drain = is_wanted
+            self.repeat_drain()
+            self._apply_drain()
+
+    def repeat_drain(self) -> None:
+        """A backup has the drain flag of its own time."""
+        if self._wants_drain is not None:
+            self.enter(State.DRAIN_PENDING)
+
+    def _apply_drain(self) -> None:
+        if self.is_in(State.DRAIN_PENDING) and not (self.is_in(State.DOWN) or self.evicted_by):
+            verb = "drain" if self._wants_drain else "undrain"
+            if self.attempt(f"services {verb} web").returncode == 0:
+                self.leave(State.DRAINED)
+                if self._wants_drain:
+                    self.enter(State.DRAINED)
+                self.leave(State.DRAIN_PENDING)
 
     # The daemon
 
     def start(self, *flags: str) -> None:
         with self._mutex:
             if self.set_up_command and not self.is_retired and not self.daemon:
+                if self.is_in(State.PORT_CLOSED):
+                    self._backend.open()
+                    self.leave(State.PORT_CLOSED)
+                self.enter(State.STARTING)
                 self._cluster.launch(self.id, *flags)
                 daemon = self.daemon = self._cluster.processes[self.id]
                 holds_within(lambda: daemon.poll() is not None or self.api("version"),
                              8 * self._history.patience, 0.1)
                 if daemon.poll() is None:
-                    self.leave(State.DOWN)
+                    for state in State.DOWN, State.STARTING, State.WITHDRAWN:
+                        self.leave(state)
 
     def freeze(self, is_frozen: bool) -> None:
         with self._mutex:
@@ -185,7 +240,9 @@ class Machine:
         with self._mutex:
             if daemon := self.daemon:
                 self.enter(State.DOWN)
-                has_failed = daemon.poll() not in (None, 0)
+                if how == signal.SIGTERM:
+                    self.enter(State.WITHDRAWN)
+                has_failed = daemon.poll() not in (None, 0, -how)
                 daemon.send_signal(how)
                 if self.is_frozen:
                     daemon.send_signal(signal.SIGCONT)
@@ -198,14 +255,17 @@ class Machine:
         self.stop(signal.SIGUSR1)
         self.start(*flags)
 
-    def leave_cluster(self) -> None:
+    def depart(self, words: str, exit_codes: Set[int], sends: int = 0) -> bool:
+        """These exit codes mean that the command has stopped the daemon. It may send a signal."""
         with self._mutex:  # the supervisor must not restart the daemon
             self.enter(State.DOWN)
-            if self.attempt("leave --timeout 10s").returncode in (0, 3):
-                self.stop(0)
-                self.enter(State.RETURNING)
+            self.enter(State.WITHDRAWN)
+            if has_departed := self.attempt(words).returncode in exit_codes:
+                self.stop(sends)
             else:
-                self.leave(State.DOWN)
+                self.cancel(State.DOWN)
+                self.cancel(State.WITHDRAWN)
+            return has_departed
 
     def retire(self) -> None:
         self.is_retired = True
@@ -219,6 +279,7 @@ class Machine:
                 self._record_exit(code, None)
                 if not self.is_in(State.EVICTED):
                     self.start()
+            self._apply_drain()
 
     def _record_exit(self, code: int, how: int | None) -> None:
         self._history.add(Exit(self.id, self._history.now(), code, how))

@@ -1,25 +1,30 @@
 """The operators' commands. Each action takes the two machines of a schedule's step.
 
-Any command may fail, but exit code 0 is a claim that the checker verifies. The operators are
-careless with voters. They never destroy the only copy of an eviction. They keep an issuer, but one
-operator can remove a host just after another has created a new CA there.
+Under faults, any command may fail, but exit code 0 is a claim that the checker verifies. The
+operators are careless with voters. They never destroy the only copy of an eviction. They keep an
+issuer, but one operator can remove a host just after another has created a new CA there.
 """
 
+import base64
 import json
+import os
 import shutil
 import signal
 import threading
 from collections.abc import Callable, Sequence, Set
 
+from backend import BACKEND_PORT
 from clients import Clients, numbers
 from deployment import MAX_MACHINES, ROOT, Deployment
 from faults import Faults
-from history import (EVERY_MACHINE, AccessRemoval, Claim, EvictionConfirmed, Period, State,
-                     VoterChange)
+from history import (EVERY_MACHINE, AccessRemoval, Change, Claim, EvictionConfirmed, ManualStep,
+                     Period, State, VoterChange, tag_of)
 from machine import DNS_PORT, Machine
-from schedule import BACKGROUND_COMMANDS, HOSTS
+from schedule import BACKGROUND_COMMANDS
 from waiting import LIMIT_S, wait_for
 
+ROTATION_INTERVAL_S = 15
+_RING_SIZE = 4
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
 _WORKER_INVITATION = ("--group workers --valid 7d "
@@ -30,6 +35,7 @@ class Operators:
     def __init__(self, deployment: Deployment, faults: Faults) -> None:
         self._deployment, self._history, self._faults = deployment, deployment.history, faults
         self._members = deployment.members
+        self.voter_count = 3 if len(self._members) >= 3 else 1
         self._idle = threading.Semaphore(2 if "two_operators" in deployment.features else 1)
         self._threads: list[threading.Thread] = []
         self._editor = threading.Lock()
@@ -66,12 +72,16 @@ class Operators:
                      and (len(machine.alive()) > 1 or not machine.is_in(State.RETURNING))), None)
 
     def _run(self, machine: Machine, words: str) -> list[Machine]:
-        """After exit code 0, returns the members that were alive for `machine` throughout."""
+        """After exit 0, returns `machine` and the members that were alive for it throughout."""
         before = machine.alive()
         if machine.attempt(f"{words} {self._timeout}").returncode != 0:
             return []
-        steady = dict(before.items() & machine.alive().items())
-        return [member for member in self._members if member.endpoint in steady]
+        # A new certificate raises the incarnation. A CA rotation also waits for dead members.
+        steady = {endpoint for endpoint, incarnation in machine.alive().items()
+                  if endpoint in before
+                  and (incarnation == before[endpoint] or words.startswith("ca rotate"))}
+        return [member for member in self._members
+                if member is machine or member.endpoint in steady]
 
     def _claim(self, machine: Machine, words: str, read: Callable[[Machine], Set[str]], *,
                required: Set[str] = frozenset(), forbidden: Set[str] = frozenset(),
@@ -87,7 +97,7 @@ class Operators:
     # Setup
 
     def create_cluster(self) -> None:
-        """h0 and h1 are issuers. h0, h2 and h4 are voters."""
+        """h0 and h1 are issuers. The voters are h0, h2 and h4, all of a trio, or h0 of a pair."""
         first, database = self._members[0], self._deployment.database
         store = f"--store {database.url}" if database else ""
         first.set_up_command = f"init robustness {store} {self._set_up_flags(first)}"
@@ -97,10 +107,10 @@ class Operators:
             self._enable_kek(first)
         limit_s = LIMIT_S * self._history.patience
         wait_for("all hosts join", lambda: self.join(first), limit_s, 1)
-        first.run(f"wait --members {HOSTS} --views-agree --timeout {limit_s:.0f}s")
+        first.run(f"wait --members {len(self._members)} --views-agree --timeout {limit_s:.0f}s")
         wait_for("h1 is an issuer", lambda: self._run(first, "issuer add h1"), limit_s, 1)
-        wait_for("the voters are set", lambda: self.set_voters(first, self._members[::2]),
-                 limit_s, 1)
+        voters = self._members if len(self._members) == 3 else self._members[::2]
+        wait_for("the voters are set", lambda: self.set_voters(first, voters), limit_s, 1)
         for machine in self._members:
             self.backup(machine)
         self.db_backup()
@@ -110,10 +120,13 @@ class Operators:
         return flags + (f" --password-file {machine.password}" if self._deployment.database else "")
 
     def _deploy(self, machine: Machine) -> None:
-        """The DNS listener is also the backend of the service."""
         machine.append_config(
             f'[dns]\nbind = "{machine.host.address}:{DNS_PORT}"\n'
-            f'[[service]]\nname = "web"\nport = {DNS_PORT}\nweight = 1\ncheck = {{ tcp = true }}\n')
+            f'[[service]]\nname = "web"\nport = {BACKEND_PORT}\ntags = ["{tag_of(machine.id)}"]\n'
+            'weight = 1\ncheck = { tcp = true }\n')
+        if "scheduled" in self._deployment.features:
+            machine.append_config(
+                f'[rotation]\ninterval = "{ROTATION_INTERVAL_S}s"\nretire_after = "10s"\n')
         machine.start()
         Clients(self._deployment, machine).start()
 
@@ -136,7 +149,7 @@ class Operators:
         words = f"join {token} {self._set_up_flags(machine)} {self._timeout}"
         # The command retries for 20 s. The operator interrupts it on a new machine under faults.
         waits = machine.set_up_command or self._timeout_s == _TIMEOUT_S
-        done = machine.attempt(f"{words} {machine.new_flags(flags)}", interrupt_s=0 if waits else 4)
+        done = machine.attempt(f"{words} {flags}", interrupt_s=0 if waits else 4)
         if has_joined := done.returncode == 0:
             machine.set_up_command = words
         return has_joined
@@ -155,14 +168,41 @@ class Operators:
 
     # Keys, certificates, voters and settings
 
-    def rotate(self, machine: Machine, _: Machine) -> None:
+    def rotate(self, machine: Machine, *_: Machine) -> bool:
         keys = set().union(*(member.active_key() for member in self._members))
         # If the members use different keys, the command may finish the rotation in progress.
-        self._claim(machine, "keys rotate", Machine.active_key,
-                    forbidden=keys if len(keys) == 1 else set())
+        return bool(self._claim(machine, "keys rotate", Machine.active_key,
+                                forbidden=keys if len(keys) == 1 else set()))
 
     def rotate_now(self, machine: Machine, _: Machine) -> None:
-        self._claim(machine, "keys rotate --now", Machine.held_keys, forbidden=machine.held_keys())
+        keys = machine.held_keys()
+        self._claim(machine, "keys rotate --now", Machine.held_keys, forbidden=keys)
+        is_pending = machine.api("keys/status").get("security", {}).get("has_leaked_keys")
+        if is_pending or keys and not keys & machine.held_keys():
+            machine.record(Change.KEYS_DESTROYED)
+
+    def rotate_sql(self, *_: Machine) -> str:
+        """Returns the new key. A cluster with a KEK would reject it."""
+        database, value = self._deployment.database, base64.b64encode(os.urandom(32)).decode()
+        if database and database.is_running and "kek" not in self._deployment.features:
+            database.query(
+                f"UPDATE Systems SET Value = '{value}' WHERE Name = 'ClusterEncryptionKey'")
+        return value
+
+    def stored_ids(self, value: str) -> set[str]:
+        database = self._deployment.database
+        return set(database.query(f"SELECT KeyId FROM ClusterKeys WHERE Value = '{value}'")
+                   if database else ())
+
+    def is_ring_full(self, machine: Machine) -> bool:
+        """Only a shared database refuses another key."""
+        if is_full := bool(self._deployment.database) and len(machine.held_keys()) >= _RING_SIZE:
+            machine.record(Change.RING_FILLED)
+        return is_full
+
+    def remove_oldest_key(self, machine: Machine) -> None:
+        if retiring := machine.api("keys/status").get("retiring"):
+            self._run(machine, f"keys remove {min(key['generation'] for key in retiring)}")
 
     def issuer_add(self, machine: Machine, preferred: Machine) -> None:
         def ca_key(member: Machine) -> set[str]:
@@ -172,15 +212,43 @@ class Operators:
             self._claim(issuer, f"issuer add {machine.name}", ca_key, required={"yes"},
                         only_on=machine)
 
-    def ca_rotate(self, preferred: Machine, *_: Machine) -> None:
-        if (issuer := self.issuer(preferred)) and (status := issuer.api("ca")):
-            old = status["cas"] if status["phase"] == "stable" else status["cas"][1:]
-            self._claim(issuer, f"ca rotate --recovery {ROOT}/{next(numbers)}.recovery",
-                        Machine.cas, forbidden={ca["fingerprint"] for ca in old})
+    def ca_rotate(self, preferred: Machine, *_: Machine) -> bool:
+        if not ((issuer := self.issuer(preferred)) and (status := issuer.api("ca"))):
+            return False
+        old = status["cas"] if status["phase"] == "stable" else status["cas"][1:]
+        recovery = ROOT / f"{next(numbers)}.recovery"
+        witnesses = self._claim(issuer, f"ca rotate --recovery {recovery}", Machine.cas,
+                                forbidden={ca["fingerprint"] for ca in old})
+        if recovery.exists():
+            issuer.record(Change.NEW_CA)
+        return bool(witnesses)
+
+    def replace_ca(self, issuer: Machine) -> bool:
+        """Runs `ca rotate`. If that waits for a host that was reset, the operator forgets it."""
+        def watch() -> None:
+            if names := self.awaited_reset_hosts(issuer):
+                self._history.add(ManualStep(issuer.id, self._history.now(), "forget a reset host"))
+                self.forget_names(issuer, names)
+                done.set()
+
+        done = threading.Event()
+        self._deployment.repeat(watch, 1, done.is_set)
+        succeeded = self.ca_rotate(issuer)
+        done.set()
+        return succeeded
+
+    def awaited_reset_hosts(self, machine: Machine) -> set[str]:
+        """The hosts that were reset, but still delay a new CA or the destruction of a key."""
+        if not (names := self._deployment.reset_names()):
+            return names
+        ca, keys = machine.api("ca"), machine.api("keys/status")
+        awaited = {host["name"] for host in ca.get("hosts", []) if ca["phase"] != "stable"}
+        return names & {*awaited, *keys.get("security", {}).get("needing", [])}
 
     def voters(self, machine: Machine, last: Machine) -> None:
         position = self._members.index(last) if last in self._members else 0
-        self.set_voters(machine, [self._members[position - offset] for offset in range(3)])
+        self.set_voters(machine, [self._members[position - offset]
+                                  for offset in range(self.voter_count)])
 
     def set_voters(self, machine: Machine, voters: Sequence[Machine], verb: str = "set") -> bool:
         start, names = self._history.now(), {voter.name for voter in voters}
@@ -192,12 +260,13 @@ class Operators:
                                       {voter.id for voter in voters}, succeeded))
         return succeeded
 
-    def reload(self, machine: Machine, _: Machine) -> None:
+    def reload(self, machine: Machine, *_: Machine) -> bool:
+        def weights(member: Machine) -> set[str]:
+            return {str(service["weight"]) for service in member.api("services/local")}
+
         with self._editor:
-            if machine.edit_config("weight", weight := next(numbers) % 256 + 1):
-                self._claim(machine, "reload", lambda member: {
-                    str(service["weight"]) for service in member.api("services/local")
-                }, required={str(weight)}, only_on=machine)
+            return machine.edit_config("weight", weight := next(numbers) % 256 + 1) and bool(
+                self._claim(machine, "reload", weights, required={str(weight)}, only_on=machine))
 
     def switch_release(self, *_: Machine) -> None:
         """Upgrades the machine at the last position, or rolls it back."""
@@ -206,6 +275,9 @@ class Operators:
         machine.install(None if machine.host.programs else self._deployment.old_release)
         machine.start()
         # The installers restart `sotto vip` too. The client starts it again.
+        self._stop_vip(machine)
+
+    def _stop_vip(self, machine: Machine) -> None:
         if vip := self._deployment.cluster.processes.get(f"{machine.id}-vip"):
             vip.terminate()
 
@@ -224,12 +296,47 @@ class Operators:
                 stopped.enter(State.RETURNING)
                 self._claim(machine, f"forget {stopped.name}", listed, forbidden={stopped.name},
                             only_on=machine)
+                if stopped.name not in listed(machine):
+                    stopped.record(Change.LEFT)
                 return
 
+    def forget_names(self, machine: Machine, names: Set[str]) -> None:
+        self._run(machine, f"forget {' '.join(sorted(names))}")
+
     def leave(self, machine: Machine, _: Machine) -> None:
-        if machine.api("version"):
-            machine.leave_cluster()
+        if machine.api("version") and machine.depart("leave --timeout 10s", {0, 3}):
+            machine.enter(State.RETURNING)
+            machine.record(Change.LEFT)
             self._faults.on_heal(machine.start)
+
+    def reset(self, machine: Machine, preferred: Machine) -> None:
+        """Decommissions a host, and replaces it as `evict` does."""
+        if not (self.join(preferred) and len(self._deployment.machines) < MAX_MACHINES
+                and self._can_wipe(machine) and not machine.is_frozen and machine.daemon):
+            return
+        machine.was_issuer |= machine.has_ca_key()
+        with self._editor:
+            if not machine.depart(f"reset --dir {machine.home} {self._timeout}", {0},
+                                  sends=signal.SIGTERM):
+                return
+        machine.is_reset = True
+        machine.retire()
+        self._stop_vip(machine)
+        machine.record(Change.RESET)
+        if self._replace(machine, preferred).name == machine.name:
+            self._record_revocation(machine)
+        self.join(preferred)
+
+    def _replace(self, machine: Machine, preferred: Machine) -> Machine:
+        name = machine.name if self._members.index(preferred) % 2 else ""
+        replacement = self._deployment.add_machine(name)
+        self._members[self._members.index(machine)] = replacement
+        return replacement
+
+    @staticmethod
+    def _record_revocation(machine: Machine) -> None:
+        if machine.was_issuer or machine.has_ca_key():
+            machine.record(Change.ISSUER_REVOKED)
 
     def evict(self, machine: Machine, preferred: Machine) -> None:
         """Evicts and replaces a host. The evicted daemon keeps running until the next eviction.
@@ -241,22 +348,29 @@ class Operators:
         if not (self.join(preferred) and len(deployment.machines) < MAX_MACHINES
                 and (issuer := self._successor(machine, preferred))):
             return
-        earlier, keys = deployment.evicted(), machine.held_keys()
+        earlier = deployment.evicted()
+        self.run_eviction(machine, issuer, preferred in self._members[3:])
+        if machine.is_in(State.EVICTED):
+            for evicted in earlier:
+                evicted.retire()
+            self._replace(machine, preferred)
+            self.join(issuer)
+
+    def run_eviction(self, machine: Machine, issuer: Machine, may_stop_locks: bool) -> bool:
+        """Returns whether the command exited 0. A failed one can still have evicted the host."""
+        keys, consent = machine.held_keys(), "--yes-stop-locks" if may_stop_locks else ""
         machine.enter(State.EVICTED)
-        consent = issuer.new_flags("--yes-stop-locks") if preferred in self._members[3:] else ""
         witnesses = self._claim(issuer, f"evict {machine.name} {consent}", Machine.active_key,
                                 forbidden=keys)
         if not witnesses and machine.name not in issuer.api("evictions").get("members", []):
-            machine.leave(State.EVICTED)
-            return
+            machine.cancel(State.EVICTED)
+            return False
         for witness in witnesses:
             self._history.add(EvictionConfirmed(witness.id, self._history.now(), machine.id))
-        for evicted in earlier:
-            evicted.retire()
         machine.evicted_by = issuer
-        name = machine.name if self._members.index(preferred) % 2 else ""
-        self._members[self._members.index(machine)] = deployment.add_machine(name)
-        self.join(issuer)
+        machine.record(Change.EVICTED)
+        self._record_revocation(machine)
+        return bool(witnesses)
 
     def evict_again(self, preferred: Machine, _: Machine) -> None:
         for machine in self._deployment.evicted()[-1:]:
@@ -291,6 +405,7 @@ class Operators:
             machine.stop(signal.SIGKILL)
             machine.enter(State.RETURNING)
             machine.enter(State.WIPED)
+            machine.was_issuer |= machine.has_ca_key()
             for path in machine.home.iterdir():
                 if path.is_dir():
                     shutil.rmtree(path)
@@ -298,6 +413,8 @@ class Operators:
                     path.unlink()
             machine.attempt(f"restore {machine.backup} --dir {machine.home} --no-start")
             machine.leave(State.WIPED)
+            machine.record(Change.RESTORED)
+            machine.repeat_drain()
             machine.start()
 
     def rejoin(self, machine: Machine, preferred: Machine) -> None:
@@ -308,9 +425,12 @@ class Operators:
         with self._editor:
             machine.stop(signal.SIGTERM)
             machine.enter(State.RETURNING)
+            machine.was_issuer |= machine.has_ca_key()
             if self._admit(machine, preferred, f"--rejoin {flags}"):
                 self._history.end(self._history.begin(machine.id, State.WIPED))
                 machine.backup.unlink(missing_ok=True)  # its certificate is now revoked
+                machine.record(Change.REJOINED)
+                self._record_revocation(machine)
             machine.start()
 
     # The database
@@ -349,12 +469,13 @@ class Operators:
         if preferred.reports("STORE_EXPOSED") and self.remove_access(preferred):
             self._history.begin(EVERY_MACHINE, State.REMOVAL_LOST)
             self.db_restore()
+            preferred.record(Change.REMOVAL_LOST)
             keys = set().union(*(member.active_key() for member in self._members))
             confirmed = self._history.all(AccessRemoval)[-1].new_key
             for member in self._members:
-                if "kek" not in self._deployment.features or member.is_in(State.OLD_RELEASE):
+                if "kek" not in self._deployment.features:
                     self._exempt_until_it_holds(member, confirmed or keys)
-                if confirmed and not (member.filler.exists() or member.is_in(State.OLD_RELEASE)):
+                if confirmed and not member.filler.exists():
                     self._watch_key_cache(member, confirmed)
 
     def _exempt_until_it_holds(self, machine: Machine, keys: Set[str]) -> None:

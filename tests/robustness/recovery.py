@@ -28,6 +28,7 @@ class Recovery:
     def __init__(self, deployment: Deployment, operators: Operators) -> None:
         self._deployment, self._history, self._operators = deployment, deployment.history, operators
         self._members = deployment.members
+        self._voters = self._members[:operators.voter_count]
         self._start, self._first_number = self._history.now(), next(numbers)
         self._repairable_since = self._start
         self._evicted_keys: dict[str, set[str]] = collections.defaultdict(set)
@@ -116,13 +117,21 @@ class Recovery:
                 yield "repeat the join", None, partial(operators.join, best)
         if not are_all_alive:
             return
+        for machine, view in views.items():
+            # A host that was reset behind a partition could not announce that it left.
+            dead = view.failed & self._deployment.reset_names()
+            if machine is not worker and (gone := dead | operators.awaited_reset_hosts(machine)):
+                yield "forget a reset host", machine, partial(operators.forget_names, machine, gone)
+        if "KEY_RING_FULL" in findings and operators.is_ring_full(best):
+            yield "remove the oldest key", None, partial(operators.remove_oldest_key, best)
         if "EVICTED_ISSUER" in findings:
-            yield "replace the CA", None, partial(operators.ca_rotate, best)
+            yield "replace the CA", None, partial(operators.replace_ca,
+                                                  operators.issuer(best) or best)
         lasting = {code for view in views.values() for code in view.findings
                    if view.at - self._reported_since[view.machine, code]
                    > _LASTING_S * self._history.patience}
         if has_waited and "LOCK_VOTER_DOWN" in lasting:
-            yield "set the voters", None, partial(operators.set_voters, best, self._members[:3])
+            yield "set the voters", None, partial(operators.set_voters, best, self._voters)
         if has_waited and lasting & {"LOCK_NO_MAJORITY", "LOCK_RESET_NEEDED"}:
             yield "reset the voters", None, partial(self._reset_voters, best)
 
@@ -132,7 +141,7 @@ class Recovery:
             yield "remove database access", None, partial(self._remove_access, best)
             return
         for machine, view in views.items():
-            if not view.answers and (machine.home / "state/authority/ca.key").exists():
+            if not view.answers and machine.has_ca_key():
                 yield "accept the rollback", machine, partial(self._accept_rollback, machine)
 
     def _host_remedies(self, machine: Machine, view: Snapshot, best: Machine) -> Iterator[Remedy]:
@@ -147,9 +156,6 @@ class Recovery:
                 yield "contact a member", machine, partial(machine.attempt, f"join {best.endpoint}")
         if "ISSUER_UNUSABLE" in view.findings:
             yield "add the issuer", machine, partial(self._operators.issuer_add, machine, best)
-        if machine.is_in(State.OLD_RELEASE):
-            if evicted := view.failed - {member.name for member in self._members}:
-                yield "forget", machine, partial(machine.attempt, f"forget {' '.join(evicted)}")
 
     def _recover_ca_key(self, machine: Machine) -> None:
         for path in sorted(ROOT.glob("*.recovery"), key=os.path.getmtime, reverse=True):
@@ -176,8 +182,9 @@ class Recovery:
         for former in evicted:
             former.retire()
         gone = {former.name for former in evicted} - {member.name for member in self._members}
+        gone |= self._deployment.reset_names()
         floor = max(lease.token for lease in self._history.all(Lease)) + 100_000
         flags = "".join(f" --gone={name}" for name in gone) + f" --token-floor={floor}"
         reset = self._history.begin(EVERY_MACHINE, State.VOTER_RESET)
-        self._operators.set_voters(machine, self._members[:3], f"reset{flags}")
+        self._operators.set_voters(machine, self._voters, f"reset{flags}")
         self._history.end(reset)

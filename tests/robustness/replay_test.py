@@ -5,6 +5,7 @@ import os
 import pathlib
 import unittest
 
+from history import Goal
 from local_cluster import BUILT, Programs, skip_without_root, temporary_directory
 from schedule import HOSTS, Schedule
 from side_by_side import load_tests  # noqa: F401
@@ -12,10 +13,11 @@ from trial import Trial
 
 PATIENCE = 4
 
-# Commands exit 0 without an effect, and the job runs without the lock.
+# Commands exit 0 without an effect, evictions fail, and the job runs without the lock.
 FAULTY_SOTTO = f"""#!/bin/bash
 case "$*" in
   *"keys rotate"* | *"ca rotate"* | *reload* | *"issuer add h3"* | *"set h1 h2 h3"*) exit 0 ;;
+  *" evict "*) exit 1 ;;
   *"lock job"*) SOTTO_LOCK_TOKEN=1 exec "${{@: -3}}" ;;
 esac
 exec {BUILT.sotto} "$@"
@@ -68,6 +70,9 @@ class ReplayTest(unittest.TestCase):
     def test_a_clock_jump_repeats_no_message_of_a_starting_sender(self):
         self.replay("no_tcp:2:0:0 restart:0:1:4 clock_ahead:1:2:4")
 
+    def test_a_pair_makes_progress_after_a_reset(self):
+        self.replay("pair drain:0:1:0 reset:1:0:0 lose_packets:1:0:2")
+
     def test_faulty_programs_are_reported(self):
         for name, script in ("sotto", FAULTY_SOTTO), ("sottod", FAULTY_SOTTOD):
             (self.directory / name).write_text(script)
@@ -77,6 +82,9 @@ class ReplayTest(unittest.TestCase):
             3 * ("rotate:0:1:0 rotate_now:0:1:0 ca_rotate:0:1:0 reload:0:1:0 issuer_add:3:0:0 "
                  "voters:0:3:1 ") + "join:0:1:0 restart:3:0:0", Programs.at(self.directory),
             {"exit_0_is_true", "a_lock_has_one_holder", "fencing_tokens_rise", "nothing_leaks",
-             "nothing_crashes_or_hangs", "sanitizers_report_nothing", "state_writes_last"})
+             "nothing_crashes_or_hangs", "sanitizers_report_nothing", "state_writes_last",
+             "the_recovered_cluster_makes_progress"})
         for words in "keys rotate`", "--now", "ca rotate", "reload", "issuer add", "lock voters":
             self.assertIn(words, str(verdict.failures["exit_0_is_true"]))
+        for goal in Goal.ROTATION, Goal.CA_REPLACEMENT, Goal.EVICTION:
+            self.assertIn(goal.value, str(verdict.failures["the_recovered_cluster_makes_progress"]))

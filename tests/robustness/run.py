@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Runs five real daemons under random commands and faults, and checks the history. It needs root.
+"""Runs real daemons under random commands and faults, and checks the history. It needs root.
 
   SIM_SEED=100 SIM_SEEDS=60 tests/robustness/run.py --jobs 4 --programs DIR
   tests/robustness/run.py 'kek no_udp:1:0:2 rotate:0:1:9'
 
-SOTTO_RELEASED_0_3 names a directory with the programs of 0.3.0. Without it, they are built from
+SOTTO_RELEASED_0_4 names a directory with the programs of 0.4.0. Without it, they are built from
 their commit when a schedule needs them. The exit code is 1 if any run fails.
 """
 
@@ -35,8 +35,8 @@ def find_programs(directory: str) -> Programs:
 
 
 def find_old_release() -> Programs:
-    return find_programs(os.environ.get("SOTTO_RELEASED_0_3")
-                         or importlib.import_module("released_test").build_release("d8f4b08"))
+    return find_programs(os.environ.get("SOTTO_RELEASED_0_4")
+                         or importlib.import_module("released_test").build_release("8b95635"))
 
 
 def seeds() -> range:
@@ -59,9 +59,20 @@ def plan(options: argparse.Namespace) -> list[Trial]:
             for name, schedule in schedules.items()]
 
 
+def checked_share(*verdicts: Verdict) -> str:
+    counts = collections.defaultdict(list)
+    for verdict in verdicts:
+        for name, count in verdict.checked.items():
+            counts[name].append(count)
+    sums = {name: map(sum, zip(*pairs)) for name, pairs in counts.items()}
+    return ", ".join(f"{checked / total:.0%} of {total} {name}"
+                     for name, (checked, total) in sums.items() if total) or "nothing"
+
+
 def report(trial: Trial, verdict: Verdict, options: argparse.Namespace) -> None:
     print(f"{'FAIL' if verdict.failures else 'ok'} {trial.logs.name}: {verdict.summary}, "
           f"manual steps: {verdict.manual_steps or 'none'}")
+    print(f"  checked: {checked_share(verdict)}")
     for name, violations in verdict.failures.items():
         print(f"  {name} ({len(violations)})", *violations[:5], sep="\n    ")
     if verdict.failures:
@@ -101,6 +112,7 @@ def main() -> int:
     unittest.doModuleCleanups()  # deletes a release that was built
     if not failed and not options.keep:
         trials[0].logs.parent.rmdir()
+    print(f"checked: {checked_share(*(future.result() for future in running))}")
     print(f"manual steps: {dict(steps.most_common()) or 'none'}")
     print(f"{len(trials) - failed} passed ({unattended} without a manual step), {failed} failed")
     return 1 if failed else 0

@@ -4,17 +4,21 @@
 
 The text lists features and steps. A step is ACTION:HOST:OTHER:PAUSE. The hosts are positions from
 0 to 4, and a replacement takes the position of the evicted host. The pause is in seconds.
+The features `pair` and `trio` reduce the cluster to two or three hosts.
 """
 
 import random
+from collections.abc import Collection
 from typing import NamedTuple
 
 HOSTS = 5
+_SIZES = {"pair": 2, "trio": 3}
 WORKER = 3  # the position of the limited host
 
 # Each feature, with the actions that need it.
 FEATURES = {
-    "postgres": ("db_stop", "db_cut", "db_backup", "db_restore", "lose_removal", "other_cluster"),
+    "postgres": ("db_stop", "db_cut", "db_backup", "db_restore", "lose_removal", "other_cluster",
+                 "rotate_sql"),
     "kek": (),
     "old_release": ("switch_release",),
     "clock_jumps": ("clock_ahead", "clock_behind"),
@@ -22,22 +26,32 @@ FEATURES = {
     "vip": (),
     "prefix": (),
     "worker": (),
+    "scheduled": (),
+    "pair": (),
+    "trio": (),
 }
 # The methods of Faults. "heal" ends the oldest fault.
 FAULTS = ("kill", "terminate", "restart", "freeze", "fill_disk", "isolate", "partition", "no_udp",
           "no_tcp", "drop_incoming", "drop_outgoing", "cut_one_way", "busy", "clock_ahead",
-          "clock_behind", "db_stop", "db_cut", "heal")
+          "clock_behind", "db_stop", "db_cut", "power_off", "drain", "block_gossip",
+          "split_gossip", "lose_packets", "heal")
 # The methods of Operators. The next steps run during a background command.
 BACKGROUND_COMMANDS = ("rotate", "rotate_now", "issuer_add", "ca_rotate", "voters", "forget",
                        "reload", "backup")
 FOREGROUND_COMMANDS = ("evict", "evict_again", "join", "set_up_again", "rejoin", "leave", "restore",
-                       "switch_release", "db_backup", "db_restore", "lose_removal", "other_cluster")
+                       "switch_release", "db_backup", "db_restore", "lose_removal", "other_cluster",
+                       "reset", "rotate_sql")
 COMMANDS = BACKGROUND_COMMANDS + FOREGROUND_COMMANDS
 
 _STEPS = 22
 _PAUSES_S = (0, 0.05, 0.1, 0.2, 0.5, 0.5, 1, 1, 2, 4)
 _LONG_PAUSE_S = 20  # members are declared dead, and the exemptions of earlier faults expire
+_LEAVE_PORT_OPEN = ("kill", "freeze", "block_gossip", "split_gossip")
 _NEEDS = {action: feature for feature, actions in FEATURES.items() for action in actions}
+
+
+def size_of(features: Collection[str]) -> int:
+    return min((size for name, size in _SIZES.items() if name in features), default=HOSTS)
 
 
 class Step(NamedTuple):
@@ -71,22 +85,27 @@ class Schedule(NamedTuple):
         """A step implies the feature that it needs."""
         steps = tuple(Step.parse(word) for word in text.split() if word not in FEATURES)
         implied = {_NEEDS[step.action] for step in steps if step.action in _NEEDS}
-        return cls(frozenset(FEATURES.keys() & text.split() | implied), steps)
+        features = frozenset(FEATURES.keys() & text.split() | implied)
+        positions = [position for step in steps for position in (step.host, step.other)]
+        if max([WORKER if "worker" in features else 0, *positions]) >= size_of(features):
+            raise ValueError(f"the schedule needs more than {size_of(features)} hosts")
+        return cls(features, steps)
 
     @classmethod
     def from_seed(cls, seed: int) -> "Schedule":
         """A seed uses only some of the actions, so that rare combinations recur within a run."""
         rng = random.Random(seed)
-        features = [name for name in FEATURES if rng.random() < 0.4]
-        if "old_release" in features:  # health rightly warns that 0.3.0 lacks these
-            features = [name for name in features if name not in ("prefix", "worker")]
+        features = [name for name in FEATURES if name not in _SIZES and rng.random() < 0.4]
+        if rng.random() < 0.4:
+            features = [name for name in features if name != "worker"] + [rng.choice([*_SIZES])]
+        hosts = range(size_of(features))
         actions = ["heal", "heal", "voters", "evict"]
         actions += rng.sample([name for name in FAULTS if name not in _NEEDS], 6)
         actions += rng.sample([name for name in COMMANDS if name not in _NEEDS], 7)
         actions += [name for feature in features for name in FEATURES[feature]]
         steps: list[Step] = []
         while len(steps) < _STEPS:
-            host, other = rng.sample(range(HOSTS), 2)
+            host, other = rng.sample(hosts, 2)
             step = Step(rng.choice(actions), host, other, rng.choice(_PAUSES_S))
             if step.action in BACKGROUND_COMMANDS and rng.random() < 0.3:
                 # The command runs twice, on the same host or on two hosts.
@@ -94,7 +113,8 @@ class Schedule(NamedTuple):
             steps.append(step)
         # One fault lasts long. Earlier ones heal first, so that a majority usually remains.
         lasting = [name for name in actions if name in FAULTS and name not in ("heal", "restart")]
-        place, (host, other) = rng.randrange(_STEPS * 2 // 3), rng.sample(range(HOSTS), 2)
+        lasting += _LEAVE_PORT_OPEN  # only a lasting loss tests the rules for stale instances
+        place, (host, other) = rng.randrange(_STEPS * 2 // 3), rng.sample(hosts, 2)
         steps[place:place] = [*[Step("heal", 0, 1, 0)] * rng.randint(1, 3),
                               Step(rng.choice(lasting), host, other, _LONG_PAUSE_S)]
         return cls(frozenset(features), tuple(steps))

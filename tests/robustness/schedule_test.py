@@ -4,7 +4,7 @@ import unittest
 
 from faults import Faults
 from operators import Operators
-from schedule import COMMANDS, FAULTS, Schedule
+from schedule import COMMANDS, FAULTS, Schedule, size_of
 
 SCHEDULES = [Schedule.from_seed(seed) for seed in range(60)]
 
@@ -18,6 +18,9 @@ class ScheduleTest(unittest.TestCase):
         used = {step.action for schedule in SCHEDULES for step in schedule.steps}
         self.assertEqual(used, {*FAULTS, *COMMANDS})
 
+    def test_the_seeds_use_every_size(self):
+        self.assertEqual({size_of(schedule.features) for schedule in SCHEDULES}, {2, 3, 5})
+
     def test_every_action_has_a_method(self):
         self.assertLessEqual(set(FAULTS), set(dir(Faults)))
         self.assertLessEqual(set(COMMANDS), set(dir(Operators)))
@@ -26,6 +29,7 @@ class ScheduleTest(unittest.TestCase):
         self.assertEqual(Schedule.parse("kek db_stop:0:1:2").features, {"kek", "postgres"})
 
     def test_invalid_text_is_rejected(self):
-        for text in "mysql", "kill", "kil:0:1:0", "kill:5:1:0", "kill:0:1:-1", "kill:a:1:0":
+        for text in ("mysql", "kill", "kil:0:1:0", "kill:5:1:0", "kill:0:1:-1", "kill:a:1:0",
+                     "pair kill:0:2:0", "trio worker"):
             with self.subTest(text), self.assertRaises(ValueError):
                 Schedule.parse(text)

@@ -20,9 +20,11 @@ import checker  # noqa: E402
 from clients import probe_address  # noqa: E402
 from deployment import Deployment  # noqa: E402
 from faults import Faults  # noqa: E402
-from history import History, Lease, ManualStep, Published, SanitizerReport, Usage  # noqa: E402
+from history import (  # noqa: E402
+    EVERY_MACHINE, History, Lease, ManualStep, Played, Published, SanitizerReport, Usage)
 from local_cluster import Cluster, Programs  # noqa: E402
 from operators import Operators  # noqa: E402
+from progress import Progress  # noqa: E402
 from recovery import Recovery  # noqa: E402
 from schedule import FAULTS, Schedule  # noqa: E402
 from waiting import Failure  # noqa: E402
@@ -43,6 +45,7 @@ class Verdict:
     failures: dict[str, list[str]]  # by invariant; "error" means that the run did not finish
     manual_steps: dict[str, int] = dataclasses.field(default_factory=dict)
     summary: str = ""
+    checked: dict[str, tuple[int, int]] = dataclasses.field(default_factory=dict)
 
 
 @dataclasses.dataclass
@@ -80,6 +83,7 @@ def _play(trial: Trial, deployment: Deployment) -> None:
     if has_sanitizer(trial.programs):
         del baseline["memory_mb"]  # sanitizers retain freed memory
 
+    start = history.now()
     for step in trial.schedule.steps:
         machine, other = members[step.host], members[step.other]
         history.log(f"step {step} ({machine.id}, {other.id})")
@@ -88,12 +92,17 @@ def _play(trial: Trial, deployment: Deployment) -> None:
     operators.finish()
     faults.heal_all()
     history.log("all faults are healed")
+    history.add(Played(EVERY_MACHINE, start, history.now()))
 
-    for member, view in zip(members, Recovery(deployment, operators).converge()):
+    views = Recovery(deployment, operators).converge()
+    for member, view in zip(members, views):
         history.add(view)
         if view.answers:
             for resource, amount in baseline.items():
                 history.add(Usage(member.id, view.at, resource, amount, member.usage()[resource]))
+    if not any(checker.divergences(views)):
+        has_sql = any(step.action == "rotate_sql" for step in trial.schedule.steps)
+        Progress(deployment, operators).demand(has_sql and "kek" not in deployment.features)
 
 
 def _shut_down(deployment: Deployment, logs: pathlib.Path) -> None:
@@ -119,8 +128,8 @@ def _judge(history: History, logs: pathlib.Path) -> Verdict:
          for name, violations in checker.check(history).items()},
         dict(collections.Counter(step.kind for step in history.all(ManualStep))),
         f"{history.now():.0f} s, {sum(os.times()[:4]):.0f} CPU s, "
-        f"{len(history.all(Lease))} leases, {len(history.all(Published))} messages, "
-        f"{len(checker.Votes(history).windows)} availability windows")
+        f"{len(history.all(Lease))} leases, {len(history.all(Published))} messages",
+        checker.checked_shares(history))
 
 
 def _main(trial: Trial) -> None:

@@ -154,6 +154,12 @@ class HostNetwork:
         self._losses.append(
             f'iifname "port{sender}" oifname "port{receiver}" ip protocol {protocol}')
 
+    def block_port(self, sender: int, receiver: int, port: int) -> None:
+        """Like cut_one_way(), but only for UDP and TCP from or to this port."""
+        for end in "sport", "dport":
+            self._losses.append(f'iifname "port{sender}" oifname "port{receiver}" '
+                                f"ip protocol {{ tcp, udp }} th {end} {port}")
+
     def partition(self, *groups):
         """Silently, both ways, between hosts of different groups."""
         for receiver in range(self.count):

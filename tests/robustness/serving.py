@@ -1,0 +1,220 @@
+"""Decides for each DNS answer which backends it must contain, and which it must not contain.
+
+The test's own actions tell which backends are healthy, drained, reachable and accepting. For a lost
+backend, the node's member list selects the row of the table in docs/services.md.
+
+A new expectation is enforced once the node has met it for a moment, or once its time limit expires.
+"""
+
+import collections
+import dataclasses
+import enum
+import functools
+import math
+from collections.abc import Iterator, Sequence, Set
+from typing import NamedTuple
+
+from history import History, Lookup, State, Traffic, tag_of
+from timeline import Interval, Timeline
+
+# The product's timers. Patience multiplies only the margin that is added to them.
+_RECONNECT_S = 12
+_NOT_READY_S = 10
+_PROBE_S = 4
+_STALE_AFTER_RETURN_S = 10
+_LOOK_BACK_S = 50
+_MARGIN_S = 3
+_SETTLE_S = 1.5
+
+_CANNOT_CONNECT = (State.DOWN, State.CLOCK_BEHIND, State.KEY_WITHHELD, State.EVICTED)
+_MAY_WITHDRAW = (State.DRAINED, State.DRAIN_PENDING, State.WITHDRAWN)
+_MAY_CHANGE = (*_MAY_WITHDRAW, State.STARTING, State.RETURNING)
+
+
+class Reason(enum.Enum):
+    HEALTHY = "is healthy and connected"
+    NOT_DEAD_YET = "is not declared dead"
+    STALE = "accepts connections, and the node has no majority or no other instance"
+    DRAINED = "is drained"
+    LEFT = "has left"
+    REFUSING = "is dead, and accepts no connection"
+    NOT_NEEDED = "is dead, and the node has a majority and a live instance"
+
+    @property
+    def is_served(self) -> bool:
+        return self in (Reason.HEALTHY, Reason.NOT_DEAD_YET, Reason.STALE)
+
+
+class Expectation(NamedTuple):
+    reason: Reason | None = None  # None allows both answers
+    within_s: float = math.inf  # without a limit, a correct answer must only stay correct
+
+
+class Judgement(NamedTuple):
+    lookup: Lookup
+    tag: str
+    backend: str
+    reason: Reason | None  # None if the answer was not checked
+    is_wrong: bool
+
+
+@dataclasses.dataclass
+class _Moment:
+    """One lookup. `state` reaches from `since`, the previous lookup, to the end of this one."""
+
+    lookup: Lookup
+    following: Lookup
+    since: float
+    state: Interval
+    members: Set[str]
+
+    def __post_init__(self) -> None:
+        # The member list can change between its read and the DNS queries, so two reads must agree.
+        # A node that has restarted also counts hosts that it does not list.
+        views = self.lookup, self.following
+        self.has_majority = all(
+            2 * len(view.alive) > len(view.live | view.dead | (self.members - view.left))
+            for view in views)
+        self.has_minority = all(len(view.live) <= len(view.dead) for view in views)
+        self.alive = self.lookup.alive & self.following.alive
+
+    def needs_no_stale(self, tag: str) -> bool:
+        return self.has_majority and not self.alive.isdisjoint(self.lookup.answer(tag))
+
+    def needs_stale(self, tag: str) -> bool:
+        # 0.4.0 counts instances instead of members, unless it is alone.
+        is_old = self.state.has(self.lookup.machine, State.OLD_RELEASE)
+        return self.has_minority and (not is_old or len(self.lookup.live) == 1) or not (
+            self.lookup.answer(tag) & (self.lookup.live | self.following.live))
+
+
+class _Series:
+    """What one node answers about one backend, for one tag or without a tag."""
+
+    def __init__(self, timeline: Timeline, patience: float, node: str, backend: str,
+                 tag: str) -> None:
+        self._timeline, self._patience = timeline, patience
+        self._node, self._backend, self._tag = node, backend, tag
+        self._reason: Reason | None = None
+        self._is_enforced = False
+        self._deadline = self._right_since = self._wrong_since = math.inf
+        self._healthy_at = self._stale_allowed_at = -math.inf
+
+    def judge(self, moment: _Moment) -> Judgement:
+        lookup, now = moment.lookup, moment.lookup.at
+        if not moment.needs_no_stale(self._tag) or moment.state.has(self._node, State.DOWN):
+            self._stale_allowed_at = lookup.until
+        reason, within_s = self._expect(moment)
+        if reason != self._reason:
+            self._is_enforced &= (self._reason, reason) == (Reason.HEALTHY, Reason.NOT_DEAD_YET)
+            self._reason = reason
+            self._deadline = self._right_since = self._wrong_since = math.inf
+        if not reason:
+            return Judgement(lookup, self._tag, self._backend, None, False)
+        deadline = now + within_s + _MARGIN_S * self._patience
+        self._deadline = deadline if within_s == math.inf else min(self._deadline, deadline)
+        is_right = (self._backend in lookup.answer(self._tag)) == reason.is_served
+        is_settling = is_right and (reason != Reason.HEALTHY or self._backend in lookup.alive)
+        self._right_since = min(self._right_since, now) if is_settling else math.inf
+        self._wrong_since = math.inf if is_right else min(self._wrong_since, now)
+        settle_s = 0 if reason in (Reason.NOT_NEEDED, Reason.LEFT) else _SETTLE_S
+        self._is_enforced |= now >= min(self._deadline, self._right_since + settle_s)
+        if is_settling and reason == Reason.HEALTHY:
+            self._healthy_at = now
+        # On a slow machine, a starved daemon can be declared dead for a moment.
+        is_wrong = now >= self._wrong_since + _MARGIN_S * (self._patience - 1)
+        return Judgement(lookup, self._tag, self._backend, reason if self._is_enforced else None,
+                         self._is_enforced and is_wrong)
+
+    def _expect(self, moment: _Moment) -> Expectation:
+        state, node, backend = moment.state, self._node, self._backend
+        views = moment.lookup, moment.following
+        if state.has(node, State.DOWN, State.EVICTED) or state.has(backend, State.EVICTED):
+            return Expectation()
+        if len(moment.alive) == 1 and not moment.lookup.served and (
+                self._timeline.between(moment.since - _NOT_READY_S, moment.since).has(
+                    node, State.STARTING)):
+            return Expectation()  # it answers early only while it has a stale instance
+        is_drained = (state.has(backend, State.DRAINED)
+                      and not state.has(backend, State.DRAIN_PENDING))
+        if is_drained and self._reason == Reason.DRAINED and self._is_enforced:
+            return Expectation(Reason.DRAINED)  # also after the backend's death
+        if self._is_connected(moment):
+            has_tcp = state.has_tcp(node, backend)
+            if is_drained and has_tcp and backend in moment.lookup.alive:
+                return Expectation(Reason.DRAINED, _RECONNECT_S)
+            if state.has(backend, *_MAY_WITHDRAW):
+                return Expectation()
+            return Expectation(Reason.HEALTHY, _RECONNECT_S if has_tcp else math.inf)
+        if all(backend in view.live for view in views):
+            was_served = self._reason in (Reason.HEALTHY, Reason.NOT_DEAD_YET)
+            return Expectation(Reason.NOT_DEAD_YET if was_served and self._is_unchanged(moment)
+                               else None)
+        if any(backend in view.live or not view.live for view in views):
+            return Expectation()
+        return self._expect_of_lost(moment)
+
+    def _expect_of_lost(self, moment: _Moment) -> Expectation:
+        state, node, backend, lookup = moment.state, self._node, self._backend, moment.lookup
+        if backend in lookup.left:
+            return Expectation(Reason.LEFT, 0)
+        if moment.needs_no_stale(self._tag) and not state.has(node, State.OLD_RELEASE):
+            return Expectation(Reason.NOT_NEEDED, max(
+                0, self._stale_allowed_at + _STALE_AFTER_RETURN_S - lookup.at))
+        if self._refuses(self._timeline.throughout(moment.since, lookup.until)):
+            return Expectation(Reason.REFUSING, _PROBE_S)
+        if (moment.needs_stale(self._tag) and backend in lookup.dead & moment.following.dead
+                and not state.has(backend, *_MAY_CHANGE) and not self._refuses(state)
+                and not state.drops(node, backend, Traffic.SOME)):
+            return Expectation(Reason.STALE, _PROBE_S if self._is_unchanged(moment) else math.inf)
+        return Expectation()
+
+    def _refuses(self, state: Interval) -> bool:
+        return (state.has(self._backend, State.PORT_CLOSED)
+                or state.drops(self._node, self._backend, Traffic.TCP))
+
+    def _is_unchanged(self, moment: _Moment) -> bool:
+        """Whether the node has recently seen the instance pass, and cannot have other news."""
+        since = self._timeline.between(self._healthy_at, moment.lookup.until)
+        return (moment.lookup.at < self._healthy_at + _LOOK_BACK_S
+                and not since.has(self._backend, *_MAY_CHANGE)
+                and not since.has(self._node, State.STARTING))
+
+    def _is_connected(self, moment: _Moment) -> bool:
+        """Either protocol keeps a member alive, and so does a third member that relays."""
+        state, ends = moment.state, (self._node, self._backend)
+        if state.is_calm:
+            return True
+        if any(state.has(end, *_CANNOT_CONNECT) for end in ends):
+            return False
+        if (any(state.has(end, State.RETURNING) for end in ends)
+                and self._backend not in moment.alive):
+            return False
+        return state.has_tcp(*ends) or state.has_udp(*ends) or any(
+            all(state.has_udp(end, relay) and state.has_tcp(end, relay) for end in ends)
+            and not state.has(relay, State.RETURNING, *_CANNOT_CONNECT)
+            for relay in moment.lookup.alive)
+
+
+def _judge_all(history: History) -> Iterator[Judgement]:
+    timeline, lookups = Timeline(history), collections.defaultdict(list)
+    for lookup in history.all(Lookup):
+        lookups[lookup.machine].append(lookup)
+    for node, own in lookups.items():
+        series = {(backend, tag): _Series(timeline, history.patience, node, backend, tag)
+                  for backend in lookups for tag in ("", tag_of(backend))}
+        for previous, lookup, following in zip(own[:1] + own, own, own[1:]):
+            state = timeline.between(previous.at, lookup.until)
+            members = {machine for machine in lookups if lookups[machine][0].at <= lookup.at
+                       and not state.has(machine, State.EVICTED)}
+            moment = _Moment(lookup, following, previous.at, state, members)
+            for (backend, _), one in series.items():
+                judgement = one.judge(moment)
+                if {node, backend} <= members and not state.has(node, State.DOWN):
+                    yield judgement
+
+
+@functools.lru_cache(maxsize=1)
+def judgements(history: History) -> Sequence[Judgement]:
+    """One for each answer of a running member and each backend. The history must be complete."""
+    return list(_judge_all(history))
