@@ -432,21 +432,23 @@ def _after_fork() -> None:
             inherited.close()
 
 
-def _flush_at_exit() -> None:
+def _flush_at_exit(is_final: bool = True) -> None:
     """The publishers send in parallel, so their waits do not add up."""
     started = time.monotonic()
-    while _OPEN_PUBLISHERS:
-        publisher = _OPEN_PUBLISHERS.pop()
+    for publisher in list(_OPEN_PUBLISHERS):
         limit = min(max(publisher._patience, _EXIT_WAIT_MIN_S), threading.TIMEOUT_MAX / 2)
         try:
             publisher._flush(started + limit - time.monotonic())
+            if not is_final:  # an atexit handler may still publish
+                continue
         except SottoError as error:
             print(f"sotto_client: queued messages may be lost: {error}", file=sys.stderr)
+        _OPEN_PUBLISHERS.discard(publisher)
         publisher._is_closed, publisher._is_sending = True, False
 
 
 def _flush_multiprocessing_child() -> None:
-    """Such a child skips atexit. It waits for its threads, which may still publish."""
+    """Such a child may skip atexit. It waits for its threads, which may still publish."""
     def others() -> list[threading.Thread]:
         return [thread for thread in threading.enumerate()
                 if thread.is_alive() and not thread.daemon and thread.name != "sotto-exit"
@@ -455,7 +457,7 @@ def _flush_multiprocessing_child() -> None:
     def flush_last() -> None:
         while running := others():
             running[0].join()
-        _flush_at_exit()
+        _flush_at_exit(is_final=False)
 
     multiprocessing = sys.modules.get("multiprocessing")
     if multiprocessing is None or multiprocessing.parent_process() is None:
@@ -463,7 +465,7 @@ def _flush_multiprocessing_child() -> None:
     if others():
         threading.Thread(target=flush_last, name="sotto-exit", daemon=False).start()
     else:
-        _flush_at_exit()
+        _flush_at_exit(is_final=False)
 
 
 os.register_at_fork(after_in_child=_after_fork)

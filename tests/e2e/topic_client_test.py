@@ -1,6 +1,7 @@
 """Publishers and subscriptions in a server: forks, exits, timeouts and outages."""
 
 import asyncio
+import atexit
 import json
 import multiprocessing
 import os
@@ -35,6 +36,10 @@ def publish_after_the_main_thread(path, topic):
         threading.main_thread().join()
         publish_numbers(path, topic)
     threading.Thread(target=publish).start()
+
+
+def publish_at_exit(path, topic):
+    atexit.register(Client(path).publisher(topic).publish, "goodbye")
 
 
 class RealDaemon(unittest.TestCase):
@@ -106,6 +111,8 @@ class RealDaemon(unittest.TestCase):
             self.assertTrue(self.received() == NUMBERS, method)
         self.in_child(publish_after_the_main_thread, self.path, self.topic)
         self.assertTrue(self.received() == NUMBERS)
+        self.in_child(publish_at_exit, self.path, self.topic, method="spawn")
+        self.assertEqual(self.received(), [b"goodbye"])
 
     def test_an_inherited_publisher_sends_each_message_once(self):
         with self.client.publisher(self.topic) as publisher:
