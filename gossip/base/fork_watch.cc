@@ -28,11 +28,15 @@ std::atomic<uint64_t>* MakeWiped() {
   void* const page =
       mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (page == MAP_FAILED) return nullptr;
-  if (madvise(page, size, MADV_WIPEONFORK) != 0) {
+  // An emulator that accepts invalid advice ignores valid advice too.
+  if (madvise(page, size, -1) == 0 || madvise(page, size, MADV_WIPEONFORK) != 0) {
     munmap(page, size);
     return nullptr;
   }
-  return new (page) std::atomic<uint64_t>(0);
+  static auto* const number = new (page) std::atomic<uint64_t>(0);
+  // Success does not prove that the page will be wiped.
+  const auto wipe = [] { number->store(0, std::memory_order_relaxed); };
+  return pthread_atfork(nullptr, nullptr, wipe) == 0 ? number : nullptr;
 }
 
 using InodeId = std::pair<dev_t, ino_t>;

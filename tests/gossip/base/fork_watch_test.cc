@@ -1,7 +1,12 @@
 #include "gossip/base/fork_watch.h"
 
+#include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include <fstream>
+#include <string>
 
 #include "gtest/gtest.h"
 #include "tests/support/in_child.h"
@@ -32,6 +37,20 @@ TEST(ForkWatch, EachForkGetsANewProcessNumber) {
     EXPECT_EQ(WEXITSTATUS(status), 0);
   }
   EXPECT_EQ(ProcessNumber(), own);
+}
+
+TEST(ForkWatch, AForkIsNoticedIfTheKernelWipesNothing) {
+  EXPECT_TRUE(PassesInChild([] {
+    const ForkGuard guard;
+    std::ifstream maps("/proc/self/maps");
+    for (std::string line; std::getline(maps, line);) {
+      const uint64_t start = std::stoull(line, nullptr, 16);
+      const uint64_t end = std::stoull(line.substr(line.find('-') + 1), nullptr, 16);
+      syscall(SYS_madvise, start, end - start, MADV_KEEPONFORK);
+    }
+    EXPECT_TRUE(PassesInChild([&] { EXPECT_TRUE(guard.InChild()); }));
+    EXPECT_FALSE(guard.InChild());
+  }));
 }
 
 TEST(ForkWatch, AChildGetsItsOwnPerProcessValue) {
