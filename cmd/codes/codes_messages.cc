@@ -55,8 +55,10 @@ constexpr CodeInfo kMessagesPages[] = {
      "This node has not received the network coordinates of both members. Each member sends its "
      "coordinates to one peer every 10 seconds.",
      "Retry in a few minutes, or measure it with `sotto ping NAME` on one of the two members."},
-    {"TOPICS_EXHAUSTED", "This node subscribes to too many topics.",
-     "A node can subscribe to 1,024 different topics or prefixes at a time.",
+    {"TOPICS_EXHAUSTED", "This node is at or near a limit of topic subscriptions.",
+     "A node can subscribe to 1,024 different topics or prefixes at a time. "
+     "Each socket of sottod serves about 1,000 subscriptions, or fewer with a low limit of open "
+     "files.",
      "End a subscription, or subscribe to a prefix that covers many topics."},
     {"TOPIC_INVALID", "The topic name is not valid.",
      "A topic has 1 to 128 characters from [A-Za-z0-9._:/-] and starts with a letter or a digit. "

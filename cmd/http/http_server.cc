@@ -28,6 +28,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/http/http_wire_internal.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/thread_name.h"
 #include "gossip/network/uninherited.h"
@@ -155,8 +156,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   std::optional<std::chrono::steady_clock::time_point> UnfinishedSince() const {
     return unfinished_since_;
   }
-  // Call it after the server's thread has ended. It tells the client that its next request was not
-  // handled, so that the client can safely repeat it.
+  // Call it after the server's thread has ended.
   void RefuseAtStop();
   // Closes the connection to free its slot.
   void GiveWay() {
@@ -199,6 +199,8 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   HttpWire stream_;
   beast::flat_buffer buffer_;
   std::optional<http::request_parser<http::string_body>> parser_;
+  // Where the pending first read stores its input. A stop can come between a read and its handler.
+  char* first_byte_ = nullptr;
   uint64_t body_bytes_max_ = 0;
   bool keep_alive_ = false;
   bool is_head_ = false;  // the response is sent without its body
@@ -231,12 +233,15 @@ void Session::Read() {
   stream_.plain().expires_after(has_room_ ? door_->limits.deadline : kPartingTime);
   if (buffer_.size() > 0) return ReadRequest();  // a pipelined request
   // Read the first bytes separately, to record when the request began to arrive.
-  stream_.async_read_some(buffer_.prepare(kFirstReadBytes),
-                          [self = shared_from_this()](error_code error, size_t bytes) {
-                            if (error) return self->OnRead(error);
-                            self->buffer_.commit(bytes);
-                            self->ReadRequest();
-                          });
+  const asio::mutable_buffer first = buffer_.prepare(kFirstReadBytes);
+  first_byte_ = static_cast<char*>(first.data());
+  *first_byte_ = '\0';
+  stream_.async_read_some(first, [self = shared_from_this()](error_code error, size_t bytes) {
+    self->first_byte_ = nullptr;
+    if (error) return self->OnRead(error);
+    self->buffer_.commit(bytes);
+    self->ReadRequest();
+  });
 }
 
 error_code Session::ParseBuffered() {
@@ -404,12 +409,24 @@ void Session::OnAnswered(bool keep_alive) {
   Read();
 }
 
+// Ends a local connection so that the client knows that its request had no effect. A request that
+// has begun gets API_BUSY. A later one fails with EPIPE. An idle client gets no response.
+void RefuseUnhandled(int fd, HttpHandler& handler, bool has_request) {
+  shutdown(fd, SHUT_RD);
+  char input[kReadBufferBytes];
+  while (recv(fd, input, sizeof input, MSG_DONTWAIT) > 0) has_request = true;
+  if (has_request) {
+    const HttpResponse reply = handler.Refusal(503, codes::kApiBusy, "the server is stopping");
+    const std::string bytes = HeadOf(reply, false) + reply.body;
+    static_cast<void>(send(fd, bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
+  }
+  shutdown(fd, SHUT_WR);
+}
+
 void Session::RefuseAtStop() {
   if (!parser_ || (!waits_since_ && !unfinished_since_) || stream_.is_secure()) return;
-  const HttpResponse reply =
-      door_->handler->Refusal(503, codes::kApiBusy, "the server is stopping");
-  const std::string bytes = HeadOf(reply, false) + reply.body;
-  static_cast<void>(send(socket(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL));
+  RefuseUnhandled(socket(), *door_->handler,
+                  unfinished_since_ || (first_byte_ != nullptr && *first_byte_ != '\0'));
 }
 
 // Drains the input first. Closing with unread input sends a reset, which can discard the response.
@@ -476,7 +493,7 @@ void Session::WriteStream() {
   asio::async_write(stream_, asio::buffer(out_),
                     [self = shared_from_this()](error_code error, size_t) {
                       self->writing_ = false;
-                      self->out_.clear();
+                      std::string().swap(self->out_);  // an idle stream keeps no buffer
                       if (error) return self->Cut();
                       self->Pump();
                     });
@@ -515,7 +532,8 @@ class Listener {
         door_(door),
         protocol_(FamilyOf(fd), 0),
         acceptor_(shared->io, protocol_, fd),
-        back_off_(shared->io) {
+        back_off_(shared->io),
+        room_check_(shared->io) {
     error_code ignored;
     acceptor_.native_non_blocking(true, ignored);
   }
@@ -523,7 +541,10 @@ class Listener {
   void Accept() {
     acceptor_.async_wait(asio::socket_base::wait_read, [this](error_code error) {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
-      if (!error && WaitsForRoom()) return AcceptAfter(kRoomCheckInterval);
+      const bool may_wait =
+          is_local() && silent_.size() + ready_.size() < door_->limits.pending_max;
+      if (!error && !may_wait && (!ready_.empty() || WaitsForRoom()))
+        return AcceptAfter(kRoomCheckInterval);
       stream_protocol::socket socket(shared_->io);
       if (!error) {
         // SOCK_CLOEXEC keeps event handler processes from inheriting the socket.
@@ -532,8 +553,11 @@ class Listener {
       }
       if (error == asio::error::would_block) return Accept();  // the client has disconnected
       if (!error) {
-        const bool has_room = HasRoom() || MakeRoom();
-        std::make_shared<Session>(shared_, door_, std::move(socket), has_room)->Begin();
+        if (may_wait) {
+          AwaitRequest(std::move(socket));
+        } else {
+          Admit(std::move(socket));
+        }
         if (door_->turned_away < kTurnedAwayMax) return Accept();
       }
       // Out of descriptors: without a pause this would spin.
@@ -543,16 +567,68 @@ class Listener {
 
   void RefuseAtStop() {
     if (!is_local()) return;
+    Close();
     for (Session* session : door_->sessions) session->RefuseAtStop();
+    const auto refuse = [this](int fd) { RefuseUnhandled(fd, *door_->handler, false); };
+    for (const auto& waiter : silent_) refuse(waiter->socket.native_handle());
+    for (stream_protocol::socket& socket : ready_) refuse(socket.native_handle());
   }
 
   void Close() {
+    if (!acceptor_.is_open()) return;
+    // Closing would reset the connections in the listen queue. After the shutdown, none is added.
+    if (is_local() && shutdown(acceptor_.native_handle(), SHUT_RD) == 0) {
+      while (true) {
+        const Descriptor queued(accept4(acceptor_.native_handle(), nullptr, nullptr, SOCK_CLOEXEC));
+        if (!queued.ok()) break;
+        RefuseUnhandled(queued.get(), *door_->handler, false);
+      }
+    }
     error_code ignored;
     acceptor_.close(ignored);
     back_off_.cancel();
   }
 
  private:
+  struct Silent {
+    stream_protocol::socket socket;
+    asio::steady_timer deadline;
+  };
+
+  void Admit(stream_protocol::socket socket) {
+    const bool has_room = HasRoom() || MakeRoom();
+    std::make_shared<Session>(shared_, door_, std::move(socket), has_room)->Begin();
+  }
+
+  // A busy client can take seconds to write to its new connections. Until then, they need no slot.
+  void AwaitRequest(stream_protocol::socket socket) {
+    const auto waiter = std::make_shared<Silent>(
+        Silent{std::move(socket), asio::steady_timer(shared_->io, door_->limits.deadline)});
+    silent_.insert(waiter);
+    const std::weak_ptr<Silent> weak = waiter;
+    waiter->deadline.async_wait([this, weak](error_code) { silent_.erase(weak.lock()); });
+    waiter->socket.async_wait(asio::socket_base::wait_read, [this, weak](error_code) {
+      const std::shared_ptr<Silent> readable = weak.lock();
+      if (silent_.erase(readable) == 0) return;
+      ready_.push_back(std::move(readable->socket));
+      if (ready_.size() == 1) AdmitReady();
+    });
+  }
+
+  void AdmitReady() {
+    while (!ready_.empty() && !WaitsForRoom() && door_->turned_away < kTurnedAwayMax) {
+      const bool had_room = HasRoom();
+      Admit(std::move(ready_.front()));
+      ready_.pop_front();
+      if (!had_room) break;  // the admitted requests may free slots for the others
+    }
+    if (ready_.empty()) return;
+    room_check_.expires_after(kRoomCheckInterval);
+    room_check_.async_wait([this](error_code cancelled) {
+      if (!cancelled) AdmitReady();
+    });
+  }
+
   static int FamilyOf(int fd) {
     sockaddr_storage address{};
     socklen_t size = sizeof address;
@@ -614,6 +690,9 @@ class Listener {
   const stream_protocol protocol_;
   asio::basic_socket_acceptor<stream_protocol> acceptor_;
   asio::steady_timer back_off_;
+  asio::steady_timer room_check_;
+  std::set<std::shared_ptr<Silent>> silent_;  // accepted connections without input
+  std::list<stream_protocol::socket> ready_;  // those with input, which wait for a slot
   std::optional<std::chrono::steady_clock::time_point> full_since_;
 };
 

@@ -39,6 +39,9 @@ struct HttpLimits {
   // Time for a stream's client to read one write.
   std::chrono::milliseconds stream_deadline = std::chrono::seconds(60);
   std::chrono::milliseconds comment_interval = std::chrono::seconds(15);
+  // On a Unix socket, this many new connections can wait outside connections_max: first for their
+  // request to begin, and then for a free slot. No other client can displace them.
+  size_t pending_max = 0;
 };
 
 // Posts work to the server's thread. Thread-safe. Work is dropped once the server is destroyed.

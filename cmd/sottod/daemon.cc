@@ -33,6 +33,7 @@
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_listener.h"
 #include "cmd/sottod/admin/admin_server.h"
+#include "cmd/sottod/admin/client_limits.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/consul/server.h"
 #include "cmd/sottod/dns/server.h"
@@ -106,6 +107,15 @@ absl::StatusOr<AdminServer::Options> ServingOptions(const Config& config) {
   options.service_discovery = config.http.service_discovery;
   options.monitor_hosts = AcceptedHostNames(config);
   return options;
+}
+
+void SetClientLimits(bool has_consul, AdminServer::Options* serving) {
+  size_t descriptors = RaiseOpenFilesLimit();
+  if (has_consul) descriptors -= consul::DefaultWaitingMax();
+  const ClientLimits limits = ClientLimitsFor(descriptors, serving->app_socket != nullptr);
+  serving->pending_max = limits.pending_connections;
+  serving->admin_subscribers = std::make_shared<SubscriberPool>(limits.admin_subscriptions);
+  serving->app_subscribers = std::make_shared<SubscriberPool>(limits.app_subscriptions);
 }
 
 // Returns null if dns.bind is not set, or if this host does not have the address yet.
@@ -246,6 +256,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
       admin.app_socket.empty() ? AppSocketOfService(admin.app_group) : admin.app_socket,
       admin.app_group, "admin.app_socket", codes::kAppSocketClosed);
   serving.app_streams = &app_streams_;
+  SetClientLimits(/*has_consul=*/consul_listener >= 0, &serving);
   KeepSocketsReachable(**socket, serving);
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
@@ -257,8 +268,11 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   if (consul_listener >= 0) StartConsul(consul_listener);
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] { asio::post(io_, [this] { io_.stop(); }); };
-  hooks.add_notes = [this](std::vector<HealthNote>* notes) {
+  hooks.add_notes = [this, operators = serving.admin_subscribers,
+                     apps = serving.app_subscribers](std::vector<HealthNote>* notes) {
     app_streams_.AddNotes(notes);
+    operators->AddNotes("admin", notes);
+    apps->AddNotes("application", notes);
     AddBindNotes(notes);
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
     for (const auto& [path, code] : extra_sockets_) {

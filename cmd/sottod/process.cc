@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
@@ -34,6 +35,18 @@ bool HardenProcess() {
   std::signal(SIGPIPE, SIG_IGN);
   IgnoreOpenSslConfig();
   return InitSecureHeap();
+}
+
+size_t RaiseOpenFilesLimit() {
+  constexpr rlim_t kWanted = 16'384;
+  rlimit files{.rlim_cur = 1024, .rlim_max = 1024};
+  getrlimit(RLIMIT_NOFILE, &files);
+  const rlimit raised{.rlim_cur = std::min(kWanted, files.rlim_max), .rlim_max = files.rlim_max};
+  // The unit's system call filter denies setrlimit, and allows prlimit.
+  if (raised.rlim_cur > files.rlim_cur && prlimit(0, RLIMIT_NOFILE, &raised, nullptr) == 0) {
+    files = raised;
+  }
+  return static_cast<size_t>(files.rlim_cur);
 }
 
 namespace {

@@ -3,6 +3,7 @@
 #define SOTTO_CMD_SOTTOD_PROCESS_H_
 
 #include <chrono>
+#include <cstddef>
 #include <optional>
 #include <string>
 
@@ -13,6 +14,10 @@ namespace sotto {
 // and a locked heap for secrets. False if memory could not be locked. Call first in main, from the
 // only thread.
 bool HardenProcess();
+
+// Raises the soft limit of open files to what sottod can use, if the hard limit allows that.
+// Returns the limit that is then in effect.
+size_t RaiseOpenFilesLimit();
 
 // To the service manager, where one listens; nothing otherwise. Any thread; nobody waits for it.
 void NotifyReady();

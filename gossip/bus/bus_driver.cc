@@ -345,6 +345,7 @@ void BusDriver::Unsubscribe(const std::string& topic,
 }
 
 void BusDriver::Push(TopicSubscriber& subscriber, const bus::DeliveryRef& delivery) {
+  unread_bytes_ += sizeof(bus::DeliveryRef);
   if (delivery->gap) ++stats_.gaps;
   if (!subscriber.Push(delivery)) ++stats_.gaps;
 }
@@ -401,6 +402,7 @@ size_t BusDriver::MeasureUnreadBytes() const {
     for (const auto& subscriber : local.subscribers) {
       size_t& longest = subscriber->includes_own() ? with_own : without_own;
       longest = std::max(longest, subscriber->QueuedBytes());
+      bytes += subscriber->QueuedDeliveries() * sizeof(bus::DeliveryRef);
     }
     bytes += with_own + without_own;
   }

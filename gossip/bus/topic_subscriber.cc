@@ -13,6 +13,7 @@ constexpr size_t kTakeBytes = size_t{256} << 10;
 // After this many callbacks, the node's other callbacks run.
 constexpr size_t kItemsPerTurn = 64;
 
+// sottod's SubscriberPool relies on `storage` being exactly these deliveries.
 TopicItems ItemsOf(std::vector<bus::DeliveryRef> deliveries) {
   TopicItems out;
   size_t count = 0;
@@ -62,6 +63,11 @@ bool TopicSubscriber::Push(bus::DeliveryRef delivery) {
 size_t TopicSubscriber::QueuedBytes() {
   const std::lock_guard lock(mutex_);
   return queue_.bytes();
+}
+
+size_t TopicSubscriber::QueuedDeliveries() {
+  const std::lock_guard lock(mutex_);
+  return queue_.size();
 }
 
 bool TopicSubscriber::Overflow() {

@@ -28,6 +28,7 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
   // False if the queue overflowed.
   bool Push(bus::DeliveryRef delivery);
   size_t QueuedBytes();
+  size_t QueuedDeliveries();
   // Replaces the queued items with a gap. False if there were none.
   bool Overflow();
   // The node has stopped.

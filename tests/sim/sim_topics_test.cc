@@ -235,6 +235,17 @@ TEST_F(SimTopicsTest, TheLongestQueueOverflowsAtTheSharedLimit) {
   }
 }
 
+TEST_F(SimTopicsTest, TheQueueEntriesOfManySubscriptionsCountTowardsTheSharedLimit) {
+  std::vector<std::unique_ptr<TopicSubscription>> stalled(200);
+  for (auto& one : stalled) one = cluster_.topics(0).Subscribe("t", nullptr).value();
+  cluster_.RunFor(100ms);
+  const uint64_t gaps = cluster_.topics(0).Stats().gaps;
+  for (int i = 0; i < 30; ++i) ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_EQ(gaps, cluster_.topics(0).Stats().gaps);
+  for (int i = 0; i < 70; ++i) ASSERT_TRUE(Publish(0, "x").ok());
+  EXPECT_LT(gaps, cluster_.topics(0).Stats().gaps);
+}
+
 TEST_F(SimTopicsTest, ACallbackMayThrowOrEndItsSubscription) {
   Lines seen;
   std::unique_ptr<TopicSubscription> subscription;

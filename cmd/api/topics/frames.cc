@@ -38,6 +38,12 @@ absl::Status BadFrame() {
                     "the subscription contains a malformed frame");
 }
 
+void AppendLengthLine(size_t length, std::string* out) {
+  std::array<char, kLengthDigitsMax> digits;
+  const char* end = std::to_chars(digits.data(), digits.data() + digits.size(), length).ptr;
+  out->append(digits.data(), static_cast<size_t>(end - digits.data())).push_back('\n');
+}
+
 }  // namespace
 
 absl::Status CheckMessageSize(uint64_t bytes) {
@@ -47,9 +53,7 @@ absl::Status CheckMessageSize(uint64_t bytes) {
 }
 
 void AppendBatchRecord(std::string_view payload, std::string* batch) {
-  std::array<char, kLengthDigitsMax> digits;
-  const char* end = std::to_chars(digits.data(), digits.data() + digits.size(), payload.size()).ptr;
-  batch->append(digits.data(), static_cast<size_t>(end - digits.data())).push_back('\n');
+  AppendLengthLine(payload.size(), batch);
   batch->append(payload).push_back('\n');
 }
 
@@ -72,12 +76,18 @@ absl::StatusOr<std::vector<std::string_view>> ParseBatch(std::string_view batch)
   return payloads;
 }
 
+void AppendMessageHead(std::string_view from, std::string_view topic, size_t payload_bytes,
+                       std::string* out) {
+  out->append(kMessageFrameStart).append(from).push_back(' ');
+  if (!topic.empty()) out->append(topic).push_back(' ');
+  AppendLengthLine(payload_bytes, out);
+}
+
 void AppendFrame(const TopicFrame& frame, std::string* out) {
   switch (frame.kind) {
     case TopicFrame::Kind::kMessage:
-      out->append(kMessageFrameStart).append(frame.from).push_back(' ');
-      if (!frame.topic.empty()) out->append(frame.topic).push_back(' ');
-      return AppendBatchRecord(frame.text, out);
+      AppendMessageHead(frame.from, frame.topic, frame.text.size(), out);
+      return out->append(frame.text).push_back('\n');
     case TopicFrame::Kind::kGap:
       out->append("gap ").append(frame.from.empty() ? kAnySender : frame.from).push_back(' ');
       return out->append(frame.text).push_back('\n');

@@ -35,6 +35,9 @@ struct TopicFrame {
 };
 
 void AppendFrame(const TopicFrame& frame, std::string* out);
+// The first line of a message's frame. The payload and a newline must follow.
+void AppendMessageHead(std::string_view from, std::string_view topic, size_t payload_bytes,
+                       std::string* out);
 
 // Reads a subscription, however its bytes are split. It skips lines that it does not know.
 class TopicFrameReader {

@@ -140,8 +140,8 @@ class AdminServer::Impl final {
   // The clients of one socket. Each socket has its own limits, so that the clients of one cannot
   // keep out those of another.
   struct Clients final : HttpHandler {
-    Clients(Impl* impl, api::Permission highest)
-        : server(impl), level(highest), topics(impl->http_.loop()) {}
+    Clients(Impl* impl, api::Permission highest, std::shared_ptr<SubscriberPool> subscribers)
+        : server(impl), level(highest), topics(impl->http_.loop(), std::move(subscribers)) {}
 
     void Handle(HttpRequest request, std::shared_ptr<HttpCall> call) override {
       server->Serve(*this, std::move(request), std::move(call));
@@ -223,6 +223,7 @@ class AdminServer::Impl final {
       limits.connections_max += StreamQuota::kTotalMax - limits.streams_max;
       limits.streams_max = StreamQuota::kTotalMax;
     }
+    if (clients == &viewers_) limits.pending_max = 0;
     http_.Listen(socket->TakeListener(), limits, clients);
   }
   // An application's stream must keep `slot`.
@@ -264,9 +265,9 @@ class AdminServer::Impl final {
   // The calls that wait for the voters. They stay on the server's thread, and end before it.
   std::map<uint64_t, Call> lease_calls_;
   uint64_t last_lease_call_ = 0;
-  Clients operators_{this, api::Permission::kOwner};
-  Clients applications_{this, api::Permission::kApp};
-  Clients viewers_{this, api::Permission::kRead};
+  Clients operators_{this, api::Permission::kOwner, options_.admin_subscribers};
+  Clients applications_{this, api::Permission::kApp, options_.app_subscribers};
+  Clients viewers_{this, api::Permission::kRead, std::make_shared<SubscriberPool>(0)};
   WorkerPool pool_{"sotto-commands", kCommandThreads};
   WorkerPool app_pool_{"sotto-apps", kAppCommandThreads};
   // Of its own: commands that wait must not hide the status.

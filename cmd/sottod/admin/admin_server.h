@@ -21,6 +21,7 @@
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/apps/stream_quota.h"
 #include "cmd/sottod/event_ring.h"
+#include "cmd/sottod/topics/subscriber_pool.h"
 
 namespace sotto {
 
@@ -37,6 +38,8 @@ class AdminServer {
     std::shared_ptr<AdminSocket> app_socket;   // for applications; may be null
     std::vector<std::string> app_triggers;     // admin.app_triggers
     StreamQuota* app_streams = nullptr;        // borrowed; null: applications share streams_max
+    std::shared_ptr<SubscriberPool> admin_subscribers = std::make_shared<SubscriberPool>();
+    std::shared_ptr<SubscriberPool> app_subscribers = std::make_shared<SubscriberPool>();
   };
 
   // Begins to accept on `socket`, which others may have connected to before.

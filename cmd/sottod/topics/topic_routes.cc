@@ -2,7 +2,6 @@
 
 #include <poll.h>
 
-#include <chrono>
 #include <cstdint>
 
 #include "cmd/api/topics/frames.h"
@@ -15,59 +14,8 @@
 namespace sotto {
 namespace {
 
-constexpr size_t kSubscribersMax = 64;
 constexpr size_t kWaitingPublishersMax = 256;
 constexpr size_t kWaitingPublishBytesMax = size_t{128} << 20;
-
-api::TopicFrame FrameOf(const TopicItem& item, bool names_topic) {
-  using Kind = api::TopicFrame::Kind;
-  if (item.kind == TopicItem::kMessage) {
-    return {Kind::kMessage, item.from, item.payload, names_topic ? item.topic : std::string_view()};
-  }
-  if (item.kind == TopicItem::kGap) return {Kind::kGap, item.from, ToString(item.reason)};
-  return {Kind::kReady, "", ""};
-}
-
-// It ends when the node's membership does, so that the client reconnects and learns the reason.
-class SubscriberStream final : public HttpStream {
- public:
-  // Counts itself in `count`.
-  SubscriberStream(std::unique_ptr<TopicSubscription> subscription, bool names_topics,
-                   std::shared_ptr<size_t> count)
-      : subscription_(std::move(subscription)),
-        names_topics_(names_topics),
-        count_(std::move(count)) {
-    ++*count_;
-  }
-  ~SubscriberStream() override { --*count_; }
-
-  std::string Take() override {
-    constexpr size_t kHeaderBytes = 32;  // without the sender and the topic
-    const absl::StatusOr<TopicItems> taken = subscription_->Take(std::chrono::milliseconds(0));
-    // The server looks at state() again after it has written this comment.
-    if (!taken.ok()) return std::exchange(is_stopped_, true) ? "" : ": ended\n";
-    std::string out;
-    size_t bytes = 0;
-    for (const TopicItem& item : taken->items) {
-      bytes += kHeaderBytes + item.from.size() + item.topic.size() + item.payload.size();
-    }
-    out.reserve(bytes);
-    for (const TopicItem& item : taken->items) {
-      api::AppendFrame(FrameOf(item, names_topics_), &out);
-    }
-    return out;
-  }
-  State state() const override { return is_stopped_ ? State::kOver : State::kOpen; }
-  std::string_view content_type() const override { return "application/octet-stream"; }
-  // The subscription's queue is bounded, and a reader that falls behind gets a gap.
-  bool has_write_deadline() const override { return false; }
-
- private:
-  const std::unique_ptr<TopicSubscription> subscription_;
-  const bool names_topics_;
-  const std::shared_ptr<size_t> count_;
-  bool is_stopped_ = false;
-};
 
 absl::StatusOr<std::vector<std::string_view>> PayloadsOf(std::string_view body, bool is_batch) {
   if (is_batch) return api::ParseBatch(body);
@@ -155,18 +103,21 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
   api::SubscribeRequest parameters;
   absl::Status status = api::ParseRequest(request.target, "", &parameters);
   if (!status.ok()) return call->Answer(Problem(status));
-  if (*subscribers_ >= kSubscribersMax || !call->ReserveWait(SIZE_MAX)) {
-    return call->Answer(Problem(503, codes::kApiBusy, "too many subscriptions are open"));
+  // A refused client must not keep its connection from others.
+  if (status = subscribers_->CheckRoom(); !status.ok()) {
+    HttpResponse refusal = Problem(status);
+    refusal.close = true;
+    return call->Answer(refusal);
   }
+  call->ReserveWait(SIZE_MAX);
   const auto pump = [weak = std::weak_ptr(call)] {
     if (const std::shared_ptr<HttpCall> open = weak.lock()) open->Pump();
   };
+  const auto wake = [loop = loop_, pump] { loop->Post(pump); };
   auto subscription = state.node->topics().Subscribe(
-      parameters.name, nullptr,
-      {.on_available = [loop = loop_, pump] { loop->Post(pump); }, .prefix = parameters.prefix});
+      parameters.name, nullptr, {.on_available = wake, .prefix = parameters.prefix});
   if (!subscription.ok()) return call->Answer(TopicProblem(subscription.status()));
-  call->Stream(std::make_shared<SubscriberStream>(*std::move(subscription), parameters.prefix,
-                                                  subscribers_));
+  call->Stream(subscribers_->Add(*std::move(subscription), parameters.prefix, wake));
 }
 
 void TopicRoutes::Stop() {

@@ -18,12 +18,15 @@
 
 #include "cmd/http/http_server.h"
 #include "cmd/sottod/admin/admin_routes.h"
+#include "cmd/sottod/topics/subscriber_pool.h"
 
 namespace sotto {
 
 class TopicRoutes {
  public:
-  explicit TopicRoutes(std::shared_ptr<HttpLoop> loop) : loop_(std::move(loop)) {}
+  explicit TopicRoutes(std::shared_ptr<HttpLoop> loop, std::shared_ptr<SubscriberPool> subscribers =
+                                                           std::make_shared<SubscriberPool>())
+      : loop_(std::move(loop)), subscribers_(std::move(subscribers)) {}
 
   void Publish(const StateAdmin& state, ApiRequest request, std::shared_ptr<HttpCall> call);
   void Subscribe(const StateAdmin& state, const ApiRequest& request,
@@ -33,7 +36,7 @@ class TopicRoutes {
   // Refuses the publishers that wait.
   void Stop();
   // The connections for which it has called HttpCall::ReserveWait.
-  size_t reserved() const { return waiting_.size() + *subscribers_; }
+  size_t reserved() const { return waiting_.size() + subscribers_->size(); }
 
  private:
   struct Publication {
@@ -50,8 +53,7 @@ class TopicRoutes {
   std::mutex publish_mutex_;  // guards is_refusing_, and is held during a publish
   bool is_refusing_ = false;
   std::list<std::shared_ptr<Publication>> waiting_;
-  // Shared with the streams, which end with the server.
-  const std::shared_ptr<size_t> subscribers_ = std::make_shared<size_t>(0);
+  const std::shared_ptr<SubscriberPool> subscribers_;
 };
 
 }  // namespace sotto

@@ -38,6 +38,7 @@ class SubscriberQueue {
   // Removes the oldest deliveries until they reach `bytes_max`.
   std::vector<DeliveryRef> Take(size_t bytes_max);
   bool empty() const { return deliveries_.empty(); }
+  size_t size() const { return deliveries_.size(); }
   size_t bytes() const { return bytes_; }
 
  private:
