@@ -11,20 +11,26 @@
 
 namespace sotto {
 
+absl::StatusOr<bool> HasForeignTables(SqlTransaction& transaction) {
+  const char* tables =
+      "sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite%' AND LOWER(name)";
+  if (transaction.dialect() == SqlDialect::kMysql) {
+    tables = "information_schema.tables WHERE table_schema = DATABASE() AND LOWER(table_name)";
+  } else if (transaction.dialect() == SqlDialect::kPostgres) {
+    tables = "pg_tables WHERE schemaname !~ '^(pg_|information_schema$)' AND LOWER(tablename)";
+  }
+  const std::string sql =
+      absl::StrCat("SELECT 1 FROM ", tables, " NOT IN ('systems', '",
+                   absl::AsciiStrToLower(absl::StrJoin(kSchemaTables, "', '")), "') LIMIT 1");
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql));
+  return !result.rows.empty();
+}
+
 absl::StatusOr<bool> HasForeignTables(Database& database) {
   if (database.dialect() == SqlDialect::kSqlite) return false;
-  const std::string sql =
-      absl::StrCat(database.dialect() == SqlDialect::kMysql
-                       ? "SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() "
-                         "AND LOWER(table_name)"
-                       : "SELECT 1 FROM pg_tables WHERE schemaname !~ '^(pg_|information_schema$)' "
-                         "AND LOWER(tablename)",
-                   " NOT IN ('systems', '",
-                   absl::AsciiStrToLower(absl::StrJoin(kSchemaTables, "', '")), "') LIMIT 1");
   bool found = false;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql));
-    found = !result.rows.empty();
+    SOTTO_ASSIGN_OR_RETURN(found, HasForeignTables(transaction));
     return absl::OkStatus();
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kRead, read));

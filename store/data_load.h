@@ -14,6 +14,8 @@ namespace sotto {
 // Whether the role sees a table that is not sotto's. Always false on SQLite, which is restored by
 // replacing the file.
 absl::StatusOr<bool> HasForeignTables(Database& database);
+// The same in a transaction. This one also examines an SQLite file.
+absl::StatusOr<bool> HasForeignTables(SqlTransaction& transaction);
 
 absl::StatusOr<bool> IsSystemsEmpty(SqlTransaction& transaction);
 

@@ -33,7 +33,8 @@ absl::StatusOr<std::string> ChooseKeyRow(SqlTransaction& transaction, std::strin
                                          bool has_tables) {
   if (row != kClusterKeyRow || !IsWrappedKey(value)) return std::string(row);
   if (has_tables) {
-    SOTTO_ASSIGN_OR_RETURN(const std::string user, FindSharedRowUser(transaction, cluster));
+    SOTTO_ASSIGN_OR_RETURN(const std::string user,
+                           FindSharedRowUser(transaction, cluster, /*only_readers=*/true));
     if (!user.empty()) return ClusterKeyRowOf(cluster);
   }
   const std::string own_rows = ClusterKeyRowOf("%");

@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/certificate_keeper.h"
-#include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
 #include "cmd/agent/keys/key_startup.h"
@@ -132,7 +131,7 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   if (!opened.ok()) return WithContext(opened.status(), "state");
   const std::shared_ptr<NodeState> state = *std::move(opened);
   KeyStartup start = KeyStartupOf(files, cluster, name, state);
-  start.ca_pem = EffectiveCaPem(state->folder(), cluster, tls.ca_pem);
+  start.ca_pem = tls.ca_pem;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<StandaloneKeys> standalone,
                          OpenStandaloneKeys(start));
 

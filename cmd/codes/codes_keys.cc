@@ -195,9 +195,12 @@ constexpr CodeInfo kKeysPages[] = {
      "Without an issuer, run `sotto keys export --to FILE` on an up-to-date node and `sotto keys "
      "import --from FILE --replace` here."},
     {"KEY_CHANGED", "The key in the Systems table differs from the key that this node uses.",
-     "Someone changed the row. sottod keeps the old key, because a safe rotation needs sotto's "
-     "own tables and its database user may not create them.",
-     "Have the database owner create the tables (see `sotto explain SCHEMA_NOT_ALLOWED`), or "
+     "Someone changed the row ClusterEncryptionKey. As a note, this means that the cluster has its "
+     "own row, and that no other cluster took the new value. "
+     "Otherwise sottod keeps the old key, because a safe rotation needs sotto's own tables and its "
+     "database user may not create them.",
+     "For the note, update the row that it names, or run `sotto keys rotate`. Otherwise have the "
+     "database owner create the tables (see `sotto explain SCHEMA_NOT_ALLOWED`), or "
      "restore the old key."},
     {"KEY_EMPTY", "The cluster key is empty.", "The database row or key file has no content.",
      "Import the cluster key with `sotto keys import --from FILE`. For a new cluster, first "

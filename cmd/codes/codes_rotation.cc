@@ -69,6 +69,19 @@ constexpr CodeInfo kRotationPages[] = {
      "Write the current key back with `sotto keys verify --repair`, or create a new key with "
      "`sotto keys rotate`. If all other nodes really use the old key, run `sotto keys import "
      "--from FILE --replace` on this node."},
+    {"KEY_REUSED", "An earlier cluster in this database had the active key.",
+     "The new cluster kept the key in the Systems table, because another program may read it. "
+     "Hosts "
+     "and backups of the earlier cluster may still have the key.",
+     "Run `sotto keys rotate`, or write a new key into the row. Then restart any other program "
+     "that reads the row."},
+    {"KEY_ROW_IGNORED", "The cluster has its own key row, and ignores ClusterEncryptionKey.",
+     "The row ClusterEncryptionKey:CLUSTER takes precedence. An operator added it, or sotto did so "
+     "to protect the key of another cluster or program.",
+     "Nothing needs repair. To rotate with SQL, update the cluster's own row. Only a new cluster "
+     "can use the shared row instead: "
+     "run `sotto reset` on every host, delete the own row from Systems, delete the rows of "
+     "clusters that no longer exist from ClusterMembers, and run `sotto init`."},
     {"KEY_SEAL_STALLED", "The new key is active, but a live member still encrypts with an old key.",
      "The member cannot reach its database, is overloaded, or has just gone down. Its packets are "
      "accepted until the old key is removed.",

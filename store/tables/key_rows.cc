@@ -204,14 +204,15 @@ absl::Status ReadNeighbours(SqlTransaction& transaction, std::string_view cluste
   if (const std::string* name = foreign.Text(0, 0)) {
     out->foreign_row = absl::CHexEscape(std::string(Cut(*name, kRowNameMax)));
   }
-  // Wrapped values of two clusters always differ.
+  // Wrapped values of two clusters always differ. A cluster without members uses no key.
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult same,
       transaction.Run(
           absl::StrCat("SELECT theirs.ClusterName FROM ClusterKeys ours INNER JOIN ClusterKeys "
                        "theirs ON theirs.Value = ours.Value WHERE ours.ClusterName = ? AND "
                        "ours.State = 'ACTIVE' AND theirs.ClusterName <> ? AND theirs.State = "
-                       "'ACTIVE' ORDER BY theirs.ClusterName LIMIT ",
+                       "'ACTIVE' AND (SELECT MIN(Name) FROM ClusterMembers WHERE ClusterName = "
+                       "theirs.ClusterName) IS NOT NULL ORDER BY theirs.ClusterName LIMIT ",
                        kNeighboursMax),
           {cluster, cluster}));
   for (size_t i = 0; i < same.rows.size(); ++i) {

@@ -1,13 +1,15 @@
 #include "store/tables/owner_rows.h"
 
+#include <map>
+
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/discovery.h"
 #include "store/files/file_rules.h"
-#include "store/schema.h"
 #include "store/systems_rows.h"
+#include "store/tables/order_rows.h"
 #include "store/tables/systems_key.h"
 
 namespace sotto {
@@ -18,6 +20,8 @@ absl::StatusOr<std::string> FirstTextOf(const absl::StatusOr<SqlResult>& result)
   const std::string* text = result->Text(0, 0);
   return text == nullptr ? std::string() : *text;
 }
+
+}  // namespace
 
 // A new cluster writes its identity before its first key.
 absl::StatusOr<bool> HasOtherClusters(SqlTransaction& transaction, std::string_view cluster) {
@@ -30,7 +34,56 @@ absl::StatusOr<bool> HasOtherClusters(SqlTransaction& transaction, std::string_v
   return false;
 }
 
-}  // namespace
+absl::StatusOr<std::set<std::string>> ListOtherClusters(SqlTransaction& transaction,
+                                                        std::string_view cluster) {
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult result,
+      transaction.Run(
+          "SELECT DISTINCT ClusterName FROM ClusterKeys WHERE ClusterName <> ? LIMIT 4096",
+          {cluster}));
+  std::set<std::string> names;
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    if (const std::string* name = result.Text(i, 0)) names.insert(*name);
+  }
+  return names;
+}
+
+absl::StatusOr<std::string> FindClusterWithMembers(SqlTransaction& transaction,
+                                                   std::string_view cluster) {
+  // Unlike <>, two ranges let the server skip this cluster's rows.
+  return FirstTextOf(transaction.Run(
+      "SELECT ClusterName FROM ClusterMembers WHERE ClusterName < ? OR ClusterName > ? LIMIT 1",
+      {cluster, cluster}));
+}
+
+absl::StatusOr<std::set<std::string>> FindKeyHolders(SqlTransaction& transaction,
+                                                     std::string_view value) {
+  std::set<std::string> holders;
+  if (value.empty()) return holders;
+  // The value is compared here, because the server may log a statement's parameters.
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult keys,
+                         transaction.Run("SELECT ClusterName, KeyId, Value FROM ClusterKeys ORDER "
+                                         "BY CreatedAt DESC LIMIT 4096"));
+  std::map<std::string, std::string> ids;  // the fingerprint of `value` in each cluster
+  for (size_t i = 0; i < keys.rows.size(); ++i) {
+    const std::string *name = keys.Text(i, 0), *id = keys.Text(i, 1), *stored = keys.Text(i, 2);
+    if (name == nullptr || id == nullptr || id->empty()) continue;
+    if (!ids.contains(*name)) {
+      const auto key =
+          ParseClusterKey(value, *name, {.allow_weak = true, .allow_hex_looking = true});
+      ids[*name] = key.ok() ? ToString((*key)->id()) : "";
+    }
+    if (*id == ids[*name] || (stored != nullptr && *stored == value)) holders.insert(*name);
+  }
+  return holders;
+}
+
+absl::StatusOr<std::string> ReadSharedRow(SqlTransaction& transaction) {
+  absl::StatusOr<std::string> value = ReadSystemsRow(transaction, kClusterKeyRow);
+  const std::string code = ErrorCode(value.status());
+  if (code == codes::kRowMissing || code.starts_with("KEY_")) return std::string();
+  return value;
+}
 
 absl::StatusOr<std::string> FindOtherMember(SqlTransaction& transaction, std::string_view cluster,
                                             std::string_view node) {
@@ -39,49 +92,32 @@ absl::StatusOr<std::string> FindOtherMember(SqlTransaction& transaction, std::st
                       {cluster, node}));
 }
 
-absl::StatusOr<std::string> FindSharedRowUser(SqlTransaction& transaction,
-                                              std::string_view cluster) {
+absl::StatusOr<std::string> FindSharedRowUser(SqlTransaction& transaction, std::string_view cluster,
+                                              bool only_readers) {
   // A join would fail on MySQL if the two tables have different collations.
-  absl::StatusOr<std::string> value = ReadSystemsRow(transaction, kClusterKeyRow);
-  const std::string code = ErrorCode(value.status());
-  if (code == codes::kRowMissing || code.starts_with("KEY_")) return std::string();
-  SOTTO_RETURN_IF_ERROR(value.status());
-  const absl::Cleanup wipe = [&value] { WipeText(&*value); };
+  SOTTO_ASSIGN_OR_RETURN(std::string value, ReadSharedRow(transaction));
+  if (value.empty()) return std::string();
+  const absl::Cleanup wipe = [&value] { WipeText(&value); };
   SOTTO_ASSIGN_OR_RETURN(const SqlResult others,
                          transaction.Run("SELECT ClusterName, Value FROM ClusterKeys WHERE "
                                          "ClusterName <> ? AND State <> 'REMOVED' LIMIT 4096",
                                          {cluster}));
   for (size_t i = 0; i < others.rows.size(); ++i) {
     const std::string *name = others.Text(i, 0), *key = others.Text(i, 1);
-    if (name != nullptr && key != nullptr && *key == *value) return *name;
+    if (name == nullptr || key == nullptr || *key != value) continue;
+    SOTTO_ASSIGN_OR_RETURN(const bool has_own_row, HasOwnRowMarker(transaction, *name));
+    if (!only_readers || !has_own_row) return *name;
   }
   return std::string();
 }
 
-absl::StatusOr<bool> AddRowBesideOtherClusters(Database& database, const ClusterKeyRef& key,
-                                               const KeyPolicy& policy) {
-  const std::string& cluster = key->cluster();
-  bool is_added = false;
-  const auto add = [&](SqlTransaction& transaction) -> absl::Status {
-    is_added = false;
-    SOTTO_ASSIGN_OR_RETURN(const bool has_others, HasOtherClusters(transaction, cluster));
-    if (!has_others) return absl::OkStatus();
-    SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
-    if (!rows.keys.empty() || rows.row != kClusterKeyRow) return absl::OkStatus();
-    RequireOwnRow(cluster, &rows);
-    SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef first, WithGeneration(key, 1));
-    SOTTO_ASSIGN_OR_RETURN(std::string value, KeyRowText(*first, policy));
-    const absl::Cleanup wipe = [&value] { WipeText(&value); };
-    is_added = true;
-    return WriteSystemsKey(transaction, rows, policy,
-                           {cluster, value, "", 0, UnknownKeyRule::kKeep});
-  };
-  const absl::Status status = database.Transact(SqlMode::kWrite, add);
-  // The database has only Systems, or the role can use nothing else.
-  if (!is_added && (ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status)))
-    return false;
-  SOTTO_RETURN_IF_ERROR(status);
-  return is_added;
+absl::Status DeleteClusterRows(SqlTransaction& transaction, std::string_view cluster) {
+  for (const char* table : {"ClusterKeys", "ClusterMembers", "ClusterKeyHistory", "ClusterMoves"}) {
+    const std::string sql = absl::StrCat("DELETE FROM ", table, " WHERE ClusterName = ?");
+    SOTTO_RETURN_IF_ERROR(transaction.Run(sql, {cluster}).status());
+  }
+  constexpr char kDeleteHints[] = "DELETE FROM ClusterDiscovery WHERE Type = ? AND ClusterName = ?";
+  return transaction.Run(kDeleteHints, {kDiscoveryType, cluster}).status();
 }
 
 absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, const ClusterKey& key,
@@ -91,12 +127,7 @@ absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, cons
   SOTTO_ASSIGN_OR_RETURN(KeyRows rows, ReadKeyRows(transaction, cluster, /*lock=*/false));
   SOTTO_ASSIGN_OR_RETURN(const bool has_others, HasOtherClusters(transaction, cluster));
   if (has_own_row || has_others || !rows.foreign_row.empty()) RequireOwnRow(cluster, &rows);
-  for (const char* table : {"ClusterKeys", "ClusterMembers", "ClusterKeyHistory", "ClusterMoves"}) {
-    const std::string sql = absl::StrCat("DELETE FROM ", table, " WHERE ClusterName = ?");
-    SOTTO_RETURN_IF_ERROR(transaction.Run(sql, {cluster}).status());
-  }
-  constexpr char kDeleteHints[] = "DELETE FROM ClusterDiscovery WHERE Type = ? AND ClusterName = ?";
-  SOTTO_RETURN_IF_ERROR(transaction.Run(kDeleteHints, {kDiscoveryType, cluster}).status());
+  SOTTO_RETURN_IF_ERROR(DeleteClusterRows(transaction, cluster));
   KeyRow row;
   row.generation = key.generation();
   row.id = key.id();

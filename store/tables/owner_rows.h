@@ -5,6 +5,7 @@
 #ifndef SOTTO_STORE_TABLES_OWNER_ROWS_H_
 #define SOTTO_STORE_TABLES_OWNER_ROWS_H_
 
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -16,19 +17,32 @@ namespace sotto {
 
 // The note (note_rows.h) that holds the identity.
 inline constexpr std::string_view kIdentityNote = "identity";
+// The note by which a cluster with its own row notices a change of the shared row.
+inline constexpr std::string_view kSharedRowNote = "shared-row";
 
 // A member other than `node` that has a row; empty if there is none.
 absl::StatusOr<std::string> FindOtherMember(SqlTransaction& transaction, std::string_view cluster,
                                             std::string_view node);
+// Whether another cluster has keys or an identity, with or without members.
+absl::StatusOr<bool> HasOtherClusters(SqlTransaction& transaction, std::string_view cluster);
+// The other clusters that have keys.
+absl::StatusOr<std::set<std::string>> ListOtherClusters(SqlTransaction& transaction,
+                                                        std::string_view cluster);
+// Another cluster that has a member row; empty if there is none.
+absl::StatusOr<std::string> FindClusterWithMembers(SqlTransaction& transaction,
+                                                   std::string_view cluster);
+// The clusters that have the key in `value`. For a plain key, also those that have removed it.
+absl::StatusOr<std::set<std::string>> FindKeyHolders(SqlTransaction& transaction,
+                                                     std::string_view value);
+// The value of the shared Systems row; empty if it is missing or not text. The caller wipes it.
+absl::StatusOr<std::string> ReadSharedRow(SqlTransaction& transaction);
 // Another cluster whose key is in the shared Systems row; empty if there is none.
-absl::StatusOr<std::string> FindSharedRowUser(SqlTransaction& transaction,
-                                              std::string_view cluster);
+// `only_readers` leaves out the clusters that have changed to a row of their own.
+absl::StatusOr<std::string> FindSharedRowUser(SqlTransaction& transaction, std::string_view cluster,
+                                              bool only_readers = false);
 
-// Stores `key` in the cluster's own Systems row if the cluster has no key yet and another cluster
-// uses the database. Returns whether it did.
-absl::StatusOr<bool> AddRowBesideOtherClusters(Database& database, const ClusterKeyRef& key,
-                                               const KeyPolicy& policy);
-
+// Deletes all rows under the cluster's name, except in Systems.
+absl::Status DeleteClusterRows(SqlTransaction& transaction, std::string_view cluster);
 // Deletes all rows under the cluster's name, and makes `key` its only key. The shared Systems row
 // stays unchanged if anyone else may read it, or if `has_own_row`. Returns the row with the key.
 absl::StatusOr<std::string> ReplaceClusterRows(SqlTransaction& transaction, const ClusterKey& key,

@@ -16,6 +16,8 @@
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/tables/key_rows.h"
+#include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
 #include "store/tables/systems_key.h"
 
 namespace sotto {
@@ -341,6 +343,8 @@ absl::Status Copy::Finish() {
             target.Run("DELETE FROM ClusterMoves WHERE ClusterName = ? AND MovedTo = ?",
                        {params_.cluster, source_.display_url()}));
         if (gone.changed == 0) return absl::OkStatus();
+        // That note describes the source's Systems table.
+        SOTTO_RETURN_IF_ERROR(DeleteNoteRow(target, params_.cluster, kSharedRowNote));
         return Note(target, absl::StrCat("from ", source_.display_url()));
       },
       params_.deadline);

@@ -280,6 +280,8 @@ TEST_F(KeyTableConformance, SeesWhoElseUsesTheTableAndTheKey) {
   EXPECT_THAT(Read().same_key, testing::IsEmpty());
   KeyTable other(OpenBase(database_), "other");
   SOTTO_ASSERT_OK(other.Adopt(policy_, "gw-1"));
+  EXPECT_THAT(Read().same_key, testing::IsEmpty()) << "it has no members";
+  SOTTO_ASSERT_OK(other.Acknowledge({"gw-1", 1, 1, "", 1}));
   EXPECT_THAT(Read().same_key, testing::ElementsAre("other"));
   SOTTO_EXPECT_OK(OpenTable(database_)->InsertIfAbsent("ClusterEncryptionKey:other", kKeyB));
   SOTTO_ASSERT_OK(other.TakeExternal(policy_));

@@ -21,6 +21,7 @@
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
+#include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
 #include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
@@ -83,7 +84,8 @@ absl::StatusOr<bool> Replace(const AgentConfig& config, const ClusterKeyRef& key
     };
     SOTTO_RETURN_IF_ERROR(database->Transact(SqlMode::kLocked, delete_keys));
   }
-  if (!had_keys) SOTTO_RETURN_IF_ERROR(AddRowBesideOtherClusters(*database, key, policy).status());
+  if (!had_keys)
+    SOTTO_RETURN_IF_ERROR(StoreKeyBesideOtherClusters(*database, key, policy).status());
   SystemsTable systems(database);
   SOTTO_RETURN_IF_ERROR(ImportClusterKey(systems, key, policy, /*replace=*/true).status());
   return true;

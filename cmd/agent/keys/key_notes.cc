@@ -43,6 +43,7 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
     notes.push_back(
         {ErrorCode(report.remark), NoteLevel::kYellow, std::string(report.remark.message())});
   }
+  notes.insert(notes.end(), report.row_notes.begin(), report.row_notes.end());
   return notes;
 }
 

@@ -105,7 +105,10 @@ void KeyReconciler::Step() {
   Publish(status, has_rows ? &loaded->rows : nullptr);
   gossip_.AnswerHeld();
   gossip_.SeekMissing();
+  std::vector<HealthNote> row_notes;
+  if (has_rows) row_notes = row_watch_.Observe(loaded->rows);
   const std::lock_guard lock(mutex_);
+  if (has_rows) report_.row_notes = std::move(row_notes);
   report_.read_time = std::chrono::microseconds((context_.env.Now() - begun).nanos() / 1'000);
 }
 

@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/keys/database/key_row_watch.h"
 #include "cmd/agent/keys/database/member_sampler.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
@@ -39,6 +40,7 @@ struct KeyReport {
   absl::Status remark;      // KEY_OF_TWO_CLUSTERS
   std::vector<std::string> waits_for;  // live members that lack the next key
   std::vector<Unmet> unmet;
+  std::vector<HealthNote> row_notes;
   int64_t last_read_ms = 0;                // Unix time of the last step without an error
   std::chrono::microseconds read_time{0};  // how long the last step took
 };
@@ -114,6 +116,7 @@ class KeyReconciler {
 
   // By Step alone.
   MemberSampler sampler_{&context_};
+  KeyRowWatch row_watch_{&context_};
   bool refresh_due_ = false;  // the node does not have the keyring's ring yet
   const std::vector<std::string> known_at_start_ = context_.roster.Down();
   absl::Status write_status_;  // the first write of this step that failed

@@ -24,9 +24,9 @@
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
+#include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
 #include "store/tables/local_server.h"
-#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -244,21 +244,31 @@ absl::Status RenumberAfterMove(const KeyStartup& start, FirstKeys* keys) {
   return start.state->BumpWithKeys(generation, removed).status();
 }
 
-// The identity is stored before the first key, so that two new clusters notice each other.
-absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys) {
-  if (!keys.policy.may_create) return absl::OkStatus();
+absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys, KeyTable& table) {
   const absl::Status recorded = keys.identity->Record(*keys.database);
   if (ErrorCode(recorded) == codes::kStoreOtherCluster) return recorded;
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(start.config.node.cluster, 1));
-  SOTTO_ASSIGN_OR_RETURN(const bool is_added,
-                         AddRowBesideOtherClusters(*keys.database, key, keys.policy));
-  if (!is_added) return absl::OkStatus();
-  start.log({LogLevel::kInfo,
-             "key_created",
-             {{"key", ToString(key->id())},
-              {"row", ClusterKeyRowOf(key->cluster())},
-              {"store", keys.database->display_url()}}});
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(table.cluster(), 1));
+  const KeyMember node{start.config.node.name, {}, {}, "", table.Now()};
+  SOTTO_ASSIGN_OR_RETURN(const bool is_stored, ClaimKeyRow(*keys.database, key, keys.policy, node));
+  if (!is_stored) return absl::OkStatus();
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
+  start.log(
+      {LogLevel::kInfo,
+       "key_created",
+       {{"key", ToString(key->id())}, {"row", rows.row}, {"store", keys.database->display_url()}}});
   return absl::OkStatus();
+}
+
+absl::Status AdoptFirstKey(const KeyStartup& start, const FirstKeys& keys, KeyTable& table) {
+  const std::string& node = start.config.node.name;
+  KeyPolicy policy = keys.policy;
+  if (start.accept_rollback) policy.generation_seen = 0;
+  if (policy.may_create) SOTTO_RETURN_IF_ERROR(BeginCluster(start, keys, table));
+  absl::Status status = KeyOfSystems(start, keys).status();
+  if (status.ok()) status = table.Adopt(policy, node);
+  // A cluster that never started must not keep the next one from the shared row.
+  if (!status.ok() && policy.may_create) table.ForgetMember(node).IgnoreError();
+  return status;
 }
 
 // Reads the key table for the first time. If it has no row for this cluster, it adopts the key from
@@ -271,11 +281,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   keys->keyring = MakeKeyring(start, keys->policy, NodeKeys());
   TableRead look = keys->keyring->Look(*table);
   if (ErrorCode(look.status) == codes::kKeyTableEmpty) {
-    SOTTO_RETURN_IF_ERROR(BeginCluster(start, *keys));
-    SOTTO_RETURN_IF_ERROR(KeyOfSystems(start, *keys).status());
-    KeyPolicy policy = keys->policy;
-    if (start.accept_rollback) policy.generation_seen = 0;
-    SOTTO_RETURN_IF_ERROR(table->Adopt(policy, config.node.name));
+    SOTTO_RETURN_IF_ERROR(AdoptFirstKey(start, *keys, *table));
     look = keys->keyring->Look(*table);
   }
   const std::string code = ErrorCode(look.status);

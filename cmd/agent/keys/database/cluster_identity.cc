@@ -7,6 +7,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/keys/database/cluster_identity.pb.h"
 #include "cmd/agent/keys/keyring/key_lineage.h"
@@ -77,6 +78,9 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
   if (pem.empty()) pem = ReadTlsFiles(config, ServiceOwner(config)).value_or(TlsFiles()).ca_pem;
   IdentityEvidence evidence;
   evidence.cas = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
+  // A retired CA remains evidence, because the rows can be older than the rotation.
+  const auto current = Certificate::AllFromPem(EffectiveCaPem(state_dir, config.node.cluster, pem));
+  if (current.ok()) evidence.cas.insert(evidence.cas.end(), current->begin(), current->end());
   const NodeState::Memory memory = NodeState::Read(state_dir, config.node.cluster, config.node.name)
                                        .value_or(NodeState::Memory());
   evidence.generation = memory.key_generation;
@@ -303,6 +307,47 @@ absl::StatusOr<std::string> ClusterIdentity::TakeOver(Database& database, const 
   };
   SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, replace));
   return row;
+}
+
+absl::StatusOr<FirstKeyPlan> ClusterIdentity::PrepareNewCluster(Database& database,
+                                                                const KeyPolicy& policy,
+                                                                const std::string& actor) {
+  std::unique_lock reading(mutex_);
+  const bool has_used_key = evidence_.generation != 0;
+  reading.unlock();
+  if (has_used_key) {
+    // The state directory has been used, so the node would reject a first key as a rollback.
+    SOTTO_ASSIGN_OR_RETURN(const std::string row, TakeOver(database, policy, actor));
+    if (!row.empty()) return FirstKeyPlan{FirstKeyAction::kReplace, row};
+  }
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(cluster_, 1));
+  FirstKeyPlan plan;
+  const auto prepare = [&](SqlTransaction& transaction) -> absl::Status {
+    const std::lock_guard lock(mutex_);
+    const absl::StatusOr<Finding> found = Examine(transaction);
+    if (!found.ok() && ErrorCode(found.status()) != codes::kStoreOtherCluster)
+      return found.status();
+    SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, ReadKeysOnly(transaction, cluster_));
+    if (found.ok() && rows.active() != nullptr) {
+      // Nothing proves that these keys are another cluster's, so they stay.
+      const bool is_own = CountListedCas(found->row, cas_) > 0;
+      plan = {is_own ? FirstKeyAction::kKeep : FirstKeyAction::kReuse, rows.row};
+      if (is_own) return absl::OkStatus();
+      return WriteNoteRow(transaction, cluster_, kReusedKeyNote, ToString(rows.active()->id));
+    }
+    SOTTO_ASSIGN_OR_RETURN(plan, PlanFirstKey(transaction, cluster_, policy));
+    // The first start carries out the plan, because only sottod has the KEK.
+    if (found.ok()) return absl::OkStatus();
+    SOTTO_RETURN_IF_ERROR(CheckNoRecentWriter(transaction, cluster_, clock_()));
+    if (!rows.keys.empty()) {
+      const KeyEvent event{
+          clock_(), actor, "replace", "the rows of a former cluster were deleted", 1, key->id()};
+      SOTTO_RETURN_IF_ERROR(ReplaceFormerCluster(transaction, plan, *key, policy, event));
+    }
+    return WriteRow(transaction, {}, 0);
+  };
+  SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kWrite, prepare));
+  return plan;
 }
 
 absl::Status CheckStoreOwner(const AgentConfig& config, IdentityEvidence evidence,

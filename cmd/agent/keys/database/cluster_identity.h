@@ -17,6 +17,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
 #include "crypto/pki/certificate.h"
+#include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
 
 namespace sotto {
@@ -32,6 +33,7 @@ struct IdentityEvidence {
 };
 
 // Reads the state directory without locking it. An empty `ca_pem` means the configured CAs.
+// The CAs that a rotation has introduced are added to them.
 IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_view ca_pem = {});
 
 class ClusterIdentity {
@@ -51,6 +53,10 @@ class ClusterIdentity {
   // row, or an empty string if no key was replaced. `database` must have no owner check.
   absl::StatusOr<std::string> TakeOver(Database& database, const KeyPolicy& policy,
                                        const std::string& actor);
+  // For `sotto init`: deletes the rows of a former cluster with this name, and returns how the new
+  // one gets its key. `database` must have no owner check.
+  absl::StatusOr<FirstKeyPlan> PrepareNewCluster(Database& database, const KeyPolicy& policy,
+                                                 const std::string& actor);
 
  private:
   struct Finding;

@@ -28,8 +28,8 @@
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/store_url.h"
+#include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
-#include "store/tables/owner_rows.h"
 
 namespace sotto::cli {
 namespace {
@@ -238,14 +238,14 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
         ConsentToReplace(context, flags, target, ToString(key->id()), !flags.replace));
     return ReplaceKey(context, flags, *used, key, target);
   }
-  bool has_new_row = false;
+  bool is_written = false;
   if (used == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(const auto database, OpenDatabase(target.url, target.options));
-    SOTTO_ASSIGN_OR_RETURN(has_new_row, AddRowBesideOtherClusters(*database, key, target.policy));
+    SOTTO_ASSIGN_OR_RETURN(is_written, StoreKeyBesideOtherClusters(*database, key, target.policy));
   }
   SOTTO_ASSIGN_OR_RETURN(StoredKey stored,
                          ImportClusterKey(*table, key, target.policy, flags.replace));
-  stored.created = stored.created || has_new_row;
+  stored.created = stored.created || is_written;
   return stored;
 }
 

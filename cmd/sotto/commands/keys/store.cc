@@ -125,6 +125,10 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
   if (report.history_cut)
     context.Note(
         "The key history was too long to copy in full. Only its newest entries were copied.");
+  if (report.row != kClusterKeyRow) {
+    context.Note("To rotate the key with SQL, update the row " + report.row +
+                 ". This cluster ignores ClusterEncryptionKey.");
+  }
   context.Note("From now on, keys can be changed only in " + copied->to +
                ". The nodes keep running.");
   // As it was given: with user and parameters. A URL with a password is none (store_url.h).

@@ -41,6 +41,7 @@
 #include "store/files/state_directory.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
+#include "store/systems_table.h"
 #include "store/tables/key_table.h"
 
 namespace sotto::cli {
@@ -149,7 +150,7 @@ void RemoveUnfinishedWrites(const HostPlace& place, const InitFlags& flags) {
 }
 
 // A second CA on the database of an existing cluster would share that cluster's key.
-// Returns the database if a former cluster may have left rows in it, and null otherwise.
+// Returns null if the database does not exist yet, or if this host has already used it.
 absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& place,
                                                            const std::string& cluster,
                                                            const std::string& url,
@@ -163,7 +164,7 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
   const absl::StatusOr<ClusterRows> rows = KeyTable(database, cluster).Read();
-  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return nullptr;
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing) return database;
   SOTTO_RETURN_IF_ERROR(rows.status());
   if (rows->members.empty()) return database;
   absl::Status status = CodedError(absl::StatusCode::kAlreadyExists, codes::kStoreNotEmpty,
@@ -178,16 +179,40 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
                   "another database.");
 }
 
-// The hosts of a former cluster may still have its keys, so the new cluster must not inherit them.
-absl::Status ReplaceFormerCluster(Context& context, const Config& config, Database& database) {
+void ExplainFirstKey(Context& context, const FirstKeyPlan& plan) {
+  if (plan.action == FirstKeyAction::kReplace) {
+    context.Note("The database had the key of a former cluster with no members. The row " +
+                 plan.row + " gets a new key.");
+  } else if (plan.action == FirstKeyAction::kReuse) {
+    context.Note("This cluster keeps the key in the row " + plan.row +
+                 ", because another program may read it. A former cluster had that key, so `sotto "
+                 "status` notes KEY_REUSED until the next rotation.");
+  }
+  if (plan.row == kClusterKeyRow) return;
+  if (!plan.other_cluster.empty()) {
+    context.Note("Cluster " + plan.other_cluster +
+                 " has members in this database. If it no longer exists, see `sotto explain "
+                 "KEY_ROW_IGNORED`.");
+  }
+  context.Note("This cluster uses the Systems row " + plan.row +
+               ". An UPDATE of ClusterEncryptionKey does not rotate its key.");
+}
+
+absl::Status PrepareKeyRow(Context& context, const Config& config,
+                           const std::shared_ptr<Database>& database) {
+  const std::string& cluster = config.node.cluster;
+  const KeyPolicy policy = KeyPolicyOf(config, nullptr);
+  if (ErrorCode(KeyTable(database, cluster).ReadWith({}).status()) == codes::kDbTableMissing) {
+    // No cluster has run here. The first start reports an invalid key.
+    SystemsTable systems(database);
+    const absl::StatusOr<StoredKey> stored = LoadClusterKey(systems, cluster, policy);
+    if (stored.ok()) ExplainFirstKey(context, {.row = stored->row});
+    return absl::OkStatus();
+  }
   ClusterIdentity identity(config, ReadIdentityEvidence(config));
-  SOTTO_ASSIGN_OR_RETURN(const std::string row,
-                         identity.TakeOver(database, KeyPolicyOf(config, nullptr), LocalActor()));
-  if (row.empty()) return absl::OkStatus();
-  context.Note(
-      "The database had the keys of a former cluster with this name and no members. They were "
-      "deleted, and the row " +
-      row + " has a new key.");
+  SOTTO_ASSIGN_OR_RETURN(const FirstKeyPlan plan,
+                         identity.PrepareNewCluster(*database, policy, LocalActor()));
+  ExplainFirstKey(context, plan);
   return absl::OkStatus();
 }
 
@@ -227,7 +252,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(CheckFirstConfig(first, place.config));
   SOTTO_ASSIGN_OR_RETURN(const std::string recovery, WriteRecovery(place, flags));
   std::move(undo).Cancel();  // keep the CA, because the recovery file now contains it
-  if (used != nullptr) SOTTO_RETURN_IF_ERROR(ReplaceFormerCluster(context, checked.config, *used));
+  if (used != nullptr) SOTTO_RETURN_IF_ERROR(PrepareKeyRow(context, checked.config, used));
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
