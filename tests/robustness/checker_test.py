@@ -221,6 +221,10 @@ class CheckerTest(unittest.TestCase):
         for plant in SHARED_TAG_LOST, OWN_TAG_LOST, MAJORITY_LOST, DRAINED:
             self.assertEqual(reported(plant), set())
 
+    def test_a_node_that_was_just_isolated_may_serve_a_dead_member(self):
+        isolated = blocked({"h0"}, Traffic.GOSSIP, at=NOW - 2)
+        self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL, isolated), set())
+
     def test_only_the_old_member_may_keep_its_stale_policy(self):
         for old, expected in ("h0", set()), ("h3", {"dead_backends_are_not_served"}):
             self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL,

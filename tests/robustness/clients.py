@@ -160,13 +160,15 @@ class Clients:
                 address for row in rows if row["state"] in states for address in row["addresses"])}
 
         def served(tag: str) -> set[str]:
-            is_down = machine.is_in(State.DOWN)
-            return set() if is_down else {peer.id for peer in resolve(deployment, machine, tag)}
+            if machine.is_frozen:
+                return set()
+            return {peer.id for peer in resolve(deployment, machine, tag)}
 
         deployment, machine, start = self._deployment, self._machine, self._history.now()
         rows = machine.api("members")
         alive, untagged, tagged = listed("alive"), served(""), {tag: served(tag) for tag in TAGS}
         self._history.add(Lookup(machine.id, start, self._history.now(), alive, untagged, tagged,
                                  listed("suspect"), listed("dead"), listed("left", "forgotten")))
-        if alive >= {member.id for member in deployment.members if member.set_up_command}:
+        if machine.is_in(State.RETURNING) and alive >= {
+                member.id for member in deployment.members if member.set_up_command}:
             machine.leave(State.RETURNING, if_entered_before=start)

@@ -70,13 +70,16 @@ class _Moment:
 
     def __post_init__(self) -> None:
         # The member list can change between its read and the DNS queries, so two reads must agree.
+        views, node = (self.lookup, self.following), self.lookup.machine
+        self.alive = self.lookup.alive & self.following.alive
+        # A node notices its isolation before it has suspected each member.
+        reached = [peer for peer in self.alive if not self.state.has(peer, *_CANNOT_CONNECT)
+                   and (self.state.has_udp(node, peer) or self.state.has_tcp(node, peer))]
         # A node that has restarted also counts hosts that it does not list.
-        views = self.lookup, self.following
         self.has_majority = all(
-            2 * len(view.alive) > len(view.live | view.dead | (self.members - view.left))
+            2 * len(reached) > len(view.live | view.dead | (self.members - view.left))
             for view in views)
         self.has_minority = all(len(view.live) <= len(view.dead) for view in views)
-        self.alive = self.lookup.alive & self.following.alive
 
     def needs_no_stale(self, tag: str) -> bool:
         return self.has_majority and not self.alive.isdisjoint(self.lookup.answer(tag))

@@ -11,7 +11,7 @@ from timeline import Exempt, Timeline
 EXEMPTIONS = {State.DOWN: 5, State.CLOCK_BEHIND: 5, State.RETURNING: 5, State.DISK_FULL: 5,
               State.EVICTED: 0, State.VOTER_RESET: 60, State.KEY_WITHHELD: 5}
 _RECONNECT_S = 3
-_HANDOVER_S = 7  # a lease expires, and a client asks again
+_HANDOVER_S = 5  # a lease expires, and a client asks again
 _MARGIN_S = 3
 
 
@@ -49,7 +49,7 @@ class Votes:
 
     def _took_effect(self, change: VoterChange, changes: Sequence[VoterChange]) -> bool:
         """A failed command counts if a member then reports its list, or an unfinished change."""
-        end = min((later.until for later in changes if later.succeeded and later.at > change.until),
+        end = min((later.at for later in changes if later.succeeded and later.at > change.until),
                   default=float("inf"))
         return change.succeeded or any(
             view.states.keys() == self.names(change.voters)
