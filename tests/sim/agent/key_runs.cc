@@ -34,6 +34,13 @@ struct Scenario {
   bool needs_shared_store = false;
 };
 
+// The host that takes the order has not seen the newest key, which must be destroyed too.
+void RotateNowAfterUpdate(World& world) {
+  world.Count("now_after_update");
+  UpdateRow(world);
+  RotateNow(world);
+}
+
 // The schedule is off where it would hide a key change that never happens.
 const std::vector<Scenario>& Scenarios() {
   static const std::vector<Scenario> scenarios = {
@@ -68,7 +75,8 @@ const std::vector<Scenario>& Scenarios() {
        .needs_shared_store = true},
       {"manual",
        {UpdateRow, UpdateRow, RotateNow, RestartDuringRotateNow, RestartDuringRotateNow, Evict,
-        Rotate, Partition, BreakLink, Restart, CutDatabase, Join}},
+        RotateNowAfterUpdate, RotateNowAfterUpdate, Rotate, Partition, BreakLink, Restart,
+        CutDatabase, Join}},
       {.name = "database",
        .actions = {FailOver, FailOver, FailOver, UpdateRow, EvictWithAccess, Evict, RotateNow,
                    RestartDuringRotateNow, Rotate, Rotate, Partition, BreakLink, Restart,

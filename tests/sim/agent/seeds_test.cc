@@ -69,6 +69,8 @@ constexpr const char* kExpectedEvents[] = {"evict",
                                            "link_broken",
                                            "query_relayed",
                                            "named_join",
+                                           "now_after_update",
+                                           "minority_cut_off",
                                            "exemptions_expired"};
 
 TEST(AgentSim, KeepsEveryInvariant) {

@@ -37,6 +37,7 @@ class TokenRun {
     Disturb();
     Settle();
     Heal();
+    if (!is_combined_ && !world_.has_failed() && world_.rng.Chance(1, 4)) RestartInMinority();
     return std::move(world_.result);
   }
 
@@ -204,6 +205,31 @@ class TokenRun {
       if (problem.empty()) return RetryTokens();
       if (waited_ms > kHealWithinMs) world_.Fail(problem);
     }
+  }
+
+  // Two of at least five hosts are cut off together. Neither is isolated, so after a restart only
+  // the stored list of dead hosts shows that they are a minority.
+  void RestartInMinority() {
+    const auto is_in_majority = [](const Host& one) {
+      return one.node && one.is_honest() && one.ephemeral_s == 0 && one.side == 0;
+    };
+    Host& issuer = *world_.Pick(TakesOrders);
+    for (auto count = std::ranges::count_if(world_.hosts, is_in_majority); count < 5; ++count) {
+      Token* const token = Invite(world_, issuer, {});
+      if (token == nullptr || JoinAs(world_, issuer, *token, NewName()) == nullptr) return;
+    }
+    world_.Wait(10'000);
+    for (int i = 0; i < 2; ++i) {
+      Host& host = *world_.Pick(is_in_majority);
+      world_.Note("minority_cut_off", host.name);
+      host.side = 1;
+    }
+    AwaitQuiet();
+    for (Host& host : world_.hosts) {
+      if (host.side == 1 && host.node && IsQuiet(host)) CheckRestart(world_, host);
+    }
+    AwaitQuiet();
+    CheckHealth(world_);
   }
 
   // If nothing else can connect the two hosts, their partition lasts until this command.
