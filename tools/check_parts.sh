@@ -2,7 +2,7 @@
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases soak)
+all_parts+=(databases soak previous mutations)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -81,6 +81,12 @@ check_packages() {
     //tests/discovery:resolvers_test
 }
 
+check_previous() {
+  build "build the programs" //cmd/sotto //cmd/sottod &&
+    step "the previous release's tests on today's programs" 10800 \
+      tests/compatibility/previous_release.py
+}
+
 # In a unity build, a source sees the headers of its neighbours.
 check_includes() { build "build each source alone" --define=sotto_unity=0 //cmd/... //gossip/...; }
 
@@ -116,6 +122,8 @@ check_simulation() {
   SIM_SEEDS=2000 tests "the agent, 2,000 seeds" 1800 "${flags[@]}" //tests/sim/agent:seeds_test
   SIM_SEEDS=5000 tests "the bus, 5,000 seeds" 1800 "${flags[@]}" //tests/sim:bus_sim_test
 }
+
+check_mutations() { step "mutations in the agent simulation" 10800 tests/sim/agent/mutate.py; }
 
 # Runs each fuzzer from its corpus. A finding is a crash.
 check_fuzz() {
