@@ -35,7 +35,7 @@ LEFT_OUT = {
     "consul_clients_test.py", "resolvers_test.py",  # they download other programs
     "released_test.py",  # today's version of it covers more releases
 }
-RUN_ALONE = {"faults_test.cc"}  # on a busy machine, it sees false deaths
+RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle machine
 FILE_LIMIT_S = 3600
 
 
@@ -119,7 +119,7 @@ class Runner:
                 cwd=self.tree, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env={**ENVIRONMENT, "SOTTO_BIN": f"{self.tree}/cmd",
                      "PATH": f"{os.environ['PATH']}:/usr/sbin:/sbin",
-                     "PYTHONPATH": str((self.tree / test.file).parent)})
+                     "PYTHONPATH": f"{(self.tree / test.file).parent}:{self.tree}/tests/support"})
             self.running.add(process)
             results = read_results(test.file, report, process.wait())
             self.running.remove(process)
