@@ -225,6 +225,14 @@ class CheckerTest(unittest.TestCase):
         isolated = blocked({"h0"}, Traffic.GOSSIP, at=NOW - 2)
         self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL, isolated), set())
 
+    def test_only_a_node_that_was_cut_off_while_it_started_may_stay_unready(self):
+        silent = change(Lookup, "h0", END, served=set(), served_by_tag={})
+        cut_off = blocked({"h0"}, Traffic.GOSSIP, at=NOW)
+        started = add(Period("h0", NOW - 1, State.STARTING, NOW))
+        self.assertEqual(reported(silent, cut_off, started), set())
+        for excuse in cut_off, started:
+            self.assertEqual(reported(silent, excuse), {"healthy_backends_are_served"})
+
     def test_only_the_old_member_may_keep_its_stale_policy(self):
         for old, expected in ("h0", set()), ("h3", {"dead_backends_are_not_served"}):
             self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL,

@@ -99,7 +99,7 @@ class _Series:
         self._timeline, self._patience = timeline, patience
         self._node, self._backend, self._tag = node, backend, tag
         self._reason: Reason | None = None
-        self._is_enforced = False
+        self._is_enforced = self._has_answered = False
         self._deadline = self._right_since = self._wrong_since = math.inf
         self._healthy_at = self._stale_allowed_at = -math.inf
 
@@ -107,6 +107,8 @@ class _Series:
         lookup, now = moment.lookup, moment.lookup.at
         if not moment.needs_no_stale(self._tag) or moment.state.has(self._node, State.DOWN):
             self._stale_allowed_at = lookup.until
+        self._has_answered = not moment.state.has(self._node, State.STARTING) and (
+            self._has_answered or bool(lookup.served))
         reason, within_s = self._expect(moment)
         if reason != self._reason:
             self._is_enforced &= (self._reason, reason) == (Reason.HEALTHY, Reason.NOT_DEAD_YET)
@@ -134,10 +136,8 @@ class _Series:
         views = moment.lookup, moment.following
         if state.has(node, State.DOWN, State.EVICTED) or state.has(backend, State.EVICTED):
             return Expectation()
-        if len(moment.alive) == 1 and not moment.lookup.served and (
-                self._timeline.between(moment.since - _NOT_READY_S, moment.since).has(
-                    node, State.STARTING)):
-            return Expectation()  # it answers early only while it has a stale instance
+        if not moment.lookup.served and self._may_be_unready(moment):
+            return Expectation()
         is_drained = (state.has(backend, State.DRAINED)
                       and not state.has(backend, State.DRAIN_PENDING))
         if is_drained and self._reason == Reason.DRAINED and self._is_enforced:
@@ -151,8 +151,10 @@ class _Series:
             return Expectation(Reason.HEALTHY, _RECONNECT_S if has_tcp else math.inf)
         if all(backend in view.live for view in views):
             was_served = self._reason in (Reason.HEALTHY, Reason.NOT_DEAD_YET)
-            return Expectation(Reason.NOT_DEAD_YET if was_served and self._is_unchanged(moment)
-                               else None)
+            # A suspect can die and return between two reads of the member list.
+            has_returned = backend in moment.lookup.suspect & moment.following.alive
+            is_sure = was_served and not has_returned and self._is_unchanged(moment)
+            return Expectation(Reason.NOT_DEAD_YET if is_sure else None)
         if any(backend in view.live or not view.live for view in views):
             return Expectation()
         return self._expect_of_lost(moment)
@@ -171,6 +173,15 @@ class _Series:
                 and not state.drops(node, backend, Traffic.SOME)):
             return Expectation(Reason.STALE, _PROBE_S if self._is_unchanged(moment) else math.inf)
         return Expectation()
+
+    def _may_be_unready(self, moment: _Moment) -> bool:
+        """A starting node answers once it has the others' services, or has nobody to ask."""
+        node, state, peers = self._node, moment.state, moment.lookup.live - {self._node}
+        if peers and not self._has_answered:
+            return not any(state.has_tcp(node, peer) and not state.has(peer, State.DOWN)
+                           for peer in peers)
+        recently = self._timeline.between(moment.since - _NOT_READY_S, moment.since)
+        return len(moment.alive) == 1 and recently.has(node, State.STARTING)
 
     def _refuses(self, state: Interval) -> bool:
         return (state.has(self._backend, State.PORT_CLOSED)

@@ -48,11 +48,14 @@ class Votes:
                 if not exempt.covers(machine, at, at + length)})
 
     def _took_effect(self, change: VoterChange, changes: Sequence[VoterChange]) -> bool:
-        """A failed command counts if a member then reports its list, or an unfinished change."""
+        """A failed command counts if a member reports its new list, or an unfinished change."""
         end = min((later.at for later in changes if later.succeeded and later.at > change.until),
                   default=float("inf"))
+        earlier = [self.names(one.voters) for one in changes
+                   if one.succeeded and one.until < change.at]
+        is_new = self.names(change.voters) not in earlier[-1:]
         return change.succeeded or any(
-            view.states.keys() == self.names(change.voters)
+            is_new and view.states.keys() == self.names(change.voters)
             or {"changing", "resetting"} & {*view.states.values()}
             for view in self._views if change.at <= view.at <= end)
 
