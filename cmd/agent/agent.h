@@ -71,7 +71,7 @@ struct AgentOptions : AgentConfig {
   // `on_lease_datagram`. `state` already holds the stored keys.
   std::function<void(NodeOptions&)> configure_node;
 
-  // If gossip loses much of a service, its instances stay served while their ports accept
+  // During a partition, the instances of lost members can stay served while their ports accept
   // connections (ServiceInstance::stale). This turns that off for the named services, or "*".
   std::vector<std::string> never_stale;
 };

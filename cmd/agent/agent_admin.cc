@@ -10,6 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_parts.h"
+#include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
@@ -73,6 +74,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
   parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
+  if (parts.stale != nullptr) AddStaleNote(*parts.node->State(), &notes);
   for (const RecoverableFile& file : parts.checked_files) file.AddNotes(&notes);
   return notes;
 }

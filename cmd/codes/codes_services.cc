@@ -39,6 +39,11 @@ constexpr CodeInfo kServicePages[] = {
     {"SERVICE_NO_TTL", "The instance does not accept health reports.",
      "`sotto services pass` and `fail` apply only to an instance with a TTL check.",
      "Give the instance a TTL check, or stop serving it with `sotto services drain ID`."},
+    {"SERVICE_STALE", "This node serves instances of members that it cannot reach.",
+     "Their ports accept connections, but their health is unknown. This node reaches half of the "
+     "members or fewer, or no live member has a passing instance of that service or tag.",
+     "Repair the network, or start sottod on those members. If a member is gone for good, run "
+     "`sotto forget NAME`. To turn this off for a service, list it in catalog.never_stale."},
     {"SERVICE_STARTING", "A new service instance has not passed its health check yet.",
      "An instance is served after `rise` successful checks, or after the first report to a TTL "
      "check.",

@@ -4,8 +4,11 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
+#include <string_view>
 #include <utility>
 
 #include "gossip/base/endpoint_text.h"
@@ -17,6 +20,18 @@ constexpr size_t kPortProbesMax = 64;
 constexpr Duration kPortProbeTimeout = Duration::Millis(1500);  // allows for one lost SYN
 constexpr Duration kPortProbeRound = Duration::Seconds(2);
 constexpr int kPortProbeWaitMs = 20;
+// MySQL first resolves the client's address, which can take two resolver timeouts.
+constexpr Duration kSlowGreetingTimeout = Duration::Seconds(12);
+
+// Some HTTP and TLS servers answer the end of an empty request with an error. That is no greeting.
+bool HasReceivedGreeting(int fd) {
+  std::array<char, 512> buffer{};
+  const ssize_t size = recv(fd, buffer.data(), buffer.size(), 0);
+  if (size <= 0) return false;
+  constexpr std::string_view kTlsAlert = "\x15\x03";
+  const std::string_view text(buffer.data(), static_cast<size_t>(size));
+  return !text.starts_with("HTTP/") && !text.starts_with(kTlsAlert);
+}
 
 }  // namespace
 
@@ -31,11 +46,28 @@ int StartConnecting(int fd, const Endpoint& target) {
   return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
 }
 
-void PortProbes::SetTargets(const std::set<Endpoint>& targets) {
+void PortProbes::SetTargets(const std::set<Endpoint>& targets, Instant now) {
+  for (auto& [target, backoff] : greeters_) {
+    if (probes_.contains(target)) backoff.last_needed = now;
+  }
+  std::erase_if(greeters_, [now](const auto& entry) {
+    return now >= entry.second.last_needed + kGreetingMemory;
+  });
   const auto is_dropped = [&targets](const auto& entry) { return !targets.contains(entry.first); };
   std::erase_if(probes_, is_dropped);
   std::erase_if(accepts_, is_dropped);
   for (const Endpoint& target : targets) probes_[target];
+}
+
+bool PortProbes::IsPaused(const Endpoint& target, Instant now) const {
+  const auto found = greeters_.find(target);
+  return found != greeters_.end() && now < found->second.next_probe;
+}
+
+void PortProbes::DoublePause(const Endpoint& target, Instant now) {
+  Backoff& backoff = greeters_[target];
+  backoff.pause = std::max(backoff.pause, kPortProbeRound) * 2;
+  backoff.next_probe = now + backoff.pause;
 }
 
 // A new target is probed at once. The others take turns, in one batch per round.
@@ -47,7 +79,7 @@ void PortProbes::StartDueProbes(Instant now) {
   for (const auto& [target, probe] : probes_) {
     if (probe.socket.ok()) {
       --room;
-    } else if (is_round || !accepts_.contains(target)) {
+    } else if ((is_round || !accepts_.contains(target)) && !IsPaused(target, now)) {
       waiting.emplace(probe.deadline, target);
     }
   }
@@ -61,23 +93,44 @@ void PortProbes::StartDueProbes(Instant now) {
   }
 }
 
+bool PortProbes::FinishConnecting(const Endpoint& target, Probe& probe, short events, Instant now) {
+  int error = 0;
+  socklen_t size = sizeof error;
+  getsockopt(probe.socket.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+  // A server can accept the connection and reset it before this call.
+  const bool accepts = events == POLLOUT || error == ECONNRESET || error == EPIPE;
+  const auto [result, is_first] = accepts_.try_emplace(target, accepts);
+  const bool has_changed = std::exchange(result->second, accepts) != accepts || is_first;
+  if (accepts && !greeters_.contains(target)) {
+    // A server that expects a request must not keep a worker waiting for it.
+    shutdown(probe.socket.get(), SHUT_WR);
+    probe.is_connected = true;
+    if (has_changed && probes_.size() <= kPortProbesMax)
+      probe.deadline = now + kSlowGreetingTimeout;
+  } else {
+    if (accepts) DoublePause(target, now);
+    probe.socket = Descriptor();
+  }
+  return has_changed;
+}
+
 bool PortProbes::Advance(Instant now) {
   if (probes_.empty()) return false;
   StartDueProbes(now);
   bool has_changed = false;
   int wait_ms = kPortProbeWaitMs;
   for (auto& [target, probe] : probes_) {
+    // A target that returns during its pause has accepted its last probe.
+    if (IsPaused(target, now)) has_changed |= accepts_.try_emplace(target, true).second;
     if (!probe.socket.ok()) continue;
-    pollfd event{probe.socket.get(), POLLOUT, 0};
+    pollfd event{probe.socket.get(), static_cast<short>(probe.is_connected ? POLLIN : POLLOUT), 0};
     if (poll(&event, 1, std::exchange(wait_ms, 0)) <= 0 && now < probe.deadline) continue;
-    int error = 0;
-    socklen_t size = sizeof error;
-    getsockopt(event.fd, SOL_SOCKET, SO_ERROR, &error, &size);
-    // A server can accept the connection and reset it before this call.
-    const bool accepts = event.revents == POLLOUT || error == ECONNRESET || error == EPIPE;
-    const auto [result, is_first] = accepts_.try_emplace(target, accepts);
-    has_changed |= std::exchange(result->second, accepts) != accepts || is_first;
-    probe.socket = Descriptor();
+    if (probe.is_connected) {
+      if (HasReceivedGreeting(event.fd)) DoublePause(target, now);
+      probe.socket = Descriptor();
+    } else {
+      has_changed |= FinishConnecting(target, probe, event.revents, now);
+    }
   }
   return has_changed;
 }

@@ -1,5 +1,8 @@
 // Tests about every 2 s whether endpoints accept a TCP connection. It sends no data.
 //
+// MySQL blocks a client host after 100 connections in a row that ignore its greeting. So the pause
+// doubles after each connection to a port that has sent one.
+//
 // Ownership: it holds at most 64 sockets. Threads: one at a time.
 // Errors: none. If this host has no free socket, the last result stays.
 #ifndef SOTTO_CMD_AGENT_CATALOG_PORT_PROBES_H_
@@ -19,7 +22,10 @@ int StartConnecting(int fd, const Endpoint& target);
 
 class PortProbes {
  public:
-  void SetTargets(const std::set<Endpoint>& targets);
+  // A port that has sent a greeting keeps its pause this long after it was last a target.
+  static constexpr Duration kGreetingMemory = Duration::Hours(1);
+
+  void SetTargets(const std::set<Endpoint>& targets, Instant now);
   bool has_targets() const { return !probes_.empty(); }
   // Starts and finishes probes, and waits at most 20 ms. Returns whether a result has changed.
   bool Advance(Instant now);
@@ -28,14 +34,25 @@ class PortProbes {
 
  private:
   struct Probe {
-    Descriptor socket;  // open while it connects
+    Descriptor socket;  // open while it connects or waits for a greeting
     Instant deadline;   // of the latest attempt
+    bool is_connected = false;
+  };
+  struct Backoff {
+    Duration pause;
+    Instant next_probe;
+    Instant last_needed;
   };
 
+  bool IsPaused(const Endpoint& target, Instant now) const;
   void StartDueProbes(Instant now);
+  // Returns whether the target's result has changed.
+  bool FinishConnecting(const Endpoint& target, Probe& probe, short events, Instant now);
+  void DoublePause(const Endpoint& target, Instant now);
 
   std::map<Endpoint, Probe> probes_;
   std::map<Endpoint, bool> accepts_;
+  std::map<Endpoint, Backoff> greeters_;  // the ports that have sent a greeting
   Instant next_round_;
 };
 

@@ -14,52 +14,75 @@ bool IsConfirmedByGossip(const ServiceInstance& instance) {
   return instance.served && instance.member_state == MemberState::kAlive;
 }
 
-struct ServiceTally {
-  size_t lost = 0;
-  size_t served = 0;
-  size_t failing = 0;
-  std::set<std::string> served_tags;
+// What the live members offer of one service.
+struct LiveOffer {
+  bool is_served = false;                                  // suspects included
+  bool has_replacement = false;                            // an instance has just begun to pass
+  std::map<std::set<std::string>, size_t> confirmed_tags;  // counts the confirmed instances
 
-  bool Needs(const Service& service) const {
-    return served == 0 || lost >= served + failing ||
-           std::ranges::any_of(service.tags,
-                               [this](const auto& tag) { return !served_tags.contains(tag); });
+  // Whether every lookup that matches `lost` also matches two confirmed instances. With only one,
+  // the probe's result must be known before that one fails or is drained.
+  bool Covers(const Service& lost) const {
+    size_t matches = 0;
+    for (const auto& entry : confirmed_tags) {
+      const auto has_tag = [&entry](const std::string& tag) { return entry.first.contains(tag); };
+      if (std::ranges::all_of(lost.tags, has_tag)) matches += entry.second;
+      if (matches >= 2) return true;
+    }
+    return false;
   }
 };
 
+// Whether a lookup by service needs a lost instance. A suspicion keeps an instance, because the
+// members behind a partition die one by one. It never brings back one that was dropped.
+bool IsNeededByService(const StalePolicy::Input& input, const LiveOffer& offer, bool is_kept) {
+  using Reach = StalePolicy::Reach;
+  if (is_kept) return input.reach != Reach::kMoreThanHalf || offer.confirmed_tags.empty();
+  return input.reach == Reach::kHalfOrLess || (input.is_ready && !offer.is_served);
+}
+
 }  // namespace
+
+StalePolicy::Reach StalePolicy::ReachOf(size_t alive, size_t suspect, size_t dead) {
+  if (alive > suspect + dead) return Reach::kMoreThanHalf;
+  return alive + suspect > dead ? Reach::kUncertain : Reach::kHalfOrLess;
+}
 
 void StalePolicy::Track(const Input& input) {
   std::map<Key, Recent> before = std::exchange(recent_, {});
   for (const ServiceInstance& instance : input.instances) {
     if (instance.service.status != ServiceStatus::kPassing) continue;
     if (instance.served) {
-      Remember(instance);
+      recent_[KeyOf(instance)] = {};
     } else if (auto entry = before.extract(KeyOf(instance))) {
       Instant& expiry = entry.mapped().expiry;
-      if (expiry == Instant::Never()) expiry = input.now + kLookBack;
-      if (input.is_cut_off || input.is_minority) expiry = std::max(expiry, input.now + kLookBack);
+      if (expiry == Instant::Never() || input.reach == Reach::kHalfOrLess) {
+        expiry = input.now + kGiveUpTime;
+      }
       if (input.now < expiry) recent_.insert(std::move(entry));
     }
   }
 }
 
 std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
+  std::map<std::string, LiveOffer> offers;
+  for (const ServiceInstance& instance : input.instances) {
+    const Service& service = instance.service;
+    LiveOffer& offer = offers[absl::AsciiStrToLower(service.name)];
+    offer.is_served |= instance.served;
+    if (IsConfirmedByGossip(instance)) {
+      offer.has_replacement |= !IsRecent(instance);
+      ++offer.confirmed_tags[std::set<std::string>(service.tags.begin(), service.tags.end())];
+    }
+  }
   Track(input);
-  std::map<std::string, ServiceTally> tallies;
   std::vector<const ServiceInstance*> lost;
   std::set<std::pair<std::string, Endpoint>> taken;
   for (const ServiceInstance& instance : input.instances) {
-    ServiceTally& tally = tallies[absl::AsciiStrToLower(instance.service.name)];
     if (!IsConfirmedByGossip(instance) && IsRecent(instance)) {
-      ++tally.lost;
       lost.push_back(&instance);
     } else if (instance.member_state == MemberState::kAlive) {
       taken.emplace(instance.service.name, instance.endpoint);
-      if (instance.service.status == ServiceStatus::kFailing) ++tally.failing;
-      if (!instance.served) continue;
-      ++tally.served;
-      tally.served_tags.insert(instance.service.tags.begin(), instance.service.tags.end());
     }
   }
   std::vector<ServiceInstance> selected;
@@ -68,17 +91,19 @@ std::vector<ServiceInstance> StalePolicy::Select(const Input& input) {
     if (taken.contains({instance->service.name, instance->endpoint})) continue;
     const auto host = input.live_hosts.find({instance->endpoint.ip, 0});
     if (host != input.live_hosts.end() && host->second != instance->member) continue;
+    const LiveOffer& offer = offers[absl::AsciiStrToLower(instance->service.name)];
     Recent& recent = recent_[KeyOf(*instance)];
-    if (tallies[absl::AsciiStrToLower(instance->service.name)].Needs(instance->service)) {
+    if (IsNeededByService(input, offer, recent.is_kept)) {
+      recent.is_kept = true;
       recent.needed_until = input.now + kReturnTime;
+    } else if (offer.has_replacement || (input.now >= recent.needed_until && !input.is_cut_off)) {
+      recent.is_kept = false;
     }
-    if (!input.is_cut_off && input.now >= recent.needed_until) continue;
+    if (!recent.is_kept && offer.Covers(instance->service)) continue;
     const auto result = input.accepts.find(instance->endpoint);
-    const bool accepts = result != input.accepts.end() && result->second;
-    if (!std::exchange(recent.was_selected, true) || accepts) {
-      recent.expiry = input.now + kGiveUpTime;
-    }
+    if (result != input.accepts.end() && result->second) recent.expiry = input.now + kGiveUpTime;
     selected.push_back(*instance);
+    selected.back().fallback = !recent.is_kept;
   }
   return selected;
 }

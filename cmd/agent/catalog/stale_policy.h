@@ -4,6 +4,8 @@
 #ifndef SOTTO_CMD_AGENT_CATALOG_STALE_POLICY_H_
 #define SOTTO_CMD_AGENT_CATALOG_STALE_POLICY_H_
 
+#include <cstddef>
+#include <cstdint>
 #include <map>
 #include <string>
 #include <utility>
@@ -16,26 +18,38 @@ namespace sotto {
 
 class StalePolicy {
  public:
-  // The members behind a partition are declared dead one by one, within this time.
-  static constexpr Duration kLookBack = Duration::Seconds(60);
-  // They also return one by one.
+  // The members of a healed partition return one by one, within this time.
   static constexpr Duration kReturnTime = Duration::Seconds(5);
-  // Probes end after this time without a success, because another host may get the address.
+  // An instance is dropped this long after it was last served or accepted a probe, because another
+  // host may get its address. A node that reaches half or less never gives up.
   static constexpr Duration kGiveUpTime = Duration::Seconds(600);
+
+  // How many of the members this node reaches.
+  enum class Reach : uint8_t {
+    kMoreThanHalf,
+    kUncertain,  // it depends on the suspects
+    kHalfOrLess,
+  };
+  // `alive` includes this node.
+  static Reach ReachOf(size_t alive, size_t suspect, size_t dead);
 
   struct Input {
     Instant now;
-    std::vector<ServiceInstance> instances{};      // as gossip last reported them
-    std::map<Endpoint, bool> accepts{};            // the latest result of each probe
-    bool is_cut_off = false;                       // all lost instances are probed
-    bool is_minority = false;                      // here and while cut off, probes never end
+    std::vector<ServiceInstance> instances{};  // as gossip last reported them
+    std::map<Endpoint, bool> accepts{};        // the latest result of each probe
+    Reach reach = Reach::kMoreThanHalf;
+    bool is_cut_off = false;                       // this node is alone, or was a moment ago
+    bool is_ready = true;                          // `instances` has those of the live members
     std::map<Endpoint, std::string> live_hosts{};  // by their addresses, with port 0
   };
 
-  // Returns the instances to probe. Each stays served while it accepts connections.
+  // Returns the instances to probe. Each is served while it accepts connections. One that is marked
+  // as `fallback` is served only by lookups that find nothing else.
   std::vector<ServiceInstance> Select(const Input& input);
-  // Counts an instance from before the start as served until now.
-  void Remember(const ServiceInstance& instance) { recent_[KeyOf(instance)] = {}; }
+  // Adds an instance from before the start. `was_live`: its member was, when this node stopped.
+  void Remember(const ServiceInstance& instance, bool was_live) {
+    recent_[KeyOf(instance)] = {.is_kept = was_live};
+  }
   // Whether a later Select can return the instance.
   bool IsRecent(const ServiceInstance& instance) const { return recent_.contains(KeyOf(instance)); }
 
@@ -43,8 +57,8 @@ class StalePolicy {
   using Key = std::pair<std::string, std::string>;  // the member and the id
   struct Recent {
     Instant expiry = Instant::Never();
-    Instant needed_until;
-    bool was_selected = false;
+    Instant needed_until{};
+    bool is_kept = true;  // every lookup serves it, if it accepts connections
   };
 
   static Key KeyOf(const ServiceInstance& one) { return {one.member, one.service.id}; }

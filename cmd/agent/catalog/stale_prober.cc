@@ -3,12 +3,16 @@
 #include <algorithm>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -18,6 +22,7 @@ constexpr Duration kStaleRejoinTime = Duration::Seconds(10);
 // A normal start reaches a member within this time, and then probes nothing.
 constexpr Duration kFirstContactTime = Duration::Seconds(3);
 constexpr Duration kStaleUpdatePause = Duration::Seconds(1);
+constexpr Duration kUnprobedUpdatePause = Duration::Seconds(5);
 constexpr Duration kStaleStorePause = Duration::Seconds(4);
 
 Instant ProberNow() { return Instant::FromNanos(SteadyNanos()); }
@@ -49,7 +54,46 @@ bool IsLostInstance(const StoredInstance& one) {
   return !one.instance.served && one.instance.service.status == ServiceStatus::kPassing;
 }
 
+size_t CountInState(const NodeView& view, MemberState state) {
+  return static_cast<size_t>(std::ranges::count(view.members, state, &MemberInfo::state));
+}
+
+bool IsServedByItsTags(const ServiceInstance& lost, const std::vector<ServiceInstance>& all) {
+  return lost.fallback && std::ranges::none_of(all, [&lost](const ServiceInstance& other) {
+           const auto has_tag = [&other](const std::string& tag) {
+             return other.service.HasTag(tag);
+           };
+           return other.served && other.service.name == lost.service.name &&
+                  std::ranges::all_of(lost.service.tags, has_tag);
+         });
+}
+
+bool AcceptsProbes(const StaleSet& stale, const ServiceInstance& one) {
+  const std::tuple key(one.member, one.service.name, one.endpoint);
+  return stale.accepting.contains(key) || stale.fallbacks.contains(key);
+}
+
 }  // namespace
+
+void AddStaleNote(const ClusterState& state, std::vector<HealthNote>* notes) {
+  if (state.stale()->accepting.empty() && state.stale()->fallbacks.empty()) return;
+  const auto instances = state.Instances("", InstanceFilter::kAll);
+  if (!instances.ok()) return;
+  std::set<std::string> names, members;
+  for (const ServiceInstance& one : *instances) {
+    if (!one.stale && !IsServedByItsTags(one, *instances)) continue;
+    names.insert(
+        absl::StrCat(one.service.name, " on ", one.member, one.stale ? "" : " (only by tag)"));
+    members.insert(one.member);
+  }
+  if (names.empty()) return;
+  notes->push_back({codes::kServiceStale,
+                    NoteLevel::kNote,
+                    "this node serves stale instances of unreachable members, because their ports "
+                    "accept connections: " +
+                        NameList({names.begin(), names.end()}),
+                    {members.begin(), members.end()}});
+}
 
 StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
     : node_(*node),
@@ -61,7 +105,8 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
       restored_(file_.Load()),
       awaited_(roster->Awaited()) {
   for (const StoredInstance& one : restored_) {
-    if (one.is_recent) policy_.Remember(one.instance);
+    if (!one.is_recent) continue;
+    policy_.Remember(one.instance, std::ranges::binary_search(awaited_, one.instance.member));
   }
   Step();
 }
@@ -76,7 +121,8 @@ bool StaleProber::Step() {
   if (Observe(now)) Update(now);
   if (probes_.Advance(now)) Update(now);
   if (now >= next_store_) Store();
-  return probes_.has_targets() || (!restored_.empty() && now < started_ + kStaleRejoinTime);
+  // A check that fails wakes no step, but it can make a lost instance needed.
+  return !is_settled_ || (!restored_.empty() && now < started_ + kStaleRejoinTime);
 }
 
 void StaleProber::Stop() {
@@ -86,14 +132,18 @@ void StaleProber::Stop() {
 
 bool StaleProber::Observe(Instant now) {
   const ClusterStateRef before = std::exchange(state_, node_.State());
-  view_ = node_.View();
+  // In this order, a host that has just returned is in at least one of the two.
   if (!awaited_.empty()) awaited_ = roster_.Awaited();
+  view_ = node_.View();
   const bool was_alone = std::exchange(is_alone_, IsAlone());
+  const auto counts = std::exchange(alive_and_dead_, {CountInState(*view_, MemberState::kAlive),
+                                                      CountInState(*view_, MemberState::kDead)});
   const size_t restored = restored_.size();
   DropRestored(*state_, now);
+  const Duration pause = probes_.has_targets() ? kStaleUpdatePause : kUnprobedUpdatePause;
   must_update_ |= before == nullptr || before->services_revision() != state_->services_revision() ||
                   was_alone != is_alone_ || restored != restored_.size() ||
-                  (!is_settled_ && now >= updated_ + kStaleUpdatePause);
+                  (!is_settled_ && (counts != alive_and_dead_ || now >= updated_ + pause));
   return must_update_;
 }
 
@@ -109,11 +159,15 @@ void StaleProber::Update(Instant now) {
   StalePolicy::Input input{.now = now,
                            .accepts = probes_.accepts(),
                            .is_cut_off = is_alone_ || (has_lost && now < cut_off_until_),
-                           .is_minority = view_->standing.minority};
+                           .is_ready = state_->ready()};
   for (const StoredInstance& one : instances_) {
     if (MayBeStale(one.instance)) input.instances.push_back(one.instance);
   }
   if (options_.is_evicted()) input.instances.clear();
+  const auto is_unconfirmed = [this](const ServiceInstance& one) {
+    return one.served ? one.member_state != MemberState::kAlive : policy_.IsRecent(one);
+  };
+  if (std::ranges::any_of(input.instances, is_unconfirmed)) input.reach = CountReach();
   if (has_lost) input.live_hosts = LiveHostsByAddress(*view_);
 
   StaleSet stale = Probe(policy_.Select(input), awaits_contact);
@@ -123,16 +177,12 @@ void StaleProber::Update(Instant now) {
                           !state_->ready() && !stale.accepting.empty();
   for (const StoredInstance& stored : restored_) {
     const ServiceInstance& one = stored.instance;
-    if (stale.is_cut_off || IsListedDead(one.member, now) ||
-        stale.accepting.contains({one.member, one.service.name, one.endpoint})) {
+    if (stale.is_cut_off || IsListedDead(one.member, now) || AcceptsProbes(stale, one)) {
       stale.restored.push_back(one);
     }
   }
-  const auto may_expire = [this](const ServiceInstance& one) {
-    return !one.served && policy_.IsRecent(one);
-  };
   is_settled_ = stale.is_cut_off == is_alone_ && !probes_.has_targets() &&
-                std::ranges::none_of(input.instances, may_expire);
+                std::ranges::none_of(input.instances, is_unconfirmed);
   must_store_ = state_->ready();
   if (stale != *node_.State()->stale()) node_.SetStale(std::move(stale));
 }
@@ -154,7 +204,7 @@ void StaleProber::DropRestored(const ClusterState& state, Instant now) {
     if (!state.ready()) return false;
     if (owner != nullptr && owner->state == MemberState::kAlive) {
       // The member's document is on its way, unless the member no longer has one.
-      return !state.stale()->accepting.contains({one.member, one.service.name, one.endpoint}) ||
+      return !AcceptsProbes(*state.stale(), one) ||
              now >= returned_at_.try_emplace(one.member, now).first->second + kStaleRejoinTime;
     }
     return !policy_.IsRecent(one) && !IsListedDead(one.member, now);
@@ -191,10 +241,11 @@ StaleSet StaleProber::Probe(const std::vector<ServiceInstance>& selected, bool a
     if (!is_probed || result == probes_.accepts().end()) {
       stale.unverified.insert(absl::AsciiStrToLower(one.service.name));
     } else if (result->second) {
-      stale.accepting.emplace(one.member, one.service.name, one.endpoint);
+      (one.fallback ? stale.fallbacks : stale.accepting)
+          .emplace(one.member, one.service.name, one.endpoint);
     }
   }
-  probes_.SetTargets(targets);
+  probes_.SetTargets(targets, updated_);
   return stale;
 }
 
@@ -211,14 +262,33 @@ void StaleProber::Store() {
 }
 
 bool StaleProber::IsAlone() const {
-  const auto count = [this](MemberState state) {
-    return std::ranges::count(view_->members, state, &MemberInfo::state);
-  };
+  const auto count = [this](MemberState state) { return CountInState(*view_, state); };
   if (view_->standing.isolated) return true;
   if (count(MemberState::kAlive) > 1) return false;
   // After a restart, the member table does not list the hosts that this node cannot reach.
   return count(MemberState::kSuspect) + count(MemberState::kDead) > 0 || !awaited_.empty() ||
          !roster_.DeadBeforeStart().empty();
+}
+
+// Dead ephemeral hosts do not count, because scaling in produces them.
+StalePolicy::Reach StaleProber::CountReach() const {
+  const size_t alive = CountInState(*view_, MemberState::kAlive);
+  size_t suspect = CountInState(*view_, MemberState::kSuspect);
+  for (const std::string& name : awaited_) suspect += OwnerIn(*view_, name) == nullptr ? 1U : 0U;
+  if (view_->standing.isolated || view_->standing.minority || (is_alone_ && suspect == 0)) {
+    return StalePolicy::Reach::kHalfOrLess;
+  }
+  const Roster::Census census = roster_.Get();
+  std::set<std::string> dead;
+  for (const MemberInfo& member : view_->members) {
+    if (member.state == MemberState::kDead) dead.insert(member.name);
+  }
+  for (const auto& [name, dead_ms] : roster_.DeadBeforeStart()) dead.insert(name);
+  std::erase_if(dead, [&](const std::string& name) {
+    return census.gone.contains(name) || census.ephemeral.contains(name) ||
+           !IsListedDead(name, updated_);
+  });
+  return StalePolicy::ReachOf(alive, suspect, dead.size());
 }
 
 // Whether the host is evicted or forgotten, or has left.

@@ -10,16 +10,21 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cmd/agent/catalog/last_served_file.h"
 #include "cmd/agent/catalog/port_probes.h"
 #include "cmd/agent/catalog/stale_policy.h"
+#include "cmd/agent/health_note.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/reconciler.h"
 #include "gossip/node.h"
 
 namespace sotto {
+
+// Adds SERVICE_STALE if some lookup serves a stale instance. Any thread can call it.
+void AddStaleNote(const ClusterState& state, std::vector<HealthNote>* notes);
 
 class StaleProber final : public Reconciler {
  public:
@@ -32,7 +37,7 @@ class StaleProber final : public Reconciler {
     std::function<bool()> is_evicted;  // whether this node is
   };
 
-  // Reads the stored instances. Create it before the node runs, and wake it for each new view.
+  // Reads the stored instances. Create it before the node runs, and wake it for each change.
   StaleProber(Node* node, const Roster* roster, Options options);
 
   bool IsDue() override;
@@ -50,6 +55,7 @@ class StaleProber final : public Reconciler {
   StaleSet Probe(const std::vector<ServiceInstance>& selected, bool awaits_contact);
   void Store();
   bool IsAlone() const;
+  StalePolicy::Reach CountReach() const;
   bool IsRemoved(const std::string& member) const;
   bool IsListedDead(const std::string& member, Instant now) const;
   bool MayBeStale(const ServiceInstance& instance) const;
@@ -74,6 +80,7 @@ class StaleProber final : public Reconciler {
   std::shared_ptr<const NodeView> view_;
   std::vector<std::string> awaited_;  // see Roster::Awaited
   bool is_alone_ = false;
+  std::pair<size_t, size_t> alive_and_dead_;  // members in `view_`
 
   // Set by Update.
   Instant updated_;

@@ -35,7 +35,8 @@ SOTTO_MESSAGE(MemberDocument, "document", SOTTO_FIELD(member), SOTTO_FIELD(self)
 SOTTO_MESSAGE(DocumentChange, "document_change", SOTTO_FIELD(member), SOTTO_FIELD(set),
               SOTTO_FIELD(set_base64), SOTTO_FIELD(unset));
 
-SOTTO_MESSAGE(StateUpdated, "", SOTTO_FIELD(version), SOTTO_FIELD(changed, kOptional));
+SOTTO_MESSAGE(StateUpdated, "", SOTTO_FIELD(version), SOTTO_FIELD(changed, kOptional),
+              SOTTO_FIELD(taken_over, kOmitIfEmpty));
 
 SOTTO_MESSAGE(ServicesRequest, "", SOTTO_FIELD(name, kOmitIfEmpty), SOTTO_FIELD(all, kOmitIfEmpty),
               SOTTO_FIELD(tag, kOmitIfEmpty));
@@ -43,7 +44,8 @@ SOTTO_MESSAGE(ServicesRequest, "", SOTTO_FIELD(name, kOmitIfEmpty), SOTTO_FIELD(
 SOTTO_MESSAGE(Instance, "instance", SOTTO_FIELD(service), SOTTO_FIELD(id), SOTTO_FIELD(member),
               SOTTO_FIELD(member_state), SOTTO_FIELD(address), SOTTO_FIELD(port),
               SOTTO_FIELD(weight), SOTTO_FIELD(labels), SOTTO_FIELD(status, 0, kInstanceStatus),
-              SOTTO_FIELD(reason, kNullIfEmpty), SOTTO_FIELD(served), SOTTO_FIELD(tags, kOptional));
+              SOTTO_FIELD(reason, kNullIfEmpty), SOTTO_FIELD(served), SOTTO_FIELD(tags, kOptional),
+              SOTTO_FIELD(fallback, kOmitIfEmpty));
 
 SOTTO_MESSAGE(CheckRequest, "", SOTTO_FIELD(http, kOmitIfEmpty), SOTTO_FIELD(tcp, kOmitIfEmpty),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty | kAboveMinimum, kCheckSeconds),

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/api/services/instance_lists.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/state/fallbacks.h"
 
 namespace sotto::cli {
 namespace {
@@ -29,9 +30,14 @@ std::map<std::string, Candidates> CandidatesOf(const TemplateNeeds& needs,
     for (const std::string& name : names) {
       const auto list = wanted.find(name);
       if (list == wanted.end()) continue;
-      if (instance.served) list->second.served.push_back(instance);
+      if (instance.served || instance.fallback) list->second.served.push_back(instance);
       if (IsExpected(instance)) ++list->second.known;
     }
+  }
+  for (auto& [name, candidates] : wanted) {
+    std::vector<api::Instance>& list = candidates.served;
+    ServeFallbacks(list.begin(), list.end(), [](api::Instance& one) { one.reason = "stale"; });
+    std::erase_if(list, [](const api::Instance& one) { return !one.served; });
   }
   return wanted;
 }

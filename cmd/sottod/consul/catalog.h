@@ -28,7 +28,8 @@ struct CatalogInstance {
   CatalogNode node;
   Service service;
   bool served = false;
-  bool stale = false;  // it is served only because its port accepts connections
+  bool stale = false;     // it is served only because its port accepts connections
+  bool fallback = false;  // see ServiceInstance
 
   friend bool operator==(const CatalogInstance&, const CatalogInstance&) = default;
 };

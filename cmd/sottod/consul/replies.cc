@@ -14,6 +14,7 @@
 #include "crypto/sha256.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
+#include "gossip/state/fallbacks.h"
 
 namespace sotto::consul {
 namespace {
@@ -121,7 +122,6 @@ class Writer {
   }
 
   bool Selects(const CatalogInstance& instance) const {
-    if (selection_.passing && !instance.served) return false;
     const auto has_tag = [&instance](const std::string& wanted) {
       return std::ranges::any_of(instance.service.tags, [&wanted](const std::string& tag) {
         return absl::EqualsIgnoreCase(tag, wanted);
@@ -130,14 +130,19 @@ class Writer {
     return Selects(instance.node) && std::ranges::all_of(selection_.tags, has_tag);
   }
 
-  std::vector<const CatalogInstance*> Instances() const {
-    std::vector<const CatalogInstance*> selected;
+  std::vector<CatalogInstance> Instances() const {
+    std::vector<CatalogInstance> selected;
     for (const auto& [name, service] : catalog_.services()) {
       if (NamesService(selection_.route) && name != selection_.name) continue;
+      const auto first = std::ssize(selected);
       for (const CatalogInstance& instance : service.instances) {
-        if (Selects(instance)) selected.push_back(&instance);
+        if (Selects(instance)) selected.push_back(instance);
       }
+      if (selection_.tags.empty()) continue;
+      ServeFallbacks(selected.begin() + first, selected.end(),
+                     [](CatalogInstance& one) { one.stale = one.node.passing = true; });
     }
+    if (selection_.passing) std::erase_if(selected, [](const auto& one) { return !one.served; });
     return selected;
   }
 
@@ -207,7 +212,7 @@ class Writer {
 
   json::array ListInstances(json::object (Writer::*entry)(const CatalogInstance&) const) const {
     json::array list;
-    for (const CatalogInstance* instance : Instances()) list.push_back((this->*entry)(*instance));
+    for (const CatalogInstance& instance : Instances()) list.push_back((this->*entry)(instance));
     return list;
   }
 
@@ -224,8 +229,8 @@ class Writer {
     // A query for one spelling returns the instances of all, so one is listed, lower case if any.
     std::map<std::string, std::string> spellings;
     std::map<std::string, std::set<std::string>> tags;
-    for (const CatalogInstance* instance : Instances()) {
-      const Service& service = instance->service;
+    for (const CatalogInstance& instance : Instances()) {
+      const Service& service = instance.service;
       const std::string key = absl::AsciiStrToLower(service.name);
       spellings[key] = std::max(spellings[key], service.name);
       tags[key].insert(service.tags.begin(), service.tags.end());
@@ -249,8 +254,8 @@ class Writer {
     json::object reply;
     reply["Node"] = std::move(nodes.front());
     json::object& services = reply["Services"].emplace_object();
-    for (const CatalogInstance* instance : Instances()) {
-      services[instance->service.id] = ServiceJson(instance->service);
+    for (const CatalogInstance& instance : Instances()) {
+      services[instance.service.id] = ServiceJson(instance.service);
     }
     return reply;
   }
@@ -264,8 +269,8 @@ class Writer {
     for (const auto& [name, node] : catalog_.nodes()) {
       if (Selects(node) && has_state(node.passing)) list.push_back(NodeCheck(node));
     }
-    for (const CatalogInstance* instance : Instances()) {
-      if (has_state(instance->served)) list.push_back(ServiceCheck(*instance));
+    for (const CatalogInstance& instance : Instances()) {
+      if (has_state(instance.served)) list.push_back(ServiceCheck(instance));
     }
     return list;
   }

@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/state/fallbacks.h"
 
 namespace sotto::dns {
 namespace {
@@ -63,35 +64,56 @@ Zone::Zone(std::span<const ZoneInstance> instances, std::string_view salt, bool 
   Create({"service"});
   for (const ZoneMember& member : members) Add(member);
   for (const ZoneInstance& instance : instances) Add(instance);
+  AddTags(instances);
   for (auto& [labels, name] : names_) {
     for (std::vector<Target>* targets : {&name.v4, &name.v6, &name.srv}) Arrange(targets, salt);
   }
 }
 
+void Zone::Offer(const ZoneInstance& instance, const Labels& host, const Labels& srv,
+                 bool included) {
+  ZoneName& addresses = Create(host);
+  ZoneName& records = Create(srv);
+  addresses.is_host = records.is_host = true;
+  addresses.is_partial = records.is_partial = instance.is_partial;
+  // The names below "all" are for finding every peer.
+  addresses.is_limited = host.size() == 1 || host.back() != "all";
+  if (!included) return;
+  AddAddress(addresses, instance.endpoint);
+  records.srv.push_back({instance.endpoint, instance.weight});
+  addresses.srv.push_back(records.srv.back());
+}
+
 void Zone::Add(const ZoneInstance& instance) {
-  const auto offer = [&](const Labels& host, const Labels& srv, bool included) {
-    ZoneName& addresses = Create(host);
-    ZoneName& records = Create(srv);
-    addresses.is_host = records.is_host = true;
-    addresses.is_partial = records.is_partial = instance.is_partial;
-    // The names below "all" are for finding every peer.
-    addresses.is_limited = host.size() == 1 || host.back() != "all";
-    if (!included) return;
-    AddAddress(addresses, instance.endpoint);
-    records.srv.push_back({instance.endpoint, instance.weight});
-    addresses.srv.push_back(records.srv.back());
-  };
   const std::string service = absl::AsciiStrToLower(instance.service);
-  offer({service}, {"_" + service, "_tcp"}, instance.live && instance.passing);
-  offer({service, "all"}, {"_" + service, "_tcp", "all"}, instance.live);
+  Offer(instance, {service}, {"_" + service, "_tcp"}, instance.live && instance.passing);
+  Offer(instance, {service, "all"}, {"_" + service, "_tcp", "all"}, instance.live);
   AddAddress(Create(TargetName(instance.endpoint)), instance.endpoint);
-  if (IsReservedLabel(service)) return;
-  for (const std::string& tag : instance.tags) {
-    Labels host = HostLabels(tag);
-    if (host.empty()) continue;
-    host.push_back(service);
-    const Labels srv = host.size() == 2 ? Labels{"_" + service, "_" + host.front()} : host;
-    offer(host, srv, instance.live && instance.passing);
+}
+
+void Zone::AddTags(std::span<const ZoneInstance> instances) {
+  struct Match {
+    const ZoneInstance* instance;
+    bool served;
+    bool fallback;
+  };
+  std::map<Labels, std::vector<Match>> lookups;
+  for (const ZoneInstance& instance : instances) {
+    const std::string service = absl::AsciiStrToLower(instance.service);
+    if (IsReservedLabel(service)) continue;
+    for (const std::string& tag : instance.tags) {
+      Labels host = HostLabels(tag);
+      if (host.empty()) continue;
+      host.push_back(service);
+      lookups[host].push_back({&instance, instance.live && instance.passing, instance.fallback});
+    }
+  }
+  for (auto& [host, matches] : lookups) {
+    ServeFallbacks(matches.begin(), matches.end(), [](const Match&) {});
+    // _SERVICE._tcp is the lookup without a tag.
+    const bool has_srv_name = host.size() == 2 && host.front() != "tcp";
+    const Labels srv = has_srv_name ? Labels{"_" + host.back(), "_" + host.front()} : host;
+    for (const Match& match : matches) Offer(*match.instance, host, srv, match.served);
   }
 }
 

@@ -37,6 +37,7 @@ struct ZoneInstance {
   bool passing = true;
   std::vector<std::string> tags{};
   bool is_partial = false;  // its service may have working instances that are not served
+  bool fallback = false;    // the names of its tags list it if they have no other instance
 };
 
 struct ZoneMember {
@@ -73,6 +74,9 @@ class Zone {
 
  private:
   void Add(const ZoneInstance& instance);
+  // Creates both names, and adds the instance's records if it is `included`.
+  void Offer(const ZoneInstance& instance, const Labels& host, const Labels& srv, bool included);
+  void AddTags(std::span<const ZoneInstance> instances);
   void Add(const ZoneMember& member);
   // Also creates the names above it. Some resolvers stop at the first name that does not exist.
   ZoneName& Create(const Labels& name);

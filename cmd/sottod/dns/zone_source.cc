@@ -43,7 +43,8 @@ std::shared_ptr<const Zone> ZoneOf(const ClusterState& state, const std::string&
                            .passing = instance.served,
                            .tags = instance.service.tags,
                            .is_partial = state.stale()->unverified.contains(
-                               absl::AsciiStrToLower(instance.service.name))});
+                               absl::AsciiStrToLower(instance.service.name)),
+                           .fallback = instance.fallback});
     }
   }
   return std::make_shared<const Zone>(instances, salt, state.stale()->is_cut_off, members);

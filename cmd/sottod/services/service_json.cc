@@ -133,12 +133,8 @@ absl::StatusOr<std::vector<api::MemberDocument>> ListDocuments(const ClusterStat
 absl::StatusOr<std::vector<ServiceInstance>> ListInstances(const ClusterState& state,
                                                            const api::ServicesRequest& request) {
   if (!request.name.empty()) SOTTO_RETURN_IF_ERROR(ValidateServiceName(request.name));
-  SOTTO_ASSIGN_OR_RETURN(auto instances, state.Instances(request.name, InstanceFilter::kAll));
-  std::erase_if(instances, [&request](const ServiceInstance& instance) {
-    return !(request.all || instance.served) ||
-           !(request.tag.empty() || instance.service.HasTag(request.tag));
-  });
-  return instances;
+  return state.InstancesWithTag(request.name, request.tag,
+                                request.all ? InstanceFilter::kAll : InstanceFilter::kServed);
 }
 
 absl::StatusOr<api::KeyOwners> FindOwners(const ClusterState& state,
@@ -174,7 +170,8 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
                     .status = std::string(ToString(service.status)),
                     .reason = instance.stale ? "stale" : std::string(ToString(service.reason)),
                     .served = instance.served,
-                    .tags = service.tags});
+                    .tags = service.tags,
+                    .fallback = instance.fallback});
   }
   return list;
 }

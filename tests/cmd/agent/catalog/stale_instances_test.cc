@@ -15,6 +15,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using Reach = StalePolicy::Reach;
 
 // `kind`: p(assing), f(ailing), d(raining), s(uspect), or x for a dead member.
 ServiceInstance Backend(size_t number, char kind) {
@@ -37,11 +38,13 @@ class StalePolicyTest : public ::testing::Test {
     for (const char kind : kinds)
       input_.instances.push_back(Backend(input_.instances.size() + 1, kind));
   }
-  // Returns the numbers of the selected backends.
+  // Returns the numbers of the selected backends. A "?" follows a fallback.
   std::string After(Duration time) {
     input_.now = input_.now + time;
     std::string members;
-    for (const ServiceInstance& one : policy_.Select(input_)) members += one.member;
+    for (const ServiceInstance& one : policy_.Select(input_)) {
+      members += one.member + (one.fallback ? "?" : "");
+    }
     return members;
   }
   std::string FromPassingTo(const std::string& kinds) {
@@ -55,23 +58,65 @@ class StalePolicyTest : public ::testing::Test {
   StalePolicy::Input input_{};
 };
 
-TEST_F(StalePolicyTest, ProbesAServiceThatHasLostHalfOrAllItServed) {
-  EXPECT_EQ(FromPassingTo("xxx"), "123");
-  EXPECT_EQ(FromPassingTo("ppxs"), "34");
-  EXPECT_EQ(FromPassingTo("pdx"), "3");
-  EXPECT_EQ(FromPassingTo("ffx"), "3");
-  EXPECT_EQ(FromPassingTo("pfx"), "");
-  EXPECT_EQ(FromPassingTo("ppx"), "");
-  input_.is_cut_off = true;
-  EXPECT_EQ(After({}), "3");
+TEST_F(StalePolicyTest, FollowsTheTableInTheManual) {
+  const struct {
+    Reach reach;
+    const char* backends;
+    const char* selected;
+  } rows[] = {{Reach::kMoreThanHalf, "px", "2?"},     {Reach::kMoreThanHalf, "ppxxx", ""},
+              {Reach::kMoreThanHalf, "pdxs", "3?4?"}, {Reach::kMoreThanHalf, "xxs", "123"},
+              {Reach::kMoreThanHalf, "fdx", "3"},     {Reach::kHalfOrLess, "pppx", "4"},
+              {Reach::kHalfOrLess, "xx", "12"}};
+  for (const auto& row : rows) {
+    input_.reach = row.reach;
+    EXPECT_EQ(FromPassingTo(row.backends), row.selected) << row.backends;
+  }
+}
+
+TEST_F(StalePolicyTest, ExactlyHalfIsNoMajority) {
+  EXPECT_EQ(StalePolicy::ReachOf(1, 0, 0), Reach::kMoreThanHalf);
+  EXPECT_EQ(StalePolicy::ReachOf(3, 1, 1), Reach::kMoreThanHalf);
+  EXPECT_EQ(StalePolicy::ReachOf(2, 1, 1), Reach::kUncertain);
+  EXPECT_EQ(StalePolicy::ReachOf(2, 0, 2), Reach::kHalfOrLess);
+  EXPECT_EQ(StalePolicy::ReachOf(1, 0, 1), Reach::kHalfOrLess);
 }
 
 TEST_F(StalePolicyTest, DecidesForEachServiceAndTag) {
-  EXPECT_EQ(FromPassingTo("ppppxxx"), "");
-  input_.instances[4].service.name = "db";
-  input_.instances[5].service.tags = {"blue"};
-  input_.instances[6].service.tags = input_.instances[0].service.tags = {"green"};
-  EXPECT_EQ(After({}), "56");
+  EXPECT_EQ(FromPassingTo("ppxxxx"), "");
+  input_.instances[0].service.tags = input_.instances[4].service.tags = {"green"};
+  input_.instances[1].service.tags = {"big"};
+  input_.instances[2].service.name = "db";
+  input_.instances[3].service.tags = {"blue"};
+  input_.instances[5].service.tags = {"green", "big"};
+  EXPECT_EQ(After({}), "34?5?6?");
+}
+
+TEST_F(StalePolicyTest, ANewPrimaryReplacesTheOldOneAtOnce) {
+  EXPECT_EQ(FromPassingTo("xf"), "1");
+  Set("xp");
+  EXPECT_EQ(After({}), "1?");
+}
+
+TEST_F(StalePolicyTest, ASuspicionKeepsAnInstanceButBringsNoneBack) {
+  EXPECT_EQ(FromPassingTo("xpp"), "");
+  input_.reach = Reach::kUncertain;
+  Set("xxp");
+  EXPECT_EQ(After({}), "1?2");
+  Set("xxs");
+  EXPECT_EQ(After({}), "1?23");
+  Set("xxx");
+  EXPECT_EQ(After({}), "123");
+}
+
+TEST_F(StalePolicyTest, ARestartDoesNotBringBackADeadMember) {
+  Set("xx");
+  policy_.Remember(input_.instances[0], /*was_live=*/false);
+  policy_.Remember(input_.instances[1], /*was_live=*/true);
+  input_.is_ready = false;
+  EXPECT_EQ(After({}), "1?2");
+  input_.is_ready = true;
+  Set("xp");
+  EXPECT_EQ(After({}), "1?");
 }
 
 TEST_F(StalePolicyTest, DoesNotUndoADrain) {
@@ -88,8 +133,8 @@ TEST_F(StalePolicyTest, SkipsAnAddressThatAnotherMemberHasTaken) {
 
 TEST_F(StalePolicyTest, AnOldDeathDoesNotCount) {
   EXPECT_EQ(FromPassingTo("pppx"), "");
-  Set("ppxx");
-  EXPECT_EQ(After(StalePolicy::kLookBack), "");
+  Set("xxxx");
+  EXPECT_EQ(After(StalePolicy::kGiveUpTime), "123");
 }
 
 TEST_F(StalePolicyTest, WaitsForTheLastMemberOfAHealedPartition) {
@@ -102,10 +147,11 @@ TEST_F(StalePolicyTest, WaitsForTheLastMemberOfAHealedPartition) {
 TEST_F(StalePolicyTest, OnlyAMajorityGivesUpOnASilentBackend) {
   FromPassingTo("xx");
   input_.accepts[input_.instances[0].endpoint] = true;
-  input_.is_minority = true;
+  input_.reach = Reach::kHalfOrLess;
   EXPECT_EQ(After(StalePolicy::kGiveUpTime), "12");
-  input_.is_minority = false;
-  EXPECT_EQ(After(StalePolicy::kLookBack), "1");
+  input_.reach = Reach::kMoreThanHalf;
+  EXPECT_EQ(After(StalePolicy::kGiveUpTime / 2), "12");
+  EXPECT_EQ(After(StalePolicy::kGiveUpTime / 2), "1");
 }
 
 TEST(StaleInstances, AreListedButOwnNoKeyAndYieldToADocument) {
