@@ -120,6 +120,25 @@ class ApplicationsTest(unittest.TestCase):
         self.operator("state", unset=["mode"])
         self.app("state", set={"mode": "app", "own": "2"})
 
+    def test_taking_over_an_applications_key_warns_once(self):
+        self.app("state", set={"mode": "app"})
+        first, second = (self.cluster.attempt("a", "-o", "tsv", "state", "set", "mode", value)
+                         for value in "12")
+        self.assertRegex(first.stderr, "^warning: .*`sotto state unset mode`")
+        self.assertEqual(len(first.stdout.splitlines()), 2)
+        self.assertEqual(second.stderr, "")
+
+    @unittest.skipUnless(os.geteuid() == 0, "needs root")
+    def test_a_drain_that_outlasts_the_application_warns(self):
+        remedy = "warning: web .*`sotto services undrain web`"
+        self.app("services", name="web", port=80)
+        self.assertRegex(self.cluster.attempt("a", "services", "drain", "web").stderr, remedy)
+        add = [self.cluster.programs.sotto, "--target", f"unix:{self.app_socket('a')}",
+               "services", "add", "web", "80"]
+        self.assertRegex(self.cluster.execute(add).stderr, remedy)
+        self.cluster.run("a", "services", "undrain", "web")
+        self.assertNotIn("drain", self.cluster.execute(add).stderr)
+
     def open_stream(self, route, uid=0):
         """Returns the connection, or None if the daemon refuses the stream."""
         stream = self.enterContext(socket.socket(socket.AF_UNIX))

@@ -553,7 +553,9 @@ class VoterRemovalTest(WaitingTest):
     def test_a_second_run_of_the_setup_changes_nothing(self):
         for name in NAMES[1:]:
             token = self.cluster.invite("a", name)
-            self.assertIn("Nothing was changed", self.cluster.join(name, token, start=False))
+            output = self.cluster.join(name, token, start=False)
+            self.assertIn("Nothing was changed", output)
+            self.assertRegex(output, "warning: .*--rejoin")
         self.assertFalse(self.cluster.data("a", "lock", "voters", "set", *NAMES)["changed"])
         for command in ("issuer add b", "services add web 80", "services add web 81",
                         "state set k v", "tags set k=v", "tags set --persist k=v",
@@ -562,29 +564,45 @@ class VoterRemovalTest(WaitingTest):
                 output = json.loads(self.cluster.run("a", "-o", "json", *command.split()))
                 self.assertIs((output | output["data"])["changed"], changed, command)
 
-    def test_no_command_destroys_the_majority_without_consent(self):
+    def test_no_command_stops_a_held_lock_without_consent(self):
+        self.cluster.kill("c")
+        self.hold("a")
+        refusal = "(?s)exit 5.*no majority without b.*Held locks: job.*--yes-stop-locks"
+        for command in (lambda: self.on("b", "leave"), lambda: self.on("a", "evict", "b"),
+                        lambda: self.cluster.local("b", "reset", "--dir", "b", "--yes")):
+            self.assertRaisesRegex(AssertionError, refusal, command)
+        self.on("a", "evict", "b", "--keep-key", "--yes-stop-locks")
+
+    def test_no_rejoin_destroys_the_majority_without_consent(self):
         self.cluster.kill("c")
         token = self.cluster.invite("a", "b")
         refusal = "(?s)exit 5.*no majority without b.*--yes-stop-locks"
-        for command in (lambda: self.on("b", "leave"), lambda: self.on("a", "evict", "b"),
-                        lambda: self.cluster.local("b", "reset", "--dir", "b", "--yes"),
-                        lambda: self.cluster.join("b", token, "--rejoin", "--yes")):
-            self.assertRaisesRegex(AssertionError, refusal, command)
+        self.assertRaisesRegex(AssertionError, refusal,
+                               self.cluster.join, "b", token, "--rejoin", "--yes")
         self.cluster.kill("b")
         self.assertRaisesRegex(AssertionError, refusal, self.cluster.join, "b", token)
         self.cluster.start("b")
         self.cluster.wait_for_members("a", "b")
         self.on("a", "lock", "job", "--", "true")
-        self.on("a", "evict", "b", "--keep-key", "--yes-stop-locks")
 
-    def test_an_eviction_that_forces_a_reset_needs_consent(self):
+    def test_a_teardown_only_warns_while_no_lock_is_in_use(self):
+        self.cluster.kill("c")
+        self.on("a", "lock", "job", "--", "true")
+        self.assertRegex(self.cluster.local("b", "reset", "--dir", "b", "--yes", with_stderr=True),
+                         "warning: .*No lock is in use")
+        self.expect(lambda: "LOCK_NO_MAJORITY" in self.status())
+        self.cluster.local("a", "reset", "--dir", "a", "--yes")
+
+    def test_an_eviction_that_strands_a_waiter_needs_consent(self):
         self.expect(lambda: self.voters() == ["voting"] * 3)
         for name in "bc":
             self.cluster.kill(name)
         (self.cluster.home("c") / "state/leases").unlink()
         self.cluster.start("c")
         self.expect(lambda: self.voters() == ["voting", "unreachable", "lost_state"])
-        self.assertRaisesRegex(AssertionError, "(?s)exit 5.*no majority without b",
+        self.cluster.spawn("waiter", self.cluster.cli("c", "lock", "job", "--", "true"))
+        self.expect(lambda: Client(self.cluster.socket_path("a"), LIMIT_S).leases().get("awaited"))
+        self.assertRaisesRegex(AssertionError, "(?s)exit 5.*no majority without b.*is waiting",
                                self.on, "a", "evict", "b", "--keep-key")
         self.cluster.start("b")
         self.expect(lambda: self.voters() == ["voting"] * 3)

@@ -138,6 +138,18 @@ class VipTest(NamespaceCase):
         standby.kill()
         self.expect_finding(0, "yellow VIP_NO_HOLDER .*was killed")
 
+    def test_a_missing_standby_is_a_warning_only_once_there_has_been_one(self):
+        self.compete(0)
+        self.expect_finding(0, "note VIP_NO_STANDBY")
+        self.sotto(0, "wait", "--healthy", "--timeout", "60s")
+        standby = self.compete(1)
+        self.expect(lambda: "VIP_" not in self.findings(0))
+        standby.terminate()
+        self.expect_finding(0, "yellow VIP_NO_STANDBY")
+        self.system.cluster.stop_for_restart(0)
+        self.system.cluster.start(0)
+        self.expect_finding(0, "yellow VIP_NO_STANDBY")
+
     def test_sottod_hands_the_group_over_before_it_exits(self):
         self.compete(0, "--ttl", "9s")
         self.expect_holders(0)

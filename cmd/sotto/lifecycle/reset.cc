@@ -170,7 +170,7 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   const std::string warning = IssuerWarning(*host);
   if (!warning.empty()) context.err() << "warning: " << warning << '\n';
   if (IsStoredLockVoter(node.state_dir, node.name)) {
-    const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kDeletion, may_stop_locks, [&] {
+    const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
       return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);
     });
     if (!allowed.ok()) return context.Fail(allowed);

@@ -7,6 +7,7 @@
 #include <ostream>
 
 #include "absl/strings/str_join.h"
+#include "cmd/agent/keys/unmet.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
@@ -18,6 +19,11 @@ namespace {
 constexpr double kVoterSurveyTimeoutS = 5;
 constexpr double kVotersSettleWithinS = 20;  // a holder with the longest TTL renews every 12 s
 constexpr int kVoterSurveyPauseMs = 500;
+constexpr Duration kLockRequestFadesWithin = Duration::Seconds(3);
+
+bool DeletesVoterState(VoterLoss loss) {
+  return loss == VoterLoss::kReset || loss == VoterLoss::kRejoin;
+}
 
 struct VoterCounts {
   explicit VoterCounts(const VoterSurvey& survey) : majority(survey.states.size() / 2 + 1) {
@@ -51,6 +57,16 @@ VoterSurvey AwaitSettledVoters(Context& context, const std::function<VoterSurvey
   return survey;
 }
 
+// Voters also report a request that has just ended. Only a waiter keeps repeating its request.
+bool AreLocksIdle(VoterSurvey& survey, const std::function<VoterSurvey()>& ask) {
+  const Instant give_up = BootNow() + kLockRequestFadesWithin;
+  while (survey.held.empty() && survey.is_awaited && BootNow() < give_up) {
+    poll(nullptr, 0, kVoterSurveyPauseMs);
+    if (VoterSurvey next = ask(); !next.states.empty()) survey = std::move(next);
+  }
+  return survey.held.empty() && !survey.is_awaited;
+}
+
 bool DestroysVoterMajority(const VoterSurvey& survey, VoterLoss loss) {
   const VoterCounts counts(survey);
   const std::string& state = survey.states.at(survey.member);
@@ -60,7 +76,7 @@ bool DestroysVoterMajority(const VoterSurvey& survey, VoterLoss loss) {
   if (loss == VoterLoss::kEviction) {
     return counts.lost > 0 && survey.states.size() - counts.lost == counts.majority;
   }
-  return loss == VoterLoss::kDeletion && counts.lost < counts.majority && !survey.is_cut_off;
+  return DeletesVoterState(loss) && counts.lost < counts.majority && !survey.is_cut_off;
 }
 
 absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
@@ -80,6 +96,11 @@ absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
                                    codes::kConfirmationNeeded, problem + "; nothing was changed");
   status = WithLine(status, "why", "Every lock and virtual IP address needs that majority.");
   status = WithLine(status, "state", absl::StrJoin(survey.states, ", ", absl::PairFormatter(": ")));
+  if (!survey.held.empty()) {
+    status = WithLine(status, "state", "Held locks: " + NameList(survey.held) + ".");
+  } else if (survey.is_awaited) {
+    status = WithLine(status, "state", "A host is waiting for a lock.");
+  }
   status =
       WithLine(status, "do",
                "First repair the other voters, or name new ones with `sotto lock voters set`.");
@@ -98,6 +119,8 @@ VoterSurvey SurveyVoters(const Context& context, ApiClient client, const std::st
     survey.states[voter.name] = voter.state;
     if (voter.name != survey.member && voter.state != "unreachable") survey.is_cut_off = false;
   }
+  for (const api::HeldLease& lease : response->data.leases) survey.held.push_back(lease.name);
+  survey.is_awaited = response->data.awaited;
   if (survey.states.size() == 1 && survey.states.contains(survey.member)) {
     const auto members = client.Call(api::kGetMembers);
     survey.is_last_member =
@@ -111,19 +134,25 @@ VoterSurvey SurveyVoters(const Context& context, ApiClient client, const std::st
 absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
                             const std::function<VoterSurvey()>& survey) {
   const bool may_wait = !has_consent && loss != VoterLoss::kEviction;
-  const VoterSurvey voters = may_wait ? AwaitSettledVoters(context, survey) : survey();
-  const std::string who = loss == VoterLoss::kDeletion ? "this host" : Escape(voters.member);
+  VoterSurvey voters = may_wait ? AwaitSettledVoters(context, survey) : survey();
+  const std::string who = DeletesVoterState(loss) ? "this host" : Escape(voters.member);
   const auto warn = [&](const char* text) {
     context.err() << "warning: " << who << " is a lock voter. " << text << '\n';
     return absl::OkStatus();
   };
-  if (voters.states.empty() && loss == VoterLoss::kDeletion) {
+  if (voters.states.empty() && DeletesVoterState(loss)) {
     return warn(
         "sottod does not answer, so the other voters were not checked. Locks need a reset if most "
         "voters lose their state.");
   }
   if (!voters.states.contains(voters.member) || voters.is_last_member) return absl::OkStatus();
-  if (!has_consent && DestroysVoterMajority(voters, loss)) return AskToStopLocks(context, voters);
+  if (!has_consent && DestroysVoterMajority(voters, loss)) {
+    const bool is_teardown = context.flags().yes && loss != VoterLoss::kRejoin;
+    if (!is_teardown || !AreLocksIdle(voters, survey)) return AskToStopLocks(context, voters);
+    return warn(
+        "The voters have no majority without it. No lock is in use now, but later locks, cron jobs "
+        "and virtual IP addresses will fail. See `sotto explain LOCK_NO_MAJORITY`.");
+  }
   if (const VoterCounts counts(voters); counts.others_working < counts.majority) {
     return warn(
         "No majority of the other voters is available. See `sotto explain LOCK_NO_MAJORITY`.");

@@ -8,6 +8,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/api/client/api_client.h"
@@ -22,18 +23,23 @@ struct VoterSurvey {
   std::map<std::string, std::string> states;  // by voter, as in GET /v1/leases; empty: unknown
   bool is_cut_off = false;  // the member itself was asked, and it reaches no other voter
   bool is_last_member = false;
+  std::vector<std::string> held{};  // the names of the locks
+  bool is_awaited = false;          // a host has asked for a lock in the last seconds
 };
 // Asks the client's node. An empty `member` means that node.
 VoterSurvey SurveyVoters(const Context& context, ApiClient client, const std::string& member);
 
 enum class VoterLoss : uint8_t {
   kLeave,
-  kEviction,  // may be urgent, so the check never waits
-  kDeletion,  // of the voter's state; the caller knows that the host is a voter
+  kEviction,  // may be urgent, so the check does not wait for a voter change
+  // These two delete the voter's state. The caller knows that the host is a voter.
+  kReset,
+  kRejoin,  // the cluster is meant to keep running, so --yes is never enough
 };
 
 // Call it before the command changes anything. It warns if the member is a voter. While the voters
-// restore a vote or hand over leases, it waits and repeats the survey.
+// restore a vote or hand over leases, it waits and repeats the survey. With --yes, a teardown
+// needs no further consent while no lock is held or awaited.
 absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
                             const std::function<VoterSurvey()>& survey);
 // Adds --yes-stop-locks.

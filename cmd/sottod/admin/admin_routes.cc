@@ -362,9 +362,9 @@ Answer PostState(const StateAdmin& state, const api::StateUpdateRequest& request
   const ClusterStateRef before = state.node->State();
   const StateDocument* own = before->StateOf(state.self);
   SOTTO_ASSIGN_OR_RETURN(const uint64_t version, state.node->UpdateState(update));
-  state.guard->Record(update, user);
+  const std::vector<std::string> taken_over = state.guard->Record(update, user);
   return Respond(api::kPostState, StateObserver(state),
-                 {version, version != (own == nullptr ? 0 : own->version)});
+                 {version, version != (own == nullptr ? 0 : own->version), taken_over});
 }
 
 Answer GetServices(const StateAdmin& state, const api::ServicesRequest& request) {

@@ -88,17 +88,21 @@ absl::Status StateGuard::Check(const StateUpdate& update, AppUser user) {
     return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
                         absl::StrCat("an application cannot change the key ", key,
                                      ", because the operator has set it. Choose another key, or "
-                                     "ask the operator to unset it"));
+                                     "ask the operator to run `sotto state unset ",
+                                     key, "`"));
   }
   return CheckOperatorReserve(*before, after);
 }
 
-void StateGuard::Record(const StateUpdate& update, AppUser user) {
+std::vector<std::string> StateGuard::Record(const StateUpdate& update, AppUser user) {
   const std::lock_guard lock(mutex_);
   const auto before = writers_;
   for (const std::string& key : update.unset) writers_.erase(key);
-  for (const auto& [key, value] : update.set) writers_[key] = user;
-  if (writers_ == before) return;
+  std::vector<std::string> taken_over;
+  for (const auto& [key, value] : update.set) {
+    if (std::exchange(writers_[key], user) && !user) taken_over.push_back(key);
+  }
+  if (writers_ == before) return taken_over;
   key_writers::Keys stored;
   for (const auto& entry : writers_) {
     key_writers::Key& key = *stored.add_keys();
@@ -107,6 +111,7 @@ void StateGuard::Record(const StateUpdate& update, AppUser user) {
   }
   file_.Write(WithChecksum(InfoOf(StateFile::kStateWriters).header,
                            absl::Base64Escape(stored.SerializeAsString()) + "\n"));
+  return taken_over;
 }
 
 void StateGuard::AddNotes(const std::map<std::string, AppUser>& instance_owners,

@@ -136,6 +136,7 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
                                Seconds(held.remaining), held.votes >= result.list.majority(),
                                static_cast<uint64_t>(held.age.seconds()), held.is_restored});
   }
+  overview.awaited = result.is_awaited;
   return overview;
 }
 

@@ -55,10 +55,11 @@ absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) 
   SOTTO_RETURN_IF_ERROR(reports_.SetVip(report, Clock::now()));
   PublishIfChanged(OwnRecords());
   reported_.notify_all();
-  return api::VipNotice{.shutdown = Shutdown(),
-                        .can_grant = CanGrantLease(leases_),
-                        .has_successor = CanGrantLease(leases_, leases_.name()) &&
-                                         !StatusOf(report, {}).standbys.empty()};
+  const api::VipStatus others = ObserveOthers(report);
+  return api::VipNotice{
+      .shutdown = Shutdown(),
+      .can_grant = CanGrantLease(leases_),
+      .has_successor = CanGrantLease(leases_, leases_.name()) && !others.standbys.empty()};
 }
 
 std::vector<api::VipStatus> VipMonitor::List() {
@@ -66,9 +67,18 @@ std::vector<api::VipStatus> VipMonitor::List() {
   PublishIfChanged(records);
   std::vector<api::VipStatus> vips;
   for (const auto& [lock, report] : reports_.Vips(Clock::now())) {
+    ObserveOthers(report);
     vips.push_back(StatusOf(report, records));
   }
   return vips;
+}
+
+api::VipStatus VipMonitor::ObserveOthers(const api::VipReport& report) {
+  api::VipStatus others = StatusOf(report, {});
+  if (!others.holder.empty() || !others.standbys.empty() || !others.faults.empty()) {
+    reports_.NoteStandby(report.lock, Clock::now());
+  }
+  return others;
 }
 
 api::VipStatus VipMonitor::StatusOf(const api::VipReport& report,
@@ -97,8 +107,10 @@ void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
           {codes::kVipNoHolder, level,
            absl::StrCat("no host reports holding the addresses of ", vip.lock, causes)});
     } else if (vip.standbys.empty()) {
+      // A rollout waits for the first host to be healthy before it sets up the standby.
+      const bool is_missed = reports_.HasHadStandby(vip.lock) && node_.View()->members.size() > 1;
       notes->push_back(
-          {codes::kVipNoStandby, node_.View()->members.size() > 1 ? level : NoteLevel::kNote,
+          {codes::kVipNoStandby, is_missed ? level : NoteLevel::kNote,
            absl::StrCat("no host is ready to take over ", vip.lock, " from ", vip.holder, causes)});
     } else if (!vip.faults.empty()) {
       notes->push_back({codes::kLockNotEligible, NoteLevel::kNote,

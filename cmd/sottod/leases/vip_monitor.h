@@ -53,6 +53,8 @@ class VipMonitor {
 
   std::string Shutdown();
   StateEntries OwnRecords();
+  // Returns the status of the other hosts' candidates, and remembers that there are any.
+  api::VipStatus ObserveOthers(const api::VipReport& report);
   void PublishIfChanged(const StateEntries& records);
   api::VipStatus StatusOf(const api::VipReport& report, const StateEntries& own_records) const;
 

@@ -1,5 +1,6 @@
 #include "cmd/sottod/services/process_reports.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -21,6 +22,7 @@ ProcessReports::ProcessReports(const std::string& state_dir, Clock::time_point n
   const std::string body = StateDirectory(state_dir).Read(StateFile::kRenders).value_or("");
   renders::Files stored;
   if (!absl::Base64Unescape(body, &saved_) || !stored.ParseFromString(saved_)) return;
+  vips_with_standby_.assign(stored.vips_with_standby().begin(), stored.vips_with_standby().end());
   for (const bool is_vip : {false, true}) {
     for (const renders::File& file : is_vip ? stored.vips() : stored.files()) {
       const AppUser user = file.has_user() ? AppUser(file.user()) : std::nullopt;
@@ -84,6 +86,19 @@ std::map<std::string, api::VipReport> ProcessReports::Vips(Clock::time_point now
   return vips;
 }
 
+void ProcessReports::NoteStandby(const std::string& lock, Clock::time_point now) {
+  const std::lock_guard guard(mutex_);
+  if (std::ranges::count(vips_with_standby_, lock) > 0) return;
+  if (vips_with_standby_.size() >= kFilesMax) vips_with_standby_.erase(vips_with_standby_.begin());
+  vips_with_standby_.push_back(lock);
+  Save(now);
+}
+
+bool ProcessReports::HasHadStandby(const std::string& lock) {
+  const std::lock_guard guard(mutex_);
+  return std::ranges::count(vips_with_standby_, lock) > 0;
+}
+
 void ProcessReports::AddNotes(Clock::time_point now, std::vector<HealthNote>* notes) {
   const std::lock_guard lock(mutex_);
   for (const auto& [key, report] : reports_) {
@@ -122,6 +137,7 @@ void ProcessReports::Save(Clock::time_point now) {
     if (const AppUser user = key.user) file.set_user(*user);
     file.set_is_overdue(report.expiry <= now);
   }
+  for (const std::string& lock : vips_with_standby_) stored.add_vips_with_standby(lock);
   std::string bytes = stored.SerializeAsString();
   if (bytes == saved_) return file_.Retry();
   saved_ = std::move(bytes);

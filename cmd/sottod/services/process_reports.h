@@ -40,6 +40,9 @@ class ProcessReports {
   absl::Status SetVip(const api::VipReport& report, Clock::time_point now);
   // By lock. An overdue candidate has the state "fault" and no TTL.
   std::map<std::string, api::VipReport> Vips(Clock::time_point now);
+  // Remembers that another host has competed for the lock, also after this host's candidate exits.
+  void NoteStandby(const std::string& lock, Clock::time_point now);
+  bool HasHadStandby(const std::string& lock);
   // Adds the findings about rendered files. It also stores which reports are overdue. Those get no
   // grace period after a restart.
   void AddNotes(Clock::time_point now, std::vector<HealthNote>* notes);
@@ -68,7 +71,8 @@ class ProcessReports {
 
   std::mutex mutex_;
   std::map<Key, Report> reports_;
-  std::string saved_;  // the message in the state file
+  std::vector<std::string> vips_with_standby_;  // the oldest first
+  std::string saved_;                           // the message in the state file
   BackgroundFile file_;
 };
 

@@ -37,6 +37,7 @@ TEST(LeaseCodecTest, TheLargestMessagesFitIntoADatagram) {
                              kLarge, kTtlMax, kTtlMax});
   for (GrantInfo& grant : messages[2].grants) grant.age = Duration::Seconds(1'000'000'000);
   messages[2].write_limit = kTtlMax;
+  messages[2].is_awaited = true;
   messages.push_back(messages[2]);
   for (GrantInfo& grant : messages.back().grants) {
     grant.is_restored = true;

@@ -234,6 +234,13 @@ int AddService(Context& context, const ServiceFlags& flags) {
     context.Note(absl::StrCat("The instance ", added.id, " belongs to user ", *added.owner_uid,
                               ", who can change or remove it."));
   }
+  if (added.status == "draining") {
+    context.err()
+        << "warning: " << Escape(added.id)
+        << " is still drained, so it is not served. To end the drain, run `sotto services "
+           "undrain "
+        << Escape(added.id) << "` as the operator.\n";
+  }
   if (const auto address = ParseIp(added.address); address && IsLoopback(*address)) {
     context.Note("warning: " + added.address +
                  " is a loopback address, so other hosts cannot reach this instance");
@@ -305,6 +312,15 @@ void WarnIfNoneIsServed(Context& context, const std::string& service) {
                "by default, can still send requests to this one");
 }
 
+void WarnIfApplicationStaysDrained(Context& context, const api::LocalInstance& instance) {
+  const bool is_operator = geteuid() == 0 || instance.owner_uid != geteuid();
+  if (!instance.owner_uid || !is_operator) return;
+  context.err() << "warning: " << Escape(instance.id)
+                << " stays drained, even if its application registers it again. To end the drain, "
+                   "run `sotto services undrain "
+                << Escape(instance.id) << "`.\n";
+}
+
 int ChangeHost(Context& context, bool drains, const char* done) {
   const auto response =
       CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
@@ -369,6 +385,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           if (!response.ok()) return context.Fail(response.status());
           const bool is_gone = change.route == &api::kPostServiceRemove;
           if (is_gone) WarnIfVipHasNoSuccessor(context, response->data.service);
+          if (drains) WarnIfApplicationStaysDrained(context, response->data);
           if (drains) WarnIfNoneIsServed(context, response->data.service);
           return PrintDone(context, *response,
                            absl::StrCat(change.done, flags->id, ".",

@@ -145,8 +145,15 @@ int GetStateKey(Context& context, const StateFlags& flags) {
 int UpdateState(Context& context, const StateFlags& flags, api::StateUpdateRequest request,
                 const std::string& done) {
   if (flags.if_version >= 0) request.if_version = static_cast<uint64_t>(flags.if_version);
-  const auto response = CallStateRoute(context, api::kPostState, request);
+  auto response = CallStateRoute(context, api::kPostState, request);
   if (!response.ok()) return context.Fail(response.status());
+  for (const std::string& key : response->data.taken_over) {
+    context.err() << "warning: an application had set " << Escape(key)
+                  << ", and can no longer change it. To give it back, run `sotto state unset "
+                  << Escape(key) << "`.\n";
+  }
+  // Scripts count the lines of this output.
+  if (context.format() == Format::kTsv) response->json.at("data").as_object().erase("taken_over");
   return PrintDone(
       context, *response,
       absl::StrCat(done, ". This node's state has version ", response->data.version, "."));

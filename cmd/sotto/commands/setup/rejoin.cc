@@ -185,7 +185,7 @@ absl::Status CheckVoteLoss(Context& context, const ConfiguredHost& host, const J
   // After a CA theft, every host must rejoin at once, whatever happens to the locks.
   const bool is_urgent = flags.new_ca && !HasValidCertificate(host.config, &offer);
   bool is_first = true;
-  return CheckVoterLoss(context, VoterLoss::kDeletion, flags.may_stop_locks || is_urgent, [&] {
+  return CheckVoterLoss(context, VoterLoss::kRejoin, flags.may_stop_locks || is_urgent, [&] {
     if (offer.lock_voters.empty()) {
       return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name);
     }
@@ -256,7 +256,8 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   WipeGift(&joined);
   if (!flags.rejoin && IsWorkingMember(host, token, joined)) {
     key.Remove();
-    context.Note("The token was not used. To get a new certificate, add --rejoin.");
+    context.err() << "warning: the token was not used, because this host is a working member. It "
+                     "keeps its private key and certificate. To replace them, add --rejoin.\n";
     return Repeat(context, host, request);
   }
   absl::Status allowed = CheckLimitsKept(config, joined);
