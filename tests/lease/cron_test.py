@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the crontab line of docs/locks.md 200 times, with a 20 ms round trip and one voter down.
+"""Runs the crontab line of docs/cron.md 200 times, with a 20 ms round trip and one voter down.
 
 The rounds overlap to save time, so each has its own lock. A late start stands for a slow clock.
 One of the two remaining voters also pauses for 2 s.
@@ -33,7 +33,7 @@ class CronTest(NamespaceCase):
                     f"ip route add {self.system.network.ip(1 - host)} dev slow{host}")
 
     def line(self, host, number):
-        page = (systems.ROOT / "docs/locks.md").read_text()
+        page = (systems.ROOT / "docs/cron.md").read_text()
         options = re.findall(r"\* sotto lock report (.*) -- ", page)[0].split()
         return self.system.sotto(host, "lock", f"job{number}", *options, "--", "echo", str(number))
 
