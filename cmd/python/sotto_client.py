@@ -13,22 +13,17 @@ A Client is safe to share between threads and across fork(). It keeps its publis
 
 import atexit
 import base64
-import collections
 import contextlib
 import functools
 import grp
 import http.client
-import itertools
 import json
 import os
-import re
 import socket
-import sys
 import threading
 import time
 import urllib.parse
-import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 
 SILENCE_S = 35.0  # read timeout of a stream; sottod sends a comment every 15 s
@@ -37,13 +32,9 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
            "STATE_NOT_READY")  # transient errors while sottod restarts
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
-# The request had no effect. A stopping sottod 0.3.0 answers NODE_NOT_READY.
-_RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY", "NODE_NOT_READY")
 _CALL_ERRORS = (OSError, http.client.HTTPException, ValueError, KeyError)
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
-_TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
-_EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
 
 
 class Member(TypedDict):
@@ -118,9 +109,6 @@ class SottoError(Exception):
         super().__init__(f"{code}: {what}")
         self.code, self.what, self.why, self.do = code, what, why, do
 
-    def __reduce__(self) -> tuple[type, tuple[str, ...]]:
-        return type(self), (self.code, self.what, self.why, self.do)
-
 
 class _Piece(NamedTuple):
     """One event of a text/event-stream."""
@@ -139,17 +127,46 @@ def _not_accepted() -> SottoError:
                       "too many clients are connected", "retry")
 
 
+class _Interrupt:
+    """Lets one thread end another thread's read."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._lock = threading.RLock()
+        self._socket: socket.socket | None = None
+        self._pid = os.getpid()
+
+    def watch(self, connected: socket.socket | None) -> None:
+        """Replaces the socket that set() shuts down."""
+        with self._lock:
+            if self._socket is not None:
+                self._socket.close()
+            self._socket = None if connected is None else connected.dup()
+            self._pid = os.getpid()
+            if self.is_set and connected is not None:
+                raise ConnectionAbortedError("the subscription was closed")
+
+    def set(self) -> None:
+        """Ends the current read. A forked child leaves its parent's connection open."""
+        with self._lock, contextlib.suppress(OSError):
+            self.is_set = True
+            if self._socket is not None and self._pid == os.getpid():
+                self._socket.shutdown(socket.SHUT_RDWR)
+
+
 class _Connection(http.client.HTTPConnection):
     """HTTP over a Unix socket."""
 
-    def __init__(self, path: str, timeout: float) -> None:
+    def __init__(self, path: str, timeout: float, interrupt: _Interrupt | None) -> None:
         super().__init__("sotto", timeout=timeout)
-        self._path = path
+        self._path, self._interrupt = path, interrupt
 
     def connect(self) -> None:
         self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(self.timeout)
         self.sock.connect(self._path)
+        if self._interrupt is not None:
+            self._interrupt.watch(self.sock)
 
     def send_when_accepted(self, method: str, path: str, body: Any) -> http.client.HTTPResponse:
         """Returns a successful response. Retries until the timeout while sottod is too busy.
@@ -200,13 +217,11 @@ class _PublishConnections:
         """Repeats the request until the timeout, but only if sottod has not acted on it."""
         request = b"POST %b HTTP/1.1\r\nHost: sotto\r\nContent-Length: %d\r\n\r\n%b" % (
             target.encode(), len(body), body)
-        deadline, pause, pid = time.monotonic() + timeout, 0.0, os.getpid()
+        deadline, pause = time.monotonic() + timeout, 0.0
         while error := self._post_once(path, request, timeout):
             if error.code != "API_BUSY" or time.monotonic() + pause > deadline:
                 raise error
             time.sleep(pause)
-            if os.getpid() != pid:  # gevent continues the parent's call in a child
-                raise error
             pause = min(pause * 2 + 0.001, 0.25)
 
     def _take_idle(self) -> socket.socket | None:
@@ -219,7 +234,7 @@ class _PublishConnections:
 
     def _post_once(self, path: str, request: bytes, timeout: float) -> SottoError | None:
         idle = self._take_idle()
-        connection, is_kept = idle or _topic_socket(), False
+        connection, is_kept = idle or socket.socket(socket.AF_UNIX), False
         try:
             if idle is None:
                 connection.settimeout(timeout)
@@ -248,36 +263,26 @@ class _PublishConnections:
                 connection.close()
 
 
-_Queued = bytes | tuple[str, bytes]  # a payload for the default topic, or a topic and a payload
-
-
 class Publisher:
-    """Queues messages, and one thread sends them in order and in batches.
+    """Queues the messages of one topic, and a thread sends them in order and in batches.
 
-    Use Client.publisher() to get one. Threads can share it. In a forked child, it starts with an
-    empty queue. There is no order between two publishers.
-
-    A batch that fails is dropped. If sottod hangs, or is down for longer than `patience`, the
-    whole queue is dropped. The next call raises the error.
+    Use Client.publisher() to get one. If a batch fails, the queued messages are dropped, and the
+    next call raises the error. Threads can share a publisher. A forked child needs its own.
     """
 
-    def __init__(self, post: Callable[[str, bytes], None], topic: str, patience: float) -> None:
-        self._post, self._topic, self._patience = post, topic, patience
-        self._is_closed = False
-        self._start_locks: dict[int, threading.Lock] = {}  # by process: fork() copies a held lock
-        self._start()
-        _OPEN_PUBLISHERS.add(self)
-
-    def _start(self) -> None:
+    def __init__(self, post: Callable[[bytes], None], patience: float) -> None:
+        self._post, self._patience = post, patience
+        self._pid = os.getpid()
         self._changed = threading.Condition()
-        self._queue: list[_Queued] = []
+        self._queue: list[bytes] = []
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
-        self._names_topics = self._has_ended = False
         self._taken = self._finished = 0  # counts of messages
         self._error: SottoError | None = None
-        threading.Thread(target=self._send_batches, args=(os.getpid(),), daemon=True).start()
-        self._pid = os.getpid()
+        self._is_closed = self._has_ended = False
+        threading.Thread(target=self._send_batches, daemon=True).start()
+        atexit.register(self.close)
+        _OPEN_PUBLISHERS.add(self)
 
     def __enter__(self) -> "Publisher":
         return self
@@ -285,60 +290,45 @@ class Publisher:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def publish(self, payload: str | bytes, topic: str | None = None) -> None:
-        """Queues a message of up to 1 MiB. It waits only while the queue is full.
-
-        MESSAGE_TOO_LARGE and TOPIC_INVALID refuse this message. Any other SottoError is about
-        earlier messages. This one is queued even then, so do not repeat it.
-        """
+    def publish(self, payload: str | bytes) -> None:
+        """Queues a message of up to 1 MiB. It waits only while the queue is full."""
         # The formatting copies a buffer that the caller may reuse.
         payload = payload.encode() if isinstance(payload, str) else b"%b" % payload
         self._room -= len(payload) + 16
         if self._room < 0 or not self._is_sending:
             if len(payload) > _MESSAGE_BYTES_MAX:
                 raise _too_large(payload)
-            self._wait_for_room()
-        if topic is None and self._topic:
-            self._queue.append(payload)
-        else:
-            self._room -= 256  # it may need its own request, so fewer of these can wait
-            self._names_topics = True
-            self._queue.append((_checked_topic(topic), payload))
+            self._check_open()
+            with self._changed:
+                self._changed.wait_for(
+                    lambda: self._room >= 0 or not self._queue or self._is_closed)
+                self._raise_error()
+        self._queue.append(payload)
         if not self._is_sending:
             with self._changed:
                 self._check_open()
-                self._is_sending = bool(self._queue)
+                self._is_sending = self._error is None and bool(self._queue)
                 self._changed.notify_all()
-                self._raise_error()
 
     def flush(self) -> None:
         """Waits until sottod has accepted the messages that were queued before the call."""
-        self._flush(None)
-
-    def close(self) -> None:
-        """Flushes the queue and ends the thread.
-
-        This also happens when Python or a multiprocessing child exits, for at most `patience`.
-        It does not happen after os._exit() or a signal without a handler.
-        """
-        _OPEN_PUBLISHERS.discard(self)
-        self._is_closed = True
-        if os.getpid() == self._pid:
-            with self._changed:
-                self._is_sending = False
-                self._changed.notify_all()
-        self.flush()
-
-    def _flush(self, timeout: float | None) -> None:
         if os.getpid() != self._pid:
             return
         with self._changed:
             queued = self._taken + len(self._queue)
-            self._changed.notify_all()  # an exception may have interrupted publish()
-            if not self._changed.wait_for(lambda: self._finished >= queued or self._has_ended,
-                                          timeout):
-                raise SottoError("DAEMON_TIMEOUT", "sottod did not accept them in time")
+            self._changed.wait_for(lambda: self._finished >= queued or self._has_ended)
             self._raise_error()
+
+    def close(self) -> None:
+        """Flushes the queue and ends the thread. This also happens when Python exits normally."""
+        if os.getpid() != self._pid:
+            return
+        atexit.unregister(self.close)
+        _OPEN_PUBLISHERS.discard(self)
+        with self._changed:
+            self._is_closed, self._is_sending = True, False
+            self._changed.notify_all()
+        self.flush()
 
     def _raise_error(self) -> None:
         error, self._error = self._error, None
@@ -346,155 +336,69 @@ class Publisher:
             raise error
 
     def _check_open(self) -> None:
-        if self._is_closed:
-            raise ValueError("this publisher is closed")
+        if self._is_closed or os.getpid() != self._pid:
+            raise ValueError("this publisher is closed, or belongs to the parent process")
 
-    def _wait_for_room(self) -> None:
-        self._check_open()
-        if (pid := os.getpid()) != self._pid:
-            with self._start_locks.setdefault(pid, threading.Lock()):
-                if pid != self._pid:
-                    self._start()
-        with self._changed:
-            self._changed.wait_for(lambda: self._room >= 0 or not self._queue or self._is_closed)
-
-    def _take(self) -> list[_Queued]:
+    def _take(self) -> list[bytes]:
         taken = self._queue[:]
         del self._queue[:len(taken)]
         self._taken += len(taken)
         self._room = _MESSAGE_BYTES_MAX
         return taken
 
-    def _send_batches(self, pid: int) -> None:
-        # With gevent, a child inherits this thread. It must leave the parent's messages alone.
-        changed = self._changed
-        while not self._has_ended and os.getpid() == pid:
-            with changed:
+    def _send_batches(self) -> None:
+        while not self._has_ended:
+            with self._changed:
                 self._is_sending = False
-                changed.wait_for(lambda: self._queue or self._is_closed)
-                if os.getpid() != pid:
-                    return
+                self._changed.wait_for(lambda: self._queue or self._is_closed)
                 self._is_sending = self._error is None and not self._is_closed
-                messages = self._take()
-                changed.notify_all()
-            error, is_down = None, False
-            for topic, batch in self._split(messages):
-                error = self._send(topic, batch, pid) or error
-                if is_down := error is not None and error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
-                    break
-            if os.getpid() != pid:
-                return
-            with changed:
+                payloads = self._take()
+                self._changed.notify_all()
+            error = next(filter(None, map(self._send, _batches(payloads))), None)
+            with self._changed:
                 if error is not None:
-                    error.add_note("This error is about messages that were queued earlier.")
                     self._error, self._is_sending = error, False
-                if is_down:
                     self._take()
-                self._finished, self._has_ended = self._taken, not messages
-                changed.notify_all()
+                self._finished, self._has_ended = self._taken, not payloads
+                self._changed.notify_all()
 
-    def _split(self, messages: list[_Queued]) -> Iterator[tuple[str, bytes]]:
-        """A batch has one topic. Only consecutive messages share a batch, to keep the order."""
-        if not self._names_topics:
-            return ((self._topic, batch) for batch in _batches(cast(list[bytes], messages)))
-        pairs = (each if isinstance(each, tuple) else (self._topic, each) for each in messages)
-        return ((topic, batch) for topic, run in itertools.groupby(pairs, lambda pair: pair[0])
-                for batch in _batches(payload for _, payload in run))
-
-    def _send(self, topic: str, batch: bytes, pid: int) -> SottoError | None:
+    def _send(self, batch: bytes) -> SottoError | None:
         deadline = time.monotonic() + self._patience
-        while os.getpid() == pid:
+        while True:
             try:
-                self._post(topic, batch)
-                break
+                self._post(batch)
+                return None
             except SottoError as error:
-                if error.code not in _RESTARTING or time.monotonic() >= deadline:
+                if error.code != "DAEMON_UNREACHABLE" or time.monotonic() >= deadline:
                     return error
             time.sleep(0.1)
-        return None
+
+
+def _disable_inherited_publishers() -> None:
+    for publisher in _OPEN_PUBLISHERS:
+        publisher._is_sending = False  # pylint: disable=protected-access
 
 
 _OPEN_PUBLISHERS: set[Publisher] = set()
-_TOPIC_SOCKETS: weakref.WeakSet[socket.socket] = weakref.WeakSet()
-
-
-def _topic_socket() -> socket.socket:
-    """Returns a socket that a forked child closes."""
-    _TOPIC_SOCKETS.add(created := socket.socket(socket.AF_UNIX))
-    return created
-
-
-def _after_fork() -> None:
-    for publisher in _OPEN_PUBLISHERS:
-        publisher._is_sending = False
-    for inherited in list(_TOPIC_SOCKETS):
-        with contextlib.suppress(OSError):
-            inherited.close()
-
-
-def _flush_at_exit(is_final: bool = True) -> None:
-    """The publishers send in parallel, so their waits do not add up."""
-    started = time.monotonic()
-    for publisher in list(_OPEN_PUBLISHERS):
-        limit = min(max(publisher._patience, _EXIT_WAIT_MIN_S), threading.TIMEOUT_MAX / 2)
-        try:
-            publisher._flush(started + limit - time.monotonic())
-            if not is_final:  # an atexit handler may still publish
-                continue
-        except SottoError as error:
-            print(f"sotto_client: queued messages may be lost: {error}", file=sys.stderr)
-        _OPEN_PUBLISHERS.discard(publisher)
-        publisher._is_closed, publisher._is_sending = True, False
-
-
-def _flush_multiprocessing_child() -> None:
-    """Such a child may skip atexit. It waits for its threads, which may still publish."""
-    def others() -> list[threading.Thread]:
-        return [thread for thread in threading.enumerate()
-                if thread.is_alive() and not thread.daemon and thread.name != "sotto-exit"
-                and thread is not threading.main_thread()]
-
-    def flush_last() -> None:
-        while running := others():
-            running[0].join()
-        _flush_at_exit(is_final=False)
-
-    multiprocessing = sys.modules.get("multiprocessing")
-    if multiprocessing is None or multiprocessing.parent_process() is None:
-        return
-    if others():
-        threading.Thread(target=flush_last, name="sotto-exit", daemon=False).start()
-    else:
-        _flush_at_exit(is_final=False)
-
-
-os.register_at_fork(after_in_child=_after_fork)
-atexit.register(_flush_at_exit)
-# No public hook runs in every such child. concurrent.futures uses this one too.
-with contextlib.suppress(AttributeError, RuntimeError):
-    getattr(threading, "_register_atexit")(_flush_multiprocessing_child)
+os.register_at_fork(after_in_child=_disable_inherited_publishers)
 
 
 class Subscription(Iterator[TopicItem]):
-    """What Client.subscribe() returns. Read it with `for`, `async for` or read().
+    """The iterator that Client.subscribe() returns."""
 
-    It has one reader at a time. A wait that times out or is cancelled loses nothing.
-    In a forked child, it gives the gap "disconnected" and opens its own connection.
-    """
+    def __init__(self, items: Generator[TopicItem, None, None], interrupt: _Interrupt) -> None:
+        self._items, self._interrupt = items, interrupt
 
-    def __init__(self, client: "Client", target: str, patience: float) -> None:
-        self._client, self._target, self._patience = client, target, patience
-        self._pid = os.getpid()
-        self._reader = threading.Lock()
-        self._socket: socket.socket | None = None
-        self._received = bytearray()
-        self._items: collections.deque[TopicItem] = collections.deque()
-        self._due = 0.0  # with a socket, the limit of its silence; otherwise, the next attempt
-        self._failing_since: float | None = None
-        self._is_streaming = self._has_streamed = self._is_closed = False
-
-    def __del__(self) -> None:
-        self._disconnect()
+    def __next__(self) -> TopicItem:
+        try:
+            item = next(self._items)
+            if not self._interrupt.is_set:
+                return item
+        except (SottoError, ValueError):
+            if not self._interrupt.is_set:
+                raise
+        self.close()
+        raise StopIteration
 
     def __enter__(self) -> "Subscription":
         return self
@@ -502,157 +406,11 @@ class Subscription(Iterator[TopicItem]):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def __next__(self) -> TopicItem:
-        if (item := self._pop() or self._read(float("inf"))) is None:
-            raise StopIteration
-        return item
-
-    def read(self, timeout: float | None = None) -> TopicItem | None:
-        """Returns the next item, or None once the subscription is closed.
-
-        It raises TimeoutError after `timeout` seconds. You can then read again.
-        """
-        deadline = float("inf") if timeout is None else time.monotonic() + timeout
-        return self._pop() or self._read(deadline)
-
-    def __aiter__(self) -> "Subscription":
-        return self
-
-    async def __anext__(self) -> TopicItem:
-        import asyncio  # here, because it is slow to import
-        if item := self._pop():
-            return item
-        loop = asyncio.get_running_loop()
-        with self._reading():
-            await asyncio.sleep(0)  # a busy topic must not starve other tasks
-            while not (item := self._poll()):
-                if self._is_closed:
-                    raise StopAsyncIteration
-                woken = asyncio.Event()
-                with contextlib.ExitStack() as waits:
-                    waits.callback(loop.call_later(self._due - time.monotonic(), woken.set).cancel)
-                    if self._socket is not None:
-                        loop.add_reader(self._socket.fileno(), woken.set)
-                        waits.callback(loop.remove_reader, self._socket.fileno())
-                    await woken.wait()
-            return item
-
     def close(self) -> None:
         """Ends the iteration. Any thread can call it."""
-        self._is_closed = True
-        if (connection := self._socket) is not None and self._pid == os.getpid():
-            with contextlib.suppress(OSError):
-                connection.shutdown(socket.SHUT_RDWR)
-        if not self._reader.locked():  # otherwise, the reader wakes up and disconnects
-            self._disconnect()
-
-    @contextlib.contextmanager
-    def _reading(self) -> Iterator[None]:
-        if not (reader := self._reader).acquire(blocking=False):
-            raise ValueError("another thread or task is already reading this subscription")
-        try:
-            yield
-        finally:
-            reader.release()
-            if self._is_closed:
-                self._disconnect()
-
-    def _read(self, deadline: float) -> TopicItem | None:
-        with self._reading():
-            while not (item := self._poll()) and not self._is_closed:
-                if (now := time.monotonic()) >= deadline:
-                    raise TimeoutError("the subscription received nothing in time")
-                pause = max(0.0, min(deadline, self._due) - now)
-                if self._socket is None:
-                    time.sleep(pause)
-                else:
-                    _wait_for_input(self._socket, pause)
-            return item
-
-    def _pop(self) -> TopicItem | None:
-        if self._pid != os.getpid():
-            self._pid, self._reader, self._failing_since = os.getpid(), threading.Lock(), None
-            self._items.clear()
-            self._is_streaming = self._has_streamed
-            self._disconnect()
-        return self._items.popleft() if self._items and not self._is_closed else None
-
-    def _poll(self) -> TopicItem | None:
-        """Returns the next item if that needs no waiting."""
-        while not (item := self._pop()) and not self._is_closed:
-            try:
-                if not self._receive():
-                    break
-            except SottoError as error:
-                self._retry_or_raise(error)
-            except _CALL_ERRORS as error:
-                self._retry_or_raise(self._client._explain(error, SILENCE_S))
-            except BaseException:  # from a signal handler; input may be lost, so report a gap
-                self._disconnect()
-                raise
-        return item
-
-    def _receive(self) -> bool:
-        """Returns whether input has arrived."""
-        if self._socket is None:
-            if time.monotonic() < self._due:
-                return False
-            self._socket, self._due = _topic_socket(), time.monotonic() + SILENCE_S
-            self._socket.setblocking(False)
-            try:
-                self._socket.connect(self._client._path)
-                self._socket.sendall(f"GET {self._target} HTTP/1.1\r\nHost: sotto\r\n\r\n".encode(),
-                                     socket.MSG_NOSIGNAL)
-            except (BlockingIOError, BrokenPipeError, ConnectionResetError) as error:
-                raise _not_accepted() from error
-        try:
-            self._socket.setblocking(False)
-            chunk = self._socket.recv(1 << 16)
-        except BlockingIOError:
-            if time.monotonic() >= self._due:
-                raise TimeoutError from None
-            return False
-        if not chunk:
-            raise SottoError("DAEMON_GONE", "sottod closed the subscription", do="retry")
-        self._received += chunk
-        self._due = time.monotonic() + SILENCE_S
-        if self._is_streaming or self._take_head():
-            _take_frames(self._received, self._items.append)
-        return True
-
-    def _take_head(self) -> bool:
-        head, separator, rest = self._received.partition(b"\r\n\r\n")
-        if separator and head.startswith(b"HTTP/1.1 200"):
-            if self._has_streamed:
-                self._items.append(TopicItem("gap", reason="reconnected"))
-            self._received, self._failing_since = rest, None
-            self._is_streaming = self._has_streamed = True
-        elif response := _first_response(bytes(self._received)):
-            raise _error_of(response[1])
-        return self._is_streaming
-
-    def _disconnect(self) -> None:
-        connection, self._socket, self._due = self._socket, None, 0.0
-        if connection is not None:
-            connection.close()
-        if self._is_streaming:
-            self._items.append(TopicItem("gap", reason="disconnected"))
-        self._received, self._is_streaming = bytearray(), False
-
-    def _retry_or_raise(self, error: SottoError) -> None:
-        was_streaming, now = self._is_streaming, time.monotonic()
-        self._disconnect()
-        self._due = now + 0.1
-        if was_streaming or self._is_closed:
-            return
-        if self._failing_since is None:
-            self._failing_since = now - (SILENCE_S if error.code == "DAEMON_TIMEOUT" else 0)
-        limit = SILENCE_S if error.code == "API_BUSY" else 0.0
-        if self._has_streamed and error.code in PASSING + _RESTARTING:
-            limit = max(limit, self._patience)
-        if now - self._failing_since >= limit:
-            self._is_closed = True
-            raise error
+        self._interrupt.set()
+        with contextlib.suppress(ValueError):  # another thread runs the generator, and closes it
+            self._items.close()
 
 
 class Lease:
@@ -793,7 +551,7 @@ class Client:
 
     def publish(self, topic: str, payload: str | bytes) -> None:
         """Publishes a message of up to 1 MiB. It waits while a subscribing member is behind."""
-        self._post_batch(topic, *_batches([payload]))
+        self._post_batch(_topic_path(topic), *_batches([payload]))
 
     def publish_all(self, topic: str, payloads: Iterable[str | bytes]) -> None:
         """Publishes the messages in order, in batches. That is much faster than publish().
@@ -804,33 +562,52 @@ class Client:
         if isinstance(payloads, (str, bytes)):
             raise TypeError("publish_all() takes several messages; use publish() for one")
         for batch in _batches(payloads):
-            self._post_batch(topic, batch)
+            self._post_batch(_topic_path(topic), batch)
 
-    def publisher(self, topic: str | None = None, patience: float = 30.0) -> Publisher:
-        """Returns a publisher that batches by itself. It waits `patience` seconds for a restart.
+    def publisher(self, topic: str, patience: float = 30.0) -> Publisher:
+        """Returns a publisher that batches by itself. It waits `patience` seconds for a restart."""
+        path = _topic_path(topic)
+        self._post_batch(path, b"")  # checks the name and the socket
+        return Publisher(lambda batch: self._post_batch(path, batch), patience)
 
-        `topic` is the default for its messages. Without it, each message must name a topic.
-        """
-        if topic is not None:
-            self._post_batch(topic, b"")  # checks the name and the socket
-        return Publisher(self._post_batch, topic or "", patience)
-
-    def _post_batch(self, topic: str, batch: bytes) -> None:
+    def _post_batch(self, path: str, batch: bytes) -> None:
         timeout = max(self._timeout, SILENCE_S)
         try:
-            self._connections.post(self._path, _topic_path(topic) + "?batch=1", batch, timeout)
+            self._connections.post(self._path, path + "?batch=1", batch, timeout)
         except _CALL_ERRORS as error:
             raise self._explain(error, timeout) from error
 
     def subscribe(self, topic: str, patience: float = 30.0, prefix: bool = False) -> Subscription:
         """Yields each sender's messages in order and once, or a gap in place of missed ones.
 
-        The subscription starts with the first read, and ends when the iterator is closed. If
+        The subscription starts with the first next(), and ends when the iterator is closed. If
         sottod restarts, it yields the gap "disconnected", and tries to reconnect for `patience`
         seconds. Then it yields the gap "reconnected", and "ready" again.
         With `prefix`, it covers every topic that starts with `topic`; see TopicItem.topic.
         """
-        return Subscription(self, _topic_path(topic) + ("?prefix=1" if prefix else ""), patience)
+        interrupt = _Interrupt()
+        target = _topic_path(topic) + ("?prefix=1" if prefix else "")
+        return Subscription(self._follow_topic(target, patience, interrupt), interrupt)
+
+    def _follow_topic(self, target: str, patience: float,
+                      interrupt: _Interrupt) -> Generator[TopicItem, None, None]:
+        lost: float | None = None
+        while not interrupt.is_set:
+            is_open = False
+            try:
+                with self._open("GET", target, None, SILENCE_S, interrupt) as answer:
+                    is_open = True
+                    if lost is not None:
+                        yield TopicItem("gap", reason="reconnected")
+                    yield from _topic_items(answer)
+                raise SottoError("DAEMON_GONE", "sottod closed the subscription", do="retry")
+            except SottoError as error:
+                if is_open:
+                    yield TopicItem("gap", reason="disconnected")
+                    lost = time.monotonic()
+                if lost is None or error.code not in PASSING or time.monotonic() - lost > patience:
+                    raise
+            time.sleep(0.1)
 
     def tags(self) -> dict[str, str]:
         """Returns this node's tags."""
@@ -987,9 +764,7 @@ class Client:
                 timeout: float = SILENCE_S) -> Iterator[_Piece]:
         with self._open(method, path, body, timeout) as answer:
             fields: dict[str, str] = {}
-            pid = os.getpid()
-            # A forked child must not take its parent's input. Its stream ends, so it reconnects.
-            while os.getpid() == pid and (line := answer.readline()):
+            for line in answer:
                 name, _, value = line.decode().rstrip("\n").partition(": ")
                 if name:
                     fields[name] = value
@@ -999,15 +774,17 @@ class Client:
                     fields = {}
 
     @contextlib.contextmanager
-    def _open(self, method: str, path: str, body: Any,
-              timeout: float) -> Iterator[http.client.HTTPResponse]:
-        connection = _Connection(self._path, timeout)
+    def _open(self, method: str, path: str, body: Any, timeout: float,
+              interrupt: _Interrupt | None = None) -> Iterator[http.client.HTTPResponse]:
+        connection = _Connection(self._path, timeout, interrupt)
         try:
             yield connection.send_when_accepted(method, path, body)
         except _CALL_ERRORS as error:
             raise self._explain(error, timeout) from error
         finally:
             connection.close()
+            if interrupt is not None:
+                interrupt.watch(None)
 
     def _explain(self, error: Exception, timeout: float) -> SottoError:
         if isinstance(error, PermissionError):
@@ -1065,48 +842,16 @@ def _topic_path(topic: str) -> str:
     return f"/v1/topics/{urllib.parse.quote(topic, safe='')}"
 
 
-def _checked_topic(topic: str | None) -> str:
-    if topic is None:
-        raise TypeError("this publisher has no default topic; use publish(payload, topic=...)")
-    if not _TOPIC_NAME.fullmatch(topic):
-        raise SottoError("TOPIC_INVALID", f"{topic[:140]!r} is not a valid topic name",
-                         "a name has up to 128 characters from A-Za-z0-9._:/-, and starts with a "
-                         "letter or a digit", "use another name")
-    return topic
-
-
-def _first_response(received: bytes) -> tuple[bytes, bytes] | None:
-    """Returns the head in lower case and the body, or None if the response is incomplete."""
-    head, separator, rest = received.partition(b"\r\n\r\n")
-    if not separator:
-        return None
-    head = head.lower()
-    size = int(head.partition(b"content-length:")[2].split(b"\r")[0])
-    # A stopping sottod 0.4.0 appends a second response.
-    return (head, rest[:size]) if len(rest) >= size else None
-
-
 def _read_response(connection: socket.socket) -> tuple[bytes, bytes] | None:
-    """Returns None if the connection ends before the response does."""
+    """Returns the head in lower case and the body, or None if the connection ends first."""
     received = b""
     while chunk := connection.recv(8192):
         received += chunk
-        if response := _first_response(received):
-            return response
+        head, separator, body = received.partition(b"\r\n\r\n")
+        head = head.lower()
+        if separator and len(body) >= int(head.partition(b"content-length:")[2].split(b"\r")[0]):
+            return head, body
     return None
-
-
-def _wait_for_input(connection: socket.socket, seconds: float) -> None:
-    """Consumes no input, so an exception can safely interrupt it."""
-    end = time.monotonic() + seconds
-    try:
-        connection.settimeout(seconds)
-        connection.recv(1, socket.MSG_PEEK)
-    except TimeoutError:
-        if time.monotonic() < end - 0.05:  # the application raised it, as in a signal handler
-            raise
-    except OSError:
-        pass  # the next read fails too
 
 
 def _too_large(data: bytes) -> SottoError:
@@ -1128,25 +873,21 @@ def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
         yield bytes(batch)
 
 
-def _take_frames(received: bytearray, deliver: Callable[[TopicItem], None]) -> None:
-    """Removes the complete frames from `received`."""
-    start = 0
-    while end := received.find(b"\n", start) + 1:
-        kind, _, rest = received[start:end - 1].decode().partition(" ")
+def _topic_items(answer: http.client.HTTPResponse) -> Iterator[TopicItem]:
+    """Reads frames until the stream ends. A frame that was cut off is dropped."""
+    while (line := answer.readline()).endswith(b"\n"):
+        kind, _, rest = line[:-1].decode().partition(" ")
         sender, _, last = rest.partition(" ")
         if kind == "message":
             topic, _, size = last.rpartition(" ")
-            if (payload_end := end + max(0, int(size))) >= len(received):
-                break
-            message = TopicItem(kind, sender, bytes(received[end:payload_end]))
+            if len(data := answer.read(int(size) + 1)) <= int(size):
+                return
+            message = TopicItem(kind, sender, data[:-1])
             if topic:
                 message.topic = topic
-            deliver(message)
-            end = payload_end + 1
+            yield message
         elif kind in ("gap", "ready"):
-            deliver(TopicItem(kind, "" if sender == "*" else sender, reason=last))
-        start = end
-    del received[:start]
+            yield TopicItem(kind, "" if sender == "*" else sender, reason=last)
 
 
 def _values(text: Mapping[str, str], encoded: Mapping[str, str]) -> dict[str, bytes]:

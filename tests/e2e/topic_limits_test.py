@@ -61,12 +61,11 @@ class Limits(unittest.TestCase):
         self.subscribe(self.operator, ["own"])
         self.cluster.add("b", "--join", self.operator.members()[0]["addresses"][0])
         self.cluster.wait_for_members()
-        with Client(self.cluster.socket_path("b")).publisher() as publisher:
-            for number in range(limit):
-                publisher.publish(str(number), f"t{number}")
+        sender = Client(self.cluster.socket_path("b"))
+        for number in range(limit):
+            sender.publish(f"t{number}", str(number))
         for number, items in enumerate(opened):
-            self.assertIn(TopicItem("message", "b", b"%d" % number),
-                          iter(lambda: items.read(LIMIT_S), None))
+            self.assertIn(TopicItem("message", "b", b"%d" % number), items)
         opened[0].close()
 
         def has_room():
@@ -87,7 +86,7 @@ class Limits(unittest.TestCase):
         opened, payload = self.subscribe(self.app, ["t"] * 400), os.urandom(MIB)
         self.app.publish("t", payload)
         for items in opened[::57]:
-            self.assertTrue(items.read(LIMIT_S).payload == payload)
+            self.assertTrue(next(items).payload == payload)
         self.assert_peak_below(150)
 
     def test_the_longest_stalled_subscribers_give_up_their_memory(self):
@@ -96,8 +95,8 @@ class Limits(unittest.TestCase):
         opened = self.subscribe(self.app, topics)
         for topic in topics:
             self.app.publish(topic, bytes(MIB))
-        self.assertEqual(opened[0].read(LIMIT_S).kind, "gap")
-        self.assertEqual(len(opened[-1].read(LIMIT_S).payload), MIB)
+        self.assertEqual(next(opened[0]).kind, "gap")
+        self.assertEqual(len(next(opened[-1]).payload), MIB)
         self.assert_peak_below(200)
 
     def test_a_busy_client_keeps_its_new_connections(self):
