@@ -25,6 +25,19 @@ ClusterKeyRef ParseAnyKey(std::string_view value, std::string_view cluster, KeyP
   return ParseClusterKey(value, cluster, policy).value_or(nullptr);
 }
 
+// MySQL hides the tables on which a user has no privilege.
+absl::StatusOr<bool> MayHaveForeignTables(SqlTransaction& transaction) {
+  if (transaction.dialect() == SqlDialect::kMysql) {
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult grants,
+        transaction.Run("SELECT 1 FROM information_schema.schema_privileges WHERE DATABASE() LIKE "
+                        "table_schema UNION SELECT 1 FROM information_schema.user_privileges WHERE "
+                        "privilege_type = 'SELECT'"));
+    if (grants.rows.empty()) return true;
+  }
+  return HasForeignTables(transaction);
+}
+
 // No other cluster has members.
 absl::StatusOr<FirstKeyAction> JudgeSharedRow(SqlTransaction& transaction, std::string_view cluster,
                                               const KeyRows& rows, const KeyPolicy& policy) {
@@ -36,7 +49,7 @@ absl::StatusOr<FirstKeyAction> JudgeSharedRow(SqlTransaction& transaction, std::
     if (!holders.empty()) return FirstKeyAction::kReplace;  // only sotto can read it
     return key == nullptr ? FirstKeyAction::kAddOwnRow : FirstKeyAction::kKeep;
   }
-  SOTTO_ASSIGN_OR_RETURN(bool must_stay, HasForeignTables(transaction));
+  SOTTO_ASSIGN_OR_RETURN(bool must_stay, MayHaveForeignTables(transaction));
   must_stay = must_stay || !rows.foreign_row.empty();
   if (key == nullptr)
     return must_stay || rows.keys.empty() ? FirstKeyAction::kKeep : FirstKeyAction::kReplace;

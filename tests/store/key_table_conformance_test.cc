@@ -15,8 +15,10 @@
 #include "crypto/kek/envelope.h"
 #include "gossip/base/coded_error.h"
 #include "store/cluster_key.h"
+#include "store/open_store.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"
+#include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/status_matchers.h"
@@ -272,6 +274,34 @@ TEST_F(KeyTableConformance, ReplacesItsKeyByAnyOther) {
   }
   SOTTO_ASSERT_OK(replace(kKeyB));
   EXPECT_EQ(States(), "3:RETIRED 4:RETIRED 5:RETIRED 6:ACTIVE ");
+}
+
+TEST_F(KeyTableConformance, ANewClusterKeepsAFormerKeyOnlyBesideAnotherProgram) {
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  const auto plan = [this](Database& database) {
+    FirstKeyAction action = FirstKeyAction::kKeep;
+    const auto read = [&](SqlTransaction& transaction) {
+      const auto planned = PlanFirstKey(transaction, "next", policy_);
+      if (planned.ok()) action = planned->action;
+      return planned.status();
+    };
+    SOTTO_EXPECT_OK(database.Transact(SqlMode::kRead, read));
+    return action;
+  };
+  EXPECT_EQ(plan(*OpenBase(database_)), FirstKeyAction::kReplace);
+  Run("CREATE TABLE Posts (Id INTEGER)");
+  EXPECT_EQ(plan(*OpenBase(database_)), FirstKeyAction::kReuse);
+  if (Store().dialect() != SqlDialect::kMysql) return;
+
+  // This user cannot see Posts.
+  Run(std::string("CREATE USER narrow IDENTIFIED BY '") + DatabaseServer::kPassword + "'");
+  Run("GRANT SELECT ON Systems TO narrow");
+  for (const auto& table : kSchemaTables)
+    Run("GRANT SELECT ON " + std::string(table) + " TO narrow");
+  const DatabaseServer& server = *Store().server();
+  const auto narrow = OpenDatabase(server.SocketUrl(database_, "narrow"), server.Options());
+  SOTTO_ASSERT_OK(narrow);
+  EXPECT_EQ(plan(**narrow), FirstKeyAction::kReuse);
 }
 
 TEST_F(KeyTableConformance, SeesWhoElseUsesTheTableAndTheKey) {
