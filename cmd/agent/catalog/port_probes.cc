@@ -23,14 +23,19 @@ constexpr int kPortProbeWaitMs = 20;
 // MySQL first resolves the client's address, which can take two resolver timeouts.
 constexpr Duration kSlowGreetingTimeout = Duration::Seconds(12);
 
-// Some HTTP and TLS servers answer the end of an empty request with an error. That is no greeting.
+// A new outage is probed at once, unless a flapping member has had this many.
+constexpr int kEarlyProbesMax = 32;
+
+// Some HTTP and TLS servers answer the end of an empty request with an error, and HTTP/2 servers
+// begin with their settings. Those are no greetings.
 bool HasReceivedGreeting(int fd) {
   std::array<char, 512> buffer{};
   const ssize_t size = recv(fd, buffer.data(), buffer.size(), 0);
   if (size <= 0) return false;
   constexpr std::string_view kTlsAlert = "\x15\x03";
   const std::string_view text(buffer.data(), static_cast<size_t>(size));
-  return !text.starts_with("HTTP/") && !text.starts_with(kTlsAlert);
+  const bool is_http2_settings = text.size() >= 9 && text[0] == 0 && text[3] == 4;
+  return !is_http2_settings && !text.starts_with("HTTP/") && !text.starts_with(kTlsAlert);
 }
 
 }  // namespace
@@ -56,7 +61,14 @@ void PortProbes::SetTargets(const std::set<Endpoint>& targets, Instant now) {
   const auto is_dropped = [&targets](const auto& entry) { return !targets.contains(entry.first); };
   std::erase_if(probes_, is_dropped);
   std::erase_if(accepts_, is_dropped);
-  for (const Endpoint& target : targets) probes_[target];
+  for (const Endpoint& target : targets) {
+    if (!probes_.try_emplace(target).second || !IsPaused(target, now)) continue;
+    Backoff& backoff = greeters_[target];
+    if (backoff.early_probes == kEarlyProbesMax) continue;
+    ++backoff.early_probes;
+    backoff.next_probe = now;
+    backoff.pause = backoff.pause / 2;  // the probe doubles it again
+  }
 }
 
 bool PortProbes::IsPaused(const Endpoint& target, Instant now) const {
@@ -120,7 +132,7 @@ bool PortProbes::Advance(Instant now) {
   bool has_changed = false;
   int wait_ms = kPortProbeWaitMs;
   for (auto& [target, probe] : probes_) {
-    // A target that returns during its pause has accepted its last probe.
+    // A paused target has accepted its last probe.
     if (IsPaused(target, now)) has_changed |= accepts_.try_emplace(target, true).second;
     if (!probe.socket.ok()) continue;
     pollfd event{probe.socket.get(), static_cast<short>(probe.is_connected ? POLLIN : POLLOUT), 0};

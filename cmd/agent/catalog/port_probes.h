@@ -42,6 +42,7 @@ class PortProbes {
     Duration pause;
     Instant next_probe;
     Instant last_needed;
+    int early_probes = 0;
   };
 
   bool IsPaused(const Endpoint& target, Instant now) const;

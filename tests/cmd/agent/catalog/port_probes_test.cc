@@ -59,6 +59,7 @@ TEST_F(PortProbesTest, APortWithoutAGreetingIsProbedInEveryRound) {
   for (const char* reply : {"", "HTTP/1.1 400 Bad request", "\x15\x03\x03"}) {
     EXPECT_EQ(Serve(10, reply), 10) << reply;
   }
+  EXPECT_EQ(Serve(10, std::string("\0\0\0\4\0\0\0\0\0", 9)), 10) << "HTTP/2";
   EXPECT_TRUE(probes_.accepts().at(target_));
   listener_ = Descriptor();
   Pass(2);
@@ -75,16 +76,25 @@ TEST_F(PortProbesTest, APortWithAGreetingGetsTenConnectionsInAnHour) {
 
 TEST_F(PortProbesTest, ASlowGreetingCounts) { EXPECT_LE(Serve(300, "hello", 10), 10); }
 
+TEST_F(PortProbesTest, ANewOutageIsProbedDespiteThePause) {
+  Serve(100, "hello");
+  probes_.SetTargets({}, now_);
+  listener_ = Descriptor();
+  probes_.SetTargets({target_}, now_);
+  Pass(0);
+  EXPECT_FALSE(probes_.accepts().at(target_));
+}
+
 TEST_F(PortProbesTest, AFlappingMemberDoesNotResetThePause) {
   int connections = 0;
-  for (int flap = 0; flap < 100; ++flap) {
+  for (int flap = 0; flap < 1000; ++flap) {
     probes_.SetTargets({target_}, now_);
     connections += Serve(2, "hello");
     EXPECT_TRUE(probes_.accepts().at(target_));
     probes_.SetTargets({}, now_);
     Pass(30);
   }
-  EXPECT_LE(connections, 10);
+  EXPECT_LE(connections, 50);
   now_ = now_ + PortProbes::kGreetingMemory;
   probes_.SetTargets({target_}, now_);
   EXPECT_EQ(Serve(3, "hello"), 2);
