@@ -29,7 +29,7 @@ from typing import Any, NamedTuple, NotRequired, TypedDict, cast
 SILENCE_S = 35.0  # read timeout of a stream; sottod sends a comment every 15 s
 _DEFAULT_SOCKETS = ("/run/sotto/admin.sock", "/run/sotto-app/app.sock")
 PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
-           "STATE_NOT_READY")  # transient errors while sottod restarts
+           "STATE_NOT_READY", "TOPICS_EXHAUSTED")  # transient errors while sottod restarts
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
 _CALL_ERRORS = (OSError, http.client.HTTPException, ValueError, KeyError)
