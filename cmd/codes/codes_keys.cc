@@ -195,8 +195,8 @@ constexpr CodeInfo kKeysPages[] = {
      "Without an issuer, run `sotto keys export --to FILE` on an up-to-date node and `sotto keys "
      "import --from FILE --replace` here."},
     {"KEY_CHANGED", "The key in the Systems table differs from the key that this node uses.",
-     "Someone changed the row ClusterEncryptionKey. As a note, this means that the cluster has its "
-     "own row, and that no other cluster took the new value. "
+     "Someone changed the row ClusterEncryptionKey. If this cluster has its own row and no other "
+     "cluster took the new value, this finding is a note. "
      "Otherwise sottod keeps the old key, because a safe rotation needs sotto's own tables and its "
      "database user may not create them.",
      "For the note, update the row that it names, or run `sotto keys rotate`. Otherwise have the "

@@ -589,7 +589,7 @@ class VoterRemovalTest(WaitingTest):
         self.cluster.kill("c")
         self.on("a", "lock", "job", "--", "true")
         self.assertRegex(self.cluster.local("b", "reset", "--dir", "b", "--yes", with_stderr=True),
-                         "warning: .*No lock is in use")
+                         "warning: .*No lock is held")
         self.expect(lambda: "LOCK_NO_MAJORITY" in self.status())
         self.cluster.local("a", "reset", "--dir", "a", "--yes")
 

@@ -150,7 +150,7 @@ absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
     const bool is_teardown = context.flags().yes && loss != VoterLoss::kRejoin;
     if (!is_teardown || !AreLocksIdle(voters, survey)) return AskToStopLocks(context, voters);
     return warn(
-        "The voters have no majority without it. No lock is in use now, but later locks, cron jobs "
+        "The voters have no majority without it. No lock is held now, but later locks, cron jobs "
         "and virtual IP addresses will fail. See `sotto explain LOCK_NO_MAJORITY`.");
   }
   if (const VoterCounts counts(voters); counts.others_working < counts.majority) {
