@@ -167,7 +167,8 @@ void DocumentStore::Refresh(const std::string& name, Record& record) {
   expiring_.erase({record.replaced_at, name});
   record.replaced_at =
       has_row && !is_current ? std::min(record.replaced_at, now) : Instant::Never();
-  if (record.entries && !is_current) expiring_.emplace(record.replaced_at, name);
+  // A dead member cannot replace its document, and lookups may still need its instances.
+  if (is_living && !is_current) expiring_.emplace(record.replaced_at, name);
   host_.Arm(kStateExpiryTimer,
             expiring_.empty() ? Instant::Never() : expiring_.begin()->first + kRestartGrace);
 

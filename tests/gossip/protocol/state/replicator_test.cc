@@ -102,6 +102,19 @@ TEST_F(ReplicatorTest, AReplayChangesNothing) {
   EXPECT_EQ(Value(), "none");
 }
 
+TEST_F(ReplicatorTest, AnOwnerThatDiesRightAfterARestartKeepsItsHiddenDocument) {
+  Write(1, "old");
+  Boot("owner", 2);
+  d_.Answer("owner", false);
+  d_.RunFor(DocumentStore::kRestartGrace - Duration::Millis(100));
+  ASSERT_EQ(Value(), "hidden");
+  d_.RunFor(DocumentStore::kRestartGrace);
+  EXPECT_EQ(Value(), "hidden");
+  Boot("owner", 3);
+  d_.RunFor(Duration::Millis(10));
+  EXPECT_EQ(Value(), "none");
+}
+
 TEST_F(ReplicatorTest, AHeadCreatesNoMemberButWaitsForItsAlive) {
   Gossip("relay", HeadOf("new", 1, {{"k", "v"}}), {{"k", "v"}});
   EXPECT_FALSE(d_.core.Find("new"));
