@@ -28,7 +28,7 @@ class StateGuard {
 
   // Whether `user` may apply the update. An operator always may.
   absl::Status Check(const StateUpdate& update, AppUser user);
-  // Call it after the update was applied. Returns the keys that the operator took from applications.
+  // Call it after the update was applied. Returns the keys that the operator has taken over.
   std::vector<std::string> Record(const StateUpdate& update, AppUser user);
   // Reports the limits that are nearly used up. `instance_owners` is by instance id.
   void AddNotes(const std::map<std::string, AppUser>& instance_owners,
