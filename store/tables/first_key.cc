@@ -66,7 +66,7 @@ absl::Status ApplyFirstKeyPlan(SqlTransaction& transaction, const FirstKeyPlan& 
                                const ClusterKey& key, const KeyPolicy& policy) {
   const std::string& cluster = key.cluster();
   if (plan.row == kClusterKeyRow) {
-    // A host of a former cluster can return. It then writes its key into a row of its own.
+    // A host of a former cluster can return. It then writes its key into a separate row.
     SOTTO_ASSIGN_OR_RETURN(const auto former, ListOtherClusters(transaction, cluster));
     for (const std::string& name : former)
       SOTTO_RETURN_IF_ERROR(WriteOwnRowMarker(transaction, name));

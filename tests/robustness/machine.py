@@ -195,7 +195,7 @@ class Machine:
             self._apply_drain()
 
     def repeat_drain(self) -> None:
-        """A backup has the drain flag of its own time."""
+        """A restore can bring back an older drain flag."""
         if self._wants_drain is not None:
             self.enter(State.DRAIN_PENDING)
 

@@ -14,7 +14,7 @@ from wsgiref.types import StartResponse, WSGIEnvironment
 from sotto_client import Client, SottoError
 
 SOCKET = os.environ.get("SHOP_SOCKET", "/run/sotto-app/app.sock")
-STORE = pathlib.Path(os.environ.get("SHOP_STORE", "/srv/shop"))  # stands in for a shared database
+STORE = pathlib.Path(os.environ.get("SHOP_STORE", "/srv/shop"))  # simulates a shared database
 PORT = int(os.environ.get("SHOP_PORT", 8080))
 TTL_S = float(os.environ.get("SHOP_TTL", 10))
 MAX_AGE_S = 120
