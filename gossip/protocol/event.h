@@ -75,6 +75,9 @@ struct MemberInfo {
   // Of the last Alive seen, shared with it; never null.
   std::shared_ptr<const AliveClaims> claims = NoClaims();
   bool is_self = false;
+  // The estimate from which this node derives its waits for the member. One slow reply does not
+  // raise it. Until the member is measured, it is that of the farthest member, or zero.
+  Duration round_trip;
 };
 
 // A hint, not an election: the lowest name that is alive or suspect; empty if there is none. Nodes

@@ -273,6 +273,15 @@ uint64_t Protocol::PingMember(Instant now, std::string_view member) {
   return router_->At(now).detector.prober().PingForApplication(member, kPingsMax);
 }
 
+Duration Protocol::RoundTripTo(std::string_view member) const {
+  return router_->members.RoundTripTo(router_->members.Find(member));
+}
+
+void Protocol::HandleRoundTrip(Instant now, std::string_view member, Duration measured) {
+  Membership& members = router_->At(now).members;
+  if (MemberEntry* entry = members.FindOther(member)) members.NoteRoundTrip(*entry, measured);
+}
+
 void Protocol::EnableBus() {
   router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
 }

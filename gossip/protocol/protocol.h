@@ -123,6 +123,12 @@ class Protocol {
   // The process took a new boot id (clock jump, clone) and tells by a new Alive.
   void HandleRebooted(Instant now, const BootId& boot_id);
 
+  // ---- round trips ------------------------------------------------------------------------------
+  // MemberInfo::round_trip of this member. An unknown name gives that of the farthest member.
+  Duration RoundTripTo(std::string_view member) const;
+  // The driver has timed one round trip to the member, such as a TCP connect.
+  void HandleRoundTrip(Instant now, std::string_view member, Duration measured);
+
   // ---- state sync, both ends --------------------------------------------------------------------
   // The whole mergeable state that is told unasked: the alive and suspect, our own Alive only once
   // announced.

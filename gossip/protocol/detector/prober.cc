@@ -313,7 +313,7 @@ void Prober::Succeed(uint64_t nonce) {
 }
 
 void Prober::NoteRtt(MemberEntry& from, Duration rtt) {
-  from.rtt = rtt;
+  members_.NoteRoundTrip(from, rtt);
   ctx_.actions.push_back(MeasuredRtt{from.name, rtt});
 }
 

@@ -99,6 +99,7 @@ struct MemberEntry {
   Instant answered;
   Instant hello_after;
   std::optional<Duration> rtt;
+  Duration round_trip;           // the lower of the last two measurements; valid with `rtt`
   std::optional<uint64_t> view;  // set hash of its last ack
   Instant viewed;                // when that came
 

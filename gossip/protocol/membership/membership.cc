@@ -229,6 +229,18 @@ void Membership::Hide(MemberEntry& member) {
   NoteChanged(member);
 }
 
+Duration Membership::RoundTripTo(const MemberEntry* member) const {
+  if (member == &own_) return {};
+  return member && member->rtt ? member->round_trip : farthest_;
+}
+
+void Membership::NoteRoundTrip(MemberEntry& member, Duration measured) {
+  member.round_trip = std::min(member.rtt.value_or(measured), measured);
+  member.rtt = measured;
+  farthest_ = {};
+  for (const MemberEntry* other : living_) farthest_ = std::max(farthest_, other->round_trip);
+}
+
 void Membership::NoteChanged(const MemberEntry& member) {
   if (changed_.empty() || changed_.back() != member.name) changed_.push_back(member.name);
 }

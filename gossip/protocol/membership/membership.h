@@ -121,6 +121,11 @@ class Membership {
   void Emit(EventKind kind, const MemberEntry& about, std::vector<std::string> by = {},
             std::string detail = {});
 
+  // ---- round trips
+  // The estimate for ReplyWait. Null or an unmeasured member gives that of the farthest member.
+  Duration RoundTripTo(const MemberEntry* member) const;
+  void NoteRoundTrip(MemberEntry& member, Duration measured);
+
   // ---- changes
   void NoteChanged(const MemberEntry& member);
   // The members whose state, Alive or row has changed since the last call. Names can repeat.
@@ -145,6 +150,7 @@ class Membership {
   std::vector<MemberEntry*> living_;
   MemberEntry* next_on_ring_ = nullptr;       // a cache; null means unknown
   std::map<uint32_t, std::string> unlisted_;  // row number to the accuser that introduced it
+  Duration farthest_;                         // the longest round trip to a living member
   size_t suspects_ = 0;
   size_t dead_shown_ = 0;
   std::function<bool(const Statement&)> is_ephemeral_;
