@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <csignal>
 #include <cstdint>
 #include <cstdlib>
@@ -20,6 +19,7 @@
 #include "cmd/service_manager.h"
 #include "cmd/sottod/log/outbox.h"
 #include "crypto/secret_bytes.h"
+#include "gossip/base/subprocess.h"
 
 namespace sotto {
 
@@ -38,15 +38,8 @@ bool HardenProcess() {
 }
 
 size_t RaiseOpenFilesLimit() {
-  constexpr rlim_t kWanted = 16'384;
-  rlimit files{.rlim_cur = 1024, .rlim_max = 1024};
-  getrlimit(RLIMIT_NOFILE, &files);
-  const rlimit raised{.rlim_cur = std::min(kWanted, files.rlim_max), .rlim_max = files.rlim_max};
-  // The unit's system call filter denies setrlimit, and allows prlimit.
-  if (raised.rlim_cur > files.rlim_cur && prlimit(0, RLIMIT_NOFILE, &raised, nullptr) == 0) {
-    files = raised;
-  }
-  return static_cast<size_t>(files.rlim_cur);
+  constexpr size_t kWanted = 16'384;
+  return RaiseOwnOpenFilesLimit(kWanted);
 }
 
 namespace {

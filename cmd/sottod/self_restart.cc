@@ -19,6 +19,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/subprocess.h"
 
 namespace sotto {
 namespace {
@@ -138,6 +139,7 @@ void SelfRestart::Exec() const {
         fcntl(fd, F_SETFD, FD_CLOEXEC);
     }
   }
+  RestoreOpenFilesLimit();
   // The original path keeps the process name. /proc serves if that file is gone.
   // NOLINTNEXTLINE(performance-no-int-to-ptr): getauxval returns pointers as integers.
   const auto* const path = reinterpret_cast<const char*>(getauxval(AT_EXECFN));

@@ -4,10 +4,13 @@
 #include <grp.h>
 #include <sched.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
@@ -23,6 +26,21 @@ namespace {
 constexpr int kStartFailedExitCode = 127;
 // The child's end of the error pipe when all other descriptors are closed.
 constexpr int kErrorPipeFd = 3;
+
+std::atomic<rlim_t> original_open_files{0};  // 0: the limit was not raised
+
+rlimit OpenFilesLimits() {
+  rlimit files{.rlim_cur = 1024, .rlim_max = 1024};
+  getrlimit(RLIMIT_NOFILE, &files);
+  return files;
+}
+
+void SetSoftOpenFilesLimit(rlim_t wanted) {
+  rlimit files = OpenFilesLimits();
+  files.rlim_cur = std::min(wanted, files.rlim_max);
+  // The system call filter of sottod's unit denies setrlimit, and allows prlimit.
+  prlimit(0, RLIMIT_NOFILE, &files, nullptr);
+}
 
 std::vector<char*> ExecArray(const std::vector<std::string>& texts) {
   std::vector<char*> array;
@@ -58,6 +76,7 @@ class ChildSetup {
   [[noreturn]] void Run(const sigset_t& parent_mask) {
     if (SetGroup() && SetNamespaceAndUser() && TieToParent() && SetDescriptors() &&
         SetDirectory()) {
+      RestoreOpenFilesLimit();
       SetSignals(parent_mask);
       Exec();
     }
@@ -201,6 +220,18 @@ int WaitForSubprocess(pid_t pid) {
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }
   return status;
+}
+
+size_t RaiseOwnOpenFilesLimit(size_t wanted) {
+  if (const rlim_t current = OpenFilesLimits().rlim_cur; current < wanted) {
+    if (original_open_files == 0) original_open_files = current;
+    SetSoftOpenFilesLimit(wanted);
+  }
+  return static_cast<size_t>(OpenFilesLimits().rlim_cur);
+}
+
+void RestoreOpenFilesLimit() {
+  if (const rlim_t original = original_open_files; original != 0) SetSoftOpenFilesLimit(original);
 }
 
 }  // namespace sotto

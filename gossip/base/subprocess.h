@@ -9,6 +9,7 @@
 
 #include <sys/types.h>
 
+#include <cstddef>
 #include <optional>
 #include <string>
 #include <vector>
@@ -60,6 +61,12 @@ struct StartedSubprocess {
 // Blocks until the child has ended, and reaps it. Returns the status of waitpid, or 0 if `pid` is
 // not a child that can be reaped.
 int WaitForSubprocess(pid_t pid);
+
+// Raises this process's soft limit of open files towards `wanted`, and returns the new limit.
+// Subprocesses keep the original limit, because select() fails on descriptors above 1,023.
+size_t RaiseOwnOpenFilesLimit(size_t wanted);
+// Undoes that. Call it before an exec that does not go through StartSubprocess.
+void RestoreOpenFilesLimit();
 
 }  // namespace sotto
 

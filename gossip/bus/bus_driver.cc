@@ -122,7 +122,7 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
   return absl::OkStatus();
 }
 
-class BusDriver::Handle final : public TopicSubscription {
+class BusDriver::Handle final : public DeliverySubscription {
  public:
   Handle(std::weak_ptr<BusDriver> driver, std::string topic,
          std::shared_ptr<TopicSubscriber> subscriber)
@@ -140,6 +140,10 @@ class BusDriver::Handle final : public TopicSubscription {
     SOTTO_RETURN_IF_ERROR(fork_.Check());
     if (timeout.count() <= 0 || subscriber_->HasItems()) return subscriber_->Take({});
     return subscriber_->Take(MayBlock() ? std::min(timeout, kWaitMax) : milliseconds(0));
+  }
+  absl::StatusOr<std::vector<bus::DeliveryRef>> TakeDeliveries() override {
+    SOTTO_RETURN_IF_ERROR(fork_.Check());
+    return subscriber_->TakeDeliveries({});
   }
 
  private:

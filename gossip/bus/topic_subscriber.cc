@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto {
 namespace {
@@ -13,7 +14,6 @@ constexpr size_t kTakeBytes = size_t{256} << 10;
 // After this many callbacks, the node's other callbacks run.
 constexpr size_t kItemsPerTurn = 64;
 
-// sottod's SubscriberPool relies on `storage` being exactly these deliveries.
 TopicItems ItemsOf(std::vector<bus::DeliveryRef> deliveries) {
   TopicItems out;
   size_t count = 0;
@@ -99,6 +99,12 @@ bool TopicSubscriber::HasItems() {
 }
 
 absl::StatusOr<TopicItems> TopicSubscriber::Take(std::chrono::milliseconds timeout) {
+  SOTTO_ASSIGN_OR_RETURN(std::vector<bus::DeliveryRef> deliveries, TakeDeliveries(timeout));
+  return ItemsOf(std::move(deliveries));
+}
+
+absl::StatusOr<std::vector<bus::DeliveryRef>> TopicSubscriber::TakeDeliveries(
+    std::chrono::milliseconds timeout) {
   std::unique_lock lock(mutex_);
   if (timeout.count() > 0) {
     filled_.wait_for(lock, timeout,
@@ -109,9 +115,7 @@ absl::StatusOr<TopicItems> TopicSubscriber::Take(std::chrono::milliseconds timeo
     return CodedError(absl::StatusCode::kCancelled, ErrorCode(membership_),
                       std::string(membership_.message()));
   }
-  std::vector<bus::DeliveryRef> deliveries = queue_.Take(kTakeBytes);
-  lock.unlock();
-  return ItemsOf(std::move(deliveries));
+  return queue_.Take(kTakeBytes);
 }
 
 void TopicSubscriber::ScheduleCallbacks() {

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <memory>
 #include <mutex>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "gossip/bus/topics.h"
@@ -18,6 +19,14 @@
 #include "gossip/protocol/bus/subscriber_queue.h"
 
 namespace sotto {
+
+// What a node's Subscribe() returns. sottod reads the shared batches, because the items of short
+// messages take much more memory.
+class DeliverySubscription : public TopicSubscription {
+ public:
+  // Like Take(), without waiting.
+  virtual absl::StatusOr<std::vector<bus::DeliveryRef>> TakeDeliveries() = 0;
+};
 
 class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
  public:
@@ -38,6 +47,7 @@ class TopicSubscriber : public std::enable_shared_from_this<TopicSubscriber> {
 
   bool HasItems();
   absl::StatusOr<TopicItems> Take(std::chrono::milliseconds timeout);
+  absl::StatusOr<std::vector<bus::DeliveryRef>> TakeDeliveries(std::chrono::milliseconds timeout);
   // No callback follows. Call it without the node lock, because it waits for a running callback.
   void Close();
 

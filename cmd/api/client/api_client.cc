@@ -24,9 +24,11 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/duration_text.h"
 #include "cmd/api/json_text.h"
+#include "cmd/api/topics/frames.h"
 #include "cmd/config/config.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -43,6 +45,8 @@ using Clock = std::chrono::steady_clock;
 using boost::system::error_code;
 
 constexpr std::chrono::milliseconds kBusyPauseMax(250);
+// The status payload for a response with kLimitHeader.
+constexpr char kAtLimitPayload[] = "sotto/at-limit";
 
 Clock::time_point After(double seconds) {
   return Clock::now() + std::chrono::duration_cast<Clock::duration>(
@@ -312,7 +316,9 @@ template <typename Once>
 auto UntilTaken(Clock::time_point deadline, const Once& once) -> decltype(once()) {
   for (std::chrono::milliseconds pause(20);; pause = std::min(2 * pause, kBusyPauseMax)) {
     auto result = once();
-    if (ErrorCode(StatusOf(result)) != codes::kApiBusy || Clock::now() + pause >= deadline) {
+    const absl::Status& status = StatusOf(result);
+    if (ErrorCode(status) != codes::kApiBusy || status.GetPayload(kAtLimitPayload).has_value() ||
+        Clock::now() + pause >= deadline) {
       return result;
     }
     std::this_thread::sleep_for(pause);
@@ -411,8 +417,10 @@ absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
     error = connection.Await(After(timeout_s_), [&](auto done) {
       http::async_read(connection.socket(), buffer, parser, std::move(done));
     });
-    return error ? connection.Failed(error, tried, timeout_s_, true)
-                 : ProblemOf(status, parser.get().body());
+    if (error) return connection.Failed(error, tried, timeout_s_, true);
+    absl::Status problem = ProblemOf(status, parser.get().body());
+    if (parser.get().count(kLimitHeader) > 0) problem.SetPayload(kAtLimitPayload, absl::Cord());
+    return problem;
   }
   buffer.reserve(size_t{64} * 1024);  // Beast reads only as much as the buffer holds already
   EventStreamParser events;

@@ -17,6 +17,9 @@
 
 namespace sotto::api {
 
+// Marks an API_BUSY response that lasts until another client ends, so a quick retry is useless.
+inline constexpr char kLimitHeader[] = "Sotto-Limit";
+
 inline constexpr size_t kBatchBytesMax = size_t{2} << 20;
 
 // INVALID_ARGUMENT MESSAGE_TOO_LARGE unless a topic accepts a message of this size.

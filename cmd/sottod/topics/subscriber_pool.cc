@@ -1,6 +1,5 @@
 #include "cmd/sottod/topics/subscriber_pool.h"
 
-#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -8,7 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/topics/frames.h"
+#include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/bus/topic_subscriber.h"
 #include "gossip/protocol/bus/subscriber_queue.h"
 #include "gossip/protocol/nearly_full.h"
 
@@ -26,12 +27,8 @@ constexpr size_t kFrameHeadBytesMax = 512;
 class FrameCursor {
  public:
   FrameCursor() = default;
-  // It keeps no items, because those of short messages are much larger than the shared batches.
-  FrameCursor(TopicItems taken, bool names_topics) : names_topics_(names_topics) {
-    for (std::shared_ptr<const void>& stored : taken.storage) {
-      deliveries_.push_back(std::static_pointer_cast<const bus::Delivery>(std::move(stored)));
-    }
-  }
+  FrameCursor(std::vector<bus::DeliveryRef> taken, bool names_topics)
+      : names_topics_(names_topics), deliveries_(std::move(taken)) {}
 
   const std::vector<bus::DeliveryRef>& deliveries() const { return deliveries_; }
   bool done() const { return next_ == deliveries_.size(); }
@@ -112,9 +109,11 @@ class SubscriberPool::Stream final : public HttpStream {
   Stream(std::shared_ptr<SubscriberPool> pool, std::unique_ptr<TopicSubscription> subscription,
          bool names_topics, std::function<void()> wake)
       : pool_(std::move(pool)),
-        subscription_(std::move(subscription)),
+        subscription_(std::dynamic_pointer_cast<DeliverySubscription>(
+            std::shared_ptr<TopicSubscription>(std::move(subscription)))),
         names_topics_(names_topics),
         wake_(std::move(wake)) {
+    SOTTO_CHECK(subscription_ != nullptr);
     ++pool_->size_;
   }
   ~Stream() override {
@@ -125,7 +124,7 @@ class SubscriberPool::Stream final : public HttpStream {
   std::string Take() override {
     if (state_ != State::kOpen) return "";
     if (cursor_.done()) {
-      absl::StatusOr<TopicItems> taken = subscription_->Take(std::chrono::milliseconds(0));
+      auto taken = subscription_->TakeDeliveries();
       if (!taken.ok()) {
         state_ = State::kOver;
         return ": ended\n";  // the server looks at state() again after it has written this comment
@@ -178,7 +177,7 @@ class SubscriberPool::Stream final : public HttpStream {
   }
 
   const std::shared_ptr<SubscriberPool> pool_;
-  const std::unique_ptr<TopicSubscription> subscription_;
+  const std::shared_ptr<DeliverySubscription> subscription_;
   const bool names_topics_;
   const std::function<void()> wake_;
   FrameCursor cursor_;
@@ -189,7 +188,7 @@ class SubscriberPool::Stream final : public HttpStream {
 absl::Status SubscriberPool::CheckRoom() const {
   if (size_ < limit_) return absl::OkStatus();
   return CodedError(
-      absl::StatusCode::kResourceExhausted, codes::kTopicsExhausted,
+      absl::StatusCode::kUnavailable, codes::kApiBusy,
       absl::StrCat("this socket already serves ", limit_, " subscriptions, which is its limit",
                    SubscriptionLimitHint(limit_)));
 }

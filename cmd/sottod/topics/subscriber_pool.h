@@ -28,7 +28,7 @@ class SubscriberPool : public std::enable_shared_from_this<SubscriberPool> {
   explicit SubscriberPool(size_t limit = kSubscriptionsMin) : limit_(limit) {}
 
   size_t size() const { return size_; }
-  // RESOURCE_EXHAUSTED TOPICS_EXHAUSTED at the limit.
+  // UNAVAILABLE API_BUSY at the limit.
   absl::Status CheckRoom() const;
   // The subscription counts until the stream is destroyed. `wake` must schedule HttpCall::Pump().
   std::shared_ptr<HttpStream> Add(std::unique_ptr<TopicSubscription> subscription,

@@ -105,7 +105,8 @@ void TopicRoutes::Subscribe(const StateAdmin& state, const ApiRequest& request,
   if (!status.ok()) return call->Answer(Problem(status));
   // A refused client must not keep its connection from others.
   if (status = subscribers_->CheckRoom(); !status.ok()) {
-    HttpResponse refusal = Problem(status);
+    HttpResponse refusal = Problem(503, ErrorCode(status), std::string(status.message()));
+    refusal.headers.emplace_back(api::kLimitHeader, "subscriptions");
     refusal.close = true;
     return call->Answer(refusal);
   }
