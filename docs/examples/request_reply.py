@@ -5,8 +5,9 @@
     request_reply.py SOCKET TEXT    sends a request and prints the first reply
 """
 
+import contextlib
 import sys
-import threading
+import time
 import uuid
 
 from sotto_client import Client, SottoError
@@ -29,17 +30,13 @@ def serve(sotto: Client) -> None:
 def request(sotto: Client, text: str, timeout: float = 10.0) -> str:
     """Asks again after sottod has restarted, so a request must be safe to repeat."""
     reply_topic = f"reply/{uuid.uuid4().hex}"
-    with sotto.subscribe(reply_topic) as replies:
-        timer = threading.Timer(timeout, replies.close)
-        timer.start()
-        try:
-            for item in replies:
-                if item.kind == "ready":  # the servers now know where to reply
-                    sotto.publish(TOPIC, f"{reply_topic} {text}")
-                elif item.kind == "message":
-                    return item.payload.decode()
-        finally:
-            timer.cancel()
+    deadline = time.monotonic() + timeout
+    with sotto.subscribe(reply_topic) as replies, contextlib.suppress(TimeoutError):
+        while item := replies.read(deadline - time.monotonic()):
+            if item.kind == "ready":  # the servers now know where to reply
+                sotto.publish(TOPIC, f"{reply_topic} {text}")
+            elif item.kind == "message":
+                return item.payload.decode()
     raise TimeoutError(f"no reply within {timeout:g} s")
 
 

@@ -55,17 +55,18 @@ class Limits(unittest.TestCase):
 
     def fill_the_application_socket(self, limit):
         opened = self.subscribe(self.app, [f"t{number}" for number in range(limit)])
-        with self.assertRaisesRegex(SottoError, f"TOPICS_EXHAUSTED.* {limit} subscriptions"):
-            next(self.app.subscribe("t0"))
+        with self.assertRaisesRegex(SottoError, f"API_BUSY.* {limit} subscriptions"):
+            self.app.subscribe("t0").read(20)  # a client that retries would take 35 s
         self.assertIn("TOPICS_EXHAUSTED", self.cluster.attempt("a", "-o", "json", "status").stdout)
         self.subscribe(self.operator, ["own"])
         self.cluster.add("b", "--join", self.operator.members()[0]["addresses"][0])
         self.cluster.wait_for_members()
-        sender = Client(self.cluster.socket_path("b"))
-        for number in range(limit):
-            sender.publish(f"t{number}", str(number))
+        with Client(self.cluster.socket_path("b")).publisher() as publisher:
+            for number in range(limit):
+                publisher.publish(str(number), f"t{number}")
         for number, items in enumerate(opened):
-            self.assertIn(TopicItem("message", "b", b"%d" % number), items)
+            self.assertIn(TopicItem("message", "b", b"%d" % number),
+                          iter(lambda: items.read(LIMIT_S), None))
         opened[0].close()
 
         def has_room():
@@ -77,6 +78,23 @@ class Limits(unittest.TestCase):
         self.start()
         self.fill_the_application_socket(1000)
 
+    def test_the_cli_does_not_retry_at_the_limit(self):
+        self.start("640:640")
+        self.subscribe(self.operator, ["t"] * 64)
+        refused = self.connect()
+        refused.sendall(b"GET /v1/topics/t HTTP/1.1\r\nHost: s\r\n\r\n")
+        self.assertRegex(refused.recv(4096), rb"(?s)^HTTP/1.1 503.*Sotto-Limit: subscriptions")
+        done = self.cluster.attempt("a", "--timeout", "1h", "topic", "subscribe", "t")
+        self.assertRegex(done.stderr, "API_BUSY.* 64 subscriptions")
+
+    def test_a_handler_gets_the_original_limit_of_open_files(self):
+        self.start()
+        with open(self.cluster.config("a"), "a") as config:
+            config.write('[[handler]]\non = ["query:files"]\n'
+                         'run = ["/bin/sh", "-c", "ulimit -n"]\n')
+        self.cluster.run("a", "reload")
+        self.assertEqual(self.operator.query("files").answers["a"].strip(), b"1024")
+
     def test_few_descriptors_lower_the_limit(self):
         self.start("1024:1024")
         self.fill_the_application_socket(280)
@@ -86,7 +104,7 @@ class Limits(unittest.TestCase):
         opened, payload = self.subscribe(self.app, ["t"] * 400), os.urandom(MIB)
         self.app.publish("t", payload)
         for items in opened[::57]:
-            self.assertTrue(next(items).payload == payload)
+            self.assertTrue(items.read(LIMIT_S).payload == payload)
         self.assert_peak_below(150)
 
     def test_the_longest_stalled_subscribers_give_up_their_memory(self):
@@ -95,8 +113,8 @@ class Limits(unittest.TestCase):
         opened = self.subscribe(self.app, topics)
         for topic in topics:
             self.app.publish(topic, bytes(MIB))
-        self.assertEqual(next(opened[0]).kind, "gap")
-        self.assertEqual(len(next(opened[-1]).payload), MIB)
+        self.assertEqual(opened[0].read(LIMIT_S).kind, "gap")
+        self.assertEqual(len(opened[-1].read(LIMIT_S).payload), MIB)
         self.assert_peak_below(200)
 
     def test_a_busy_client_keeps_its_new_connections(self):
