@@ -196,7 +196,7 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
 
 absl::StatusOr<PingResult> AgentAdmin::ReversePing(std::string_view member,
                                                    std::chrono::milliseconds timeout) {
-  return AskForReversePing(*parts_.env, member, timeout);
+  return AskForReversePing(*parts_.node, member, timeout);
 }
 
 absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {

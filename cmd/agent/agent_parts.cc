@@ -383,7 +383,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   runner.Wake(stale.get());
   leases->Begin();
 
-  ServeReversePings(std::bind_front(&Node::Ping, node.get()), queries.get());
+  ServeReversePings(PingAtAnyDistance(node.get()), queries.get());
   join_server->Begin();
   Begin();
   if (timer_loop) timer_loop->Release();

@@ -7,10 +7,12 @@
 #include <mutex>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -39,9 +41,16 @@ size_t CountLive(const NodeView& view) {
 bool IsLargeCluster(const NodeView& view) { return CountLive(view) > kUnpacedMembersMax; }
 
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params) {
-  if (params.filter != QueryFilter()) return params.timeout;
-  const Duration extra = std::min(ExtraQueryTime(CountLive(view)), kExtraTimeMax);
-  return params.timeout + std::chrono::milliseconds(extra.millis());
+  const Duration given = Duration::Millis(params.timeout.count());
+  const std::vector<std::string>& names = params.filter.names;
+  Duration needed = given;
+  for (const MemberInfo& member : view.members) {
+    const bool is_asked = names.empty() || std::ranges::count(names, member.name) != 0;
+    if (!is_asked || !IsLiving(member.state)) continue;
+    needed = ReplyWait(needed, member.round_trip, kNewStreamTrips);
+  }
+  if (params.filter == QueryFilter()) needed += ExtraQueryTime(CountLive(view));
+  return std::chrono::milliseconds(std::min(needed, given + kExtraTimeMax).millis());
 }
 
 SleepFunction SleepUnlessStopped(std::stop_token stop) {

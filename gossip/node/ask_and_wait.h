@@ -19,7 +19,7 @@ namespace sotto {
 bool IsLargeCluster(const NodeView& view);
 size_t CountLive(const NodeView& view);
 
-// `params.timeout`, plus up to 5 s in which a large cluster spreads its answers (decision 0039).
+// `params.timeout`, plus up to 5 s for far members and for a large cluster (decision 0039).
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params);
 
 // Returns false, without waiting further, if the caller should give up.

@@ -1,22 +1,25 @@
 #include "gossip/node/certificate_fetcher.h"
 
 #include "absl/algorithm/container.h"
+#include "gossip/protocol/reply_wait.h"
 #include "gossip/wire/wire.h"
 
 namespace sotto {
 
 CertificateFetcher::Requests CertificateFetcher::Request(Instant now, const std::string& member,
-                                                         const std::vector<Hash256>& missing) {
+                                                         const std::vector<Hash256>& missing,
+                                                         Duration round_trip) {
   Requests requests;
   for (const Hash256& hash : missing) {
     auto it = wanted_.find(hash);
     if (it == wanted_.end()) {
       if (!HasRoomFor(member)) continue;
-      it = wanted_.emplace(hash, Wanted{member, now, now, 0}).first;
-    } else if (now - it->second.last_request < retry_after_) {
+      it = wanted_.emplace(hash, Wanted{member, now, now}).first;
+    } else if (now - it->second.last_request < it->second.wait) {
       continue;
     }
     it->second.last_request = now;
+    it->second.wait = ReplyWait(retry_after_, round_trip);
     if (it->second.tries++ >= kDatagramTriesMax) {
       requests.by_stream.push_back(hash);
     } else if (requests.by_datagram.size() < kPacketWantsMax) {
@@ -36,7 +39,7 @@ bool CertificateFetcher::HasRoomFor(const std::string& member) const {
 
 bool CertificateFetcher::IsOverdue(Instant now, const Hash256& certificate) const {
   const auto it = wanted_.find(certificate);
-  return it != wanted_.end() && now - it->second.first_request >= retry_after_;
+  return it != wanted_.end() && now - it->second.first_request >= it->second.wait;
 }
 
 void CertificateFetcher::Expire(Instant now,

@@ -39,7 +39,8 @@ class CertificateFetcher {
   };
 
   // What to request now from `member`, which sent statements that need these certificates.
-  Requests Request(Instant now, const std::string& member, const std::vector<Hash256>& missing);
+  Requests Request(Instant now, const std::string& member, const std::vector<Hash256>& missing,
+                   Duration round_trip = {});
   void EndStream(const std::string& member) { streams_.erase(member); }
   // Whether the first request has timed out: the certificate is refused here, or no member has it.
   bool IsOverdue(Instant now, const Hash256& certificate) const;
@@ -51,6 +52,7 @@ class CertificateFetcher {
     std::string named_by;
     Instant first_request;
     Instant last_request;
+    Duration wait;  // for the reply to the last request
     int tries = 0;
   };
 

@@ -196,7 +196,8 @@ void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash2
 }
 
 void DatagramPath::RequestCertificates(const Statement& from, const std::vector<Hash256>& missing) {
-  CertificateFetcher::Requests requests = fetcher_.Request(SteadyNow(), from.subject, missing);
+  CertificateFetcher::Requests requests = fetcher_.Request(
+      SteadyNow(), from.subject, missing, context_.protocol().RoundTripTo(from.subject));
   if (!requests.by_datagram.empty()) {
     Send(from, EncodePacket(Packet{}, requests.by_datagram), false);
   }

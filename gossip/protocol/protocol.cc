@@ -278,8 +278,8 @@ Duration Protocol::RoundTripTo(std::string_view member) const {
 }
 
 void Protocol::HandleRoundTrip(Instant now, std::string_view member, Duration measured) {
-  Membership& members = router_->At(now).members;
-  if (MemberEntry* entry = members.FindOther(member)) members.NoteRoundTrip(*entry, measured);
+  ProtocolRouter& router = router_->At(now);
+  router.detector.prober().meter().OnStream(router.members.FindOther(member), measured);
 }
 
 void Protocol::EnableBus() {

@@ -12,6 +12,10 @@ namespace sotto {
 // A longer round trip lengthens no wait, so a slow member cannot stall the others without limit.
 inline constexpr Duration kRoundTripMax = Duration::Seconds(2);
 
+// A request over a new stream takes four round trips: TCP, TLS, the preamble and the request. The
+// fifth allows for a lost segment.
+inline constexpr int kNewStreamTrips = 5;
+
 // The wait for an exchange of `trips` round trips. `floor` is the wait within one site. Half a
 // round trip is added to each for jitter.
 constexpr Duration ReplyWait(Duration floor, Duration round_trip, int trips = 1) {

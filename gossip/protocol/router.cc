@@ -267,7 +267,9 @@ void ProtocolRouter::OnMessages(MemberEntry& from, const std::vector<Message>& m
     if (!IsPermitted(ctx.rules, from.alive->group, message, self.name())) {
       ++ctx.counters.forbidden;
     } else if (const auto* ping = std::get_if<Ping>(&message)) {
-      if (spend(pings)) acks.emplace_back(MakeAck(ping->nonce));
+      if (!spend(pings)) continue;
+      acks.emplace_back(MakeAck(ping->nonce));
+      detector.prober().meter().OnPing(from, ping->nonce);
     } else if (const auto* ack = std::get_if<Ack>(&message)) {
       from.answered = ctx.now;
       OnAck(from, *ack);

@@ -268,6 +268,7 @@ class World {
   // Tells and goes: what the server makes of it, the client does not wait for.
   void Tell(const Node& client, const Node& server, const char* what,
             std::function<void(Protocol&, Instant, const Source&)> input);
+  void ReportRoundTrip(const Exchange& exchange);
   bool PathStands(const Exchange& exchange) const;
 
   std::set<std::string> Living() const;

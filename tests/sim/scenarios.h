@@ -50,6 +50,7 @@ const std::vector<Scenario>& FailureScenarios();
 const std::vector<Scenario>& HostileScenarios();
 const std::vector<Scenario>& SaidScenarios();
 const std::vector<Scenario>& StateScenarios();
+const std::vector<Scenario>& DistanceScenarios();
 
 }  // namespace sotto::sim
 

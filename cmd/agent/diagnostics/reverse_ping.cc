@@ -15,6 +15,8 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
+#include "gossip/node/ask_and_wait.h"
+#include "gossip/protocol/said.h"
 
 namespace sotto {
 namespace {
@@ -67,21 +69,39 @@ class Pinger {
   WorkerPool worker_{"sotto-ping", 1};  // last, because its work uses the other members
 };
 
+QueryParams QueryTo(const std::string& member, std::chrono::milliseconds timeout) {
+  QueryParams query;
+  query.name = std::string(kAgentQueryName);
+  query.filter.names = {member};
+  query.timeout = timeout;
+  return query;
+}
+
 // Repeats the request while the member's ping is in progress and there is time left.
-absl::StatusOr<std::string> AwaitAnswer(AgentEnv& env, const std::string& member,
+absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
                                         std::chrono::milliseconds timeout) {
   const Clock::time_point start = Clock::now();
   const std::string id = absl::StrCat(start.time_since_epoch().count());
   std::chrono::milliseconds left = timeout;
   for (std::chrono::milliseconds pause = kFirstPause;; pause = kLaterPause) {
-    SOTTO_ASSIGN_OR_RETURN(auto answers, env.AskAgents(kTopic, id, {member}, left));
+    QueryParams query = QueryTo(member, left);
+    query.payload = absl::StrCat(kTopic, "\n", id);
+    std::string answer;
+    const auto on_answer = [&](const QueryReply& reply) { answer = reply.payload; };
+    SOTTO_RETURN_IF_ERROR(AskAndWait(node, std::move(query), on_answer, {}, ExtraTime::kNone));
     left = timeout - pause - std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
-    if (answers[member] != kPending || left.count() <= 0) return answers[member];
+    if (answer != kPending || left.count() <= 0) return answer;
     std::this_thread::sleep_for(pause);
   }
 }
 
 }  // namespace
+
+PingFunction PingAtAnyDistance(Node* node) {
+  return [node](const std::string& member, std::chrono::milliseconds floor) {
+    return node->Ping(member, ExtendedTimeout(*node->View(), QueryTo(member, floor)));
+  };
+}
 
 void ServeReversePings(PingFunction ping, AgentQueries* queries) {
   const auto pinger = std::make_shared<Pinger>(std::move(ping));
@@ -92,10 +112,10 @@ void ServeReversePings(PingFunction ping, AgentQueries* queries) {
   queries->RegisterForLimited(kTopic, handler);
 }
 
-absl::StatusOr<PingResult> AskForReversePing(AgentEnv& env, std::string_view member,
+absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
                                              std::chrono::milliseconds timeout) {
   const std::string name(member);
-  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(env, name, timeout));
+  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout));
   const std::vector<std::string> times = absl::StrSplit(answer, ' ');
   if (times.size() != 2) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kPingUnanswered,

@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "cmd/agent/agent_env.h"
 #include "cmd/agent/agent_queries.h"
 #include "gossip/node.h"
 
@@ -18,14 +17,16 @@ namespace sotto {
 // Node::Ping.
 using PingFunction = std::function<absl::StatusOr<PingResult>(const std::string& member,
                                                               std::chrono::milliseconds timeout)>;
+// Node::Ping, with a longer timeout for a far member.
+PingFunction PingAtAnyDistance(Node* node);
 
 // Answers such requests until `queries` is cleared, which waits for a ping in progress. `ping` runs
 // on a dedicated thread, one call at a time, so that it does not delay the node's callbacks.
 void ServeReversePings(PingFunction ping, AgentQueries* queries);
 
-// Blocks. The member waits up to 2 s for its ping, so `timeout` should be longer.
+// Blocks. The member waits 2 s for its ping, and longer if it is far. `timeout` should exceed that.
 // DEADLINE_EXCEEDED PING_UNANSWERED: the member sent no result. Also the codes of Node::Query.
-absl::StatusOr<PingResult> AskForReversePing(AgentEnv& env, std::string_view member,
+absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
                                              std::chrono::milliseconds timeout);
 
 }  // namespace sotto

@@ -26,8 +26,8 @@ constexpr size_t kThreads = 4;
 constexpr int kConnectionsMax = 32;
 // An idle connection occupies a thread for a second, so one address must not fill the queue.
 constexpr int kConnectionsPerAddressMax = 8;
-// A shutdown waits for running requests, so this is below its time limit.
-constexpr std::chrono::seconds kRequestWithin{4};
+// The distance of a joining host is unknown. A shutdown does not wait for a request to arrive.
+constexpr std::chrono::seconds kRequestWithin{10};
 
 std::string AddressOf(int fd) {
   sockaddr_storage address{};

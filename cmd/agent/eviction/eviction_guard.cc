@@ -11,14 +11,15 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
+#include "gossip/protocol/reply_wait.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
 namespace {
 
-constexpr Duration kFirstContactWithin = Duration::Seconds(1);
+constexpr Duration kFirstContactWithin = Duration::Seconds(3);  // the contact may be far
 constexpr int kPingsMax = 3;
-constexpr std::chrono::milliseconds kPingWithin{250};
+constexpr Duration kPingWithin = Duration::Millis(250);
 constexpr size_t kNamesShownMax = 5;
 
 // A renewal keeps the admission time. Certificates without one differ by their serial numbers.
@@ -50,7 +51,8 @@ bool IsAnsweredByAMember(AgentEnv& env) {
   for (const MemberInfo& member : view->members) {
     if (member.is_self || !IsLiving(member.state)) continue;
     if (++pings > kPingsMax) break;
-    const absl::StatusOr<PingResult> result = env.Ping(member.name, kPingWithin);
+    const std::chrono::milliseconds timeout(ReplyWait(kPingWithin, member.round_trip).millis());
+    const absl::StatusOr<PingResult> result = env.Ping(member.name, timeout);
     if (!result.ok() || result->udp || result->tcp) return true;
   }
   return false;

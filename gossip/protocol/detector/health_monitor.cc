@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto {
 namespace {
 
 // Isolation is reported within this time, whatever the health score is.
 constexpr Duration kSilenceBound = Duration::Seconds(8);
+// A census starts in the last quarter of a silence, and needs one round trip.
+constexpr int kSilenceTrips = 4;
 constexpr Duration kKeyErrorsEvery = Duration::Seconds(60);
 // Above this score, the node blames itself for missing replies.
 constexpr int kSickScore = 2;
@@ -88,7 +92,10 @@ void HealthMonitor::UpdateIsolated(std::string detail) {
   ctx_.Emit(isolated ? EventKind::kIsolated : EventKind::kReconnected, std::move(detail));
 }
 
-Duration HealthMonitor::SilenceMax() const { return std::min(ProbeRound() * 2, UnansweredMax()); }
+Duration HealthMonitor::SilenceMax() const {
+  return std::min(ReplyWait(ProbeRound() * 2, members_.LongestRoundTrip(), kSilenceTrips),
+                  UnansweredMax());
+}
 
 // The health score does not stretch it, because a census takes the same time at any score.
 Duration HealthMonitor::UnansweredMax() const {

@@ -8,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto {
 
 void MinorityDetector::Update() {
@@ -61,7 +63,8 @@ void MinorityDetector::PingSample() {
     gossip_.Send(*member, {{Ping{census_.nonce()}}, {}});
   }
   if (census_.TakeStreams(is_answered)) PingSampleByStream();
-  ctx_.Arm(TimerKind::kCensus, ctx_.now + ctx_.options.probe_timeout);
+  ctx_.Arm(TimerKind::kCensus,
+           ctx_.now + ReplyWait(ctx_.options.probe_timeout, members_.LongestRoundTrip()));
 }
 
 // The sample is in random order, so its first members are as good as any.

@@ -6,6 +6,7 @@
 
 #include "gossip/protocol/detector/relays.h"
 #include "gossip/protocol/probe_times.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -114,7 +115,10 @@ std::vector<MemberEntry*> PartitionScan::OnTimer() {
     SendStep(scan);
     Duration pause = ScanStepTime(ctx_.options);
     if (++scan.step == kWitnessSearchSteps) pause += ScanDelay(ctx_.options);
-    if (scan.step == kScanSteps) pause += ctx_.options.probe_timeout;  // for the last replies
+    if (scan.step == kScanSteps) {
+      // The last replies come through relays.
+      pause += ReplyWait(ctx_.options.probe_timeout, members_.LongestRoundTrip(), 2);
+    }
     ctx_.Arm(TimerKind::kScan, ctx_.now + pause);
     return {};
   }

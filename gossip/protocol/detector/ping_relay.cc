@@ -1,6 +1,7 @@
 #include "gossip/protocol/detector/ping_relay.h"
 
 #include "gossip/protocol/probe_times.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -20,7 +21,8 @@ void PingRelay::OnIndirectPing(const MemberEntry& from, const IndirectPing& requ
   if (ctx_.options.lifeguard.nacks) {
     ctx_.Arm(TimerKind::kRelayNack, ctx_.now + NackAfter(ctx_.options), nonce);
   }
-  ctx_.Arm(TimerKind::kRelayEnd, ctx_.now + ctx_.options.probe_interval * 2, nonce);
+  const Duration wait = ReplyWait(ctx_.options.probe_interval * 2, members_.RoundTripTo(target));
+  ctx_.Arm(TimerKind::kRelayEnd, ctx_.now + wait, nonce);
   gossip_.SendMessages(*target, {Ping{nonce}});
 }
 

@@ -16,6 +16,8 @@ struct Probe {
   uint32_t member = 0;
   BootId boot_id;
   Instant started;
+  Instant ends;
+  Instant relays_asked;
   Incarnation incarnation;     // the member's, at the start
   bool is_check = false;       // verifies an accusation; uses no relays (Prober::Check)
   bool is_look_ahead = false;  // one of a batch along the ring (Prober::OnLookAheadTimer)
@@ -23,6 +25,7 @@ struct Probe {
   bool indirect = false;       // the direct ping failed, so relays and TCP are tried
   bool stream_waits = false;   // repeated pings are tried before TCP
   bool stream_unsent = false;  // the TCP ping could not be sent
+  bool stream_accepted = false;
   struct Asked {
     uint32_t relay = 0;
     bool nacked = false;

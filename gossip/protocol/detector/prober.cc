@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gossip/protocol/probe_times.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -15,6 +16,9 @@ constexpr size_t kLookAheadMembers = 16;
 // Probe intervals between two look-aheads. It limits their traffic under packet loss or overload.
 constexpr int kLookAheadIntervals = 5;
 constexpr int kRepeatsPerTimeout = 8;
+// A relayed ping crosses two links. An accepted stream still needs TLS, the preamble and the ping.
+constexpr int kRelayedTrips = 2;
+constexpr int kAcceptedStreamTrips = 3;
 
 // A repeated ping has its own nonce, because its ack measures no round trip. Applying this function
 // again gives the probe's nonce.
@@ -47,10 +51,27 @@ void Prober::Start() {
 void Prober::OnRingTimer() {
   ctx_.Arm(TimerKind::kWatchTick, ctx_.now + WatchPace(ctx_.options));
   if (!ctx_.self.IsParticipating()) return;
-  if (MemberEntry* successor = members_.NextOnRing()) StartProbe(*successor);
+  if (MemberEntry* successor = members_.NextOnRing()) {
+    StartProbe(*successor);
+    if (IsFar(*successor)) ProbeNearSuccessor();
+  }
   links_.Retest();
+  meter_.Sweep();
   // Broken links explain why members fail to reach this node, so its address is not at fault.
   if (!links_.Confirmed().empty()) health_.ForgetUnreachableFrom();
+}
+
+// Whether the distance makes a failing probe last longer than the probe interval.
+bool Prober::IsFar(const MemberEntry& member) const {
+  const ProtocolOptions& options = ctx_.options;
+  return options.probe_timeout + WaitFor(&member, {}, kRelayedTrips) > options.probe_interval;
+}
+
+// A member's watcher may be far from it, so the members of each site also watch each other.
+void Prober::ProbeNearSuccessor() {
+  for (MemberEntry* member : members_.RingSuccessors(RoundTripMeter::kSuccessorsMeasured)) {
+    if (!IsFar(*member)) return StartProbe(*member);
+  }
 }
 
 // When many members fail at once, those behind a silent successor have lost their watcher. Probing
@@ -103,13 +124,15 @@ void Prober::HurryRandomProbe() {
 
 // ---- one probe ----------------------------------------------------------------------------------
 
-uint64_t Prober::Open(const MemberEntry& member, bool is_check) {
+uint64_t Prober::Open(MemberEntry& member, bool is_check) {
   const uint64_t nonce = ctx_.nonce_rng.Next();
   probes_.Open(nonce, {.member = member.number,
                        .boot_id = member.alive->alive->boot_id,
                        .started = ctx_.now,
+                       .ends = ctx_.now,
                        .incarnation = member.alive->incarnation,
                        .is_check = is_check});
+  meter_.Track(member, nonce);
   return nonce;
 }
 
@@ -124,18 +147,30 @@ Probe Prober::Close(uint64_t nonce) {
   return probe;
 }
 
+// It never shortens the probe.
+void Prober::KeepOpenFor(uint64_t nonce, Duration time) {
+  Probe& probe = probes_.Get(nonce);
+  if (ctx_.now + time <= probe.ends) return;
+  probe.ends = ctx_.now + time;
+  ctx_.Arm(TimerKind::kProbeEnd, probe.ends, nonce);
+}
+
+Duration Prober::WaitFor(const MemberEntry* member, Duration floor, int trips) const {
+  return ReplyWait(floor, members_.RoundTripTo(member), trips);
+}
+
 Duration Prober::TimeoutOf(const MemberEntry& member) const {
   const ProtocolOptions& options = ctx_.options;
   const Duration timeout =
       options.quick_checks ? FirstTimeout(options, member.rtt) : options.probe_timeout;
-  return timeout * health_.TimeoutFactor();
+  return WaitFor(&member, timeout * health_.TimeoutFactor());
 }
 
-uint64_t Prober::OpenWithTimers(const MemberEntry& member, Duration round) {
+uint64_t Prober::OpenWithTimers(MemberEntry& member, Duration round) {
   ++ctx_.counters.probes;
   const uint64_t nonce = Open(member, false);
   ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + TimeoutOf(member), nonce);
-  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + round, nonce);
+  KeepOpenFor(nonce, std::max(round, TimeoutOf(member) + WaitFor(&member, {}, kRelayedTrips)));
   return nonce;
 }
 
@@ -147,7 +182,8 @@ void Prober::StartProbe(MemberEntry& member) {
   // On a broken link, the ack of the known relay saves the other relays and the stream.
   AskRelays(nonce, member, 0);
   // After a single lost datagram, a relayed ack arrives before this timer and cancels it.
-  ctx_.Arm(TimerKind::kLookAhead, ctx_.now + TimeoutOf(member) * 3 / 2, nonce);
+  const Duration timeout = TimeoutOf(member);
+  ctx_.Arm(TimerKind::kLookAhead, ctx_.now + timeout + WaitFor(&member, timeout / 2), nonce);
 }
 
 // At most one check per probe interval. The ping carries the accusation to the accused.
@@ -158,8 +194,12 @@ bool Prober::Check(MemberEntry& member) {
   member.limits.Edit().check_after = ctx_.now + options.probe_interval;
   ++ctx_.counters.checks;
   const uint64_t nonce = Open(member, true);
-  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + options.probe_timeout / 4, nonce);
-  ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + options.probe_timeout * health_.TimeoutFactor(), nonce);
+  // The stream does not wait for a far member's ack, because the member's neighbours need this
+  // node's result before their suspicion can end.
+  const Duration stream_after = options.probe_timeout / 4;
+  ctx_.Arm(TimerKind::kProbeTimeout, ctx_.now + stream_after, nonce);
+  KeepOpenFor(nonce, std::max(options.probe_timeout * health_.TimeoutFactor(),
+                              stream_after + WaitFor(&member)));
   gossip_.SendMessages(member, {Ping{nonce}});
   return true;
 }
@@ -193,10 +233,13 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
 void Prober::AskRelays(uint64_t nonce, const MemberEntry& target, int count) {
   Probe& probe = probes_.Get(nonce);
   probe.relays.clear();
+  probe.relays_asked = ctx_.now;
   for (MemberEntry* relay : links_.PickRelays(target, static_cast<size_t>(count))) {
     ++ctx_.counters.indirect_asked;
     probe.relays.push_back({.relay = relay->number});
     gossip_.SendMessages(*relay, {IndirectPing{nonce, target.name}});
+    // A far relay delays the result only if there is no direct path.
+    if (count == 0 || probe.unsent) KeepOpenFor(nonce, WaitFor(relay, {}, kRelayedTrips));
   }
 }
 
@@ -207,10 +250,11 @@ void Prober::RepeatPing(uint64_t nonce) {
   MemberEntry* target = members_.FindLiving(probe.member);
   if (!target || EndIfRefuted(nonce, *target)) return;
   gossip_.Send(*target, {{Ping{RepeatNonce(nonce)}}, {}});
-  const Duration timeout = ctx_.options.probe_timeout * health_.TimeoutFactor();
+  const Duration timeout = WaitFor(target, ctx_.options.probe_timeout * health_.TimeoutFactor());
   const Instant next = ctx_.now + timeout / kRepeatsPerTimeout;
   ctx_.Arm(TimerKind::kProbeRepeat, next, nonce);
-  if (probe.stream_waits && next > probe.started + ctx_.options.probe_timeout) {
+  const Duration stream_after = WaitFor(target, ctx_.options.probe_timeout, kRelayedTrips);
+  if (probe.stream_waits && next > probe.started + stream_after) {
     probe.stream_waits = false;
     ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
   }
@@ -274,19 +318,23 @@ void Prober::OnProbeEnd(uint64_t nonce) {
     // Others accused this member first, so only several suspects point to a partition.
     health_.minority().ConsiderCensus();
   }
-  // Without any traffic during the round, this node is the likelier cause and signs nothing.
-  const Instant round = std::min(probe.started, ctx_.now - ctx_.options.probe_interval);
+  // Without any traffic during the round, this node is the likelier cause and signs nothing. The
+  // nacks of far relays cannot have arrived yet, so earlier traffic counts instead.
+  const Instant round =
+      std::min(probe.started, ctx_.now - ctx_.options.probe_interval) - members_.LongestRoundTrip();
   suspicions_.OnProbeFailed(*member, evidence, is_refused || last_traffic > round);
 }
 
-// A healthy relay sends at least a nack, so each missing nack counts against this node.
+// A healthy relay sends at least a nack, so each overdue nack counts against this node.
 void Prober::LowerOwnHealth(const Probe& probe) {
   // The probe that started the look-ahead counts this event.
   if (probe.is_look_ahead) return;
   const bool expects_nacks = ctx_.options.lifeguard.nacks && !probe.relays.empty();
-  const auto silent = std::ranges::count_if(probe.relays, [this](const Probe::Asked& asked) {
+  const Duration travel_time = std::max(ctx_.now - probe.relays_asked - NackAfter(ctx_.options),
+                                        WaitAfterRefusal(ctx_.options));
+  const auto silent = std::ranges::count_if(probe.relays, [&](const Probe::Asked& asked) {
     const MemberEntry* relay = members_.FindLiving(asked.relay);
-    return !asked.nacked && relay && !relay->suspicion;
+    return !asked.nacked && relay && !relay->suspicion && WaitFor(relay) <= travel_time;
   });
   health_.local_health().Worsen(expects_nacks ? static_cast<int>(silent) : 1);
   if (probe.Nacked() < probe.relays.size() || probe.relays.empty()) {
@@ -308,16 +356,14 @@ Evidence Prober::EvidenceOf(const Probe& probe, const MemberEntry& member) const
 
 void Prober::Succeed(uint64_t nonce) {
   ++ctx_.counters.probes_answered;
-  const bool is_quick = ctx_.now - Close(nonce).started <= ctx_.options.probe_timeout;
+  const Probe probe = Close(nonce);
+  const bool is_quick =
+      ctx_.now - probe.started <= WaitFor(members_.Find(probe.member), ctx_.options.probe_timeout);
   health_.local_health().Improve(ctx_.now, is_quick);
 }
 
-void Prober::NoteRtt(MemberEntry& from, Duration rtt) {
-  members_.NoteRoundTrip(from, rtt);
-  ctx_.actions.push_back(MeasuredRtt{from.name, rtt});
-}
-
 bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
+  meter_.OnAck(from, nonce);
   const bool is_repeat = probes_.Find(nonce) == nullptr;
   if (is_repeat) nonce = RepeatNonce(nonce);
   const Probe* probe = probes_.Find(nonce);
@@ -329,7 +375,7 @@ bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
   }
   NoteReply();
   if (direct && !is_repeat) {
-    NoteRtt(from, ctx_.now - probe->started);
+    ctx_.actions.push_back(MeasuredRtt{from.name, ctx_.now - probe->started});
     ctx_.counters.probe_rtt.Add(ctx_.now - probe->started);
   }
   if (direct) {
@@ -374,9 +420,16 @@ void Prober::OnStreamHost(std::string_view name, const BootId& boot_id, bool acc
   MemberEntry* member = members_.Find(name);
   if (!member || !member->Runs(boot_id)) return;
   suspicions_.NoteHostResponse(*member, accepts);
-  if (accepts) return;
   for (const uint64_t nonce : probes_.Unanswered(member->number)) {
-    ctx_.Arm(TimerKind::kProbeEnd, ctx_.now + WaitAfterRefusal(ctx_.options), nonce);
+    Probe& probe = probes_.Get(nonce);
+    if (!accepts) {
+      const Instant soon = ctx_.now + WaitFor(member, WaitAfterRefusal(ctx_.options));
+      probe.ends = std::min(probe.ends, soon);
+      ctx_.Arm(TimerKind::kProbeEnd, probe.ends, nonce);
+    } else if (!probe.is_check && !probe.stream_accepted) {
+      probe.stream_accepted = true;
+      KeepOpenFor(nonce, WaitFor(member, {}, kAcceptedStreamTrips));
+    }
   }
 }
 
@@ -396,6 +449,7 @@ void Prober::OnSendFailed(std::string_view name) {
 }
 
 void Prober::OnPause(Duration unseen) {
+  meter_.OnPause();
   for (const uint64_t nonce : probes_.BegunUntil(ctx_.now + unseen - ctx_.options.probe_timeout)) {
     ++ctx_.counters.probes_voided;
     Close(nonce);
@@ -411,6 +465,7 @@ uint64_t Prober::PingForApplication(std::string_view name, size_t open_max) {
   if (!member || !member->alive || !ctx_.self.IsActive() || app_pings_.size() >= open_max) return 0;
   const uint64_t nonce = ctx_.nonce_rng.Next();
   app_pings_[nonce] = {member->number, ctx_.now};
+  meter_.Track(*member, nonce);
   gossip_.SendMessages(*member, {Ping{nonce}});
   return nonce;
 }
@@ -420,7 +475,8 @@ bool Prober::OnApplicationAck(MemberEntry& from, uint64_t nonce) {
   if (it == app_pings_.end() || it->second.member != from.number) return false;
   const Duration rtt = ctx_.now - it->second.sent;
   app_pings_.erase(it);
-  NoteRtt(from, rtt);
+  meter_.OnAck(from, nonce);
+  ctx_.actions.push_back(MeasuredRtt{from.name, rtt});
   ctx_.actions.push_back(PingAnswered{nonce, rtt});
   return true;
 }

@@ -1,7 +1,8 @@
 // SWIM's probe: a direct ping, then indirect pings and a stream, and a suspicion if all fail.
 // Probes may overlap. It also sends the pings that the application asks for.
 //
-// Ownership: it owns the probe order, the open probes and BrokenLinks. Threads: none.
+// Ownership: it owns the probe order, the open probes, BrokenLinks and RoundTripMeter.
+// Threads: none.
 // Errors: an ack with an unknown nonce is ignored.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
 #define SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
@@ -16,6 +17,7 @@
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/detector/probe_order.h"
 #include "gossip/protocol/detector/probes.h"
+#include "gossip/protocol/detector/round_trip_meter.h"
 #include "gossip/protocol/detector/suspicions.h"
 #include "gossip/protocol/dissemination/disseminator.h"
 #include "gossip/protocol/membership/membership.h"
@@ -31,9 +33,11 @@ class Prober {
         gossip_(gossip),
         health_(health),
         suspicions_(suspicions),
-        links_(ctx, members, gossip) {}
+        links_(ctx, members, gossip),
+        meter_(ctx, members, gossip) {}
 
   BrokenLinks& links() { return links_; }
+  RoundTripMeter& meter() { return meter_; }
 
   // ---- the schedule
   void Start();
@@ -84,10 +88,14 @@ class Prober {
     Instant sent;
   };
 
-  uint64_t Open(const MemberEntry& member, bool is_check);
-  uint64_t OpenWithTimers(const MemberEntry& member, Duration round);
+  uint64_t Open(MemberEntry& member, bool is_check);
+  uint64_t OpenWithTimers(MemberEntry& member, Duration round);
   Probe Close(uint64_t nonce);
+  void KeepOpenFor(uint64_t nonce, Duration time);
+  Duration WaitFor(const MemberEntry* member, Duration floor = {}, int trips = 1) const;
   Duration TimeoutOf(const MemberEntry& member) const;
+  bool IsFar(const MemberEntry& member) const;
+  void ProbeNearSuccessor();
   bool IsInSilentRun(const MemberEntry& member, Instant since) const;
   void AskRelays(uint64_t nonce, const MemberEntry& target, int count);
   bool EndIfRefuted(uint64_t nonce, const MemberEntry& member);
@@ -95,7 +103,6 @@ class Prober {
   bool IsObsolete(const Probe& probe, const MemberEntry& member) const;
   void LowerOwnHealth(const Probe& probe);
   Evidence EvidenceOf(const Probe& probe, const MemberEntry& member) const;
-  void NoteRtt(MemberEntry& from, Duration rtt);
 
   ProtocolContext& ctx_;
   Membership& members_;
@@ -103,6 +110,7 @@ class Prober {
   HealthMonitor& health_;
   Suspicions& suspicions_;
   BrokenLinks links_;
+  RoundTripMeter meter_;
   ProbeOrder order_;
   Probes probes_;
   Instant random_probe_after_;

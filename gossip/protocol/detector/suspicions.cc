@@ -6,6 +6,7 @@
 
 #include "gossip/protocol/fixed_point.h"
 #include "gossip/protocol/probe_times.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -13,6 +14,8 @@ namespace {
 // Intermittent connectivity must not extend a suspicion indefinitely.
 constexpr Duration kExtendMax = Duration::Minutes(10);
 constexpr Duration kLossRemembered = Duration::Minutes(2);
+// A suspect gets two chances to refute.
+constexpr int kRefutationTrips = 2;
 
 // The members that are alive and not suspect, without this node.
 size_t CountUnsuspected(const Membership& members) {
@@ -142,7 +145,10 @@ void Suspicions::CloseCase(const MemberEntry& member, Outcome outcome) {
 // reply to it, so no suspicion ends.
 Instant Suspicions::DeadlineOf(const MemberEntry& member) const {
   const Suspicion& suspicion = *member.suspicion;
-  Instant end = suspicion.deadline();
+  const Duration round_trip = members_.RoundTripTo(&member);
+  // A member that has restarted, or has no UDP, refutes over a new stream.
+  Instant end = std::max(suspicion.deadline(),
+                         suspicion.start() + ReplyWait({}, round_trip, kNewStreamTrips));
   if (health_.hearing().hears_nobody() || health_.IsUnanswered()) {
     end = std::max(end, suspicion.latest());
     // Two isolations must not add up to a timeout, so the time counts from the end of the first.
@@ -154,7 +160,8 @@ Instant Suspicions::DeadlineOf(const MemberEntry& member) const {
   }
   if (health_.IsMute()) end = std::max(end, ctx_.now + suspicion.bounds().min);
   end = std::min(end, EarlyDeadlineOf(member));
-  return std::max(end, suspicion.start() + SuspicionFloor(ctx_.options));
+  return std::max(end, suspicion.start() +
+                           ReplyWait(SuspicionFloor(ctx_.options), round_trip, kRefutationTrips));
 }
 
 // The host's response to a stream separates three cases. A refusal means that the process is gone.
@@ -261,7 +268,8 @@ bool Suspicions::RetriesHost(MemberEntry& member) {
   const Instant now = ctx_.now;
   if (member.host->says != HostSays::kRefuses || now >= suspicion.deadline()) return false;
   const bool is_asked = member.host->asked_again >= suspicion.start();
-  const Instant until = member.host->asked_again + ctx_.options.probe_timeout / 4;
+  const Duration wait = ReplyWait(ctx_.options.probe_timeout / 4, members_.RoundTripTo(&member));
+  const Instant until = member.host->asked_again + wait;
   if (is_asked && now < until && member.host->said_at < member.host->asked_again) {
     ctx_.Arm(TimerKind::kMember, until, member.number);
     return true;
@@ -269,7 +277,7 @@ bool Suspicions::RetriesHost(MemberEntry& member) {
   if (is_asked || now - member.host->said_at < WaitAfterRefusal(ctx_.options)) return false;
   member.host.Edit().asked_again = now;
   ctx_.actions.push_back(SendStreamPing{member.alive, ctx_.nonce_rng.Next()});
-  ctx_.Arm(TimerKind::kMember, now + ctx_.options.probe_timeout / 4, member.number);
+  ctx_.Arm(TimerKind::kMember, now + wait, member.number);
   return true;
 }
 

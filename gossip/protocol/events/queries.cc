@@ -11,6 +11,7 @@
 #include "gossip/protocol/fixed_point.h"
 #include "gossip/protocol/permissions.h"
 #include "gossip/protocol/reach.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -116,8 +117,9 @@ Duration Queries::GossipTime(int rounds) const {
 }
 
 Say Queries::PrepareQuery(const QueryRequest& request) {
-  const Duration timeout =
-      request.timeout == Duration() ? GossipTime(kTimeoutRounds) : request.timeout;
+  const Duration usual =
+      ReplyWait(GossipTime(kTimeoutRounds), host_.members().LongestRoundTrip(), kNewStreamTrips);
+  const Duration timeout = request.timeout == Duration() ? usual : request.timeout;
   const bool valid = IsValidSaidName(request.name) && IsValidFilter(request.filter) &&
                      timeout >= Duration::Millis(1) &&
                      timeout <= Duration::Millis(kQueryTimeoutMsMax) && request.relays >= 0 &&
@@ -153,7 +155,8 @@ void Queries::OnQuerySigned(const StatementRef& statement) {
   const bool matches_self = Matches(query.filter, self.name(), self.alive->alive->tags);
   if (matches_self) expected.push_back(self.name());
   const Instant ends_at = host_.now() + Duration::Millis(query.timeout_ms);
-  own_.Open(host_.now(), statement, std::move(expected), ends_at, GossipTime(kResendRounds));
+  own_.Open(host_.now(), statement, std::move(expected), ends_at,
+            ReplyWait(GossipTime(kResendRounds), host_.members().LongestRoundTrip()));
   if (!IsSentDirectly(query, host_.members())) {
     host_.Broadcast(statement);
   } else if (MemberEntry* receiver = host_.members().FindOther(query.filter.names.front())) {
@@ -291,8 +294,9 @@ void Queries::OnAnswerSigned(const StatementRef& statement) {
   const auto& query = std::get<SaidQuery>(*open->query->said);
   const Instant arrived = open->deadline - Duration::Millis(query.timeout_ms);
   const Duration delay = AnswerDelay(query, host_.members().LivingCount(), *host_.self().alive);
+  const Duration round_trip = host_.members().RoundTripTo(host_.members().Find(answer.origin));
   outbox_.Add(std::max(host_.now(), arrived + delay), statement, query.relays, open->deadline,
-              AnswerRetryAfter(query, host_.options().probe_timeout));
+              ReplyWait(AnswerRetryAfter(query, host_.options().probe_timeout), round_trip));
   if (!answer.is_ack) received_.Close(answer.query);
   SendAnswers();
 }

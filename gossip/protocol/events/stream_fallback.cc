@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "gossip/protocol/events/answer_pace.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -12,18 +13,20 @@ namespace {
 constexpr Duration kDatagramWait = Duration::Millis(500);
 
 // Datagrams get their usual time, unless that would leave too little for a stream.
-Duration SearchDelay(const SaidQuery& query, size_t members) {
+Duration SearchDelay(const SaidQuery& query, const Membership& members) {
   const Duration timeout = Duration::Millis(query.timeout_ms);
-  const Duration pacing = query.filter == QueryFilter() ? ExtraQueryTime(members) : Duration();
-  return std::min(kDatagramWait + pacing, std::max(timeout / 2, timeout - kDatagramWait));
+  const Duration pacing =
+      query.filter == QueryFilter() ? ExtraQueryTime(members.LivingCount()) : Duration();
+  // Gossip may carry the query over a far link twice.
+  const Duration wait = ReplyWait(kDatagramWait, members.LongestRoundTrip(), 2);
+  return std::min(wait + pacing, std::max(timeout / 2, timeout - kDatagramWait));
 }
 
 }  // namespace
 
 void StreamFallback::OnQuerySent(const StatementRef& query, Instant deadline) {
   if (!IsAgentQuery(*query)) return;
-  const Duration delay =
-      SearchDelay(std::get<SaidQuery>(*query->said), host_.members().LivingCount());
+  const Duration delay = SearchDelay(std::get<SaidQuery>(*query->said), host_.members());
   Pending& pending = pending_[query->hash] = {query, deadline, host_.now() + delay};
   if (routes_.empty()) return;
   for (const std::string& member : own_.Silent(query->hash)) {

@@ -54,6 +54,15 @@ struct MemberLimits {
   TokenBucket datagrams_out, datagrams_in;  // of applications, to it and from it
 };
 
+// What RoundTripMeter knows about the link to a member. It outlasts the member's restarts.
+struct RoundTrip {
+  static constexpr Instant kNeverPinged = Instant::FromNanos(INT64_MIN);
+
+  Duration estimate;
+  std::optional<Duration> last;  // the last measurement
+  Instant pinged = kNeverPinged;
+};
+
 // One row of the table with what this node concludes from it.
 struct MemberEntry {
   MemberEntry(uint32_t number_in, std::string_view name_in, size_t accusers_max)
@@ -99,7 +108,7 @@ struct MemberEntry {
   Instant answered;
   Instant hello_after;
   std::optional<Duration> rtt;
-  Duration round_trip;           // the lower of the last two measurements; valid with `rtt`
+  RoundTrip round_trip;
   std::optional<uint64_t> view;  // set hash of its last ack
   Instant viewed;                // when that came
 

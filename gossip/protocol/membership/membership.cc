@@ -188,6 +188,31 @@ void Membership::Reject(MemberEntry& member) {
   member.expired = true;
 }
 
+// ---- round trips --------------------------------------------------------------------------------
+
+Duration Membership::RoundTripTo(const MemberEntry* member) const {
+  if (member == &own_) return {};
+  return member && member->round_trip.last ? member->round_trip.estimate : longest_round_trip_;
+}
+
+void Membership::SetRoundTrip(MemberEntry& member, Duration estimate) {
+  member.round_trip.estimate = estimate;
+  UpdateFarthest(member);
+}
+
+void Membership::NoteContactRoundTrip(Duration measured) {
+  if (!farthest_) longest_round_trip_ = std::max(longest_round_trip_, measured);
+}
+
+void Membership::UpdateFarthest(const MemberEntry& changed) {
+  if (!changed.round_trip.last) return;
+  const auto estimate = [](const MemberEntry* member) { return member->round_trip.estimate; };
+  if (farthest_ && farthest_ != &changed && estimate(&changed) <= longest_round_trip_) return;
+  const auto found = std::ranges::max_element(living_, {}, estimate);
+  farthest_ = found != living_.end() && (*found)->round_trip.last ? *found : nullptr;
+  longest_round_trip_ = farthest_ ? estimate(farthest_) : Duration();
+}
+
 // ---- states -------------------------------------------------------------------------------------
 
 Membership::Change Membership::SetState(MemberEntry& member, MemberState state) {
@@ -201,6 +226,7 @@ Membership::Change Membership::SetState(MemberEntry& member, MemberState state) 
   member.hidden = state == MemberState::kForgotten;
   next_on_ring_ = nullptr;
   const Change change = SetLiving(member, IsLiving(state));
+  if (change != Change::kNone) UpdateFarthest(member);
   UpdateHash(member);
   ArmStateTimer(member);
   NoteChanged(member);
@@ -227,18 +253,6 @@ void Membership::Hide(MemberEntry& member) {
   member.hidden = true;
   ArmStateTimer(member);
   NoteChanged(member);
-}
-
-Duration Membership::RoundTripTo(const MemberEntry* member) const {
-  if (member == &own_) return {};
-  return member && member->rtt ? member->round_trip : farthest_;
-}
-
-void Membership::NoteRoundTrip(MemberEntry& member, Duration measured) {
-  member.round_trip = std::min(member.rtt.value_or(measured), measured);
-  member.rtt = measured;
-  farthest_ = {};
-  for (const MemberEntry* other : living_) farthest_ = std::max(farthest_, other->round_trip);
 }
 
 void Membership::NoteChanged(const MemberEntry& member) {

@@ -121,10 +121,13 @@ class Membership {
   void Emit(EventKind kind, const MemberEntry& about, std::vector<std::string> by = {},
             std::string detail = {});
 
-  // ---- round trips
-  // The estimate for ReplyWait. Null or an unmeasured member gives that of the farthest member.
+  // ---- round trips, for ReplyWait
+  Duration LongestRoundTrip() const { return longest_round_trip_; }
+  // An unmeasured or unknown member may be as far as the farthest one.
   Duration RoundTripTo(const MemberEntry* member) const;
-  void NoteRoundTrip(MemberEntry& member, Duration measured);
+  void SetRoundTrip(MemberEntry& member, Duration estimate);
+  // A joining node uses this value until it has measured a member.
+  void NoteContactRoundTrip(Duration measured);
 
   // ---- changes
   void NoteChanged(const MemberEntry& member);
@@ -142,6 +145,7 @@ class Membership {
 
  private:
   Change SetLiving(MemberEntry& member, bool living);
+  void UpdateFarthest(const MemberEntry& changed);
   void ArmStateTimer(const MemberEntry& member);
 
   ProtocolContext& ctx_;
@@ -150,7 +154,8 @@ class Membership {
   std::vector<MemberEntry*> living_;
   MemberEntry* next_on_ring_ = nullptr;       // a cache; null means unknown
   std::map<uint32_t, std::string> unlisted_;  // row number to the accuser that introduced it
-  Duration farthest_;                         // the longest round trip to a living member
+  Duration longest_round_trip_;               // of the living members
+  const MemberEntry* farthest_ = nullptr;     // the member that has it
   size_t suspects_ = 0;
   size_t dead_shown_ = 0;
   std::function<bool(const Statement&)> is_ephemeral_;

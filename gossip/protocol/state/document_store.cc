@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto {
 namespace {
 
@@ -92,10 +94,11 @@ void DocumentStore::AskOwners() {
     const std::string name = unconfirmed_.begin()->second;
     unconfirmed_.erase(unconfirmed_.begin());
     Record& record = records_.at(name);
-    record.ask_at = now + DoublingPause(kAskPauseMin, kAskPauseMax, record.asks);
+    MemberEntry* owner = host_.members().FindLiving(name);
+    record.ask_at = now + ReplyWait(DoublingPause(kAskPauseMin, kAskPauseMax, record.asks),
+                                    host_.members().RoundTripTo(owner));
     record.asks = std::min(record.asks + 1, 64);
     unconfirmed_.emplace(record.ask_at, name);
-    MemberEntry* owner = host_.members().FindLiving(name);
     if (owner && SupportsState(*owner) && host_.self().IsParticipating()) {
       host_.Send(*owner, record.head);
     }

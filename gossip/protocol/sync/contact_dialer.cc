@@ -1,6 +1,7 @@
 #include "gossip/protocol/sync/contact_dialer.h"
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/reply_wait.h"
 #include "gossip/protocol/sync/retry_list.h"
 
 namespace sotto {
@@ -66,7 +67,8 @@ void ContactDialer::OnTimer(uint32_t index) {
 void ContactDialer::OnTableReceived() {
   if (!AwaitsFirstAnswer() || members_.living().empty()) return;
   ctx_.Arm(TimerKind::kFirstSyncStalled,
-           ctx_.now + ctx_.options.probe_interval * kFirstSyncStallIntervals);
+           ctx_.now + ReplyWait(ctx_.options.probe_interval * kFirstSyncStallIntervals,
+                                members_.LongestRoundTrip(), kNewStreamTrips));
 }
 
 void ContactDialer::OnSyncFinished(uint32_t index, SyncOutcome outcome, const Source* peer) {

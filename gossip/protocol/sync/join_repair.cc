@@ -6,6 +6,8 @@
 #include <optional>
 #include <utility>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto {
 namespace {
 
@@ -129,12 +131,14 @@ void JoinRepair::OnTimer() {
 
 void JoinRepair::CompareWith(Joining::With with, const std::vector<MemberEntry*>& asked) {
   joining_.Open(with, members_.hash().low);
+  Duration wait = ctx_.options.probe_timeout * health_.TimeoutFactor();
   for (MemberEntry* member : asked) {
     const uint64_t nonce = ctx_.nonce_rng.Next();
     joining_.Ask(nonce, member->number);
     gossip_.SendMessages(*member, {Ping{nonce}});
+    wait = ReplyWait(wait, members_.RoundTripTo(member));
   }
-  ctx_.Arm(TimerKind::kJoinAgain, ctx_.now + ctx_.options.probe_timeout * health_.TimeoutFactor());
+  ctx_.Arm(TimerKind::kJoinAgain, ctx_.now + wait);
 }
 
 bool JoinRepair::OnAck(const MemberEntry& from, const Ack& ack) {

@@ -27,6 +27,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/segment_probe.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/members/ping_timeout.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
@@ -216,12 +217,17 @@ class Doctor {
   }
 
   TcpPing PingTcp(const api::Member& member, bool reverse) {
-    const auto ping =
-        client_.Call(api::kGetPing, {.name = member.name, .timeout_s = 3, .reverse = reverse});
+    // A reverse ping also needs a query before it and after it.
+    const double timeout_s = PingTimeoutS(3, member.rtt_s, kNewStreamTrips + (reverse ? 2 : 0));
+    const ApiClient patient(client_.socket_path(), context_.TimeoutOr(timeout_s + 2));
+    const auto ping = patient.Call(
+        api::kGetPing, {.name = member.name, .timeout_s = timeout_s, .reverse = reverse});
     if (!ping.ok()) return TcpPing::kUnknown;
     const auto& data = ping->data;
     if (data.tcp_s) return TcpPing::kAnswered;
-    return data.udp_s ? TcpPing::kBlocked : TcpPing::kUnknown;
+    // The member may be farther than this node knew.
+    const bool had_time = PingTimeoutS(0, data.udp_s, kNewStreamTrips - 1) <= timeout_s;
+    return data.udp_s && had_time ? TcpPing::kBlocked : TcpPing::kUnknown;
   }
 
   static Finding TcpBlocked(const std::vector<TcpPath>& paths, bool stopped_early) {

@@ -9,11 +9,13 @@
 #include <ostream>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/commands/members/ping_timeout.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
@@ -143,15 +145,23 @@ int RunPing(Context& context, const PingFlags& flags) {
   if (!named.ok()) return context.Fail(named);
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  const double timeout_s = std::min(context.TimeoutOr(2), 60.0);
-  client->set_timeout_s(timeout_s + 3);
+  double timeout_s = std::min(context.TimeoutOr(2), 60.0);
+  const auto ping = [&] {
+    client->set_timeout_s(timeout_s + 3);
+    return client->Call(api::kGetPing, {.name = flags.name, .timeout_s = timeout_s});
+  };
   const bool one_document = context.format() == Format::kJson && flags.count > 1;
   Trips udp, tcp;
   Series series;
   absl::Status failed;
   for (int64_t i = 0; i < flags.count && failed.ok(); ++i) {
     if (i > 0) std::this_thread::sleep_for(std::chrono::duration<double>(flags.interval_s));
-    const auto envelope = client->Call(api::kGetPing, {.name = flags.name, .timeout_s = timeout_s});
+    auto envelope = ping();
+    // The UDP reply shows whether the default limit was too short for a TLS handshake.
+    if (envelope.ok() && !envelope->data.tcp_s && context.flags().timeout_s == 0) {
+      const double needed_s = PingTimeoutS(timeout_s, envelope->data.udp_s);
+      if (std::exchange(timeout_s, needed_s) < needed_s) envelope = ping();
+    }
     failed = envelope.status();
     if (!failed.ok()) continue;
     udp.Add(envelope->data.udp_s);
