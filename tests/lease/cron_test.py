@@ -9,28 +9,28 @@ import os
 import re
 import sched
 import signal
-import sys
 import unittest
 
 from namespace_case import NamespaceCase, systems
 from local_cluster import call_api
+from site_network import Link, SiteNetwork
 
 ROUNDS = 200
 SKEWS_S = (0, 0, 0, 0, 0.02, 0.3, 30)
+
+
+class LockAtTwoSites(systems.SottoLock):
+    def create_network(self):
+        return SiteNetwork("abaa")
 
 
 class CronTest(NamespaceCase):
     maxDiff = None
 
     def setUp(self):
-        self.start_system(systems.SottoLock)
+        self.start_system(LockAtTwoSites)
         self.system.cluster.kill(2)
-        self.system.spawn(0, [sys.executable, systems.ROOT / "tests/lease/slow_link.py",
-                              str(self.system.daemon_pid(1))], "link")
-        self.expect(lambda: "slow1" in self.on(1, "ip", "link"))
-        for host in (0, 1):
-            self.on(host, "sh", "-ec", f"ip link set slow{host} up; "
-                    f"ip route add {self.system.network.ip(1 - host)} dev slow{host}")
+        self.system.network.set_all_links(Link(round_trip_ms=20))
 
     def line(self, host, number):
         page = (systems.ROOT / "docs/cron.md").read_text()

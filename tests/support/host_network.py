@@ -13,10 +13,14 @@ import signal
 import socket
 import subprocess
 import time
+from collections.abc import Callable, Sequence
+from typing import TypeVar
 
 _PR_SET_PDEATHSIG = 1
 _CLONE_NEWNET = 0x40000000
 _LIBC = ctypes.CDLL(None, use_errno=True)
+
+Value = TypeVar("Value")
 
 
 def die_with_us():
@@ -26,6 +30,8 @@ def die_with_us():
 
 class HostNetwork:
     """Hosts 0 to count - 1 at 10.77.0.1 and up. Make and use it in one thread."""
+
+    SUBNET = "10.77.0.0/24"
 
     def __init__(self, count):
         self._holders = []
@@ -46,23 +52,27 @@ class HostNetwork:
         switch = self._holders[count].pid
         lines = ["link add name sw type bridge", "link set dev sw up"]
         for host in range(count):
-            lines += [f"link add name port{host} type veth peer name eth0 "
-                      f"netns {self._holders[host].pid}", f"link set dev port{host} master sw up"]
+            lines += [self._add_cable(host), f"link set dev port{host} master sw up"]
         self._run(switch, ["ip", "-batch", "-"], "\n".join(lines))
         for host in range(count):
             self._run(self._holders[host].pid, ["ip", "-batch", "-"],
                       f"link set dev lo up\naddr add {self.ip(host)}/24 dev eth0\n"
                       "link set dev eth0 up")
 
+    def _add_cable(self, host: int) -> str:
+        """Returns the `ip` command for the switch, after which the port and eth0 exist."""
+        return f"link add name port{host} type veth peer name eth0 netns {self._holders[host].pid}"
+
+    @staticmethod
+    def mac(host: int) -> str:
+        return f"02:00:00:00:00:{host:02x}"
+
     def use_static_arp(self) -> None:
         """Otherwise this machine copies each ARP request to every host, which costs much CPU."""
-        def mac(host: int) -> str:
-            return f"02:00:00:00:00:{host:02x}"
-
         for host in range(self.count):
-            lines = [f"link set dev eth0 address {mac(host)}"]
-            lines += [f"neigh replace {self.ip(other)} lladdr {mac(other)} dev eth0 nud permanent"
-                      for other in range(self.count) if other != host]
+            lines = [f"link set dev eth0 address {self.mac(host)}"]
+            lines += [f"neigh replace {self.ip(other)} lladdr {self.mac(other)} dev eth0 "
+                      "nud permanent" for other in range(self.count) if other != host]
             self._run(self._holders[host].pid, ["ip", "-batch", "-"], "\n".join(lines))
 
     def close(self):
@@ -74,7 +84,7 @@ class HostNetwork:
     def ip(host):
         return f"10.77.0.{host + 1}"
 
-    def command(self, host, argv):
+    def command(self, host: int, argv: Sequence[str]) -> list[str]:
         """argv, to be run at `host`."""
         return ["nsenter", f"--net=/proc/{self._holders[host].pid}/ns/net", *argv]
 
@@ -88,13 +98,14 @@ class HostNetwork:
         with open(f"/proc/{self._holders[host].pid}/net/fib_trie", encoding="ascii") as routes:
             return f" {address}\n" in routes.read()
 
-    def connect(self, host, port):
+    def connect(self, host: int, port: int) -> socket.socket:
         """A TCP connection to the host, made inside its namespace."""
-        def work():
-            self.enter(host)
-            return socket.create_connection((self.ip(host), port), timeout=5)
+        return self.call_at(host, lambda: socket.create_connection((self.ip(host), port), 5))
 
+    def call_at(self, host: int, work: Callable[[], Value]) -> Value:
+        """A socket or a device that `work` opens belongs to the host."""
         with concurrent.futures.ThreadPoolExecutor(1) as thread:  # setns changes only this thread
+            thread.submit(self.enter, host).result()
             return thread.submit(work).result()
 
     def sent_bytes(self):

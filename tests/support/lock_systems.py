@@ -56,13 +56,16 @@ class System:
 
     def __init__(self, folder: pathlib.Path) -> None:
         self.folder = folder
-        self.network = HostNetwork(len(HOSTS) + 1)
+        self.network = self.create_network()
         self.contenders: dict[int, subprocess.Popen[bytes]] = {}
         self.paused: set[int] = set()  # their contenders are not restarted
         self._started: dict[int, float] = {}
         self._processes = Processes(str(folder))
         self._finished: dict[str, Span] = {}
         os.mkfifo(folder / "idle")
+
+    def create_network(self) -> HostNetwork:
+        return HostNetwork(len(HOSTS) + 1)
 
     def start(self) -> None:
         """Starts what the contenders need."""

@@ -11,13 +11,16 @@ from collections.abc import Iterator, Sequence
 from local_cluster import Cluster, loopback_addresses, temporary_directory
 from waiting import Failure, wait_for
 
-_AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
+_AS_POSTGRES = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups",
+                "--pdeathsig=keep")
 _DISCONNECT = "SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE usename = 'sotto'"
 
 
 class Postgres:
     def __init__(self, cluster: Cluster, directory: pathlib.Path, address: str,
-                 settings: Sequence[str] = ()) -> None:
+                 settings: Sequence[str] = (), prefix: Sequence[str] = ()) -> None:
+        """`prefix` precedes the server's command, as in local_cluster.Host."""
+        self._prefix = prefix
         self._settings = [f"--{setting}" for setting in settings]
         self._cluster, self._directory, self._address = cluster, directory, address
         self._programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"),
@@ -67,7 +70,7 @@ class Postgres:
     def start(self) -> None:
         if not self.is_running:
             self._cluster.spawn("postgres", [
-                *_AS_POSTGRES, f"{self._programs}/postgres", "-D", str(self._data),
+                *self._prefix, *_AS_POSTGRES, f"{self._programs}/postgres", "-D", str(self._data),
                 "-h", self._address, "-k", str(self._directory), "--fsync=off", "--ssl=on",
                 f"--ssl_cert_file={self._directory}/server.crt", "--shared_buffers=16MB",
                 *self._settings])
