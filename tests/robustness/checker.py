@@ -11,6 +11,7 @@ import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+import round_trips
 from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TOPIC, AccessRemoval, AddressProbe, Change,
                      Claim, Command, Demand, Effect, EvictionConfirmed, Exit, Frame, Goal, History,
                      Lease, Lookup, ManualStep, Period, Played, Published, Record, SanitizerReport,
@@ -278,7 +279,7 @@ def withdrawn_backends_are_not_served(history: History) -> Iterator[Violation]:
 def stopped_daemons_are_declared_dead(history: History) -> Iterator[Violation]:
     """The invariants above trust the member list. Without a majority, a verdict takes longer."""
     timeline, lookups = Timeline(history), history.all(Lookup)
-    limit_s = 12 + 3 * history.patience
+    limit_s = 12 + history.limit(3, round_trips.DETECTION)
     stops = [period for period in history.all(Period) if period.state == State.DOWN]
     for stop, lookup in itertools.product(stops, lookups):
         if stop.machine not in lookup.live or lookup.until >= stop.until:

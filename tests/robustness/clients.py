@@ -9,6 +9,7 @@ import socket
 import subprocess
 import time
 
+import round_trips
 from deployment import Deployment
 from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, TOPIC, AddressProbe, Command, Frame,
                      Lease, Lookup, Published, State, StateRead, VoterView)
@@ -81,8 +82,8 @@ class Clients:
 
     def _hold(self, lock: str, renewals: int) -> None:
         machine, now = self._machine, self._history.now
-        asked_at = now()
-        grant = machine.api("leases/acquire", {"name": lock, "ttl_s": _TTL_S, "wait_s": 1})
+        asked_at, wait_s = now(), 1 + round_trips.LOCK_WAIT * self._history.round_trip_s
+        grant = machine.api("leases/acquire", {"name": lock, "ttl_s": _TTL_S, "wait_s": wait_s})
         if not grant or (start := now()) >= (deadline := asked_at + grant["valid_s"]):
             return
         lease = self._history.add(Lease(machine.id, start, deadline, lock, int(grant["token"])))
@@ -115,6 +116,8 @@ class Clients:
 
     def _hold_address(self) -> None:
         words = f"vip vip-web {_VIRTUAL_ADDRESS}/24@eth0 --while-service web"
+        if extra_s := round_trips.VIP_TTL * self._history.round_trip_s:
+            words += f" --ttl {1000 * (_TTL_S + extra_s):.0f}ms"
         self._record_exit(words, self._deployment.cluster.spawn(
             f"{self._machine.id}-vip", self._machine.command_line(words)))
 

@@ -7,7 +7,7 @@ import subprocess
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterable, Set
+from collections.abc import Callable, Iterable
 
 from backend import Backend
 from history import History, State
@@ -15,17 +15,32 @@ from host_network import HostNetwork
 from local_cluster import GOSSIP_PORT, Cluster, Host, Programs
 from machine import Machine
 from postgres import Postgres
-from schedule import HOSTS, WORKER, size_of
+from schedule import HOSTS, SITE_LINKS, SITES, WORKER, Schedule, size_of
+from site_network import Link, SiteNetwork
 
 MAX_MACHINES = HOSTS + 5
-OUTSIDE = MAX_MACHINES  # the host of the database and of this process
+OUTSIDE = MAX_MACHINES  # the host of this process, which reaches all sites without delay
+DATABASE = OUTSIDE + 1
 ROOT = pathlib.Path("/run/robustness")
 _CLOCK_LIBRARY = ROOT / "clock_offset.so"
 
 
+def _create_network(schedule: Schedule) -> HostNetwork:
+    if not schedule.round_trips_ms:
+        return HostNetwork(DATABASE + 1)
+    network = SiteNetwork(["outside"] * (DATABASE + 1))
+    for (site, other), round_trip_ms in zip(SITE_LINKS, schedule.round_trips_ms):
+        network.set_link(site, other, Link(round_trip_ms))
+    # 0.4.0 runs at the last position, and cannot use a distant database.
+    beside = size_of(schedule.features) - 1 if "old_release" in schedule.features else 0
+    network.move(DATABASE, SITES[beside])
+    return network
+
+
 class Deployment:
-    def __init__(self, cluster: Cluster, history: History, features: Set[str],
+    def __init__(self, cluster: Cluster, history: History, schedule: Schedule,
                  old_release: Programs | None) -> None:
+        features = schedule.features
         self.cluster, self.history = cluster, history
         self.features, self.old_release = features, old_release
         self.errors: list[str] = []  # exceptions in the test's own threads
@@ -34,19 +49,22 @@ class Deployment:
         ROOT.mkdir()
         subprocess.run(["gcc", "-shared", "-fPIC", "-o", _CLOCK_LIBRARY,
                         pathlib.Path(__file__).with_name("clock_offset.c")], check=True)
-        self.network = HostNetwork(MAX_MACHINES + 1)
+        self.network = _create_network(schedule)
         self.network.enter(OUTSIDE)
-        self.database = (Postgres(cluster, ROOT / "postgres", self.network.ip(OUTSIDE))
+        self.database = (Postgres(cluster, ROOT / "postgres", self.network.ip(DATABASE),
+                                  prefix=self.network.command(DATABASE, []))
                          if "postgres" in features else None)
         self.machines: list[Machine] = []
-        self.members = [self.add_machine() for _ in range(size_of(features))]  # by position
+        self.members = [self.add_machine(position) for position in range(size_of(features))]
         if "old_release" in features:
             self.members[-1].install(old_release)
         if "worker" in features:
             self.members[WORKER].enter(State.LIMITED)
 
-    def add_machine(self, name: str = "") -> Machine:
+    def add_machine(self, position: int, name: str = "") -> Machine:
         number = len(self.machines)
+        if isinstance(self.network, SiteNetwork):
+            self.network.move(number, SITES[position])
         self.cluster.place(f"h{number}", Host(
             self.network.ip(number), GOSSIP_PORT, self.network.command(number, []),
             directory=f"{ROOT}/h{number}/node"))
@@ -62,7 +80,7 @@ class Deployment:
         return machine
 
     def another_cluster(self, name: str) -> Cluster:
-        """Its only node has the same name, and runs on the database's host."""
+        """Its only node has the same name, and runs on this process's host."""
         other = Cluster(self.cluster.folder, self.cluster.programs, name=name,
                         limit_s=100 * self.history.patience)
         other.environment.update(self.cluster.environment)

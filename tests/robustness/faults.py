@@ -8,7 +8,7 @@ import signal
 import threading
 from collections.abc import Callable
 
-from deployment import MAX_MACHINES, OUTSIDE, Deployment
+from deployment import DATABASE, MAX_MACHINES, Deployment
 from history import EVERY_MACHINE, Block, Period, State, Traffic
 from local_cluster import GOSSIP_PORT
 from machine import Machine
@@ -173,7 +173,7 @@ class Faults:
     # The database
 
     def db_cut(self, machine: Machine, _: Machine) -> None:
-        self._block({(machine.number, OUTSIDE)}, Traffic.TCP,
+        self._block({(machine.number, DATABASE)}, Traffic.TCP,
                     self._history.begin(machine.id, State.NO_DATABASE))
 
     def db_stop(self, *_: Machine) -> None:

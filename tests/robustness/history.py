@@ -284,11 +284,16 @@ class History:
     patience: float = 1  # multiplies the time limits, for slow machines and builds
     log_file: TextIO | None = None
     records: list[Record] = dataclasses.field(default_factory=list)
+    round_trip_s: float = 0  # of the longest link between sites
     _start: float = dataclasses.field(default_factory=time.monotonic)
     _unix_start: float = dataclasses.field(default_factory=time.time)
 
     def now(self) -> float:
         return time.monotonic() - self._start
+
+    def limit(self, seconds: float, round_trips: int) -> float:
+        """A time limit that grows with the distance. round_trips.py has the counts."""
+        return seconds * self.patience + round_trips * self.round_trip_s
 
     def from_unix_time(self, seconds: float) -> float:
         return seconds - self._unix_start

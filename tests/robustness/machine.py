@@ -14,6 +14,7 @@ import tomllib
 from collections.abc import Set
 from typing import Any
 
+import round_trips
 from backend import Backend
 from history import Change, Command, Effect, Exit, History, Period, State
 from local_cluster import GOSSIP_PORT, Cluster, Programs, call_api
@@ -92,7 +93,8 @@ class Machine:
         """Runs a sotto command with JSON output. Only `interrupt_s` excuses one that hangs."""
         argv, start = self.command_line(f"-o json {words}"), self._history.now()
         if interrupt_s:
-            argv = ["timeout", str(interrupt_s * self._history.patience), *argv]
+            limit_s = self._history.limit(interrupt_s, round_trips.COMMAND_UNDER_FAULTS)
+            argv = ["timeout", str(limit_s), *argv]
         try:
             done = self._cluster.execute(argv, self.host.environment)
         except subprocess.TimeoutExpired:
@@ -113,7 +115,7 @@ class Machine:
         if not self.is_frozen:
             with contextlib.suppress(*NO_ANSWER):
                 return call_api(self._cluster.socket_path(self.id), route, body,
-                                4 * self._history.patience)
+                                self._history.limit(4, round_trips.API_CALL))
         return {}
 
     def alive(self) -> dict[str, str]:
@@ -220,7 +222,7 @@ class Machine:
                 self._cluster.launch(self.id, *flags)
                 daemon = self.daemon = self._cluster.processes[self.id]
                 holds_within(lambda: daemon.poll() is not None or self.api("version"),
-                             8 * self._history.patience, 0.1)
+                             self._history.limit(8, round_trips.DAEMON_START), 0.1)
                 if daemon.poll() is None:
                     for state in State.DOWN, State.STARTING, State.WITHDRAWN:
                         self.leave(state)

@@ -13,6 +13,7 @@ import signal
 import threading
 from collections.abc import Callable, Sequence, Set
 
+import round_trips
 from backend import BACKEND_PORT
 from clients import Clients, numbers
 from deployment import MAX_MACHINES, ROOT, Deployment
@@ -43,7 +44,9 @@ class Operators:
 
     @property
     def _timeout(self) -> str:
-        return f"--timeout {self._timeout_s * self._history.patience:.0f}s"
+        is_healed = self._timeout_s == _TIMEOUT_S
+        count = round_trips.COMMAND if is_healed else round_trips.COMMAND_UNDER_FAULTS
+        return f"--timeout {self._history.limit(self._timeout_s, count):.0f}s"
 
     def perform(self, action: str, machine: Machine, other: Machine) -> None:
         """Waits until an operator is idle."""
@@ -329,8 +332,8 @@ class Operators:
 
     def _replace(self, machine: Machine, preferred: Machine) -> Machine:
         name = machine.name if self._members.index(preferred) % 2 else ""
-        replacement = self._deployment.add_machine(name)
-        self._members[self._members.index(machine)] = replacement
+        position = self._members.index(machine)
+        replacement = self._members[position] = self._deployment.add_machine(position, name)
         return replacement
 
     @staticmethod

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 
+import round_trips
 from deployment import Deployment
 from history import Demand, Goal, ManualStep
 from operators import ROTATION_INTERVAL_S, Operators
@@ -34,7 +35,7 @@ class Progress:
         self._history.add(Demand(self._issuer.id, self._history.now(), goal, is_met))
 
     def _soon(self, condition: Callable[[], object], seconds: float = 1) -> bool:
-        return holds_within(condition, seconds * self._history.patience, 0.3)
+        return holds_within(condition, self._history.limit(seconds, round_trips.DATABASE_POLL), 0.3)
 
     def _keys(self) -> set[str]:
         return set().union(*(member.active_key() for member in self._members))

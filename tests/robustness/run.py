@@ -50,7 +50,7 @@ def plan(options: argparse.Namespace) -> list[Trial]:
     programs = find_programs(options.programs)
     schedules = ({f"schedule-{number}": Schedule.parse(text)
                   for number, text in enumerate(options.schedules, 1)}
-                 or {f"seed-{seed}": Schedule.from_seed(seed) for seed in seeds()})
+                 or {f"seed-{seed}": Schedule.from_seed(seed, options.sites) for seed in seeds()})
     features = {feature for schedule in schedules.values() for feature in schedule.features}
     old_release = find_old_release() if "old_release" in features else None
     logs = pathlib.Path(tempfile.mkdtemp(prefix="sotto-robustness-"))
@@ -72,6 +72,8 @@ def checked_share(*verdicts: Verdict) -> str:
 def report(trial: Trial, verdict: Verdict, options: argparse.Namespace) -> None:
     print(f"{'FAIL' if verdict.failures else 'ok'} {trial.logs.name}: {verdict.summary}, "
           f"manual steps: {verdict.manual_steps or 'none'}")
+    if trial.schedule.round_trips_ms:
+        print("  round trips between the sites, in ms:", *trial.schedule.round_trips_ms)
     print(f"  checked: {checked_share(verdict)}")
     for name, violations in verdict.failures.items():
         print(f"  {name} ({len(violations)})", *violations[:5], sep="\n    ")
@@ -94,8 +96,12 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="runs at a time")
     parser.add_argument("--patience", type=float,
                         help="multiplies the time limits (default: 1, or 2 with a sanitizer)")
+    parser.add_argument("--sites", action=argparse.BooleanOptionalAction,
+                        help="give every seed, or no seed, sites with delay (default: a quarter)")
     parser.add_argument("--keep", action="store_true", help="also keep the logs of runs that pass")
     options = parser.parse_args()
+    if options.schedules and options.sites is not None:
+        parser.error("--sites and --no-sites apply to seeds. In a schedule, write sites:80:600:250")
     if os.geteuid() != 0:
         parser.error("this test creates namespaces, so it needs root")
     try:

@@ -21,6 +21,17 @@ class ScheduleTest(unittest.TestCase):
     def test_the_seeds_use_every_size(self):
         self.assertEqual({size_of(schedule.features) for schedule in SCHEDULES}, {2, 3, 5})
 
+    def test_some_seeds_draw_sites_up_to_600_ms(self):
+        self.assertEqual({max(schedule.round_trips_ms, default=0) for schedule in SCHEDULES},
+                         {0, 80, 250, 600})
+
+    def test_sites_change_nothing_else(self):
+        for seed, schedule in enumerate(SCHEDULES):
+            far, near = Schedule.from_seed(seed, True), Schedule.from_seed(seed, False)
+            self.assertTrue(far.round_trips_ms)
+            self.assertEqual(far._replace(round_trips_ms=()), near)
+            self.assertIn(schedule, (far, near))
+
     def test_every_action_has_a_method(self):
         self.assertLessEqual(set(FAULTS), set(dir(Faults)))
         self.assertLessEqual(set(COMMANDS), set(dir(Operators)))
@@ -30,6 +41,6 @@ class ScheduleTest(unittest.TestCase):
 
     def test_invalid_text_is_rejected(self):
         for text in ("mysql", "kill", "kil:0:1:0", "kill:5:1:0", "kill:0:1:-1", "kill:a:1:0",
-                     "pair kill:0:2:0", "trio worker"):
+                     "pair kill:0:2:0", "trio worker", "sites", "sites:1:2", "sites:1:2:-3"):
             with self.subTest(text), self.assertRaises(ValueError):
                 Schedule.parse(text)

@@ -14,6 +14,7 @@ import math
 from collections.abc import Iterator, Sequence, Set
 from typing import NamedTuple
 
+import round_trips
 from history import History, Lookup, State, Traffic, tag_of
 from timeline import Interval, Timeline
 
@@ -94,9 +95,11 @@ class _Moment:
 class _Series:
     """What one node answers about one backend, for one tag or without a tag."""
 
-    def __init__(self, timeline: Timeline, patience: float, node: str, backend: str,
+    def __init__(self, timeline: Timeline, history: History, node: str, backend: str,
                  tag: str) -> None:
-        self._timeline, self._patience = timeline, patience
+        self._timeline, self._patience = timeline, history.patience
+        self._reconnect_s = _RECONNECT_S + round_trips.RECONNECT * history.round_trip_s
+        self._probe_s = _PROBE_S + round_trips.BACKEND_PROBE * history.round_trip_s
         self._node, self._backend, self._tag = node, backend, tag
         self._reason: Reason | None = None
         self._is_enforced = self._has_answered = False
@@ -145,10 +148,10 @@ class _Series:
         if self._is_connected(moment):
             has_tcp = state.has_tcp(node, backend)
             if is_drained and has_tcp and backend in moment.lookup.alive:
-                return Expectation(Reason.DRAINED, _RECONNECT_S)
+                return Expectation(Reason.DRAINED, self._reconnect_s)
             if state.has(backend, *_MAY_WITHDRAW):
                 return Expectation()
-            return Expectation(Reason.HEALTHY, _RECONNECT_S if has_tcp else math.inf)
+            return Expectation(Reason.HEALTHY, self._reconnect_s if has_tcp else math.inf)
         if all(backend in view.live for view in views):
             was_served = self._reason in (Reason.HEALTHY, Reason.NOT_DEAD_YET)
             # A suspect can die and return between two reads of the member list.
@@ -167,11 +170,12 @@ class _Series:
             return Expectation(Reason.NOT_NEEDED, max(
                 0, self._stale_allowed_at + _STALE_AFTER_RETURN_S - lookup.at))
         if self._refuses(self._timeline.throughout(moment.since, lookup.until)):
-            return Expectation(Reason.REFUSING, _PROBE_S)
+            return Expectation(Reason.REFUSING, self._probe_s)
         if (moment.needs_stale(self._tag) and backend in lookup.dead & moment.following.dead
                 and not state.has(backend, *_MAY_CHANGE) and not self._refuses(state)
                 and not state.drops(node, backend, Traffic.SOME)):
-            return Expectation(Reason.STALE, _PROBE_S if self._is_unchanged(moment) else math.inf)
+            return Expectation(Reason.STALE,
+                               self._probe_s if self._is_unchanged(moment) else math.inf)
         return Expectation()
 
     def _may_be_unready(self, moment: _Moment) -> bool:
@@ -215,7 +219,7 @@ def _judge_all(history: History) -> Iterator[Judgement]:
     for lookup in history.all(Lookup):
         lookups[lookup.machine].append(lookup)
     for node, own in lookups.items():
-        series = {(backend, tag): _Series(timeline, history.patience, node, backend, tag)
+        series = {(backend, tag): _Series(timeline, history, node, backend, tag)
                   for backend in lookups for tag in ("", tag_of(backend))}
         for previous, lookup, following in zip(own[:1] + own, own, own[1:]):
             state = timeline.between(previous.at, lookup.until)

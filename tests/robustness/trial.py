@@ -136,13 +136,14 @@ def _main(trial: Trial) -> None:
     os.umask(0o022)
     with contextlib.suppress(OSError):  # a new session does not inherit the effect of `nice`
         pathlib.Path("/proc/self/autogroup").write_text(str(os.nice(0)))
-    history = History(trial.patience, open(trial.logs / "steps.log", "w", 1, encoding="utf-8"))
+    history = History(trial.patience, open(trial.logs / "steps.log", "w", 1, encoding="utf-8"),
+                      round_trip_s=max(trial.schedule.round_trips_ms, default=0) / 1000)
     history.log(trial.schedule)
     cluster = Cluster(str(trial.logs), trial.programs, limit_s=100 * trial.patience)
     for sanitizer in ("ASAN", "UBSAN", "TSAN"):
         cluster.environment[f"{sanitizer}_OPTIONS"] = "log_path=stderr"
     cluster.environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"  # for clock_offset.c
-    deployment = Deployment(cluster, history, trial.schedule.features, trial.old_release)
+    deployment = Deployment(cluster, history, trial.schedule, trial.old_release)
     try:
         _play(trial, deployment)
     except Exception:

@@ -4,7 +4,8 @@ import collections
 import functools
 from collections.abc import Sequence, Set
 
-from history import History, Lease, Lookup, Published, State, VoterChange, VoterView
+import round_trips
+from history import AddressProbe, History, Lease, Lookup, Published, State, VoterChange, VoterView
 from timeline import Exempt, Timeline
 
 # An exemption ends early when the machine gets a lock again.
@@ -41,7 +42,9 @@ class Votes:
         for lease in history.all(Lease):
             grants[lease.machine].append(lease.at)
         exempt = Exempt(history, EXEMPTIONS, grants)
-        length = _HANDOVER_S + _MARGIN_S * history.patience
+        length = _HANDOVER_S + history.limit(_MARGIN_S, round_trips.LOCK_HANDOVER)
+        if history.all(AddressProbe):
+            length += round_trips.VIP_TTL * history.round_trip_s
         for at in range(int(max((lookup.at for lookup in lookups), default=0) - length)):
             self._add_window(at, at + length, {
                 machine for machine in self._machines
