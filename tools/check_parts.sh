@@ -2,7 +2,7 @@
 
 all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases soak previous mutations)
+all_parts+=(databases sites soak previous mutations)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -170,6 +170,11 @@ check_leases() {
   tests "the lease model, 10,000 seeds, sotto vip and the crontab line" 7200 --config=manual \
     --test_env=SOTTO_LONG=1 //tests/lease:{model,simulation,vip,cron}_test
   step "locks and the virtual IP under faults" 1800 tools/bench/locks
+}
+
+check_sites() {
+  tests "real daemons across long links and small paths" 3600 --config=manual //tests/e2e:sites_test
+  step "three sites, beside serf and NATS" 10800 tools/bench/sites
 }
 
 check_portable() {

@@ -1,0 +1,7 @@
+"""The modules of tools/bench/sites. They use the fixtures of the tests."""
+
+import os
+import sys
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../../tests/support"))
+sys.path.append(os.path.join(os.path.dirname(__file__), "../../../cmd/python"))
