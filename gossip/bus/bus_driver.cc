@@ -21,7 +21,6 @@ using std::chrono::milliseconds;
 // Calls that follow each other more closely than this are a burst.
 constexpr Duration kBurstGap = Duration::Micros(10);
 constexpr milliseconds kSendTimeoutMax = std::chrono::seconds(30);
-constexpr milliseconds kFirstPublishWaitMax = std::chrono::seconds(1);
 constexpr size_t kNotifiedNamesMax = 4;
 // A longer wait could overflow a clock.
 constexpr milliseconds kWaitMax = std::chrono::hours(365 * 24);
@@ -164,7 +163,10 @@ BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recur
       name_(std::move(name)),
       lock_(std::move(lock)),
       runner_(std::move(runner)),
-      machine_(limits),
+      machine_(limits,
+               [this](std::string_view member) {
+                 return is_stopped_ ? Duration() : host_.Membership().RoundTripTo(member);
+               }),
       unread_bytes_max_(limits.subscriber_bytes) {
   machine_.SetJoinState(bus::JoinState::kSearching);
 }
@@ -202,8 +204,7 @@ absl::Status BusDriver::Publish(std::string_view topic, std::string_view payload
     // Once the subscribers know this process, they get a gap even if it exits right away.
     const auto self = shared_from_this();
     if (runner_->InCallback()) return status;
-    Await([this] { return !machine_.AwaitsSubscriptions(); },
-          Deadline(std::min(timeout, kFirstPublishWaitMax)));
+    AwaitSubscriptions(timeout);
     has_awaited_start_ = true;
   }
   if (!absl::IsResourceExhausted(status)) return status;
@@ -282,6 +283,24 @@ bool BusDriver::MayBlock() {
 Instant BusDriver::Deadline(milliseconds timeout) {
   const std::lock_guard lock(*lock_);
   return is_stopped_ ? Instant() : host_.Now() + std::clamp(timeout, {}, kWaitMax);
+}
+
+std::function<Instant()> BusDriver::MovingDeadline(bus::Wait wait, milliseconds timeout) {
+  return [this, wait, start = Deadline({}), limit = Deadline(timeout),
+          farthest = Duration()]() mutable {
+    farthest = std::max(farthest, machine_.AwaitedRoundTrip());
+    return std::min(limit, start + wait.At(farthest));
+  };
+}
+
+void BusDriver::AwaitSubscriptions(milliseconds timeout) {
+  const auto are_known = [this] { return !machine_.AwaitsSubscriptions(); };
+  const std::function<Instant()> deadline = MovingDeadline(bus::kFirstPublishWait, timeout);
+  for (std::unique_lock lock(*lock_); !are_known(); lock.lock()) {
+    const Instant end = deadline();
+    lock.unlock();
+    if (!Await(are_known, end)) return;
+  }
 }
 
 bool BusDriver::Await(std::function<bool()> condition, Instant deadline) {
@@ -551,7 +570,7 @@ void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status
   waiters_[next_waiter_++] = {
       std::move(is_flushed),
       [this, done = std::move(done)] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); },
-      true, Deadline(std::min<milliseconds>(timeout, kDrainTimeout))};
+      true, MovingDeadline(bus::kDrainWait, timeout)};
   StepLater();
 }
 
@@ -662,6 +681,13 @@ void BusDriver::OnPartialFrame(bus::StreamId stream) {
   StepLater();
 }
 
+void BusDriver::OnPathTrouble(bus::StreamId stream) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_) return;
+  Machine().OnPathTrouble(stream);
+  StepLater();
+}
+
 void BusDriver::Stop() {
   const std::lock_guard lock(*lock_);
   is_stopped_ = true;
@@ -737,8 +763,9 @@ void BusDriver::Step() {
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();
   std::erase_if(waiters_, [&](const auto& entry) {
-    const bool is_met = entry.second.condition() || now_ >= entry.second.deadline;
-    if (!is_met) next = std::min(next, entry.second.deadline);
+    const Instant deadline = entry.second.deadline ? entry.second.deadline() : Instant::Never();
+    const bool is_met = entry.second.condition() || now_ >= deadline;
+    if (!is_met) next = std::min(next, deadline);
     if (is_met) entry.second.then();
     return is_met;
   });

@@ -24,12 +24,10 @@
 #include "gossip/bus/topics.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/machine.h"
+#include "gossip/protocol/bus/waits.h"
 #include "gossip/protocol/protocol.h"
 
 namespace sotto {
-
-// How long a node that leaves waits for its published messages to be acknowledged.
-inline constexpr std::chrono::seconds kDrainTimeout{2};
 
 // The clock, the member list and the streams of a node.
 class BusHost {
@@ -92,7 +90,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnStateReady(bool is_ready);
   void OnRulesChanged();
   void OnQuery(const ReceivedQuery& query);
-  // Refuses publishers from now on, and flushes for up to `timeout` or kDrainTimeout. Then it calls
+  // Refuses publishers from now on, and flushes for up to `timeout` or kDrainWait. Then it calls
   // `done` under the node lock, with an error only if the node has stopped.
   void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   void OnLeft();
@@ -103,6 +101,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnClosed(bus::StreamId stream, const std::string& why);
   void OnFrames(bus::StreamId stream, std::span<bus::Frame> frames);
   void OnPartialFrame(bus::StreamId stream);
+  void OnPathTrouble(bus::StreamId stream);
   void FinishMessage(const bus::Ticket& ticket, bus::Outcome outcome);
   void Step();
   void Stop();
@@ -118,7 +117,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
     std::function<bool()> condition;
     std::function<void()> then;
     bool runs_at_stop = false;
-    Instant deadline = Instant::Never();  // when `then` runs even without the condition
+    std::function<Instant()> deadline{};  // when `then` runs even without the condition
   };
 
   // The machine with the current time and member list.
@@ -153,6 +152,10 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // Blocks until `condition` holds or the node stops. False if it may not block, or no longer.
   bool Await(std::function<bool()> condition, Instant deadline);
   Instant Deadline(std::chrono::milliseconds timeout);
+  // The end of `wait` from now, within `timeout`. It moves when a starting node learns how far the
+  // members are. Call the result under the node lock.
+  std::function<Instant()> MovingDeadline(bus::Wait wait, std::chrono::milliseconds timeout);
+  void AwaitSubscriptions(std::chrono::milliseconds timeout);
   bool MayBlock();
 
   const ForkGuard fork_;  // the application's calls check it before they take the lock

@@ -152,6 +152,7 @@ absl::Status PipelinedChannel::SendRecords() {
   boost::system::error_code ec;
   sent_ += socket.send(boost::asio::buffer(records_.unsent) + sent_, 0, ec);
   if (ec && ec != boost::asio::error::would_block) return channel_->Explain("writing", ec);
+  if (channel_->watch_) channel_->watch_->Wake();
   is_blocked_ = sent_ < records_.unsent.size();
   if (!is_blocked_) {
     records_.unsent.clear();

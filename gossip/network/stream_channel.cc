@@ -33,6 +33,8 @@ using boost::system::error_code;
 namespace {
 
 constexpr size_t kSealedFrameBytesMax = kStreamChunkBytesMax + kFrameOverheadBytes;
+// Longer than a busy peer makes a sync wait, and shorter than kStepTimeout.
+constexpr Duration kFrameExpectedWithin = Duration::Seconds(5);
 
 SSL_CTX* Retain(SSL_CTX* context) {
   SSL_CTX_up_ref(context);
@@ -82,12 +84,19 @@ StreamChannel::~StreamChannel() { Close(); }
 void StreamChannel::Close() {
   error_code ignored;
   timer_.cancel();
+  if (watch_) watch_->Stop();
   // A child's copy of the descriptor would keep the connection open.
   if (!fork_.InChild()) stream_.lowest_layer().shutdown(tcp::socket::shutdown_send, ignored);
   stream_.lowest_layer().close(ignored);
 }
 
+void StreamChannel::WatchSegments(Duration patience, SegmentWatch::Handlers handlers) {
+  watch_ = std::make_shared<SegmentWatch>(stream_.next_layer(), std::move(handlers));
+  watch_->ExpectInput(patience);
+}
+
 void StreamChannel::Arm(std::chrono::steady_clock::duration step) {
+  if (watch_) watch_->Wake();
   timer_.expires_at(std::min(std::chrono::steady_clock::now() + step, whole_end_));
   timer_.async_wait([weak = weak_from_this()](const error_code& ec) {
     const std::shared_ptr<StreamChannel> self = weak.lock();
@@ -101,11 +110,17 @@ void StreamChannel::Arm(std::chrono::steady_clock::duration step) {
 
 void StreamChannel::AllowSteps(std::chrono::steady_clock::duration step) {
   step_ = step;
+  if (watch_) watch_->ExpectInput(std::nullopt);
   Arm(step);
 }
 
 absl::Status StreamChannel::Explain(std::string_view what, const error_code& ec) {
   const std::string action(what);
+  if (HaveSegmentsStalled()) {
+    return CodedError(
+        absl::StatusCode::kUnavailable, codes::kStreamFailed,
+        absl::StrCat(action, ": large packets were lost; the next connection uses small ones"));
+  }
   if (timed_out_) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kStreamTimeout,
                       absl::StrCat(action, ": the peer did not respond in time"));
@@ -181,6 +196,7 @@ void StreamChannel::BeginSealed(std::unique_ptr<StreamSealer> sealer,
                                 std::unique_ptr<StreamOpener> opener) {
   sealer_ = std::move(sealer);
   opener_ = std::move(opener);
+  if (watch_) watch_->ExpectInput(std::nullopt);
 }
 
 awaitable<absl::Status> StreamChannel::Write(std::string message) {
@@ -261,7 +277,10 @@ awaitable<absl::StatusOr<std::string>> StreamChannel::Read() {
         co_return message;
       }
     }
+    // With another step time, the peer is waiting for an application.
+    if (watch_ && step_ == kStepTimeout) watch_->ExpectInput(kFrameExpectedWithin);
     const absl::Status status = co_await ReadFrame();
+    if (watch_) watch_->ExpectInput(std::nullopt);
     if (!status.ok()) co_return status;
   }
 }

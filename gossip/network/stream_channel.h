@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +26,7 @@
 #include "crypto/frame/frame_codec.h"
 #include "crypto/pki/tls_context.h"
 #include "gossip/base/fork_watch.h"
+#include "gossip/network/segment_watch.h"
 
 namespace sotto {
 
@@ -39,6 +41,14 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
                                                TlsContextRef tls, bool is_server,
                                                std::string expected_name);
   ~StreamChannel();
+
+  // For the dialer: ends the stream if large segments stall. Until BeginSealed(), the peer should
+  // answer within `patience`.
+  void WatchSegments(Duration patience, SegmentWatch::Handlers handlers);
+  bool HaveSegmentsStalled() const { return watch_ && watch_->has_stalled(); }
+  std::optional<Duration> RoundTrip() {
+    return TcpRoundTrip(stream_.lowest_layer().native_handle());
+  }
 
   boost::asio::awaitable<absl::Status> Handshake(std::chrono::seconds timeout = kHandshakeTimeout);
   boost::asio::awaitable<absl::Status> WritePreamble(std::string bytes);
@@ -98,6 +108,7 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   boost::asio::ssl::context context_;
   boost::asio::ssl::stream<boost::asio::ip::tcp::socket> stream_;
   boost::asio::steady_timer timer_;
+  std::shared_ptr<SegmentWatch> watch_;  // may be null
   const std::chrono::steady_clock::time_point whole_end_;
   boost::asio::ip::tcp::endpoint remote_;
   std::string tls_description_;

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
+#include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node.h"
 #include "gossip/node/app_events.h"
@@ -65,6 +66,7 @@ class NodeParts {
   MemberCommands commands;
   RttEstimator rtt;
   BootNumberWriter boot_number;
+  SmallPaths small_paths;
   const SessionParts sessions;
   Dialer dialer;
   QueryStreams query_streams{sessions, dialer};

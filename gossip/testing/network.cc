@@ -28,6 +28,11 @@ void Network::Set(uint32_t from, uint32_t to, const LinkQuality& quality) {
   own_[{from, to}] = quality;
 }
 
+void Network::SetLoss(int percent) {
+  all_.loss_percent = percent;
+  for (auto& [pair, quality] : own_) quality.loss_percent = percent;
+}
+
 const LinkQuality& Network::Quality(uint32_t from, uint32_t to) const {
   if (own_.empty()) return all_;
   auto found = own_.find({from, to});

@@ -36,6 +36,8 @@ class Network {
   // The quality of every pair without one of its own; forgets those.
   void SetAll(const LinkQuality& quality);
   void Set(uint32_t from, uint32_t to, const LinkQuality& quality);
+  // Of every pair; keeps their delays.
+  void SetLoss(int percent);
   const LinkQuality& Quality(uint32_t from, uint32_t to) const;
 
   // One direction, both directions, everything between the groups, everything of one address.

@@ -321,11 +321,12 @@ void SimCluster::Leave(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("leave " + Name(node));
   if (!running(node)) return;
-  impl_->bus().At(node).BeginLeave(kDrainTimeout, [this, node](const absl::Status& status) {
-    if (!status.ok()) return;
-    impl_->world().Leave(node);
-    impl_->bus().At(node).OnLeft();
-  });
+  impl_->bus().At(node).BeginLeave(std::chrono::milliseconds::max(),
+                                   [this, node](const absl::Status& status) {
+                                     if (!status.ok()) return;
+                                     impl_->world().Leave(node);
+                                     impl_->bus().At(node).OnLeft();
+                                   });
 }
 
 void SimCluster::Pause(uint32_t node) {
@@ -481,9 +482,22 @@ void SimCluster::Heal() {
 void SimCluster::SetLoss(int percent) {
   SOTTO_CHECK(percent >= 0 && percent <= 100);
   impl_->Say("loss " + std::to_string(percent) + " %");
+  impl_->world().network().SetLoss(percent);
+}
+
+void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds round_trip) {
+  impl_->CheckNode(a);
+  impl_->CheckNode(b);
+  SOTTO_CHECK(round_trip.count() >= 0);
+  impl_->Say("round trip " + Name(a) + " - " + Name(b) + " " + std::to_string(round_trip.count()) +
+             " ms");
+  sim::Network& network = impl_->world().network();
   sim::LinkQuality quality;
-  quality.loss_percent = percent;
-  impl_->world().network().SetAll(quality);
+  quality.loss_percent = network.Quality(a, b).loss_percent;
+  quality.delay_min += Duration::Millis(round_trip.count()) / 2;
+  quality.delay_max += Duration::Millis(round_trip.count()) / 2;
+  network.Set(a, b, quality);
+  network.Set(b, a, quality);
 }
 
 // ---- time ---------------------------------------------------------------------------------------

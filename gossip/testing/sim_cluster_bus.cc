@@ -13,18 +13,24 @@ namespace {
 
 constexpr Duration kStreamRetry = Duration::Millis(20);
 constexpr Duration kDialTimeout = Duration::Seconds(3);
-constexpr size_t kSocketWrites = 4;  // a socket's buffer takes this many writes
+constexpr int kTripsBeforeBusOpen = 3;  // TCP, TLS and the preambles
+constexpr size_t kSocketWrites = 4;     // a socket's buffer takes this many writes
 
 }  // namespace
 
 // One end of a stream.
 struct SimBus::End {
+  struct Transit {
+    Instant due;
+    std::function<void()> arrive;
+  };
+
   uint32_t node = 0;
   std::weak_ptr<Process> process;
   bus::StreamId id = 0;
   bool is_open = false;
   std::weak_ptr<End> other;
-  std::deque<std::function<void()>> in_flight;  // what arrives at the other end, in order
+  std::deque<Transit> in_flight;  // what arrives at the other end, in order
 };
 
 class SimBus::Process final : public BusHost, public std::enable_shared_from_this<Process> {
@@ -57,7 +63,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     for (const auto& [id, end] : std::map(ends_)) {
       const std::shared_ptr<End> other = end->other.lock();
       if (!also_dials && !end->is_open && !(other && other->is_open)) continue;
-      for (auto& arrival : end->in_flight) arrival = [] {};
+      for (End::Transit& transit : end->in_flight) transit.arrive = [] {};
       Close(id);
       driver_->OnClosed(id, "the connection was reset");
     }
@@ -90,16 +96,22 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
 
   void Dial(const bus::DialStream& dial) override {
     const std::shared_ptr<End> end = AddEnd(dial.stream);
-    Post(kDialTimeout, [this, end] {
-      if (!end->is_open) driver_->OnClosed(end->id, "the dial timed out");
-    });
+    Duration handshake;
     for (const std::shared_ptr<Process>& server : owner_.processes_) {
       if (!server || server->boot_id_ != dial.boot_id) continue;
+      const Duration trip = world_.network().Quality(node_, server->node_).delay_min * 2;
+      handshake = trip * kTripsBeforeBusOpen;
+      Post(trip, [this, peer = server->node_] { NoteRoundTrip(peer); });
       // The end owns this function, and is alive while it runs.
-      Transmit(world_, end, server->node_,
-               [server, client = std::weak_ptr(end), name = world_.name(node_), boot_id = boot_id_,
-                dial] { server->Accept(client.lock(), name, boot_id, dial.session); });
+      Transmit(
+          world_, end, server->node_,
+          [server, client = std::weak_ptr(end), name = world_.name(node_), boot_id = boot_id_,
+           dial] { server->Accept(client.lock(), name, boot_id, dial.session); },
+          handshake);
     }
+    Post(kDialTimeout + handshake, [this, end] {
+      if (!end->is_open) driver_->OnClosed(end->id, "the dial timed out");
+    });
   }
 
   void Close(bus::StreamId id) override {
@@ -159,6 +171,12 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     return ends_[id] = std::make_shared<End>(End{node_, weak_from_this(), id});
   }
 
+  void NoteRoundTrip(uint32_t peer) {
+    const sim::Network& network = world_.network();
+    if (network.IsCut(node_, peer) || network.IsCut(peer, node_)) return;
+    world_.MeasureRoundTrip(node_, peer);
+  }
+
   void Accept(const std::shared_ptr<End>& client, const std::string& name, const BootId& boot_id,
               uint64_t session) {
     const auto accepted = driver_->Accept(name, boot_id, session, world_.group(client->node));
@@ -166,6 +184,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     const std::shared_ptr<End> end = AddEnd(accepted->stream);
     end->other = client;
     client->other = end;
+    NoteRoundTrip(client->node);
     Send(end, [accepted](Process& peer, End& opened) {
       opened.is_open = true;
       peer.driver_->OnOpened(opened.id, accepted->session);
@@ -183,11 +202,11 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
   }
 
   static void Transmit(sim::World& world, const std::shared_ptr<End>& from, uint32_t to,
-                       std::function<void()> arrive) {
-    from->in_flight.push_back(std::move(arrive));
+                       std::function<void()> arrive, Duration delay = {}) {
+    delay += world.network().StreamDelay(from->node, to);
+    from->in_flight.push_back({world.now() + delay, std::move(arrive)});
     if (from->in_flight.size() > 1) return;
-    world.After(world.network().StreamDelay(from->node, to),
-                [&world, from, to] { Arrive(world, from, to); });
+    world.After(delay, [&world, from, to] { Arrive(world, from, to); });
   }
 
   static void Arrive(sim::World& world, const std::shared_ptr<End>& from, uint32_t to) {
@@ -197,10 +216,10 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
     }
     const std::shared_ptr<Process> sender = from->process.lock();
     if (sender && from->in_flight.size() == kSocketWrites) sender->WakeAt(Instant());
-    const std::function<void()> arrive = std::move(from->in_flight.front());
+    const std::function<void()> arrive = std::move(from->in_flight.front().arrive);
     from->in_flight.pop_front();
     if (!from->in_flight.empty()) {
-      world.After(network.StreamDelay(from->node, to),
+      world.After(std::max(from->in_flight.front().due - world.now(), Duration()),
                   [&world, from, to] { Arrive(world, from, to); });
     }
     arrive();

@@ -215,6 +215,14 @@ void World::SetTags(uint32_t node, std::vector<Tag> tags) {
   Input(At(node), "tags", [&](Protocol& core, Instant now) { core.SetTags(now, std::move(tags)); });
 }
 
+// The kernel's measurement includes neither retransmissions nor the time that a process needs.
+void World::MeasureRoundTrip(uint32_t node, uint32_t peer) {
+  const Duration trip =
+      network_.Quality(node, peer).delay_min + network_.Quality(peer, node).delay_min;
+  Input(At(node), "round trip",
+        [&](Protocol& core, Instant now) { core.HandleRoundTrip(now, name(peer), trip); });
+}
+
 void World::AddContact(uint32_t index, uint32_t contact) {
   Node& node = At(index);
   node.contacts.push_back(contact);

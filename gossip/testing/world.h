@@ -86,6 +86,8 @@ class World {
   void Leave(uint32_t node);
   bool Forget(uint32_t at, const std::string& name);
   void SetTags(uint32_t node, std::vector<Tag> tags);
+  // A stream of `node` has measured the round trip to `peer`.
+  void MeasureRoundTrip(uint32_t node, uint32_t peer);
   void AddContact(uint32_t node, uint32_t contact);
   // False if it may not say that now.
   bool SendEvent(uint32_t node, const std::string& name, const std::string& payload = {});
@@ -268,7 +270,6 @@ class World {
   // Tells and goes: what the server makes of it, the client does not wait for.
   void Tell(const Node& client, const Node& server, const char* what,
             std::function<void(Protocol&, Instant, const Source&)> input);
-  void ReportRoundTrip(const Exchange& exchange);
   bool PathStands(const Exchange& exchange) const;
 
   std::set<std::string> Living() const;

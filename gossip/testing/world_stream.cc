@@ -63,17 +63,8 @@ void World::Dial(Node& client, const StartSync& start) {
   // Only the handshake shows that it leads back here.
   const bool itself = server.index == client.index;
   Continue(exchange, kHandshakeLegs, [this, exchange, itself] {
-    if (!itself) ReportRoundTrip(*exchange);
+    if (!itself) MeasureRoundTrip(exchange->client, exchange->server);
     itself ? Finish(exchange, SyncOutcome::kSelf, false) : ServerGetsHash(exchange);
-  });
-}
-
-// The kernel's measurement includes neither retransmissions nor the time that a process needs.
-void World::ReportRoundTrip(const Exchange& exchange) {
-  const Duration trip = network_.Quality(exchange.client, exchange.server).delay_min +
-                        network_.Quality(exchange.server, exchange.client).delay_min;
-  Input(At(exchange.client), "round trip", [&](Protocol& core, Instant now) {
-    core.HandleRoundTrip(now, At(exchange.server).name, trip);
   });
 }
 
@@ -350,7 +341,7 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
   Continue(exchange, kHandshakeLegs + 1, [this, exchange, nonce = ping.nonce] {
     Input(At(exchange->server), "dialled",
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
-    ReportRoundTrip(*exchange);
+    MeasureRoundTrip(exchange->client, exchange->server);
     Node& here = At(exchange->client);
     const Node& server = At(exchange->server);
     Input(here, "ack", [&](Protocol& core, Instant now) {

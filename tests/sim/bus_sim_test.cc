@@ -1,5 +1,6 @@
 // Random runs of topics and messages with partitions, restarts, pauses, slow readers and publishers
-// that end for good. SIM_SEEDS is the number of runs, and SIM_SEED the first seed.
+// that end for good. In two runs of three, each link has its own changing delay.
+// SIM_SEEDS is the number of runs, and SIM_SEED the first seed.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -40,6 +41,7 @@ constexpr std::array<ChaosPattern, 5> kChaosPatterns = {
     {{"a/1", false}, {"a/2", false}, {"b", false}, {"a/", true}, {"a/1", true}}};
 constexpr bus::Limits kSmallLimits{.queue_bytes = 4'096, .batch_bytes = 64, .write_bytes = 1'024};
 constexpr size_t kChaosNodesMax = 4;
+constexpr std::chrono::milliseconds kChaosRoundTripMax = 600ms;
 
 using Coverage = std::map<std::string, uint64_t>;
 
@@ -85,6 +87,7 @@ class ChaosRun {
       : rng_(seed),
         // A calm run only breaks streams and publishes within the limits, so it allows no gap.
         is_calm_(seed % 5 == 0),
+        has_delay_(seed % 3 != 0),
         cluster_({.nodes = 3 + static_cast<uint32_t>(seed % 2), .seed = seed, .bus = kSmallLimits}),
         coverage_(coverage) {}
 
@@ -93,14 +96,22 @@ class ChaosRun {
     for (uint32_t node = 0; node < cluster_.size(); ++node) {
       cluster_.OnMessage(node, [this, node](const ReceivedMessage& m) { OnMessage(node, m); });
     }
+    for (uint32_t a = 0; has_delay_ && a < cluster_.size(); ++a) {
+      for (uint32_t b = 0; b < a; ++b) DrawRoundTrip(a, b);
+    }
     cluster_.StartAll();
     Check(cluster_.RunUntil([this] { return cluster_.Agreed(); }, 30s), "no cluster formed");
     for (int i = 0; i < 4; ++i) Subscribe();
-    cluster_.RunFor(100ms);
+    cluster_.RunFor(100ms + Trips(6));
     for (int step = 0; step < 150; ++step) {
       Act();
+      if (has_delay_ && rng_.Chance(1, 15)) {
+        const uint32_t node = AnyNode();
+        if (node > 0) DrawRoundTrip(node, static_cast<uint32_t>(rng_.Below(node)));
+      }
       const bool is_long = rng_.Chance(1, 25);
       cluster_.RunFor(std::chrono::microseconds(rng_.Below(is_long ? 7'000'000 : 3'000)));
+      if (has_delay_ && rng_.Chance(1, 5)) cluster_.RunFor(1ms * rng_.Below(600));
     }
     Settle();
     if (!is_calm_) RunJob();
@@ -114,6 +125,26 @@ class ChaosRun {
   uint32_t AnyNode() { return static_cast<uint32_t>(rng_.Below(cluster_.size())); }
   bool IsActive(uint32_t node) const { return cluster_.running(node) && !paused_.contains(node); }
 
+  std::chrono::milliseconds Trips(int count) const {
+    return has_delay_ ? kChaosRoundTripMax * count : 0ms;
+  }
+
+  void DrawRoundTrip(uint32_t a, uint32_t b) {
+    std::chrono::milliseconds drawn(rng_.Chance(1, 4) ? 0
+                                                      : rng_.Below(kChaosRoundTripMax.count() + 1));
+    // Until it is measured, a sudden rise looks like a freeze, which a calm run must not have.
+    const auto first = first_round_trips_.try_emplace({a, b}, drawn).first->second;
+    if (is_calm_) drawn = std::clamp(drawn, first * 4 / 5, first * 6 / 5);
+    cluster_.SetRoundTrip(a, b, drawn);
+  }
+
+  void BreakStreams() {
+    // A far link that is reset faster than it can reconnect is not calm.
+    if (is_calm_ && cluster_.Now() < next_break_) return;
+    next_break_ = cluster_.Now() + Trips(7);
+    cluster_.BreakStreams(AnyNode());
+  }
+
   void Act() {
     const uint64_t dice = rng_.Below(100);
     if (dice < 50) {
@@ -121,7 +152,7 @@ class ChaosRun {
     } else if (dice < 65) {
       Send();
     } else if (dice < 75) {
-      cluster_.BreakStreams(AnyNode());
+      BreakStreams();
     } else if (is_calm_) {
       return;
     } else if (dice < 80) {
@@ -229,7 +260,9 @@ class ChaosRun {
       Received& received = reader.from[node];
       if (item.kind == TopicItem::kGap) {
         ++coverage_[std::string(ToString(item.reason))];
-        Check(!is_calm_, "a gap in a calm run");
+        Check(!is_calm_,
+              absl::StrCat("a gap in a calm run: ", std::string(ToString(item.reason)), " from n",
+                           node, " to n", reader.node, " at ", cluster_.Now() / 1ms, " ms"));
         received.has_gap = true;
         received.covered = published_[node][reader.pattern];
         continue;
@@ -267,7 +300,8 @@ class ChaosRun {
         Check(!sent_[id].result, "a message completed twice");
         sent_[id].result = status;
       };
-      const absl::Status status = cluster_.SendAsync(node, to, std::to_string(id), 8s, done);
+      const absl::Status status =
+          cluster_.SendAsync(node, to, std::to_string(id), 8s + Trips(20), done);
       if (!status.ok()) done(status);
     }
   }
@@ -290,7 +324,7 @@ class ChaosRun {
     Repair();
     Check(cluster_.RunUntil([this] { return cluster_.Agreed(); }, 5min),
           "the cluster did not heal");
-    cluster_.RunFor(15s);
+    cluster_.RunFor(15s + Trips(10));
     for (const auto& reader : readers_) {
       Drain(*reader);
       Check(reader->ready_notices == 1, "a subscription was not ready exactly once");
@@ -327,7 +361,7 @@ class ChaosRun {
     const auto is_done = [&] {
       return leaves ? cluster_.View(node)->standing.left : cluster_.topics(node).Flush(0ms).ok();
     };
-    Check(cluster_.RunUntil(is_done, 5s), "a job did not finish");
+    Check(cluster_.RunUntil(is_done, 5s + Trips(30)), "a job did not finish");
     cluster_.Crash(node);
     cluster_.RunFor(100ms);
     for (const auto& reader : readers_) {
@@ -348,6 +382,9 @@ class ChaosRun {
 
   Rng rng_;
   const bool is_calm_;
+  const bool has_delay_;
+  std::map<std::pair<uint32_t, uint32_t>, std::chrono::milliseconds> first_round_trips_;
+  std::chrono::nanoseconds next_break_{};
   testing::SimCluster cluster_;
   Coverage& coverage_;
   std::set<uint32_t> paused_;
@@ -364,7 +401,7 @@ TEST(BusSimulationTest, NothingIsReorderedRepeatedOrLostSilently) {
   const SeedRange seeds = SeedsFromEnvironment(200);
   Coverage coverage;
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
-    ASSERT_EQ(ChaosRun(seed, coverage).Run(), "") << "SIM_SEED=" << seed;
+    EXPECT_EQ(ChaosRun(seed, coverage).Run(), "") << "SIM_SEED=" << seed;
   }
   if (seeds.count < 100) return;
   for (const char* outcome :

@@ -75,6 +75,55 @@ TEST_F(SimTopicsTest, AMessageGoesOnlyToSubscribers) {
   EXPECT_EQ(0u, cluster_.topics(0).Stats().queued_bytes);
 }
 
+class FarTopicsTest : public SimTopicsTest {
+ protected:
+  // n1 is far from the others, and subscribes.
+  void SetUp() override {
+    for (const uint32_t other : {0u, 2u}) cluster_.SetRoundTrip(1, other, 600ms);
+    SimTopicsTest::SetUp();
+    cluster_.RunFor(30s);
+    far_ = cluster_.topics(1).Subscribe("t", nullptr).value();
+    cluster_.RunFor(4s);
+    ASSERT_EQ(Lines{"ready"}, Read(*far_));
+  }
+
+  std::unique_ptr<TopicSubscription> far_;
+};
+
+TEST_F(FarTopicsTest, ABurstWaitsForTheHandshake) {
+  size_t count = 0;
+  for (int i = 0; i < 10'000; ++i) {
+    count += Publish(0, std::string(100, 'x')).ok() ? 1 : 0;
+    if (i == 5'000) cluster_.BreakStreams(0);
+    cluster_.RunFor(1ms);
+  }
+  cluster_.RunFor(3s);
+  EXPECT_GT(count, 100u);
+  EXPECT_EQ(Lines(count, "n0:" + std::string(100, 'x')), Read(*far_));
+}
+
+TEST_F(FarTopicsTest, AMessageAfterAnIdleMinuteTakesHalfARoundTrip) {
+  for (int i = 0; i < 6; ++i) {
+    cluster_.RunFor(60s);
+    ASSERT_TRUE(Publish(0, "x").ok());
+    cluster_.RunFor(310ms);
+    EXPECT_EQ(Lines{"n0:x"}, Read(*far_));
+    if (i > 0) cluster_.BreakStreams(1);
+  }
+}
+
+TEST_F(FarTopicsTest, ANearFrozenSubscriberStillCostsHalfASecond) {
+  far_.reset();
+  const auto near = cluster_.topics(2).Subscribe("t", nullptr).value();
+  cluster_.RunFor(10s);
+  cluster_.Pause(2);
+  Fill();
+  cluster_.RunFor(499ms);
+  EXPECT_FALSE(Publish(0, "x").ok());
+  cluster_.RunFor(1ms);
+  EXPECT_TRUE(Publish(0, "x").ok());
+}
+
 TEST_F(SimTopicsTest, OnlyAMessageThatRacesWithTheSubscriptionIsAGap) {
   cluster_.RunFor(30s);  // a starting node would deliver the message
   ASSERT_TRUE(Publish(0, "long before").ok());

@@ -1,5 +1,6 @@
 #include "cmd/agent/enroll/join_exchange_internal.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <sys/socket.h>
 
@@ -7,7 +8,10 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <chrono>
 #include <memory>
+#include <system_error>
+#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_request.h"
@@ -15,7 +19,9 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
+#include "gossip/network/uninherited.h"
 #include "store/files/file_rules.h"
 
 namespace sotto::internal {
@@ -28,6 +34,47 @@ using boost::system::error_code;
 constexpr size_t kAnswerBytesMax = size_t{20} << 20;
 constexpr size_t kAddressesPerNameMax = 16;
 constexpr int kFirstByteWithinMs = 1'000;
+// An issuer can be silent for this long while it asks the other issuers.
+constexpr Duration kIssuerPatience = Duration::Seconds(3);
+
+// Runs a SegmentWatch beside the blocking exchange.
+class ExchangeWatch {
+ public:
+  ExchangeWatch(int fd, Duration patience) {
+    auto size = static_cast<socklen_t>(peer_.capacity());
+    if (getpeername(fd, peer_.data(), &size) != 0) return;
+    error_code error;
+    TakeDescriptor(socket_, peer_.protocol(), fcntl(fd, F_DUPFD_CLOEXEC, 0), error);
+    if (error) return;
+    const SegmentWatch::Handlers handlers{[this] { has_stalled_ = true; }};
+    std::make_shared<SegmentWatch>(socket_, handlers)->ExpectInput(patience);
+    try {
+      thread_ = std::thread([this] { io_.run(); });
+    } catch (const std::system_error&) {
+      // An ordinary path needs no watch.
+    }
+  }
+  ~ExchangeWatch() { Stop(); }
+
+  // Ends the watch. An issuer may hang up first, if a large TLS hello does not reach it.
+  bool HasStalled() {
+    Stop();
+    return has_stalled_ || HasLargeOutput(socket_.native_handle());
+  }
+  const tcp::endpoint& peer() const { return peer_; }
+
+ private:
+  void Stop() {
+    io_.stop();
+    if (thread_.joinable()) thread_.join();
+  }
+
+  boost::asio::io_context io_;
+  tcp::socket socket_{io_};
+  tcp::endpoint peer_;
+  bool has_stalled_ = false;
+  std::thread thread_;
+};
 
 }  // namespace
 
@@ -53,8 +100,10 @@ std::vector<Endpoint> AddressesOf(const InviteToken& token, std::mt19937& random
   return all;
 }
 
-int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
-         std::string* why) {
+namespace {
+
+int DialIssuer(const tcp::endpoint& address, bool has_small_segments,
+               GuestChannel::Clock::time_point deadline, Endpoint* own, std::string* why) {
   boost::asio::io_context io;
   tcp::socket socket(io);
   boost::asio::steady_timer timer(io, deadline);
@@ -62,7 +111,11 @@ int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endp
   timer.async_wait([&](const error_code& cancelled) {
     if (!cancelled) socket.close();
   });
-  socket.async_connect(ToTcp(address), [&](const error_code& ec) {
+  if (has_small_segments) {
+    socket.open(address.protocol(), result);
+    UseSmallSegments(socket.native_handle());
+  }
+  socket.async_connect(address, [&](const error_code& ec) {
     result = ec == boost::asio::error::operation_aborted ? boost::asio::error::timed_out : ec;
     timer.cancel();
   });
@@ -75,10 +128,11 @@ int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endp
   return socket.release(result);
 }
 
-absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
-                                            invite::JoinRequest request, const std::string& key_pem,
-                                            const JoinOptions& options,
-                                            GuestChannel::Clock::time_point deadline) {
+absl::StatusOr<invite::JoinAnswer> ExchangeOnce(int fd, const InviteToken& token,
+                                                invite::JoinRequest request,
+                                                const std::string& key_pem,
+                                                const JoinOptions& options,
+                                                GuestChannel::Clock::time_point deadline) {
   const std::string selector = token.is_for_group ? kGroupSelector + TokenIdOf(token) : "";
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<GuestChannel> channel,
                          GuestChannel::Connect(fd, token.host_key, deadline, selector));
@@ -105,6 +159,31 @@ absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
                       "the response is malformed");
   }
   return answer;
+}
+
+}  // namespace
+
+int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endpoint* own,
+         std::string* why) {
+  return DialIssuer(ToTcp(address), /*has_small_segments=*/false, deadline, own, why);
+}
+
+absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
+                                            invite::JoinRequest request, const std::string& key_pem,
+                                            const JoinOptions& options,
+                                            GuestChannel::Clock::time_point deadline) {
+  const std::chrono::nanoseconds within = deadline - GuestChannel::Clock::now();
+  ExchangeWatch watch(fd, std::min(kIssuerPatience, Duration::Nanos(within.count() / 3)));
+  auto answer = ExchangeOnce(fd, token, request, key_pem, options, deadline);
+  if (answer.ok() || ErrorCode(answer.status()) == codes::kJoinBusy || !watch.HasStalled()) {
+    return answer;
+  }
+  deadline = GuestChannel::Clock::now() + within;
+  Endpoint own;
+  std::string why;
+  fd = DialIssuer(watch.peer(), /*has_small_segments=*/true, deadline, &own, &why);
+  if (fd < 0) return answer;
+  return ExchangeOnce(fd, token, std::move(request), key_pem, options, deadline);
 }
 
 absl::StatusOr<std::string> ReadSelector(int fd) {

@@ -26,7 +26,8 @@ int Dial(const Endpoint& address, GuestChannel::Clock::time_point deadline, Endp
          std::string* why);
 
 // Sends `request`, completed from the other arguments, and takes over `fd`. A refusal is an
-// answer with a code. Codes of GuestChannel.
+// answer with a code. If large segments stall, it asks again with small ones and the same amount of
+// time. Codes of GuestChannel.
 absl::StatusOr<invite::JoinAnswer> Exchange(int fd, const InviteToken& token,
                                             invite::JoinRequest request, const std::string& key_pem,
                                             const JoinOptions& options,

@@ -110,7 +110,9 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
   const StatementRef alive = context_.protocol().FindBoot(dial.boot_id);
   if (!alive || context_.stopped()) co_return absl::UnavailableError("the member is not alive");
   absl::Status status;
-  const StreamTarget target = dialer_.TargetOf(*alive);
+  StreamTarget target = dialer_.TargetOf(*alive);
+  target.on_path_trouble =
+      context_.IfRunning([this, id = dial.stream] { driver_->OnPathTrouble(id); });
   const std::shared_ptr<Conversation> talk = co_await sotto::Dial(parts, target, &status);
   if (!talk) co_return status;
   if (talk->peer().boot_id != dial.boot_id) {
@@ -121,6 +123,7 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
   status = co_await talk->Send(std::move(request));
   if (!status.ok()) co_return status;
   const absl::StatusOr<StreamMessage> answer = co_await talk->Next();
+  if (talk->channel().HaveSegmentsStalled()) co_return co_await Connect(parts, dial);
   if (!answer.ok()) co_return answer.status();
   const auto* open = std::get_if<BusOpen>(&*answer);
   if (open == nullptr) co_return absl::UnavailableError("the member has too many connections");
@@ -131,6 +134,8 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
 
 boost::asio::awaitable<bool> BusStreams::Adopt(std::shared_ptr<Conversation> talk,
                                                uint64_t session) {
+  // A subscriber dials first, so a publisher knows the distance before its first message.
+  ReportRoundTrip(context_, talk->peer().name, talk->channel());
   const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session,
                                         MemberGroupOf(*talk->channel().peer().certificate));
   if (!accepted) co_return false;

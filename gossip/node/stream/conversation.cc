@@ -7,6 +7,7 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <chrono>
 #include <numeric>
+#include <optional>
 #include <set>
 #include <utility>
 #include <variant>
@@ -17,6 +18,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
 
@@ -32,6 +34,8 @@ using boost::system::error_code;
 namespace {
 
 constexpr std::chrono::seconds kConnectTimeout{3};
+// A handshake that is silent for longer makes the dialer check the path.
+constexpr Duration kHandshakePatience = Duration::Seconds(1);
 // Statements checked before other work of the strand has its turn.
 constexpr size_t kStatementsPerTurn = 32;
 constexpr Duration kTurn = Duration::Millis(1);  // … and after so long
@@ -44,8 +48,7 @@ constexpr Duration kFirstSyncCertificateTurn = Duration::Millis(4);
 constexpr size_t kAsideMax = 8;
 
 // Connects to the first endpoint that answers.
-awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
-                                               StreamTarget target) {
+awaitable<absl::StatusOr<tcp::socket>> Connect(SessionPartsRef parts, StreamTarget target) {
   absl::Status last = CodedError(absl::StatusCode::kUnavailable, codes::kDialNoAddress,
                                  absl::StrCat(target.text, " has no usable address"));
   bool unsent = true;
@@ -58,11 +61,14 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
       asio::steady_timer timer;
       bool late = false;
     };
-    const auto attempt = std::make_shared<Attempt>(executor);
+    const auto attempt = std::make_shared<Attempt>(parts->context.executor());
     error_code ec;
     OpenUninherited(attempt->socket, route.to.protocol(), ec);
     if (!ec) attempt->socket.bind(route.from, ec);
     if (!ec) {
+      if (parts->small_paths.Contains(SteadyNow(), route.to.address())) {
+        UseSmallSegments(attempt->socket.native_handle());
+      }
       attempt->timer.async_wait([attempt](const error_code& cancelled) {
         if (cancelled) return;
         attempt->late = true;
@@ -88,6 +94,24 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(asio::any_io_executor executor,
   }
   if (refused && target.on_host) target.on_host(false);
   co_return last;
+}
+
+std::shared_ptr<StreamChannel> DialedChannel(const SessionParts& parts, tcp::socket socket,
+                                             const StreamTarget& target) {
+  ++parts.context.stats().tls_dialed;
+  auto channel =
+      StreamChannel::Create(std::move(socket), parts.trust.tls(), false, target.expected_name);
+  parts.trust.TrackStream(channel);
+  const auto on_stalled = [&parts, remote = channel->remote()] {
+    if (parts.small_paths.Contains(SteadyNow(), remote.address())) return;
+    parts.small_paths.Add(SteadyNow(), remote.address());
+    parts.context.reporter().Log(LogLevel::kInfo, "small_segments",
+                                 {{"address", AddressText(remote)}});
+  };
+  channel->WatchSegments(target.on_path_trouble ? SegmentWatch::kPatienceMin : kHandshakePatience,
+                         {parts.context.IfRunning(on_stalled), target.on_path_trouble});
+  ReportRoundTrip(parts.context, target.expected_name, *channel);
+  return channel;
 }
 
 bool Lists(const Preamble& preamble, KeyId id) { return absl::c_linear_search(preamble.keys, id); }
@@ -550,19 +574,20 @@ bool IsRefusal(const absl::Status& status) {
 
 awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarget target,
                                               absl::Status* status) {
-  absl::StatusOr<tcp::socket> socket = co_await Connect(parts->context.executor(), target);
+  absl::StatusOr<tcp::socket> socket = co_await Connect(parts, target);
   if (!socket.ok()) {
     *status = socket.status();
     co_return nullptr;
   }
-  ++parts->context.stats().tls_dialed;
-  auto channel =
-      StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
-  parts->trust.TrackStream(channel);
+  const auto channel = DialedChannel(*parts, *std::move(socket), target);
   auto talk = std::make_shared<Conversation>(parts, channel, false);
   *status = co_await talk->Open(target.handshake_timeout);
   if (status->ok()) co_return talk;
   channel->Close();
+  // The next connection to this address has small segments, so it cannot end here again.
+  if (channel->HaveSegmentsStalled() && !parts->context.stopped()) {
+    co_return co_await Dial(parts, target, status);
+  }
   if (ErrorCode(*status) == codes::kTlsRefusedRevoked) {
     // A stranger can send this alert during the handshake. Only a proven member is named.
     const bool is_proven = !channel->tls_description().empty();
@@ -575,12 +600,9 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
 }
 
 awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
-  absl::StatusOr<tcp::socket> socket = co_await Connect(parts->context.executor(), target);
+  absl::StatusOr<tcp::socket> socket = co_await Connect(parts, target);
   if (!socket.ok()) co_return;
-  ++parts->context.stats().tls_dialed;
-  const auto channel =
-      StreamChannel::Create(*std::move(socket), parts->trust.tls(), false, target.expected_name);
-  parts->trust.TrackStream(channel);
+  const auto channel = DialedChannel(*parts, *std::move(socket), target);
   const absl::Status handshake = co_await channel->Handshake(target.handshake_timeout);
   if (handshake.ok()) {
     // In TLS 1.3, the server's verdict arrives after the client has finished its handshake.
@@ -590,6 +612,13 @@ awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
     }
   }
   channel->Close();
+}
+
+void ReportRoundTrip(NodeContext& context, const std::string& member, StreamChannel& channel) {
+  const std::optional<Duration> measured = channel.RoundTrip();
+  if (!measured || context.stopped()) return;
+  context.protocol().HandleRoundTrip(SteadyNow(), member, *measured);
+  context.RunActions();
 }
 
 awaitable<void> Finish(std::shared_ptr<Conversation> talk) {

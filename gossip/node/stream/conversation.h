@@ -46,6 +46,8 @@ struct StreamTarget {
   std::function<void(bool takes)> on_host{};
   std::chrono::seconds handshake_timeout = StreamChannel::kHandshakeTimeout;
   BootId process{};  // of the member; zero for a contact
+  // Told early when the stream is stuck although the peer is running.
+  std::function<void()> on_path_trouble{};
 };
 
 // One authenticated conversation, either side.
@@ -151,6 +153,8 @@ boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts
 // Connects, and closes the stream after the peer's verdict on this node's certificate. It reports
 // only a revocation. It sends no key or member list.
 boost::asio::awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target);
+// Gives the kernel's measurement to the protocol. Dial() does this as soon as TCP has connected.
+void ReportRoundTrip(NodeContext& context, const std::string& member, StreamChannel& channel);
 // Counts what passed, and says goodbye.
 boost::asio::awaitable<void> Finish(std::shared_ptr<Conversation> talk);
 

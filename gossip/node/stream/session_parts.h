@@ -14,11 +14,14 @@
 
 namespace sotto {
 
+class SmallPaths;
+
 struct SessionParts {
   NodeContext& context;
   NodeCipher& cipher;
   KeyExchange& keys;
   TrustManager& trust;
+  SmallPaths& small_paths;
 
   std::shared_ptr<const SessionParts> Hold() const { return context.Hold(this); }
 };

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "gossip/protocol/bus/waits.h"
+
 namespace sotto::bus {
 namespace {
 
@@ -12,12 +14,16 @@ constexpr size_t kManyStreams = 128;
 constexpr size_t kRemovedSubscribersKept = 4'096;
 constexpr Duration kRetryMin = Duration::Millis(10);
 constexpr Duration kRetryMax = Duration::Seconds(2);
-// A stream that has work and gets no answer is replaced.
-constexpr Duration kSilenceTimeout = Duration::Seconds(10);
-constexpr Duration kUnreachableAfter = Duration::Seconds(5);
+// From this round trip, a handshake delays a message enough to be worth a heartbeat.
+constexpr Duration kFarRoundTrip = Duration::Millis(10);
+// With more peers, only publishers keep a stream, so that a subscriber does not get one from each.
+constexpr size_t kFewPeers = 16;
+// After this many failures, a stream without work is dialed only rarely.
+constexpr int kIdleFailuresMax = 3;
+constexpr Duration kIdleRetry = Duration::Seconds(30);
+// A receiver acknowledges an incomplete frame once a second.
+constexpr Duration kPartialAckWithin = Duration::Millis(1'500);
 constexpr Duration kUnreachableNoticeEvery = Duration::Seconds(10);
-// Release 0.3.0 does not say whether it subscribes. Its Interest gets this long to arrive.
-constexpr Duration kOldReleaseWait = Duration::Seconds(1);
 // The dialing node closes an idle stream. This timeout is for one that has vanished.
 constexpr Duration kInboundTimeout = Duration::Seconds(30);
 // One Ack covers the batches of this period, which saves a write and a wake-up for each.
@@ -47,6 +53,7 @@ Peer& Machine::AddPeer(const std::string& name, const BootId& boot_id) {
   if (peer.session != 0) return peer;
   peer.name = name;
   peer.boot_id = boot_id;
+  peer.round_trip = round_trip_to_(name);
   peer.session = next_id_++;
   peer.must_see_session = removed_subscribers_.erase(boot_id) > 0 || has_forgotten_subscribers_;
   peer.is_interest_known = peer.must_see_session;  // it must not get the backlog twice
@@ -64,6 +71,7 @@ void Machine::RemovePeer(Peer& peer) {
     if (!has_forgotten_subscribers_) removed_subscribers_.insert(peer.boot_id);
   }
   publisher_.Forget(peer);
+  if (peer.out.is_kept) --kept_;
   active_.erase(peer.session);
   peers_.erase(BootId(peer.boot_id));
 }
@@ -178,16 +186,19 @@ void Machine::Unsubscribe(const std::string& topic) {
 }
 
 Instant Machine::StepReady() {
-  if (subscriptions_.ready_deadline() == Instant::Never()) return Instant::Never();
+  if (subscriptions_.are_all_ready()) return Instant::Never();
   uint64_t known_to_all = subscriptions_.version();
+  Duration farthest;
   for (const auto& [session, peer] : active_) {
     if (peer->status != Peer::kLiving) continue;
     known_to_all = std::min(known_to_all, peer->out.interest_acknowledged);
+    if (NeedsInterest(*peer)) farthest = std::max(farthest, peer->round_trip);
   }
-  for (std::string& topic : subscriptions_.TakeReady(now_, known_to_all)) {
+  const Duration wait = kReadyWait.At(farthest);
+  for (std::string& topic : subscriptions_.TakeReady(now_, known_to_all, wait)) {
     actions_.emplace_back(DeliverTopic{std::move(topic), std::make_shared<const Delivery>()});
   }
-  return subscriptions_.ready_deadline();
+  return subscriptions_.ReadyDeadline(wait);
 }
 
 // The gaps repeat, because this node cannot know when such a member publishes.
@@ -303,9 +314,19 @@ bool Machine::AwaitsSubscriptions() const {
          std::ranges::any_of(peers_, [this](const auto& entry) { return IsAwaited(entry.second); });
 }
 
+Duration Machine::AwaitedRoundTrip() const {
+  Duration farthest = join_state() == JoinState::kSearching ? round_trip_to_({}) : Duration();
+  for (const auto& [boot_id, peer] : peers_) {
+    if (IsAwaited(peer) || (peer.takes_messages() && !peer.out.log.empty())) {
+      farthest = std::max(farthest, round_trip_to_(peer.name));
+    }
+  }
+  return farthest;
+}
+
 Instant Machine::StepStart() {
   if (!start_.is_asking()) return Instant::Never();
-  Instant next = start_.Step(now_, AwaitsSubscriptions());
+  Instant next = start_.Step(now_, AwaitsSubscriptions(), round_trip_to_({}));
   for (const auto& [boot_id, peer] : peers_) {
     if (IsAwaited(peer)) next = std::min(next, peer.awaited_until);
   }
@@ -313,7 +334,7 @@ Instant Machine::StepStart() {
 }
 
 const std::string* Machine::FindBlocker(std::string_view topic) const {
-  if (start_.IsFull(now_) && AwaitsSubscriptions()) {
+  if (start_.is_asking() && start_.IsFull(now_, round_trip_to_({})) && AwaitsSubscriptions()) {
     if (peers_.empty()) return &unknown_subscribers_;
     for (const auto& [boot_id, peer] : peers_) {
       if (IsAwaited(peer)) return &peer.name;
@@ -335,12 +356,24 @@ void Machine::Publish(std::string_view topic, std::span<const std::string_view> 
 void Machine::Receive(Peer& peer, Ack ack) {
   Outbound& out = peer.out;
   const uint64_t interest = std::min(ack.interest, subscriptions_.version());
-  if (out.log.Acknowledge(now_, ack.next) || interest > out.interest_acknowledged) out.failures = 0;
+  const bool has_settled = out.log.Acknowledge(now_, ack.next);
+  if (has_settled || interest > out.interest_acknowledged) out.failures = 0;
   out.interest_acknowledged = std::max(out.interest_acknowledged, interest);
+  if (!out.is_busy) out.failures = 0;  // it answers a heartbeat
+  if (has_settled || out.log.empty()) out.excused_until = now_;
+  NoteSignOfLife(peer);
   if (!IsAwaited(peer)) return;
   peer.has_answered = true;
   peer.is_interest_known = !ack.subscribes.value_or(true);
-  if (!ack.subscribes) peer.awaited_until = std::min(peer.awaited_until, now_ + kOldReleaseWait);
+  if (ack.subscribes.has_value()) return;
+  peer.awaited_until = std::min(peer.awaited_until, now_ + kOldReleaseWait.At(peer.round_trip));
+}
+
+// One batch can take many round trips in slow start or after a loss. A near member gains no time.
+void Machine::NoteSignOfLife(Peer& peer) {
+  const Duration floor = std::min(kPartialAckWithin, kSlowStart.At(peer.round_trip));
+  const Instant until = now_ + ReplyWait(floor, peer.round_trip, kOpenTrips);
+  peer.out.excused_until = std::max(peer.out.excused_until, until);
 }
 
 std::vector<std::string> Machine::Subscribers(std::string_view topic) const {
@@ -378,7 +411,7 @@ std::vector<std::string> Machine::UnreachableMembers() const {
   for (const auto& [session, peer] : active_) {
     // Send() does not count. Its caller gets the error, and a slow callback delays its receipt.
     if (!peer->out.is_busy || !HasTopicWork(*peer)) continue;
-    if (now_ - peer->out.unanswered_since >= kUnreachableAfter) names.push_back(peer->name);
+    if (now_ >= peer->UnreachableAt()) names.push_back(peer->name);
   }
   std::ranges::sort(names);
   return names;
@@ -481,6 +514,9 @@ void Machine::OnOpened(StreamId stream, uint64_t session) {
   peer->must_see_session = false;
   peer->out.is_open = true;
   peer->out.quiet_since = now_;
+  peer->round_trip = round_trip_to_(peer->name);
+  peer->out.log.NoteSlowStart(now_);
+  NoteSignOfLife(*peer);
 }
 
 void Machine::OnClosed(StreamId stream, const std::string& why) {
@@ -540,6 +576,11 @@ void Machine::OnPartialFrame(StreamId stream) {
   peer->in.has_spoken = true;
 }
 
+void Machine::OnPathTrouble(StreamId stream) {
+  Peer* peer = FindPeer(stream);
+  if (peer != nullptr) peer->out.excused_until = now_ + kStallWaitMax.At(peer->round_trip);
+}
+
 // ---- output -------------------------------------------------------------------------------------
 
 bool Machine::NeedsInterest(const Peer& peer) const {
@@ -564,30 +605,52 @@ bool Machine::HasWork(const Peer& peer) const {
          (HasTopicWork(peer) || peer.out.sends.size() > 0 || MustAsk(peer));
 }
 
+void Machine::UpdateKept(Peer& peer) {
+  Outbound& out = peer.out;
+  if (out.is_kept) --kept_;
+  out.is_kept = peer.round_trip >= kFarRoundTrip && peer.status == Peer::kLiving &&
+                !peer.in.interest.topics.empty() && kept_ < kKeptStreamsMax &&
+                (out.has_published || peers_.size() <= kFewPeers);
+  if (out.is_kept) ++kept_;
+}
+
+Instant Machine::HeartbeatDue(const Outbound& out) {
+  const bool is_needed = out.is_kept && !out.is_busy && out.heartbeat_at <= out.quiet_since;
+  return is_needed ? out.quiet_since + kIdleTimeout : Instant::Never();
+}
+
 Instant Machine::StepOutbound(Peer& peer) {
   Outbound& out = peer.out;
   Finish(peer, out.sends.Expire(now_), {});
   Instant next = out.sends.deadline();
-  const Instant stalls_at = out.log.waiting_since() + kStallTimeout;
+  const Instant stalls_at = peer.StallsAt();
   if (out.log.bytes() >= limits_.queue_bytes && stalls_at > now_) next = std::min(next, stalls_at);
   const bool has_work = HasWork(peer);
   if (std::exchange(out.is_busy, has_work) != has_work) {
     out.quiet_since = out.unanswered_since = now_;
   }
+  UpdateKept(peer);
+  const bool needs_stream = has_work || out.is_kept;
   if (out.is_open) {
-    const bool is_kept = out.has_carried_data || streams_.size() <= kManyStreams;
-    const Duration idle_timeout = is_kept ? kIdleTimeout : Duration();
-    const Instant closes_at = out.quiet_since + (has_work ? kSilenceTimeout : idle_timeout);
+    const bool lingers = out.has_carried_data || streams_.size() <= kManyStreams;
+    const Duration idle_timeout = lingers ? kIdleTimeout : Duration();
+    const Instant closes_at =
+        out.quiet_since + (needs_stream ? kSilenceWait.At(peer.round_trip) : idle_timeout);
     if (closes_at > now_) {
-      if (HasUnwrittenInterest(peer) || out.log.has_unwritten() || out.sends.CanPull()) {
+      const Instant heartbeat = HeartbeatDue(out);
+      if (heartbeat > now_) next = std::min(next, heartbeat);
+      if (heartbeat <= now_ || HasUnwrittenInterest(peer) || out.log.has_unwritten() ||
+          out.sends.CanPull()) {
         writable_.push_back(out.stream);
       }
       return std::min(next, closes_at);
     }
     EndStream(peer, out.stream);
   }
-  if (!has_work || out.stream != 0) return next;
-  if (out.retry_at > now_) return std::min(next, out.retry_at);
+  if (!needs_stream || out.stream != 0) return next;
+  const bool is_eager = has_work || out.failures < kIdleFailuresMax;
+  const Instant retry_at = is_eager ? out.retry_at : out.retry_at + kIdleRetry;
+  if (retry_at > now_) return std::min(next, retry_at);
   if (dialing_ < kDialsMax) {
     ++dialing_;
     out.stream = next_id_++;
@@ -613,7 +676,8 @@ Instant Machine::StepInbound(Peer& peer) {
 // The failure detector does not watch an unlisted process, and this node cannot dial it. If the
 // process ends before it is listed, only its silence shows that nobody will read its queue.
 Instant Machine::StepUnlisted(Peer& peer) {
-  const Instant idle_at = peer.in.quiet_since + kIdleTimeout;
+  const Instant idle_at =
+      peer.in.quiet_since + ReplyWait(kIdleTimeout, peer.round_trip, kStartTrips);
   peer.in.is_idle = idle_at <= now_;
   if (!peer.in.is_idle) return idle_at;
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
@@ -624,19 +688,20 @@ Instant Machine::StepUnlisted(Peer& peer) {
 Instant Machine::StepUnreachable(Peer& peer, NotifyUnreachable* notice) {
   Outbound& out = peer.out;
   if (!out.is_busy || !HasTopicWork(peer)) return Instant::Never();
-  const Instant due = std::max(out.unanswered_since + kUnreachableAfter, out.next_notice_at);
+  const Instant due = std::max(peer.UnreachableAt(), out.next_notice_at);
   if (now_ < due) return due;
   if (NeedsInterest(peer)) ReportGap(peer, GapReason::kSenderUnreachable);
   if (!out.log.empty() || peer.must_see_session) notice->members.push_back(peer.name);
   // All peers repeat at the same moments, so that one query serves them.
   const int64_t period = kUnreachableNoticeEvery.nanos();
   out.next_notice_at =
-      Instant::FromNanos(((now_ + kUnreachableAfter).nanos() / period + 1) * period);
+      Instant::FromNanos(((now_ + kUnreachableWait.floor).nanos() / period + 1) * period);
   return out.next_notice_at;
 }
 
 Instant Machine::Step() {
   writable_.clear();
+  for (const auto& [session, peer] : active_) peer->round_trip = round_trip_to_(peer->name);
   Instant next = std::min({StepReady(), StepStart(), StepTooOld()});
   NotifyUnreachable notice;
   for (auto it = active_.begin(); it != active_.end();) {
@@ -648,7 +713,8 @@ Instant Machine::Step() {
     if (peer.status == Peer::kUnlisted && inbound == Instant::Never()) {
       if (peer.has_missed) ReportGap(peer, GapReason::kSenderGone);
       RemovePeer(peer);
-    } else if (wake == Instant::Never() && peer.out.stream == 0 && !HasWork(peer)) {
+    } else if (wake == Instant::Never() && peer.out.stream == 0 && !peer.out.is_kept &&
+               !HasWork(peer)) {
       active_.erase(peer.session);
     }
   }
@@ -671,6 +737,11 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
     return false;
   }
   Outbound& out = peer->out;
+  if (HeartbeatDue(out) <= now_) {
+    // Every release takes batch 0 for a duplicate, and only acknowledges it.
+    frames->emplace_back(std::make_shared<const Batch>());
+    out.heartbeat_at = now_;
+  }
   if (HasUnwrittenInterest(*peer)) {
     out.has_asked = MustAsk(*peer);
     frames->emplace_back(subscriptions_.AsInterest());
@@ -685,7 +756,7 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   for (Frame& frame : std::span(*frames).subspan(first_batch)) {
     frame = PermittedPart(*peer, std::get<BatchRef>(std::move(frame)));
   }
-  out.log.MeasurePace(now_, limits_.queue_bytes);
+  out.log.MeasurePace(now_, limits_.queue_bytes, peer->round_trip);
   return out.log.has_unwritten();
 }
 

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -31,7 +32,9 @@
 
 namespace sotto::bus {
 
+// An idle stream then closes. If it leads to a far subscriber, it carries a heartbeat instead.
 inline constexpr Duration kIdleTimeout = Duration::Seconds(5);
+inline constexpr size_t kKeptStreamsMax = 64;
 
 // Another member that supports the bus.
 struct Member {
@@ -91,8 +94,15 @@ class Machine {
   };
   // For each session, the sequence that its next batch would get.
   using Position = std::map<uint64_t, uint64_t>;
+  // As Protocol::RoundTripTo.
+  using RoundTrips = std::function<Duration(std::string_view member)>;
 
-  explicit Machine(const Limits& limits) : limits_(limits), publisher_(limits), start_(limits) {}
+  explicit Machine(
+      const Limits& limits, RoundTrips round_trip_to = [](std::string_view) { return Duration(); })
+      : limits_(limits),
+        round_trip_to_(std::move(round_trip_to)),
+        publisher_(limits),
+        start_(limits) {}
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
 
@@ -108,6 +118,8 @@ class Machine {
   void SetJoinState(JoinState state) { start_.SetJoinState(now_, state); }
   // Whether published messages may have subscribers that this node does not know yet.
   bool AwaitsSubscriptions() const;
+  // The longest round trip to a member whose subscriptions or acknowledgements are missing.
+  Duration AwaitedRoundTrip() const;
 
   // Call them for the first and the last subscription to a pattern.
   void Subscribe(const std::string& topic);
@@ -121,7 +133,7 @@ class Machine {
   Position CurrentPosition() const;
   bool IsAcknowledged(const Position& position) const;
   size_t QueuedBytes() const;
-  // The living members that have not answered topic messages or subscriptions for 5 s, sorted.
+  // The living members that have not answered topic messages or subscriptions in time, sorted.
   std::vector<std::string> UnreachableMembers() const;
   // The living members that cannot serve this node's prefix subscriptions, sorted.
   std::vector<std::string> TooOldMembers() const;
@@ -140,6 +152,8 @@ class Machine {
   void OnFrame(StreamId stream, Frame frame);
   // A part of a frame has arrived. An Ack tells the sender that the stream is slow but not dead.
   void OnPartialFrame(StreamId stream);
+  // The stream is stuck although its peer is running. The host is about to repair or replace it.
+  void OnPathTrouble(StreamId stream);
 
   // Handles the timers, and returns when to call it again at the latest.
   Instant Step();
@@ -167,6 +181,10 @@ class Machine {
   bool HasUnwrittenInterest(const Peer& peer) const;
   bool HasTopicWork(const Peer& peer) const;
   bool HasWork(const Peer& peer) const;
+  void NoteSignOfLife(Peer& peer);
+  void UpdateKept(Peer& peer);
+  // When the stream needs its next heartbeat.
+  static Instant HeartbeatDue(const Outbound& out);
   Instant StepOutbound(Peer& peer);
   Instant StepInbound(Peer& peer);
   Instant StepUnlisted(Peer& peer);
@@ -184,11 +202,13 @@ class Machine {
   void Receive(Peer& peer, Receipt receipt);
 
   const Limits limits_;
+  const RoundTrips round_trip_to_;
   Instant now_;
   std::map<BootId, Peer> peers_;
   std::map<uint64_t, Peer*> active_;  // by session: those that may have work, a stream or a timer
   std::map<StreamId, Peer*> streams_;
   size_t dialing_ = 0;
+  size_t kept_ = 0;
   uint64_t next_id_ = 1;  // of sessions, streams and messages
   // A removed subscriber may return, and this node then dials it. If there were too many to
   // remember, it dials every new peer.

@@ -4,6 +4,7 @@
 #ifndef SOTTO_GOSSIP_PROTOCOL_BUS_PEER_H_
 #define SOTTO_GOSSIP_PROTOCOL_BUS_PEER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -17,6 +18,7 @@
 #include "gossip/protocol/bus/frames.h"
 #include "gossip/protocol/bus/send_queue.h"
 #include "gossip/protocol/bus/topic_log.h"
+#include "gossip/protocol/bus/waits.h"
 
 namespace sotto::bus {
 
@@ -34,7 +36,11 @@ struct Outbound {
   Instant unanswered_since;       // the same, but a new stream does not reset it
   int failures = 0;               // streams that ended since the last progress
   Instant retry_at;
-  Instant next_notice_at;  // the earliest time for another notice that the peer is unreachable
+  Instant next_notice_at;      // the earliest time for another notice that the peer is unreachable
+  Instant excused_until;       // a sign of life postpones the stall until then
+  bool is_kept = false;        // the stream stays open while it is idle
+  bool has_published = false;  // this node has queued a topic message for the peer
+  Instant heartbeat_at;        // when the last one was written
 
   TopicLog log;
   SendQueue sends;
@@ -71,6 +77,7 @@ struct Peer {
   std::string name;
   BootId boot_id;
   Status status = kUnlisted;
+  Duration round_trip;  // MemberInfo::round_trip at the last step
   // Each side numbers its Peer objects. A higher session means that the side lost its state.
   uint64_t session = 0;
   uint64_t remote_session = 0;  // 0: not known yet
@@ -89,6 +96,13 @@ struct Peer {
   Inbound in;
 
   bool MayUse(std::string_view topic) const { return !may_use_topic || may_use_topic(topic); }
+  // When a full queue stops causing back-pressure.
+  Instant StallsAt() const {
+    const Instant since = out.log.waiting_since();
+    return std::clamp(out.excused_until, since + kStallWait.At(round_trip),
+                      since + kStallWaitMax.At(round_trip));
+  }
+  Instant UnreachableAt() const { return out.unanswered_since + kUnreachableWait.At(round_trip); }
   // Whether published messages are queued for it. Otherwise it gets a gap if it returns.
   bool takes_messages() const { return status == kLiving || (status == kUnlisted && !in.is_idle); }
 };

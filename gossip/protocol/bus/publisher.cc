@@ -95,7 +95,7 @@ const Peer* Publisher::FindBlocker(Instant now, std::string_view topic) const {
   };
   for (const Peer* peer : subscribers) {
     const TopicLog& log = peer->out.log;
-    if (log.bytes() < limits_.queue_bytes || now >= log.waiting_since() + kStallTimeout) continue;
+    if (log.bytes() < limits_.queue_bytes || now >= peer->StallsAt()) continue;
     if (!log.is_slow() || std::ranges::none_of(subscribers, has_room)) return peer;
   }
   return nullptr;
@@ -127,6 +127,7 @@ std::span<Peer* const> Publisher::Publish(Instant now, std::string_view topic,
       log.Skip(now);
       continue;
     }
+    peer->out.has_published = true;
     log.Trim(limits_.queue_bytes);  // only a stalled or slow member's log is longer
     for (const std::string_view payload : payloads) {
       log.Append(now, topic, payload, limits_.batch_bytes);

@@ -19,9 +19,6 @@
 
 namespace sotto::bus {
 
-// A member with a full queue causes back-pressure for this long after its last acknowledgement.
-inline constexpr Duration kStallTimeout = Duration::Millis(500);
-
 class Publisher {
  public:
   explicit Publisher(const Limits& limits) : limits_(limits) {}

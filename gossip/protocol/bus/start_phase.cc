@@ -2,14 +2,13 @@
 
 #include <utility>
 
+#include "gossip/protocol/bus/waits.h"
+
 namespace sotto::bus {
 namespace {
 
 // From the join. A first publish after this time needs no start phase.
 constexpr Duration kStartPhaseMax = Duration::Seconds(10);
-// Both count from the first message.
-constexpr Duration kBacklogBlocksFor = Duration::Seconds(3);
-constexpr Duration kBacklogKeptFor = Duration::Seconds(15);
 
 }  // namespace
 
@@ -23,9 +22,9 @@ const TopicLog* StartPhase::TakeBacklogFor(Instant now, const std::string& membe
   return backlog_ && receivers_.insert(member).second ? &*backlog_ : nullptr;
 }
 
-bool StartPhase::IsFull(Instant now) const {
+bool StartPhase::IsFull(Instant now, Duration round_trip) const {
   return backlog_ && backlog_->bytes() >= limits_.queue_bytes &&
-         now < backlog_->waiting_since() + kBacklogBlocksFor;
+         now < backlog_->waiting_since() + kBacklogBlocksFor.At(round_trip);
 }
 
 bool StartPhase::OnPublish(Instant now, std::string_view topic,
@@ -43,15 +42,17 @@ bool StartPhase::OnPublish(Instant now, std::string_view topic,
   return !std::exchange(is_asking_, true);
 }
 
-Instant StartPhase::Step(Instant now, bool awaits_members) {
+Instant StartPhase::Step(Instant now, bool awaits_members, Duration round_trip) {
   if (join_state_ == JoinState::kJoined && !awaits_members) {
     End();
     return Instant::Never();
   }
-  if (backlog_ && now >= backlog_->waiting_since() + kBacklogKeptFor) backlog_.reset();
+  if (backlog_ && now >= backlog_->waiting_since() + kBacklogKeptFor.At(round_trip)) {
+    backlog_.reset();
+  }
   if (!backlog_) return Instant::Never();
-  const Duration wait = IsFull(now) ? kBacklogBlocksFor : kBacklogKeptFor;
-  return backlog_->waiting_since() + wait;
+  const Wait wait = IsFull(now, round_trip) ? kBacklogBlocksFor : kBacklogKeptFor;
+  return backlog_->waiting_since() + wait.At(round_trip);
 }
 
 void StartPhase::End() {

@@ -37,12 +37,12 @@ class StartPhase {
   // Each name gets it once, because a clock jump gives a running subscriber a new boot id.
   const TopicLog* TakeBacklogFor(Instant now, const std::string& member);
   // Whether publishers should wait, because another message would drop the backlog.
-  bool IsFull(Instant now) const;
+  bool IsFull(Instant now, Duration round_trip) const;
 
   // True if the node must now ask the members for their subscriptions.
   bool OnPublish(Instant now, std::string_view topic, std::span<const std::string_view> payloads);
   // Call it while is_asking(). It returns when to call it again at the latest.
-  Instant Step(Instant now, bool awaits_members);
+  Instant Step(Instant now, bool awaits_members, Duration round_trip);
 
  private:
   void End();

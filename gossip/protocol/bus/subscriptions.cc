@@ -70,15 +70,16 @@ bool Subscriptions::MayPrecede(const std::string& topic, Instant now, Duration a
   return age - age / kClockDriftDivisor <= now - topics_.at(topic).time;
 }
 
-Instant Subscriptions::ready_deadline() const {
-  return unready_.empty() ? Instant::Never() : topics_.at(unready_.front()).time + kReadyTimeout;
+Instant Subscriptions::ReadyDeadline(Duration wait) const {
+  return unready_.empty() ? Instant::Never() : topics_.at(unready_.front()).time + wait;
 }
 
-std::vector<std::string> Subscriptions::TakeReady(Instant now, uint64_t known_to_all) {
+std::vector<std::string> Subscriptions::TakeReady(Instant now, uint64_t known_to_all,
+                                                  Duration wait) {
   std::vector<std::string> ready;
   std::erase_if(unready_, [&](const std::string& topic) {
     const Added& added = topics_.at(topic);
-    if (added.version > known_to_all && added.time + kReadyTimeout > now) return false;
+    if (added.version > known_to_all && added.time + wait > now) return false;
     ready.push_back(topic);
     return true;
   });

@@ -18,8 +18,6 @@
 
 namespace sotto::bus {
 
-inline constexpr Duration kReadyTimeout = Duration::Seconds(1);
-
 class Subscriptions {
  public:
   struct Routed {
@@ -43,10 +41,11 @@ class Subscriptions {
   // Whether something that happened `age` ago, by another node's clock, may have followed Add().
   bool MayPrecede(const std::string& topic, Instant now, Duration age) const;
 
+  bool are_all_ready() const { return unready_.empty(); }
   // When the next topic becomes ready at the latest. Never if all are ready.
-  Instant ready_deadline() const;
+  Instant ReadyDeadline(Duration wait) const;
   // The topics that have become ready. All members know of version `known_to_all`.
-  std::vector<std::string> TakeReady(Instant now, uint64_t known_to_all);
+  std::vector<std::string> TakeReady(Instant now, uint64_t known_to_all, Duration wait);
 
  private:
   struct Added {

@@ -4,18 +4,14 @@
 #include <string>
 #include <utility>
 
+#include "gossip/protocol/bus/waits.h"
+
 namespace sotto::bus {
-namespace {
-
-constexpr Duration kSlowPace = Duration::Seconds(2);
-
-}  // namespace
 
 Batch& TopicLog::Add(Instant now, Batch batch) {
   if (batches_.empty()) {
-    waiting_since_ = pace_since_ = now;
-    pace_bytes_ = 0;
-    is_slow_ = false;
+    waiting_since_ = now;
+    ResetPace(now);
   }
   batch.sequence = next_++;
   batch.interest = interest_;
@@ -91,8 +87,23 @@ void TopicLog::Pull(size_t bytes_max, std::vector<Frame>* out) {
   if (!has_unwritten()) is_last_open_ = false;
 }
 
-void TopicLog::MeasurePace(Instant now, size_t bytes) {
-  const bool is_late = now - pace_since_ > kSlowPace;
+// TCP also starts slowly after a time with little traffic.
+void TopicLog::ResetPace(Instant now) {
+  pace_since_ = slow_start_at_ = now;
+  pace_bytes_ = 0;
+  is_slow_ = false;
+}
+
+void TopicLog::NoteSlowStart(Instant now) {
+  // Once per measurement, so that reconnecting does not hide a slow member.
+  if (!is_slow_ && slow_start_at_ <= pace_since_) slow_start_at_ = now;
+}
+
+void TopicLog::MeasurePace(Instant now, size_t bytes, Duration round_trip) {
+  // The member keeps up. A far member's log may still never be empty.
+  if (!has_unwritten() && bytes_ < bytes / 4) return ResetPace(now);
+  const Instant since = std::max(pace_since_, slow_start_at_ + kSlowStart.At(round_trip));
+  const bool is_late = now > since + kSlowPace.At(round_trip);
   if (!is_late && pace_bytes_ < bytes) return;
   is_slow_ = is_late;
   pace_since_ = now;

@@ -37,8 +37,10 @@ class TopicLog {
   bool Acknowledge(Instant now, uint64_t next);
   // Adds unwritten batches to `out` until they reach `bytes_max`.
   void Pull(size_t bytes_max, std::vector<Frame>* out);
-  // Call it after Pull(). The member is slow if writing `bytes` takes more than two seconds.
-  void MeasurePace(Instant now, size_t bytes);
+  // Call it after Pull(). The member is slow if writing `bytes` takes longer than kSlowPace.
+  void MeasurePace(Instant now, size_t bytes, Duration round_trip);
+  // A new stream has opened. Its slow start does not count against the pace.
+  void NoteSlowStart(Instant now);
   // A new stream starts with the oldest batch.
   void Rewind() { written_ = 0; }
 
@@ -54,6 +56,7 @@ class TopicLog {
  private:
   Batch& Add(Instant now, Batch batch);
   void DropOldest();
+  void ResetPace(Instant now);
 
   std::deque<std::shared_ptr<Batch>> batches_;
   size_t written_ = 0;         // on the current stream
@@ -65,6 +68,7 @@ class TopicLog {
   Instant waiting_since_;
   Instant pace_since_;
   size_t pace_bytes_ = 0;  // written since then
+  Instant slow_start_at_;
   bool is_slow_ = false;
 };
 

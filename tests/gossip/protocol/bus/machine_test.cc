@@ -49,8 +49,99 @@ class BusMachineTest : public ::testing::Test {
     return true;
   }
 
-  Machine machine_{{.queue_bytes = 4'096, .batch_bytes = 1, .write_bytes = 1}};
+  Duration round_trip_;
+  Machine machine_{{.queue_bytes = 4'096, .batch_bytes = 1, .write_bytes = 1},
+                   [this](std::string_view) { return round_trip_; }};
 };
+
+TEST_F(BusMachineTest, OnlyABoundedNumberOfFarSubscribersGetHeartbeats) {
+  round_trip_ = Duration::Millis(80);
+  std::vector<Member> members;
+  for (uint8_t number = 1; number <= 100; ++number) members.push_back(Living(number));
+  machine_.SetMembers(members);
+  for (const Member& member : members) {
+    const StreamId stream = machine_.Accept(member.name, member.boot_id, 1).value().stream;
+    machine_.OnFrame(stream, Interest{1, {"t"}});
+    machine_.OnClosed(stream, "idle");
+  }
+  EXPECT_TRUE(Step<DialStream>().empty());
+  const std::string_view payload = "x";
+  machine_.Publish("t", {&payload, 1});
+  for (int round = 0; round < 5; ++round) {
+    for (const DialStream& dial : Step<DialStream>()) {
+      machine_.OnOpened(dial.stream, 1);
+      ASSERT_TRUE(PassOneBatch(dial.stream));
+    }
+  }
+  for (int beat = 1; beat <= 10; ++beat) {
+    machine_.At(Instant() + kIdleTimeout * beat);
+    EXPECT_EQ(beat == 1 ? 100 - kKeptStreamsMax : 0, Step<CloseStream>().size());
+    ASSERT_EQ(kKeptStreamsMax, machine_.writable().size());
+    for (const StreamId stream : machine_.writable()) ASSERT_TRUE(PassOneBatch(stream));
+  }
+  round_trip_ = Duration::Millis(1);
+  machine_.At(Instant() + kIdleTimeout * 11);
+  EXPECT_EQ(kKeptStreamsMax, Step<CloseStream>().size());
+}
+
+TEST_F(BusMachineTest, AStreamWithAnUnansweredHeartbeatIsReplaced) {
+  round_trip_ = Duration::Millis(80);
+  machine_.SetMembers({Living(1)});
+  AddSubscriber(Living(1), "t");
+  const StreamId stream = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(stream, 1);
+  std::vector<Frame> frames;
+  for (int i = 0; i < 2; ++i) machine_.At(Instant() + kIdleTimeout).Pull(stream, &frames);
+  EXPECT_EQ(1u, frames.size());
+  machine_.At(machine_.Step());
+  EXPECT_EQ(1u, Step<DialStream>().size());
+}
+
+TEST_F(BusMachineTest, AFarMemberIsSlowOnlyAfterTheSlowStart) {
+  round_trip_ = Duration::Millis(600);
+  machine_.SetMembers({Living(1), Living(2)});
+  AddSubscriber(Living(1), "t");
+  Fill("t");
+  const StreamId slow = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(slow, 1);
+  AddSubscriber(Living(2), "t");
+  const StreamId fast = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(fast, 1);
+  for (int second = 1; second <= 20; ++second) {
+    machine_.At(Instant() + Duration::Seconds(second));
+    ASSERT_TRUE(PassOneBatch(slow));
+    Fill("t");
+    while (PassOneBatch(fast)) continue;
+    EXPECT_EQ(second < 12, machine_.FindBlocker("t") != nullptr) << second;
+  }
+}
+
+TEST_F(BusMachineTest, ATrickleOfMessagesDoesNotMakeAFarMemberSlow) {
+  TopicLog log;
+  std::vector<Frame> frames;
+  for (Instant now; now < Instant() + Duration::Minutes(1); now += Duration::Millis(500)) {
+    log.Append(now, "t", "x", 1);
+    log.Pull(1, &frames);
+    log.MeasurePace(now, Limits().queue_bytes, Duration::Millis(600));
+    log.Acknowledge(now, log.next() - 1);
+    ASSERT_FALSE(log.empty());
+    ASSERT_FALSE(log.is_slow());
+  }
+}
+
+TEST_F(BusMachineTest, SignsOfLifeWithoutProgressBlockForALimitedTime) {
+  round_trip_ = Duration::Millis(100);
+  machine_.SetMembers({Living(1)});
+  AddSubscriber(Living(1), "t");
+  Fill("t");
+  const StreamId stream = Step<DialStream>().at(0).stream;
+  machine_.OnOpened(stream, 1);
+  for (int second = 1; second <= 10; ++second) {
+    machine_.At(Instant() + Duration::Seconds(second));
+    EXPECT_EQ(second < 5, machine_.FindBlocker("t") != nullptr) << second;
+    machine_.OnFrame(stream, Ack{1});
+  }
+}
 
 TEST_F(BusMachineTest, OnlyARemovedSubscriberIsDialedWhenItReturns) {
   machine_.SetMembers({Living(1), Living(2)});
