@@ -108,7 +108,14 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int
 
 }  // namespace
 
-absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout) {
+bool AgentAdmin::PrepareReset() {
+  parts_.issuers->Resign();
+  return parts_.hosts->AnnounceReset();
+}
+
+absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout,
+                                                      bool is_reset) {
+  const bool is_reset_confirmed = is_reset && PrepareReset();
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
   const absl::Status status = parts_.node->Leave(timeout);
@@ -135,7 +142,7 @@ absl::StatusOr<bool> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout)
                 {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
   }
   parts_.has_left = true;
-  return !unheard;
+  return LeaveOutcome{!unheard, is_reset_confirmed, !forgotten.ok()};
 }
 
 absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
@@ -293,6 +300,13 @@ AgentStatus AgentAdmin::Status() const {
 
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
+  // A host that was reset never confirms a CA key.
+  std::erase_if(status->lasting_notes, [this](const HealthNote& note) {
+    if (note.code != codes::kIssuerPending || note.members.empty()) return false;
+    const auto verdict = parts_.roster().VerdictOn(note.members.front());
+    return verdict && verdict->kind == Roster::Verdict::kForgotten;
+  });
+  if (parts_.member_rule) parts_.member_rule->AddNotes(&status->lasting_notes);
   parts_.groups->AddNotes(&status->lasting_notes);
   parts_.group_audit->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();

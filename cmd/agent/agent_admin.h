@@ -25,7 +25,8 @@ struct AgentHost {
   // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
   // have stopped before the agent is destroyed. Null: the agent starts a thread.
   boost::asio::io_context* io = nullptr;
-  bool accept_rollback = false;  // trust a database that is older than this node, once
+  bool accept_rollback = false;        // trust a database that is older than this node, once
+  const char* member_allow = nullptr;  // for MemberRuleOption; null outside `sotto run`
 };
 
 class AgentAdmin final : public ClusterAdmin {
@@ -75,9 +76,11 @@ class AgentAdmin final : public ClusterAdmin {
   absl::StatusOr<KekRingRef> ReadKeks(const AgentConfig& next);
   void ApplyKeks(const AgentConfig& next, const KekRingRef& ring);
 
-  // Leaves the cluster, and keeps the next start from contacting the former peers. Returns whether
-  // a member confirmed the leave.
-  absl::StatusOr<bool> LeaveForGood(std::chrono::milliseconds timeout);
+  // Leaves the cluster, and keeps the next start from contacting the former peers.
+  absl::StatusOr<LeaveOutcome> LeaveForGood(std::chrono::milliseconds timeout, bool is_reset);
+  // The part of a reset before the leave. It deletes the CA key, and tells the members not to wait
+  // for this host again. Returns whether they confirmed that.
+  bool PrepareReset();
   // Keeps the host list as it is now, for a restart without a leave.
   void PrepareRestart();
   // `remove`: also delete this node's address from the database.

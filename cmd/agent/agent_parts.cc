@@ -13,6 +13,7 @@
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
+#include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
@@ -134,6 +135,13 @@ void MakeAdmissions(AgentParts& parts) {
   options.on_admitted = [&parts](const std::string& name, const Certificate& certificate) {
     parts.ca->admitted().Add(name, certificate);
   };
+  options.known_hosts = [&parts] {
+    std::set<std::string> names;
+    for (const Roster::Newcomer& host : parts.roster().Newcomers()) names.insert(host.name);
+    Roster::Census census = parts.roster().Get();
+    for (auto* part : {&census.live, &census.dead, &census.left}) names.merge(*part);
+    return names;
+  };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
 }
@@ -197,14 +205,18 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   return absl::OkStatus();
 }
 
-void MakeCertificateServices(AgentParts& parts) {
+CertContext CertContextOf(AgentParts& parts) {
   const AgentConfig::Node& own = parts.config.node;
-  const CertContext context{own.cluster,
-                            own.name,
-                            own.state_dir,
-                            parts.env,
-                            std::bind_front(&Scheduler::Wake, &parts.runner),
-                            [&parts] { return parts.eviction_guard->is_evicted(); }};
+  return {own.cluster,
+          own.name,
+          own.state_dir,
+          parts.env,
+          std::bind_front(&Scheduler::Wake, &parts.runner),
+          [&parts] { return parts.eviction_guard->is_evicted(); }};
+}
+
+void MakeCertificateServices(AgentParts& parts) {
+  const CertContext context = CertContextOf(parts);
   parts.issuers = std::make_unique<IssuerService>(context, parts.tls->keeper().get());
   const auto replace_secrets = [&parts]() -> absl::Status {
     SOTTO_RETURN_IF_ERROR(parts.tokens->RevokeAll().status());
@@ -315,6 +327,9 @@ absl::Status AgentParts::Connect() {
   queries->RegisterForLimited(
       KnownHosts::kTopic,
       [this](const std::string&, const std::string& body) { return hosts->Report(body); });
+  const auto on_reset = std::bind_front(&KnownHosts::AnswerReset, hosts.get());
+  queries->Register(KnownHosts::kResetTopic, on_reset);
+  queries->RegisterForLimited(KnownHosts::kResetTopic, on_reset);
   ServeChangeReports(env, queries.get());
   started_ns = env->Now().nanos();
   return absl::OkStatus();
@@ -330,6 +345,14 @@ void AgentParts::Begin() {
   });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());
+}
+
+void AgentParts::AddMemberRule(const std::string& value) {
+  member_rule = std::make_unique<MemberRuleOption>(
+      CertContextOf(*this), &roster(), value, [this](const std::string& allow) {
+        return admin.SetGroupRule(kPresharedMembersGroup, allow).status();
+      });
+  runner.Add(member_rule.get(), std::chrono::milliseconds(500));
 }
 
 void AgentParts::OnView(const NodeView& view) {
@@ -352,6 +375,7 @@ absl::Status AgentParts::Start(const AgentHost& host,
   if (host.io == nullptr) timer_loop = std::make_unique<PausedLoop>("sotto-agent");
   boost::asio::io_context& timers = host.io != nullptr ? *host.io : timer_loop->io();
   SOTTO_RETURN_IF_ERROR(Connect());
+  if (host.member_allow != nullptr) AddMemberRule(host.member_allow);
   stale = std::make_unique<StaleProber>(
       node.get(), &roster(),
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
@@ -384,6 +408,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
   leases->Begin();
 
   ServeReversePings(PingAtAnyDistance(node.get()), queries.get());
+  // A new cluster gets its rule before it admits a host.
+  if (member_rule && member_rule->Step()) runner.Wake(member_rule.get());
   join_server->Begin();
   Begin();
   if (timer_loop) timer_loop->Release();

@@ -32,6 +32,7 @@
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/groups/group_audit.h"
 #include "cmd/agent/groups/group_keeper.h"
+#include "cmd/agent/groups/member_rule_option.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
 #include "cmd/agent/hosts/ephemeral_reaper.h"
 #include "cmd/agent/hosts/first_contacts.h"
@@ -75,6 +76,8 @@ struct AgentParts {
   absl::StatusOr<FirstContacts> Open(bool accept_rollback);  // before the node exists
   absl::Status Connect();                                    // before the node runs
   void Begin();
+  // Optional, after Connect.
+  void AddMemberRule(const std::string& value);
 
   // The node's news, and the timer.
   static constexpr std::chrono::seconds kTickInterval{5};
@@ -139,6 +142,7 @@ struct AgentParts {
   std::unique_ptr<IssuerService> issuers;
   std::unique_ptr<GroupKeeper> groups;
   std::unique_ptr<GroupAudit> group_audit;
+  std::unique_ptr<MemberRuleOption> member_rule;  // null outside `sotto run`
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;
   std::unique_ptr<Ticker> ticker;

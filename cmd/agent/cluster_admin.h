@@ -24,6 +24,12 @@ namespace sotto {
 class CaAdmin;
 class LeaseDriver;
 
+struct LeaveOutcome {
+  bool is_heard = false;      // a member confirmed the leave
+  bool is_forgotten = false;  // the members confirmed a reset
+  bool keeps_row = false;     // the node could not delete its member row from the database
+};
+
 class ClusterAdmin {
  public:
   virtual ~ClusterAdmin() = default;

@@ -51,6 +51,9 @@ SOTTO_MESSAGE(
 
 SOTTO_MESSAGE(TimeoutRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
+SOTTO_MESSAGE(LeaveRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout),
+              SOTTO_FIELD(reset, kOmitIfEmpty));
+
 SOTTO_MESSAGE(JoinRequest, "",
               SOTTO_FIELD(contacts, 0,
                           {.bytes_max = kContactBytesMax,

@@ -62,6 +62,12 @@ struct TimeoutRequest {
   static const Type& Describe();
 };
 
+struct LeaveRequest {
+  std::optional<double> timeout_s;
+  bool reset = false;
+  static const Type& Describe();
+};
+
 struct JoinRequest {
   Strings contacts;
   std::optional<double> timeout_s;

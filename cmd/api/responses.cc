@@ -138,7 +138,8 @@ SOTTO_MESSAGE(Reach, "", SOTTO_FIELD(members),
 
 SOTTO_MESSAGE(Joined, "", SOTTO_FIELD(answered));
 
-SOTTO_MESSAGE(Left, "", SOTTO_FIELD(heard));
+SOTTO_MESSAGE(Left, "", SOTTO_FIELD(heard), SOTTO_FIELD(forgotten, kOmitIfEmpty),
+              SOTTO_FIELD(keeps_row, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Forgotten, "", SOTTO_FIELD(name), SOTTO_FIELD(announced, kOptional));
 

@@ -334,6 +334,8 @@ struct Joined {
 
 struct Left {
   bool heard = false;
+  bool forgotten = false;
+  bool keeps_row = false;
   static const Type& Describe();
 };
 

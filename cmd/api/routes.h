@@ -87,7 +87,7 @@ extern const TypedRoute<MemberRequest, Member> kGetMember;
 extern const TypedRoute<EmptyRequest, Map<std::string>> kGetTags;
 extern const TypedRoute<TagsRequest, Map<std::string>> kPostTags;
 extern const TypedRoute<JoinRequest, Joined> kPostJoin;
-extern const TypedRoute<TimeoutRequest, Left> kPostLeave;
+extern const TypedRoute<LeaveRequest, Left> kPostLeave;
 extern const TypedRoute<NameRequest, Forgotten> kPostForget;
 extern const TypedRoute<EvictRequest, Eviction> kPostEvict;
 extern const TypedRoute<EmptyRequest, Reloaded> kPostReload;

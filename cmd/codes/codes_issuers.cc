@@ -9,10 +9,12 @@ constexpr CodeInfo kIssuersPages[] = {
      "The receiver restarted or renewed its certificate during the transfer, another host uses "
      "its name, or it does not trust this CA. The daemons try again.",
      "Run sotto certs on both hosts and compare the certificates"},
-    {"EVICTED_ISSUER", "An evicted host has a copy of a CA key that the cluster still trusts.",
+    {"EVICTED_ISSUER",
+     "An evicted or replaced host may have a CA key that the cluster still trusts.",
      "The host was an issuer. Eviction revokes its own certificate, but its CA key can sign new "
      "ones. The warning stays until the CA is replaced.",
-     "Run sotto ca rotate --compromised on an issuer"},
+     "Run sotto ca rotate on an issuer. If someone else may have the host's disk, add "
+     "--compromised; every host must then rejoin"},
     {"ISSUER_ABSENT", "No issuer has been reachable for more than 3 days.",
      "Every member that has the CA key is down or unreachable, so no certificate is renewed.",
      "Start an issuer; sotto certs lists them. If they are lost, run sotto issuer add --recovery "

@@ -29,6 +29,7 @@
 #include "cmd/agent/agent.h"
 #include "cmd/agent/agent_admin.h"
 #include "cmd/agent/events/event_feed.h"
+#include "cmd/agent/groups/member_rule_option.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_listener.h"
@@ -260,8 +261,8 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
   KeepSocketsReachable(**socket, serving);
   {
     const StartGuard guard({SIGTERM, SIGINT, kRestartSignal}, [&] { EndDuringStart(**socket); });
-    SOTTO_ASSIGN_OR_RETURN(agent_,
-                           Agent::Start(OptionsOfAgent(), AgentHost{&io_, accept_rollback}));
+    const AgentHost host{&io_, accept_rollback, std::getenv(MemberRuleOption::kVariable)};
+    SOTTO_ASSIGN_OR_RETURN(agent_, Agent::Start(OptionsOfAgent(), host));
   }
   BeginServices();
   StartDns();

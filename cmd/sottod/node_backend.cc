@@ -146,16 +146,16 @@ absl::StatusOr<int> NodeBackend::Join(const std::vector<std::string>& contacts,
   return node_.Join(contacts, timeout);
 }
 
-absl::StatusOr<bool> NodeBackend::Leave(std::chrono::milliseconds timeout) {
+absl::StatusOr<LeaveOutcome> NodeBackend::Leave(std::chrono::milliseconds timeout, bool is_reset) {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   vips_.AwaitHandover(/*for_restart=*/false);
   timeout = std::max(timeout / 4, std::chrono::ceil<std::chrono::milliseconds>(
                                       deadline - std::chrono::steady_clock::now()));
   absl::Cleanup resume = [this] { vips_.CancelHandover(); };
-  SOTTO_ASSIGN_OR_RETURN(const bool is_confirmed, admin_.LeaveForGood(timeout));
+  SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome outcome, admin_.LeaveForGood(timeout, is_reset));
   std::move(resume).Cancel();
   hooks_.on_left();
-  return is_confirmed;
+  return outcome;
 }
 
 absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,

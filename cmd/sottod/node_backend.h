@@ -47,7 +47,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   std::vector<Tag> Tags() const override;
   absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                            std::chrono::milliseconds timeout) override;
-  absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) override;
+  absl::StatusOr<LeaveOutcome> Leave(std::chrono::milliseconds timeout, bool is_reset) override;
   absl::StatusOr<TagsOutcome> ChangeTags(const std::vector<Tag>& set,
                                          const std::vector<std::string>& unset,
                                          bool persist) override;

@@ -61,8 +61,11 @@ class Chart(unittest.TestCase):
         found = variables(render(members={"allow": ["service:web", "lock:web-*"]})["StatefulSet"])
         self.assertEqual(found["SOTTO_MEMBER_ALLOW"], "service:web,lock:web-*")
         self.assertNotIn("SOTTO_MEMBER_ALLOW", variables(render()["StatefulSet"]))
-        with self.assertRaisesRegex(ValueError, "allow"):
-            render(members={"allow": ["web"]})
+        found = variables(render(members={"allow": ["unlimited"]})["StatefulSet"])
+        self.assertEqual(found["SOTTO_MEMBER_ALLOW"], "unlimited")
+        for rule in ["web"], ["unlimited", "service:web"]:
+            with self.assertRaisesRegex(ValueError, "allow"):
+                render(members={"allow": rule})
 
     def test_settings_keep_their_values(self) -> None:
         found = variables(render(settings={

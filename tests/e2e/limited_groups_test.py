@@ -4,6 +4,7 @@
   tests/e2e/limited_groups_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 """
 
+import json
 import os
 import pwd
 import secrets
@@ -158,8 +159,54 @@ class LimitedGroup(Fixture):
         self.expect_rule(RULE)
 
 
+class LeaveAndReturn(Fixture):
+    def test_a_worker_rejoins_with_its_group_token_and_is_reset(self):
+        cluster = self.cluster
+        cluster.init("a", "--recovery", "first.recovery")
+        token = cluster.invite("a", *GROUP, "--valid", "1d", "--allow", RULE)
+
+        def rejoins(*flags):
+            return json.loads(cluster.local("w", "-o", "json", "join", token, "--no-start",
+                                            "--dir", "w", *flags))["data"]["rejoined"]
+
+        cluster.join("w", token)
+        cluster.wait_for_members()
+        cluster.stop("w")
+        cluster.run("a", "keys", "rotate", "--now", "--yes", "--yes-lock-out", "w")
+        self.assertEqual([rejoins(), rejoins("--rejoin"), rejoins("--rejoin")],
+                         [False, True, False])
+        cluster.start("w")
+        cluster.wait_for_members()
+        self.assertFalse(rejoins("--rejoin"))
+        self.expect_rule(RULE)
+
+        cluster.stop("w")
+        self.change("--revoke-all", "--yes")
+        for flag in ("--rejoin", "--new-ca"):
+            self.assertRaises(Failure, rejoins, flag)
+        self.assertFalse(rejoins())
+
+        cluster.start("w")
+        cluster.wait_for_members()
+        self.assertNotIn("sotto forget",
+                         cluster.local("w", "reset", "--dir", "w", "--yes", with_stderr=True))
+        cluster.run("a", "keys", "rotate", "--now", "--yes")
+
+    def test_init_is_a_repeat_on_any_issuer_and_a_silent_reset_warns(self):
+        cluster = self.cluster
+        cluster.init("a", "--recovery", "first.recovery")
+        cluster.join("b", cluster.invite("a"))
+        cluster.wait_for_members()
+        self.assertRaisesRegex(Failure, "HOST_SET_UP", cluster.init, "b", start=False)
+        cluster.run("a", "issuer", "add", "b")
+        self.assertIn("Nothing was changed", cluster.init("b", start=False))
+        cluster.stop("b")
+        self.assertIn("sotto forget b",
+                      cluster.local("b", "reset", "--dir", "b", "--yes", with_stderr=True))
+
+
 class MemberSecret(Fixture):
-    def test_the_option_sets_the_rule_until_a_command_does(self):
+    def test_the_option_sets_the_rule_when_its_value_changes(self):
         addresses = dict(zip("aw", loopback_addresses(2)))
         member = {"SOTTO_MEMBER_SECRET": secrets.token_hex(32), "SOTTO_ISSUERS": addresses["a"]}
         issuer = {**member, "SOTTO_ISSUER_SECRET": secrets.token_hex(32)}
@@ -180,9 +227,11 @@ class MemberSecret(Fixture):
         for rule in ("service:web", ""):
             restart_issuer(rule)
             self.expect_rule("service:web")
+        self.expect("a notes the rule", lambda: "was removed" in self.cluster.run("a", "status"))
         self.change("--group", "preshared-members", "--no-token", "--allow", "none")
-        restart_issuer(RULE)
-        self.expect_rule("none")
+        restart_issuer("unlimited")
+        self.expect_rule(None)
+        self.expect("w has an event", lambda: "lifted the limit" in self.cluster.run("w", "events"))
 
 
 if __name__ == "__main__":

@@ -46,6 +46,7 @@ class Machine:
             disk.with_suffix(suffix) for suffix in (".backup", ".clock", ".password"))
         self.set_up_command = ""  # empty until the machine has joined
         self.is_frozen = self.is_retired = self.is_reset = self.was_issuer = False
+        self.asked_for_forget = False  # in the output of its last leave or reset
         self.last_error = ""  # the error code of the latest command
         self._wants_drain: bool | None = None
         self.evicted_by: Machine | None = None
@@ -262,7 +263,9 @@ class Machine:
         with self._mutex:  # the supervisor must not restart the daemon
             self.enter(State.DOWN)
             self.enter(State.WITHDRAWN)
-            if has_departed := self.attempt(words).returncode in exit_codes:
+            done = self.attempt(words)
+            self.asked_for_forget = "sotto forget" in done.stderr
+            if has_departed := done.returncode in exit_codes:
                 self.stop(sends)
             else:
                 self.cancel(State.DOWN)

@@ -227,7 +227,7 @@ class Operators:
         return bool(witnesses)
 
     def replace_ca(self, issuer: Machine) -> bool:
-        """Runs `ca rotate`. If that waits for a host that was reset, the operator forgets it."""
+        """Runs `ca rotate`. If that waits for an unconfirmed reset, the operator runs `forget`."""
         def watch() -> None:
             if names := self.awaited_reset_hosts(issuer):
                 self._history.add(ManualStep(issuer.id, self._history.now(), "forget a reset host"))
@@ -241,8 +241,9 @@ class Operators:
         return succeeded
 
     def awaited_reset_hosts(self, machine: Machine) -> set[str]:
-        """The hosts that were reset, but still delay a new CA or the destruction of a key."""
-        if not (names := self._deployment.reset_names()):
+        """The hosts whose reset warned, and that delay a new CA or the destruction of a key."""
+        warned = {one.name for one in self._deployment.machines if one.asked_for_forget}
+        if not (names := self._deployment.reset_names() & warned):
             return names
         ca, keys = machine.api("ca"), machine.api("keys/status")
         awaited = {host["name"] for host in ca.get("hosts", []) if ca["phase"] != "stable"}

@@ -4,6 +4,7 @@
 
 #include "cmd/agent/certs/issuer_list.h"
 #include "crypto/pki/authority.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/protocol/event.h"
 
 namespace sotto {
@@ -11,8 +12,10 @@ namespace sotto {
 std::map<std::string, int64_t> EphemeralDelays(const Node& node) {
   const TrustStoreRef trust = node.Trust();
   std::map<std::string, int64_t> delays;
-  if (trust->record().Entries(kGroupTokenKind).empty()) {
+  if (trust->record().Entries(kGroupTokenKind).empty() &&
+      trust->record().Entries(kGroupRuleKind).empty()) {
     // Replacing a compromised CA removes the tokens, and their hosts may rejoin as permanent ones.
+    // Only the hosts of a group with a rule stay ephemeral.
     const std::shared_ptr<const NodeView> view = node.View();
     for (const MemberInfo& member : view->members) {
       if (IsLiving(member.state)) delays.emplace_hint(delays.end(), member.name, 0);

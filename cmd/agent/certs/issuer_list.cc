@@ -112,7 +112,10 @@ std::vector<std::string> EvictedIssuers(const ClusterRecord& record) {
   std::set<std::string> names;
   for (const IssuerEntry& one : IssuerEntries(record)) {
     const bool had_key = one.state != IssuerState::kPending && one.state != IssuerState::kMoved;
-    if (had_key && IsEvicted(one, record)) names.insert(one.name);
+    // A host that gave up its key is trusted to have no copy, unless an operator evicts it.
+    const bool is_trusted =
+        one.state == IssuerState::kWithdrawn && EvictedUntilMs(record, one.name) < one.admitted_ms;
+    if (had_key && !is_trusted && IsEvicted(one, record)) names.insert(one.name);
   }
   return {names.begin(), names.end()};
 }

@@ -347,6 +347,18 @@ absl::StatusOr<bool> IssuerService::Remove(bool allow_last) {
   return had_key;
 }
 
+void IssuerService::Resign() {
+  const MutexLock removing(remove_mutex_);
+  exchange_.set_removing(true);
+  if (!MayHaveCaKey(context_.state_dir)) return;
+  Maintain();  // signs the withdrawal
+  // If the key stays, the host stays listed as an issuer.
+  if (!DeleteAuthority(context_.state_dir).ok()) return;
+  Maintain();
+  ReportChange(env_, "deleted its CA key");
+  env_.SpreadRecord("", kSpreadTimeout).IgnoreError();
+}
+
 void IssuerService::MarkIssuers(std::vector<MemberCertificate>* members) const {
   const IssuerFacts facts = Facts();
   const auto names = [&](const std::vector<IssuerEntry>& issuers, const std::string& name) {

@@ -58,6 +58,8 @@ class IssuerService final : public Reconciler {
   // Deletes this node's CA key, and tells the members. Returns whether it had one.
   // NO_ISSUER, CA_ROTATION_PENDING, ISSUER_PENDING, STATE_UNWRITABLE.
   absl::StatusOr<bool> Remove(bool allow_last);
+  // Like Remove, for a host that is being reset. It never refuses, and accepts no key afterwards.
+  void Resign();
 
  private:
   absl::Status CheckMayRemove(bool allow_last);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/admission_entries.h"
@@ -242,6 +243,34 @@ absl::StatusOr<NameReuse> Admissions::CheckName(const Applicant& applicant,
                                                  name, "` can reuse it"));
 }
 
+// DNS ignores case, so both hosts would get each other's traffic.
+absl::Status Admissions::CheckNameCase(const std::string& name) const {
+  std::set<std::string> taken;
+  for (const auto& [other, admitted] : admitted_) {
+    if (env_.Now() - admitted <= Duration::Seconds(kStartWithinS)) taken.insert(other);
+  }
+  const std::shared_ptr<const NodeView> view = env_.View();
+  for (const MemberInfo& member : view->members) {
+    if (!absl::EqualsIgnoreCase(member.name, name)) continue;
+    taken.erase(member.name);
+    // The roster decides for a permanent host that is down.
+    if (IsLiving(member.state) ||
+        (member.state != MemberState::kForgotten && env_.EphemeralDelays()[member.name] > 0)) {
+      taken.insert(member.name);
+    }
+  }
+  if (options_.known_hosts) taken.merge(options_.known_hosts());
+  // Two such hosts may have joined under an earlier release, and each can still rejoin.
+  if (taken.contains(name)) return absl::OkStatus();
+  for (const std::string& other : taken) {
+    if (!absl::EqualsIgnoreCase(other, name)) continue;
+    return Refused(codes::kNameTaken,
+                   absl::StrCat("the name ", name, " differs only in case from the member ", other,
+                                ", and DNS ignores case. Choose another name"));
+  }
+  return absl::OkStatus();
+}
+
 // A limited host stays in its group when it rejoins or is replaced with a token that has no group.
 absl::StatusOr<GroupMark> Admissions::MarkFor(const Applicant& applicant) {
   GroupMark mark = applicant.grant.mark;
@@ -251,7 +280,6 @@ absl::StatusOr<GroupMark> Admissions::MarkFor(const Applicant& applicant) {
     SOTTO_ASSIGN_OR_RETURN(
         mark,
         invitations_.LastMarkOf(applicant.guest.name, {applicant.in_use, applicant.last_issued}));
-    mark.ephemeral_s = 0;
   }
   const TrustStoreRef trust = env_.Trust();
   const bool has_had_rule = mark.is_limited || FindGroupEntry(trust->record(), mark.group);
@@ -309,6 +337,10 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
   applicant.last_issued = issuer.LastIssued(request.name());
   applicant.in_use = env_.MemberCertificates()[request.name()];
   SOTTO_ASSIGN_OR_RETURN(applicant.reuse, CheckName(applicant, issuer));
+  if (request.check_only()) {  // otherwise Admit checks it
+    const MutexLock lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(CheckNameCase(request.name()));
+  }
   applicant.guest.reuses_name = applicant.reuse.is_own;
   applicant.limited_group = request.limited_group();
   SOTTO_ASSIGN_OR_RETURN(applicant.mark, MarkFor(applicant));
@@ -355,6 +387,7 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
                          applicant.grant.mark.group.empty();
   const bool may_replace = applicant.grant.is_for_name || is_rejoin;
   const MutexLock lock(mutex_);
+  SOTTO_RETURN_IF_ERROR(CheckNameCase(member.name));
   SOTTO_ASSIGN_OR_RETURN(const Issuer before, OpenIssuer());
   if (supersedes) SOTTO_RETURN_IF_ERROR(Supersede(before, applicant));
   const CertificateRef last = before.LastIssued(member.name);

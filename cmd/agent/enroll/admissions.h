@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -38,6 +39,8 @@ class Admissions final : public JoinHandler {
         lock_voters = nullptr;
     // Called before a host receives its certificate. May be null, and may block.
     std::function<void(const std::string& name, const Certificate&)> on_admitted = nullptr;
+    // The hosts that the roster counts, including those that have not started yet. May be null.
+    std::function<std::set<std::string>()> known_hosts = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}
@@ -53,6 +56,7 @@ class Admissions final : public JoinHandler {
                                          const std::string& session);
   absl::Status CheckSynced(const Applicant& applicant) const;
   absl::StatusOr<NameReuse> CheckName(const Applicant& applicant, const Issuer& issuer) const;
+  absl::Status CheckNameCase(const std::string& name) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::optional<MemberState> DownState(const std::string& name) const {
     return options_.down_state ? options_.down_state(name) : std::nullopt;
   }

@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/groups/group_audit.h"
 #include "gossip/base/coded_error.h"
@@ -113,6 +114,7 @@ absl::StatusOr<InviteToken> GroupKeeper::Invite(TokenDesk& tokens, const InviteP
 }
 
 bool GroupKeeper::IsKnown(const std::string& group) const {
+  if (group == kPresharedMembersGroup) return true;  // the rule may precede the member secret
   const TrustStoreRef trust = env_.Trust();
   return FindGroupEntry(trust->record(), group) || HasTokenOfGroup(trust->record(), group) ||
          std::ranges::any_of(env_.MemberCertificates(), [&](const auto& member) {

@@ -7,9 +7,7 @@
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/tls_files.h"
-#include "cmd/agent/enroll/preshared_token.h"
-#include "cmd/agent/groups/rule_change.h"
-#include "gossip/base/clock.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
@@ -19,8 +17,6 @@
 namespace sotto {
 namespace {
 
-// A command uses the time in milliseconds as its version. The option counts up from 1.
-constexpr int64_t kOptionRuleVersionMax = 1'000'000;
 constexpr size_t kStagedRulesBytesMax = 1 << 20;
 constexpr Duration kStoreRulesTimeout = Duration::Seconds(2);
 
@@ -56,23 +52,6 @@ absl::Status CheckHostUnlimited(const AgentConfig& config, std::optional<uid_t> 
   const absl::StatusOr<TrustStoreRef> trust = TrustInFiles(config, *files);
   return CheckGroupRule(trust.ok() ? GroupRulesOf((*trust)->record()) : GroupRules(),
                         MemberGroupOf(*chain->front()), Permission::kAdminister, action);
-}
-
-absl::StatusOr<bool> StoreMemberSecretRule(const AgentConfig& config, const std::string& allow) {
-  const absl::StatusOr<Issuer> issuer = Issuer::Open(config.node.state_dir);
-  if (!issuer.ok()) return true;
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
-  WipeText(&files.key_pem);
-  SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust, TrustInFiles(config, files));
-  const GroupEntry wanted{kPresharedMembersGroup, allow, 1, config.node.name, UnixSeconds()};
-  SOTTO_ASSIGN_OR_RETURN(const GroupEntry entry, PlanRuleChange(trust->record(), wanted));
-  const std::optional<GroupEntry> current = FindGroupEntry(trust->record(), entry.group);
-  if (current && current->allow == entry.allow) return true;
-  if (entry.version > kOptionRuleVersionMax) return false;
-  SOTTO_ASSIGN_OR_RETURN(const std::string line,
-                         issuer->SignEntry(config.node.cluster, ToRecordEntry(entry)));
-  SOTTO_RETURN_IF_ERROR(WriteEvicted(config.node.state_dir, line + files.evicted));
-  return true;
 }
 
 absl::Status StageGroupRules(AgentEnv& env, const std::string& state_dir, const PemPair& ca) {

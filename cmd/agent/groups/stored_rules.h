@@ -22,10 +22,6 @@ namespace sotto {
 absl::Status CheckHostUnlimited(const AgentConfig& config, std::optional<uid_t> also_owner,
                                 std::string_view action);
 
-// Stores the rule of `sotto run --member-allow` if this host has the CA key. sottod must be
-// stopped. Returns false if a command has set another rule, which takes precedence.
-absl::StatusOr<bool> StoreMemberSecretRule(const AgentConfig& config, const std::string& allow);
-
 // Replacing a compromised CA empties the record. Before that, this function signs the rules with
 // `ca`, and saves the certificates of the limited hosts so that a rejoin keeps their groups.
 absl::Status StageGroupRules(AgentEnv& env, const std::string& state_dir, const PemPair& ca);

@@ -30,6 +30,8 @@ constexpr size_t kNewlyForgottenMax = 1'024;
 constexpr Duration kNewNodePeriod = Duration::Minutes(1);
 constexpr Duration kRevocationCheckInterval = Duration::Seconds(30);
 constexpr size_t kRevocationChecksMax = 4;
+constexpr int kResetAttemptsMax = 3;
+constexpr char kResetConfirmed[] = "ok";
 constexpr std::array kVerdictNames = {"missing", "dead", "left", "forgotten"};
 
 std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer) {
@@ -99,7 +101,11 @@ bool KnownHosts::Step() {
   Store();
   const std::shared_ptr<const NodeView> view = env_.View();
   const Instant now = env_.Now();
-  NoteArrivals(*view);
+  const std::set<std::string> reset_hosts = roster_.TakeResetHosts();
+  for (const std::string& name : reset_hosts) on_forgotten_(name);
+  // The comparison is for members that missed the announcement. The others first see the leave.
+  if (!reset_hosts.empty()) next_comparison_ = now + kComparisonPause;
+  NoteArrivals(*view, !reset_hosts.empty());
   if (view->standing.announced) wait_until_ = std::min(wait_until_, now + kWait);
   const size_t awaited = roster_.Awaited().size();
   const bool ends_wait = awaited > 0 && now >= wait_until_;
@@ -142,7 +148,7 @@ void KnownHosts::CheckRevocation() {
 
 // The members on one side of a partition have the same verdicts, so only one of them compares.
 // A limited member cannot do that for the others, because nobody adopts its verdicts.
-void KnownHosts::NoteArrivals(const NodeView& view) {
+void KnownHosts::NoteArrivals(const NodeView& view, bool has_reset) {
   std::vector<std::string> live;
   bool has_arrival = false, is_first = true, is_below_self = true;
   const bool is_limited = view.rules.RuleOf(view.group) != nullptr;
@@ -157,7 +163,8 @@ void KnownHosts::NoteArrivals(const NodeView& view) {
   live_ = std::move(live);
   const MutexLock lock(mutex_);
   if (has_arrival) new_until_ = std::min(new_until_, env_.Now() + kNewNodePeriod);
-  must_compare_ |= std::exchange(has_unannounced_, false) || (has_arrival && is_first);
+  must_compare_ |=
+      std::exchange(has_unannounced_, false) || ((has_arrival || has_reset) && is_first);
 }
 
 std::set<std::string> KnownHosts::Compare(const NodeView& view) {
@@ -254,6 +261,40 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
     }
   }
   return result;
+}
+
+bool KnownHosts::AnnounceReset() {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  hosts::Reset message;
+  std::set<std::string> silent;
+  bool can_pass_on = false, is_understood = true;
+  for (const MemberInfo& member : view->members) {
+    if (member.is_self) message.set_boot(member.incarnation.boot_number());
+    if (member.is_self || !IsLiving(member.state)) continue;
+    silent.insert(member.name);
+    can_pass_on |= !IsLimitedMember(*view, member);
+  }
+  for (int attempt = 0; attempt < kResetAttemptsMax && !silent.empty(); ++attempt) {
+    const AgentEnv::Answers answers =
+        env_.AskAgents(kResetTopic, message.SerializeAsString()).value_or(AgentEnv::Answers());
+    for (const auto& [member, answer] : answers) {
+      if (silent.erase(member) > 0) is_understood &= answer == kResetConfirmed;
+    }
+  }
+  UpdateRoster(env_, *env_.View(), &roster_);
+  return silent.empty() && is_understood && (can_pass_on || roster_.Down().empty());
+}
+
+std::string KnownHosts::AnswerReset(const std::string& sender, const std::string& body) {
+  const std::shared_ptr<const NodeView> view = env_.View();
+  const auto member = std::ranges::find(view->members, sender, &MemberInfo::name);
+  hosts::Reset message;
+  if (member == view->members.end() || !message.ParseFromString(body) ||
+      message.boot() != member->incarnation.boot_number()) {
+    return {};
+  }
+  roster_.NoteReset(*member);
+  return kResetConfirmed;
 }
 
 // The member table can declare a host dead after the roster has learned that it was forgotten.

@@ -35,10 +35,11 @@ namespace sotto {
 class KnownHosts final : public Reconciler {
  public:
   static constexpr char kTopic[] = "hosts";
+  static constexpr char kResetTopic[] = "reset";
   static constexpr std::chrono::seconds kPause{1};  // a burst of changes is written once
   static constexpr Duration kWait = Duration::Seconds(10);
 
-  // A step calls `on_forgotten` for each host that was forgotten on another node. It calls
+  // A step calls `on_forgotten` for each host that was reset or forgotten elsewhere. It calls
   // `on_missing` once for each host that was live at the stop and is dead now, but not while this
   // node is cut off.
   KnownHosts(AgentEnv* env, Roster* roster, std::unique_ptr<PeerBook> peers,
@@ -77,6 +78,12 @@ class KnownHosts final : public Reconciler {
   // Tells the live members that an operator has forgotten a host that is down. It waits for them.
   Announced AnnounceForgotten(const std::string& name);
 
+  // Tells the live members to forget this node when it has left, and waits for them. Returns false
+  // if one did not confirm it, or if nobody can pass it on to the hosts that are down.
+  bool AnnounceReset();
+  // The handler of kResetTopic. A member can announce only its own reset. It does not block.
+  std::string AnswerReset(const std::string& sender, const std::string& body);
+
   // From now on, peers that leave stay in the peers file. A cluster that is stopped as a whole
   // thus finds itself again. It does not block.
   void BeginLeave();
@@ -94,7 +101,7 @@ class KnownHosts final : public Reconciler {
     KnownHosts& owner_;
   };
 
-  void NoteArrivals(const NodeView& view);
+  void NoteArrivals(const NodeView& view, bool has_reset);
   // Returns the hosts whose death the members cannot confirm.
   std::set<std::string> Compare(const NodeView& view);
   // Returns whether the roster changed.

@@ -202,10 +202,38 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
     entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
+  ApplyResets(view);
   std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
                 [&](const auto& entry) { return entry.second.age_ms > options_.keep_dead_ms; });
+}
+
+void Roster::NoteReset(const MemberInfo& member) {
+  const std::lock_guard lock(mutex_);
+  resetting_[member.name] = {member.incarnation.boot_number(), member.claims->boot_id};
+}
+
+void Roster::ApplyResets(const NodeView& view) {
+  for (const auto& [name, process] : std::exchange(resetting_, {})) {
+    const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
+    const auto host = hosts_.find(name);
+    if (host == hosts_.end() || member == view.members.end() || member->name != name) continue;
+    // The reset was interrupted, or another host has the name.
+    if (process != std::pair(member->incarnation.boot_number(), member->claims->boot_id)) continue;
+    if (IsLiving(member->state)) {
+      resetting_[name] = process;
+      continue;
+    }
+    AddTombstone(name, host->second, 0, options_.unix_ms());
+    host->second.state = State::kForgotten;
+    reset_hosts_.insert(name);
+  }
+}
+
+std::set<std::string> Roster::TakeResetHosts() {
+  const std::lock_guard lock(mutex_);
+  return std::exchange(reset_hosts_, {});
 }
 
 void Roster::AddTombstone(const std::string& name, const Host& host, uint32_t boot,

@@ -2,7 +2,7 @@
 //
 // The member table forgets absent hosts when the whole cluster restarts. The roster does not. It
 // decides who counts toward the schedule's majority, and who `keys rotate --now` would lock out.
-// A host drops out when it is forgotten or evicted, or after the member table's retention time. A
+// A host drops out when it is reset, forgotten or evicted, or after the table's retention time. A
 // member of an earlier release that cannot receive keys stays until it is upgraded or forgotten.
 // An ephemeral host counts only while it is live. A forgotten host leaves a tombstone, so that
 // nodes that were down can learn of it.
@@ -104,6 +104,10 @@ class Roster {
   void NoteAnswer(const std::string& name, bool takes_keys);
   // Returns whether the host was counted.
   bool Forget(const std::string& name);
+  // The member is being reset. Update forgets it when this process of it has left or died.
+  void NoteReset(const MemberInfo& member);
+  // The hosts that were forgotten in that way since the last call.
+  std::set<std::string> TakeResetHosts();
   // Judges the latest host with this name that the node has seen.
   HostFate FateOf(const std::string& name) const;
   bool IsEvicted(const std::string& name) const { return FateOf(name) == HostFate::kEvicted; }
@@ -193,6 +197,7 @@ class Roster {
                     int64_t forgotten_unix_ms);
   std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
   void See(const MemberInfo& member, Host& host);
+  void ApplyResets(const NodeView& view);
   bool IsGone(const std::string& name, const Host& host) const;
   HostFate FateLocked(const std::string& name) const;
   bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
@@ -210,6 +215,8 @@ class Roster {
   std::map<std::string, NameHistory> histories_;  // of the names with a revocation
   std::map<std::string, Newcomer> newcomers_;
   std::set<std::string> gone_;
+  std::map<std::string, std::pair<uint32_t, BootId>> resetting_;  // with the boot number and id
+  std::set<std::string> reset_hosts_;
   bool has_met_member_ = false;
   bool is_self_ephemeral_ = false;
   Instant updated_;

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cmd/agent/groups/stored_rules.h"
+#include "cmd/agent/groups/member_rule_option.h"
 #include "cmd/config/config.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/setup/group_rules.h"
@@ -211,13 +211,6 @@ void TryToRejoin(Context& context, const Config& config, const ClusterAccess& ac
                            : Escape("The node could not rejoin: " + std::string(status.message())));
 }
 
-absl::Status LimitMembers(Context& context, const Config& config, const std::string& allow) {
-  if (allow.empty()) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(const bool applies, StoreMemberSecretRule(config, allow));
-  if (!applies) context.Note("--member-allow is ignored, because `sotto invite` has set the rule.");
-  return absl::OkStatus();
-}
-
 // Returns only on failure.
 absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_locked_out) {
   const std::string config_path = flags.host.dir + "/sottod.toml";
@@ -240,7 +233,7 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
   if (is_member && (is_locked_out || IsRejoinUnfinished(host.config))) {
     TryToRejoin(context, host.config, access);
   }
-  SOTTO_RETURN_IF_ERROR(LimitMembers(context, host.config, flags.member_allow));
+  setenv(MemberRuleOption::kVariable, flags.member_allow.c_str(), 1);
   if (access.is_issuer()) {
     SOTTO_RETURN_IF_ERROR(
         RegisterPresharedTokens(node.state_dir, {node.cluster, CertificateRole::kNode, node.name},
@@ -257,7 +250,7 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
 }
 
 absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
-  if (!flags.member_allow.empty()) {
+  if (!flags.member_allow.empty() && flags.member_allow != MemberRuleOption::kUnlimited) {
     SOTTO_RETURN_IF_ERROR(CheckRuleOption("--member-allow", flags.member_allow));
   }
   SOTTO_ASSIGN_OR_RETURN(flags.host.dir, NodeDirectory(context, flags.host.dir));
@@ -303,7 +296,8 @@ void AddRun(Verb& root) {
                "On an issuer: forget nodes of the member secret this long after they stop "
                "(default: never)")
       .Text("--member-allow", &flags->member_allow, "RULE",
-            "On an issuer: limit the nodes of the member secret, as `sotto invite --allow` does")
+            "On an issuer: limit the nodes of the member secret, as `sotto invite --allow` does. "
+            "The value `unlimited` lifts the limit")
       .Text("--name", &flags->host.name, "NAME", "Name of this node (default: the hostname)")
       .List("--bind", &flags->host.bind, "ADDR",
             "IP address or interface to listen on (default: auto, port 7950)")

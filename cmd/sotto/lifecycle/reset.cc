@@ -13,6 +13,7 @@
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
@@ -26,6 +27,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"
+#include "store/sql/store_url.h"
 
 namespace sotto::cli {
 namespace {
@@ -87,8 +89,45 @@ std::string IssuerWarning(const Host& host) {
          "or make sure that you have the recovery file.";
 }
 
-// Returns whether the other members know that the node has left.
-absl::StatusOr<bool> StopNode(const Host& host) {
+// Without an answer from sottod, the result assumes that the cluster still counts the node.
+api::Left AnnounceDeparture(const Host& host) {
+  if (host.daemon.pid != 0) {
+    const ApiClient client(host.config.admin.socket, 4 * kLeaveWithinS);
+    auto left = client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS, .reset = true});
+    // Releases up to 0.4.0 reject the field.
+    if (api::IsUnknownOption(left.status())) {
+      left = client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS});
+    }
+    if (left.ok()) return left->data;
+  }
+  const StateDirectory state(host.config.node.state_dir);
+  return {.forgotten = !state.Has(StateFile::kPeers) && host.config.gossip.join.empty(),
+          .keeps_row = state.Has(StateFile::kNodeState)};
+}
+
+void NoteLeftovers(Context& context, const Config& config, const api::Left& left) {
+  const Config::Node& node = config.node;
+  const std::string forget = "Run `sotto forget " + node.name + "` on a member.";
+  if (!left.forgotten) {
+    context.err() << Escape(
+                         "warning: not every member confirmed the reset, so key and CA changes may "
+                         "wait for this host. " +
+                         forget)
+                  << '\n';
+  }
+  if (left.keeps_row && !SqlitePath(config.store.url).ok()) {
+    context.err()
+        << Escape(
+               "warning: the database may still have this host's member row, because sottod was "
+               "stopped or could not delete it. " +
+               forget +
+               " If no member is left, run: DELETE FROM ClusterMembers WHERE ClusterName = '" +
+               node.cluster + "' AND Name = '" + node.name + "'")
+        << '\n';
+  }
+}
+
+absl::StatusOr<api::Left> StopNode(const Host& host) {
   const std::string& unit = host.place.unit;
   if (!unit.empty() && RunProgram({"systemctl", "disable", "--quiet", unit}) != 0 &&
       RunProgram({"systemctl", "is-enabled", "--quiet", unit}) == 0) {
@@ -97,23 +136,17 @@ absl::StatusOr<bool> StopNode(const Host& host) {
                     "do", "Run the command with sudo.");
   }
   const Config::Node& node = host.config.node;
-  bool is_known = StateDirectory(node.state_dir).Has(StateFile::kLeft) ||
-                  !StateDirectory(node.state_dir).Has(StateFile::kPeers);
+  const api::Left left = AnnounceDeparture(host);
   HostDaemon daemon = host.daemon;
-  if (daemon.pid != 0) {
-    const auto left = ApiClient(host.config.admin.socket, 2 * kLeaveWithinS)
-                          .Call(api::kPostLeave, {.timeout_s = kLeaveWithinS});
-    is_known = left.ok() && left->data.heard;
-  }
   if (daemon.unit.empty()) daemon.unit = unit;
   if (!StopDaemon(host.config, daemon).ok()) {
     return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                "cannot stop the sottod that uses " + node.state_dir +
-                                   ", so no file was deleted"),
+                                   ", so the reset is incomplete"),
                     "do", "Stop sottod, then run the same command again.");
   }
   if (!unit.empty()) RunProgram({"systemctl", "reset-failed", unit}, "/dev/null");
-  return is_known;
+  return left;
 }
 
 absl::Status Apply(const ResetPlan& plan, const HostPlace& place) {
@@ -183,8 +216,8 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
     return context.Fail(context.NotConfirmed());
   }
   const AuthorityLock one_command_at_a_time(host->place.folder);
-  const absl::StatusOr<bool> is_leave_known = StopNode(*host);
-  if (!is_leave_known.ok()) return context.Fail(is_leave_known.status());
+  const absl::StatusOr<api::Left> left = StopNode(*host);
+  if (!left.ok()) return context.Fail(left.status());
   const absl::StatusOr<ResetPlan> plan = PlanReset(host->place, host->config);
   const absl::Status applied = plan.ok() ? Apply(*plan, host->place) : plan.status();
   if (!applied.ok()) {
@@ -194,12 +227,7 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
                             .Add("do", "Fix the cause, then run the same command again."));
   }
   const int exit = Print(context, *host, *plan);
-  if (!*is_leave_known && !node.name.empty()) {
-    context.Note(
-        "No member confirmed that the node left. If they list it as dead, run `sotto "
-        "forget " +
-        node.name + "` on one of them.");
-  }
+  if (!node.name.empty()) NoteLeftovers(context, host->config, *left);
   return exit;
 }
 

@@ -97,8 +97,8 @@ class AdminBackend {
   // How many contacts answered; UNAVAILABLE JOIN_FAILED.
   virtual absl::StatusOr<int> Join(const std::vector<std::string>& contacts,
                                    std::chrono::milliseconds timeout) = 0;
-  // True if the goodbye was heard. The daemon ends once the answer is out.
-  virtual absl::StatusOr<bool> Leave(std::chrono::milliseconds timeout) = 0;
+  // The daemon ends once the answer is out.
+  virtual absl::StatusOr<LeaveOutcome> Leave(std::chrono::milliseconds timeout, bool is_reset) = 0;
   // The tags as they now are; keys of `unset` go first.
   virtual absl::StatusOr<TagsOutcome> ChangeTags(const std::vector<Tag>& set,
                                                  const std::vector<std::string>& unset,

@@ -127,9 +127,11 @@ Answer PostJoin(const Call& call, const api::JoinRequest& request) {
   return Respond(api::kPostJoin, CurrentObserver(call.backend), {static_cast<uint64_t>(answered)});
 }
 
-Answer PostLeave(const Call& call, const api::TimeoutRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const bool heard, call.backend.Leave(TimeoutFrom(request.timeout_s)));
-  return Respond(api::kPostLeave, CurrentObserver(call.backend), {heard});
+Answer PostLeave(const Call& call, const api::LeaveRequest& request) {
+  SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome left,
+                         call.backend.Leave(TimeoutFrom(request.timeout_s), request.reset));
+  return Respond(api::kPostLeave, CurrentObserver(call.backend),
+                 {left.is_heard, left.is_forgotten, left.keeps_row});
 }
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {

@@ -338,7 +338,9 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
     return UnconfirmedIssuers{"gw-3"};
   }
 
-  absl::StatusOr<bool> Leave(std::chrono::milliseconds) override { return false; }
+  absl::StatusOr<LeaveOutcome> Leave(std::chrono::milliseconds, bool) override {
+    return LeaveOutcome();
+  }
 
   absl::StatusOr<bool> Forget(std::string_view name) override {
     if (name == "gw-2") return true;

@@ -20,6 +20,8 @@ void Found(World& world, const Layout& layout);
 void StartHost(World& world, Host& host);
 // The host stops and never returns.
 void Remove(World& world, Host& host);
+// `sotto reset` on a running host. Returns whether the members confirmed it.
+bool ResetHost(World& world, Host& host);
 // `sotto forget`, on every running node.
 void Forget(World& world, const Host& host);
 // `sotto evict`. The command may end before it has told the members or replaced the key.
@@ -70,6 +72,7 @@ void RestoreSnapshot(World& world);
 void DamageFile(World& world);
 void JumpClock(World& world);
 void Vanish(World& world);
+void Reset(World& world);
 // The member of an earlier release stays down until the cluster heals.
 void CrashLegacy(World& world);
 // A new host joins and the oldest one vanishes.

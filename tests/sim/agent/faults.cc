@@ -183,6 +183,11 @@ void Vanish(World& world) {
     Remove(world, *world.Pick([](const Host& one) { return one.is_honest(); }));
 }
 
+void Reset(World& world) {
+  Host* host = world.Pick(IsRunningHonestly);
+  if (host != nullptr && MayLoseHost(world)) ResetHost(world, *host);
+}
+
 void CrashLegacy(World& world) {
   Host* host = world.Pick([](const Host& one) { return one.node && one.role == Role::kLegacy; });
   if (host == nullptr) return;

@@ -201,6 +201,38 @@ void Remove(World& world, Host& host) {
   host.node = nullptr;
 }
 
+bool ResetHost(World& world, Host& host) {
+  world.Note("reset", host.name);
+  std::map<Host*, uint32_t> boots;  // of the members that must stop waiting for the host
+  bool is_confirmed = false;
+  host.node->Run([&] {
+    for (Host& other : world.hosts) {
+      if (other.node && host.node->SeesAlive(other)) boots[&other] = other.boots;
+    }
+    is_confirmed = AgentOf(host).admin.PrepareReset();
+    std::erase_if(boots, [&](const auto& member) {
+      return !is_confirmed || !host.node->SeesAlive(*member.first) || !Hears(*member.first, host);
+    });
+    SayGoodbye(*host.node);
+    AgentOf(host).keys->DeleteOwnRow().IgnoreError();  // the database may be down
+    world.Release(host);
+  });
+  Remove(world, host);
+  if (!is_confirmed) return false;
+  world.After(8'000, [&world, &host, boots] {
+    if (std::ranges::count(world.hosts, host.name, &Host::name) > 1) return;
+    for (Host& other : world.hosts) {
+      if (!other.node || !other.is_honest() || !boots.contains(&other) ||
+          boots.at(&other) != other.boots)
+        continue;
+      world.Count("reset_checked");
+      if (std::ranges::count(AgentOf(other).roster().Down(), host.name) == 0) continue;
+      world.Fail(absl::StrCat("reset: ", other.name, " still waits for ", host.name));
+    }
+  });
+  return true;
+}
+
 void Forget(World& world, const Host& host) {
   for (Host& other : world.hosts) {
     if (!other.node || !other.is_honest()) continue;

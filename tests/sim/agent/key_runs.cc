@@ -46,10 +46,10 @@ const std::vector<Scenario>& Scenarios() {
   static const std::vector<Scenario> scenarios = {
       {"evict",
        {Evict, Evict, Rotate, Rotate, Partition, Partition, BreakLink, Restart, LosePower, FillDisk,
-        CutDatabase, RestoreSnapshot, DamageFile, Join, Vanish}},
+        CutDatabase, RestoreSnapshot, DamageFile, Join, Vanish, Reset}},
       {"leak",
        {RotateNow, RotateNow, RotateNow, Rotate, Rotate, Partition, BreakLink, Restart, LosePower,
-        FillDisk, CutDatabase, RestoreSnapshot, DamageFile, Join, Vanish}},
+        FillDisk, CutDatabase, RestoreSnapshot, DamageFile, Join, Vanish, Reset}},
       {"mixed",
        {Evict, RotateNow, Rotate, Partition, BreakLink, Restart, LosePower, FillDisk, CutDatabase,
         JumpClock, RestoreSnapshot, DamageFile, Join},

@@ -98,6 +98,12 @@ class TokenRun {
     ForgetThrough(world_, *host, *absent);
   }
 
+  void ResetAny() {
+    Host* const host = world_.Pick(
+        [](const Host& one) { return one.node && one.is_honest() && !IsIssuerHost(one); });
+    if (host != nullptr) ResetHost(world_, *host);
+  }
+
   // Presents each token that should no longer work.
   void RetryTokens() {
     for (const Token& token : world_.tokens) {
@@ -137,7 +143,7 @@ class TokenRun {
   void Disturb() {
     constexpr std::array kChoices = {
         &TokenRun::AddMember,   &TokenRun::RevokeAny, &TokenRun::EvictAny, &TokenRun::ForgetAny,
-        &TokenRun::RetryTokens, &TokenRun::AnyFault,  &TokenRun::AnyFault};
+        &TokenRun::RetryTokens, &TokenRun::AnyFault,  &TokenRun::AnyFault, &TokenRun::ResetAny};
     world_.is_lossy = true;
     for (int i = 0; i < kActions && !world_.has_failed(); ++i) {
       // These happen while the command waits.

@@ -266,11 +266,10 @@ std::vector<std::string> InitDifferences(const ConfiguredHost& host, const InitF
   if (flags.cluster != config.node.cluster) {
     return {"The command names cluster " + flags.cluster + "."};
   }
-  // Release de741cc did not record the setup.
-  const bool is_founder =
-      WasSetUpBy(config, RequestOf(flags)) ||
-      (config.gossip.join.empty() && FileExists(CaCertificatePathIn(config.node.state_dir)));
-  if (!is_founder) return {"This host did not create the cluster with `sotto init`."};
+  if (!WasSetUpBy(config, RequestOf(flags)) &&
+      !FileExists(CaCertificatePathIn(config.node.state_dir))) {
+    return {"This host did not create the cluster with `sotto init`, and is not an issuer."};
+  }
   return Differences(host, RequestOf(flags));
 }
 
@@ -292,7 +291,7 @@ int RepeatInit(Context& context, const InitFlags& flags, const std::string& conf
                                                                      {"token", nullptr},
                                                                      {"changed", *is_started}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << "This host has already created cluster " << flags.cluster << " as " << name
+    out << "This host already belongs to cluster " << flags.cluster << " as " << name
         << (*is_started ? ". Started sottod." : ". Nothing was changed.")
         << "\nTo create a token for other hosts, run:\n  " << ToolFor(host->place) << " invite\n";
   });

@@ -73,8 +73,9 @@ void AddJoin(Verb& root) {
   AddHostOptions(verb, flags.get(), "the address that reaches the inviting host");
   verb.Switch("--new-ca", &flags->new_ca,
               "Rejoin a cluster with the same name whose CA this host does not know")
-      .Switch("--rejoin", &flags->rejoin,
-              "Get a new certificate even if this host is a working member")
+      .Switch(
+          "--rejoin", &flags->rejoin,
+          "Get a new certificate even if this host is a working member, or with its group token")
       .Example("sotto join sotto1-…", "Join a new host, or rejoin an existing one, as root")
       .Example("sotto join --token-file token --tag role=gateway", "Join from a script")
       .Example("sotto join sotto1-… --new-ca", "Rejoin after a compromised CA was replaced")

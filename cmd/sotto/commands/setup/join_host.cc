@@ -207,10 +207,16 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
+  std::string advice =
+      "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.";
+  if (host.is_repeat) {
+    advice +=
+        " If the host missed a key or CA change, use --rejoin with a group token or a new token "
+        "for its name.";
+  }
   return WithLine(CodedError(absl::StatusCode::kUnavailable, codes::kJoinUnanswered,
                              "sottod is running, but it has not reached any other member yet"),
-                  "do",
-                  "Open the gossip port (default: 7950) for UDP and TCP, then run `sotto status`.");
+                  "do", advice);
 }
 
 std::string DoneLine(const JoinedHost& host) {

@@ -176,6 +176,23 @@ bool IsWorkingMember(const ConfiguredHost& host, const InviteToken& token, const
          KnowsIssuerAddress(host, token) && HasValidCertificate(host.config, &offer);
 }
 
+// Whether an earlier join with the same group token is still in effect, although the issuer does
+// not admit the host again.
+bool IsStillJoined(const ConfiguredHost& host, const JoinHostFlags& flags,
+                   const absl::Status& refusal) {
+  const bool is_name_taken = ErrorCode(refusal) == codes::kNameTaken;
+  if (!host.daemon.has_peers) {
+    // A join deletes the roster, so the node has not run since then.
+    return is_name_taken && !StateDirectory(host.config.node.state_dir).Has(StateFile::kRoster);
+  }
+  // After a CA theft, the host may still see an issuer of the stolen CA.
+  if (refusal.ok() || (flags.new_ca && !is_name_taken)) return false;
+  const auto members = ApiClient(host.config.admin.socket, 2).Call(api::kGetMemberCerts);
+  return members.ok() && std::ranges::any_of(members->data, [](const api::MemberCertificate& row) {
+           return row.ca_key == "yes" && row.state == "alive";
+         });
+}
+
 // A host that must rejoin cannot reach the voters, so the issuer reports their states.
 absl::Status CheckVoteLoss(Context& context, const ConfiguredHost& host, const JoinHostFlags& flags,
                            const Joined& offer,
@@ -232,20 +249,24 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
   const Config& config = host.config;
   const SetupRequest request{ToString(token), flags};
-  if (WasSetUpBy(config, request) && (HasLeft(host) ? IsMember(host) : !NeedsRejoin(host))) {
-    return Repeat(context, host, request);
-  }
+  const bool is_forced = flags.rejoin || flags.new_ca;
+  const bool reuses_name = is_forced && token.is_for_group;
+  const bool has_used_token =
+      WasSetUpBy(config, request) && (HasLeft(host) ? IsMember(host) : !NeedsRejoin(host));
+  if (has_used_token && !reuses_name) return Repeat(context, host, request);
   if (!flags.name.empty() && flags.name != config.node.name) {
     return AlreadySetUp(host,
                         "A host keeps its name when it rejoins, but --name is " + flags.name + ".");
   }
   PendingKey key(config.tls.key);
   SOTTO_RETURN_IF_ERROR(key.Open());
-  std::string previous_key = PreviousKey(config);
+  // Without its former key, the issuer treats the host like a new one that asks for the name.
+  std::string previous_key = reuses_name ? std::string() : PreviousKey(config);
   const absl::Cleanup wipe_key = [&previous_key] { WipeText(&previous_key); };
   absl::Status refusal;
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
-  if (!flags.rejoin && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
+  if (has_used_token && IsStillJoined(host, flags, refusal)) return Repeat(context, host, request);
+  if (!is_forced && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
     context.Note(
         "The token was not used. To get a new certificate, use --rejoin with a new token from "
         "`sotto invite " +

@@ -50,7 +50,7 @@ members:
   # How long a stopped member stays listed. A change applies only to a new member secret.
   forgetAfter: 1m
   # Limits all members to these names, such as ["service:web", "lock:web-*"]. An empty list sets no
-  # rule, and lifts none. See docs/limited-groups.md.
+  # rule, and lifts none; ["unlimited"] lifts it. See docs/limited-groups.md.
   allow: []
   resources:
     requests: {cpu: 10m, memory: 32Mi}
