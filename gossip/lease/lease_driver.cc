@@ -307,7 +307,13 @@ LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
       machine_(std::make_unique<lease::Machine>(
           host_.name, [this] { return LeasePeersOf(host_, machine_->list()); }, std::move(state),
           host_.seed, host_.now())),
-      health_(LeaseHealthOf(*machine_)) {}
+      health_(LeaseHealthOf(*machine_)) {
+  machine_->set_round_trips([this](const std::string& name) {
+    const std::shared_ptr<const NodeView> view = host_.view();
+    const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
+    return member != view->members.end() && member->name == name ? member->round_trip : Duration();
+  });
+}
 
 LeaseDriver::~LeaseDriver() = default;
 

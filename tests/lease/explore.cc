@@ -6,6 +6,7 @@
 // A second run for each seed has no network faults, and checks progress through voter changes.
 // In a third, one host or its disk fails in the middle of a change. A fourth has rival changes.
 // In a fifth, voters lose their disks in turn and must get their votes back without a command.
+// Two more runs check safety and progress on links whose round trips vary between 0 and 600 ms.
 #include <algorithm>
 #include <cinttypes>
 #include <cstdio>
@@ -194,7 +195,8 @@ void HoldManyNames(World& world) {
   }
 }
 
-void RunOnce(World& world) {
+// The faults start after `calm`, in which the first voters are named.
+void RunFaults(World& world, Duration calm) {
   Rng& rng = world.rng();
   std::deque<Client> clients;
   const Duration longest_work = Duration::Millis(rng.Chance(1, 2) ? 300 : 5'000);
@@ -205,7 +207,7 @@ void RunOnce(World& world) {
   for (size_t host = 0; host < 2; ++host) {  // rival first lists
     world.After(Millis(rng, 20), [&world, host] { world.Do(host, NameVoters(world, false)); });
   }
-  world.RunFor(Duration::Seconds(2));
+  world.RunFor(calm);
   if (rng.Chance(1, 3)) HoldManyNames(world);
   world.network() = {.loss_percent = rng.Below(3) * 10,
                      .duplicate_percent = rng.Below(2) * 10,
@@ -220,6 +222,8 @@ void RunOnce(World& world) {
   ExpectRecovery(world);
 }
 
+void RunOnce(World& world) { RunFaults(world, Duration::Seconds(2)); }
+
 // Renews through single calls, as `sotto lock` does. It must never come near its deadline.
 class SteadyHolder {
  public:
@@ -231,10 +235,11 @@ class SteadyHolder {
 
   size_t host() const { return host_; }
 
-  void Release() {
+  Outcome Release() {
     is_released_ = true;
     world_.StopWork(grant_);
-    world_.Await(host_, [this](Machine& m, uint64_t op) { m.holder().Release(op, grant_); });
+    return world_.Await(host_, [this](Machine& m, uint64_t op) { m.holder().Release(op, grant_); })
+        .outcome;
   }
 
  private:
@@ -383,6 +388,105 @@ void RunRestorations(World& world) {
   }
 }
 
+// ---- links with delay ---------------------------------------------------------------------------
+
+constexpr Duration kLongestRoundTrip = Duration::Millis(600);
+constexpr Duration kLongestEstimateLag = Duration::Seconds(3);
+constexpr Duration kDistantTtl = Duration::Seconds(10);  // docs/locks.md advises it for 600 ms
+
+Duration DrawRoundTrip(Rng& rng) {
+  if (rng.Chance(1, 2)) return rng.Between({}, kLongestRoundTrip);
+  return rng.Chance(1, 2) ? kLongestRoundTrip : Duration();
+}
+
+// Draws a round trip for each link, and then keeps changing single links.
+class VaryingLinks {
+ public:
+  explicit VaryingLinks(World& world) : world_(world) {
+    for (size_t a = 0; a < kHosts; ++a) {
+      for (size_t b = 0; b < a; ++b) world.SetRoundTrip(a, b, DrawRoundTrip(world.rng()));
+    }
+    ChangeOne();
+  }
+
+  // Ends the changes, and lets the estimates catch up.
+  void Settle() {
+    is_settled_ = true;
+    world_.RunFor(kLongestEstimateLag);
+  }
+
+ private:
+  void ChangeOne() {
+    if (is_settled_) return;
+    Rng& rng = world_.rng();
+    const size_t a = rng.Below(kHosts);
+    const size_t b = (a + 1 + rng.Below(kHosts - 1)) % kHosts;
+    const Duration round_trip = DrawRoundTrip(rng);
+    world_.SetRoundTrip(a, b, round_trip, rng.Between({}, kLongestEstimateLag));
+    world_.After(Millis(rng, 2'000), [this] { ChangeOne(); });
+  }
+
+  World& world_;
+  bool is_settled_ = false;
+};
+
+void RunDistantFaults(World& world) {
+  VaryingLinks links(world);
+  RunFaults(world, Duration::Seconds(6));
+}
+
+// All hosts ask for a free lease at once and do not wait, as for a scheduled job.
+void ExpectOneWinner(World& world) {
+  const uint64_t before = world.holdings();
+  for (size_t host = 0; host < kHosts; ++host) {
+    world.Do(host, [](Machine& m, uint64_t op) { m.holder().Acquire(op, "cron", kTtlMax, {}); });
+  }
+  world.RunFor(Duration::Seconds(10));
+  if (world.holdings() != before + 1) world.Fail("no distant rival gets a free lease");
+}
+
+void ExpectOneFailback(World& world, SteadyHolder& holder) {
+  const size_t preferred = (holder.host() + 1 + world.rng().Below(kHosts - 1)) % kHosts;
+  for (size_t host = 0; host < kHosts; ++host) {
+    world.Do(host, [&](Machine& m, uint64_t op) {
+      m.holder().Acquire(op, kLease, kDistantTtl, kTtlMax, host == preferred ? 2 : 1);
+    });
+  }
+  world.RunFor(Duration::Seconds(3) + Millis(world.rng(), 1'000));
+  if (holder.Release() != Outcome::kOk) world.Fail("a distant release reports a failure");
+  world.RunFor(Duration::Seconds(3));
+  const Result listing =
+      world.Await(0, [](Machine& m, uint64_t op) { m.monitor().ListLeases(op); });
+  if (std::ranges::count(listing.voters, Verdict::kSilent, &VoterStatus::verdict) > 0) {
+    world.Fail("a distant voter is listed as unreachable");
+  }
+  const auto held = std::ranges::find(listing.leases, kLease, &HeldLease::name);
+  if (held == listing.leases.end() || held->member != world.host(preferred).name) {
+    world.Fail("the preferred host does not get the lease");
+  }
+}
+
+void RunDistantProgress(World& world) {
+  VaryingLinks links(world);
+  world.Await(0, [](Machine& m, uint64_t op) { m.changer().Begin(op, {{"a", "b", "c"}}); });
+  world.RunFor(kLongestRoundTrip);
+  SteadyHolder holder(world, kLease, kDistantTtl);
+  const size_t replaced = (holder.host() + 1) % 3;
+  LoseDisk(world, replaced);
+  world.Start(replaced);
+  world.RunFor(Duration::Seconds(15));
+  const StoredState& disk = world.host(replaced).disk;
+  const NamedVoter* voter = disk.list.Find(world.host(replaced).name);
+  if (voter == nullptr || voter->id != disk.id) world.Fail("a distant vote stays lost");
+  const size_t proposer = world.rng().Below(kHosts);
+  if (world.Await(proposer, NameVoters(world, false)).outcome != Outcome::kOk) {
+    world.Fail("a change fails over distant links");
+  }
+  ExpectOneWinner(world);
+  links.Settle();
+  ExpectOneFailback(world, holder);
+}
+
 }  // namespace
 }  // namespace sotto::lease
 
@@ -397,7 +501,8 @@ int main(int argc, char** argv) {
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     for (const auto run :
          {sotto::lease::RunOnce, sotto::lease::RunProgress, sotto::lease::RunInterruptedChange,
-          sotto::lease::RunRivalChanges, sotto::lease::RunRestorations}) {
+          sotto::lease::RunRivalChanges, sotto::lease::RunRestorations,
+          sotto::lease::RunDistantFaults, sotto::lease::RunDistantProgress}) {
       sotto::lease::World world(sotto::lease::kHosts, seed);
       run(world);
       if (run == sotto::lease::RunOnce) holdings += world.holdings();

@@ -8,6 +8,7 @@
  * Time: there is no clock. `expired[c]` is the last round of holder c whose deadline has passed.
  *   A voter may drop a grant from that moment on. The drift margin guarantees this order.
  *   A release has the same effect as an early deadline.
+ *   With `overlaps`, a holder sends round 3 while the replies to round 2 can still count.
  * Restarts: a voter stores its state before it replies, and a restart only lengthens its timers.
  *   A correct restart therefore changes nothing here. A crashed holder or proposer takes no step.
  * Names: there is one. A list waits only for reported grants of that name, and a voter stops
@@ -44,6 +45,7 @@
 #define ONE_REPORT_ENDS_THE_WAIT 20
 #define REPORT_OMITS_EARLIER_WAIT 21
 #define REPORT_WITHOUT_VOTER_ID 22
+#define LATE_REPLY_COUNTS_FOR_THE_RETRY 23
 
 /* What a proposer does. */
 #define CHANGE 1
@@ -53,7 +55,7 @@
 #define RESTORE 4
 
 /* The scenario. Sets of hosts are bit masks. */
-hidden byte mutation, members, may_lose, renewals, legacy, fetches;
+hidden byte mutation, members, may_lose, renewals, legacy, fetches, overlaps;
 hidden byte task[2], wanted[2];
 hidden byte i;
 
@@ -82,7 +84,7 @@ Host host[HOSTS];
 byte losses;
 
 byte token[2], sent[2], won[2], expired[2], acks[2];
-byte asked_under[4];  /* the list of holder c's round r, at 2 * c + r - 1 */
+byte asked_under[4];  /* the list of holder c's first round at 2 * c, then of its renewals */
 byte cleared[2];       /* old voters that agreed to holder c's handover */
 byte last_token;
 
@@ -111,7 +113,7 @@ inline adopt(h, l) {
 
 /* ---- holders and voters ---- */
 
-#define UNDER(r) asked_under[2 * c + r - 1]
+#define UNDER(r) asked_under[2 * c + (r > 1)]
 #define MAY_RENEW (sent[c] == 1 && HOLDS(c) && HAS(renewals, c))
 #define RETIRED(h, l) (HAS(list[l].voters, h) && HAS(list[l].ids, h) == host[h].disk && \
     (FROZEN(h, l) || RANK(host[h].known) > RANK(l)))
@@ -120,7 +122,7 @@ inline adopt(h, l) {
     (!host[h].accepted_ballot || mutation == RENEWAL_AFTER_ACCEPT) && \
     (LIVE(h) && host[h].holder == c || mutation == RENEWAL_OF_UNREPORTED_GRANT))
 #define MAY_VOTE(h, r) (sent[c] >= r && IS_VOTER(h, UNDER(r)) && \
-    (!FROZEN(h, UNDER(r)) || r == 2 && STILL_RENEWS(h)))
+    (!FROZEN(h, UNDER(r)) || r >= 2 && STILL_RENEWS(h)))
 #define HAS_MOVED(h, l) (host[h].moved && host[h].known == l)
 
 inline grant(h, r) {
@@ -128,7 +130,7 @@ inline grant(h, r) {
   host[h].round = (host[h].holder == c -> MAX(host[h].round, r) : r);
   host[h].holder = c;
   host[h].highest = MAX(host[h].highest, token[c]);
-  acks[c] = (sent[c] == r && won[c] < r && expired[c] < r -> acks[c] | BIT(h) : acks[c])
+  acks[c] = (r < 3 && won[c] < r && expired[c] < r -> acks[c] | BIT(h) : acks[c])
 }
 
 #define VOTER_STEPS(h) \
@@ -139,6 +141,8 @@ inline grant(h, r) {
   :: d_step { MAY_VOTE(h, 2) && \
        (!LIVE(h) || token[c] >= token[host[h].holder] || mutation == ANY_RENEWAL_WINS) -> \
        grant(h, 2); host[h].moved = WAITS(UNDER(2)) } \
+  :: d_step { MAY_VOTE(h, 3) && (!LIVE(h) || token[c] >= token[host[h].holder]) -> \
+       grant(h, 3); host[h].moved = WAITS(UNDER(3)) } \
   :: d_step { MAY_RENEW && list[UNDER(1)].successor && !HAS(cleared[c], h) && \
        RETIRED(h, UNDER(1)) && (!LIVE(h) || token[c] >= token[host[h].holder]) -> \
        cleared[c] = cleared[c] | BIT(h) }
@@ -158,10 +162,11 @@ end:
        assert(!HOLDS(1 - c));
        assert(token[c] > last_token);
        last_token = token[c]; won[c] = 1; acks[c] = 0 }
-  :: d_step { sent[c] == 2 && MAJORITY(acks[c], UNDER(2)) && acks[c] &&
+  :: d_step { overlaps && sent[c] == 2 && won[c] == 1 && HOLDS(c) -> sent[c] = 3 }
+  :: d_step { sent[c] >= 2 && MAJORITY(acks[c], UNDER(2)) && acks[c] &&
        (HOLDS(c) || mutation == LATE_RENEWAL) ->
        assert(!HOLDS(1 - c));
-       won[c] = 2; acks[c] = 0 }
+       won[c] = (mutation == LATE_REPLY_COUNTS_FOR_THE_RETRY -> sent[c] : 2); acks[c] = 0 }
   :: d_step { expired[c] < sent[c] ->
        expired[c]++; cleared[c] = 0;
        acks[c] = (expired[c] == sent[c] -> 0 : acks[c]);
@@ -332,6 +337,7 @@ init {
       task[0] = atoi(getenv("TASK0")); wanted[0] = atoi(getenv("WANTED0"));
       task[1] = atoi(getenv("TASK1")); wanted[1] = atoi(getenv("WANTED1"));
       legacy = atoi(getenv("LEGACY")); fetches = atoi(getenv("FETCHES"));
+      overlaps = atoi(getenv("OVERLAPS"));
       now.list[1].voters = atoi(getenv("VOTERS"));
     };
     list[1].generation = 1;

@@ -28,6 +28,7 @@ class Scenario:
     renewals: str = ""  # which of the holders a and b may renew
     legacy: str = ""  # these hosts run 0.2.0
     fetches: bool = False  # new voters fetch the held names from the former voters
+    overlaps: bool = False  # a holder retries a renewal whose replies may still arrive
 
     def environment(self) -> dict[str, str]:
         def mask(hosts: str) -> str:
@@ -35,7 +36,7 @@ class Scenario:
 
         values = {"VOTERS": mask(self.voters), "MAY_LOSE": mask(self.may_lose),
                   "RENEWALS": mask(self.renewals), "LEGACY": mask(self.legacy),
-                  "FETCHES": str(int(self.fetches))}
+                  "FETCHES": str(int(self.fetches)), "OVERLAPS": str(int(self.overlaps))}
         members = self.voters + self.may_lose + "ab"
         for index, task in enumerate((*self.tasks, "", "")[:2]):
             kind, _, wanted = task.partition(" ")
@@ -47,6 +48,7 @@ class Scenario:
 
 SMALL = {
     "lost disk": Scenario("abc", may_lose="a", renewals="ab"),
+    "late replies": Scenario("abc", may_lose="a", renewals="ab", overlaps=True),
     "replacement": Scenario("abc", ("CHANGE d",), renewals="a"),
     "rival changes": Scenario("a", ("CHANGE b", "CHANGE c"), renewals="ab"),
     "rival first lists": Scenario("", ("FIRST a", "FIRST b"), renewals="ab"),
@@ -59,6 +61,7 @@ SMALL = {
                                              fetches=True),
 }
 LARGE = {
+    "late replies in a change": Scenario("abc", ("CHANGE d",), renewals="a", overlaps=True),
     "restoration with fetched names": Scenario("abc", ("RESTORE a",), may_lose="a", renewals="ab",
                                                fetches=True),
     "restoration with mixed releases": Scenario("abc", ("RESTORE a",), may_lose="a", renewals="ab",
@@ -78,6 +81,7 @@ MUTATIONS = {
     "LATE_RENEWAL": "lost disk",
     "ANY_RENEWAL_WINS": "lost disk",
     "NO_VOTER_ID": "lost disk",
+    "LATE_REPLY_COUNTS_FOR_THE_RETRY": "late replies",
     "NO_FREEZE": "replacement",
     "NO_WAIT": "replacement",
     "NO_FLOOR": "replacement",

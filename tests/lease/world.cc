@@ -4,7 +4,7 @@
 
 namespace sotto::lease {
 
-World::World(size_t hosts, uint64_t seed) : rng_(seed), hosts_(hosts) {
+World::World(size_t hosts, uint64_t seed) : rng_(seed), hosts_(hosts), links_(hosts * hosts) {
   for (size_t i = 0; i < hosts; ++i) hosts_[i].name = std::string(1, static_cast<char>('a' + i));
   for (size_t i = 0; i < hosts; ++i) Start(i);
 }
@@ -33,6 +33,9 @@ void World::Start(size_t host) {
     return others;
   };
   own.machine = std::make_unique<Machine>(own.name, peers, own.disk, rng_.Next(), LocalNow(own));
+  own.machine->set_round_trips([this, host](const std::string& name) {
+    return LinkOf(host, static_cast<size_t>(name[0] - 'a')).estimate;
+  });
   RunHost(host);
 }
 
@@ -54,6 +57,13 @@ void World::Isolate(size_t host) {
     network_.cuts.insert({host, other});
     network_.cuts.insert({other, host});
   }
+}
+
+void World::SetRoundTrip(size_t a, size_t b, Duration round_trip, Duration estimate_lag) {
+  Link& link = LinkOf(a, b);
+  link.round_trip = round_trip;
+  if (estimate_lag == Duration()) link.estimate = round_trip;
+  After(estimate_lag, [&link] { link.estimate = link.round_trip; });
 }
 
 uint64_t World::Do(size_t host, const Operation& operation, Callback callback) {
@@ -130,7 +140,7 @@ void World::Send(size_t from, Outgoing send) {
   if (rng_.Chance(network_.duplicate_percent, 100)) Send(from, send);
   const bool is_slow = rng_.Chance(network_.slow_percent, 100);
   const Duration longest = is_slow ? network_.slow_delay : Duration::Millis(1);
-  After(network_.lags[to] + rng_.Between({}, longest),
+  After(LinkOf(from, to).round_trip / 2 + network_.lags[to] + rng_.Between({}, longest),
         [this, from, to, message = std::move(send.message)] {
           Host& own = hosts_[to];
           if (!own.machine) return;

@@ -65,6 +65,8 @@ class World {
   // A restore or a rejoin keeps the marker that the cluster has had voters.
   void LoseDisk(size_t host, bool keeps_marker = false);
   void Isolate(size_t host);
+  // Sets the round trip of a link. The two hosts' estimates follow after `estimate_lag`.
+  void SetRoundTrip(size_t a, size_t b, Duration round_trip, Duration estimate_lag = {});
 
   void After(Duration delay, std::function<void()> action);
   void RunFor(Duration span);
@@ -87,6 +89,12 @@ class World {
     bool has_stopped = false;
   };
 
+  struct Link {
+    Duration round_trip;
+    Duration estimate;
+  };
+
+  Link& LinkOf(size_t a, size_t b) { return links_[a < b ? a * size() + b : b * size() + a]; }
   Instant LocalNow(const Host& host) const;
   static Instant RealTime(const Host& host, Instant local);
   void RunHost(size_t index);
@@ -98,6 +106,7 @@ class World {
   Rng rng_;
   Instant now_;
   std::vector<Host> hosts_;
+  std::vector<Link> links_;
   Network network_;
   std::multimap<Instant, std::function<void()>> events_;
   uint64_t operations_ = 0;

@@ -16,6 +16,7 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/node.h"
+#include "gossip/protocol/reply_wait.h"
 #include "gossip/wire/lease_codec.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
@@ -284,7 +285,8 @@ std::map<std::string, std::string> LeaseService::VoterStatesFor(const std::strin
     driver_->ListLeases([answer](const absl::Status&, const lease::Result& result) {
       answer->set_value(result.voters);
     });
-    if (voters.wait_for(std::chrono::seconds(1)) == std::future_status::ready) {
+    const std::chrono::nanoseconds longest_listing = ReplyWait({}, kRoundTripMax);
+    if (voters.wait_for(longest_listing) == std::future_status::ready) {
       health.voters = voters.get();
     }
   }

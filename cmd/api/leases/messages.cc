@@ -51,7 +51,7 @@ SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
                           {.minimum = 1, .maximum = 60, .complaint = "must be from 1 to 60"}));
 
 SOTTO_MESSAGE(VipNotice, "", SOTTO_FIELD(shutdown, kNullIfEmpty), SOTTO_FIELD(can_grant),
-              SOTTO_FIELD(has_successor));
+              SOTTO_FIELD(has_successor), SOTTO_FIELD(round_trip_s, kOptional));
 
 SOTTO_MESSAGE(VipStatus, "vip_status", SOTTO_FIELD(lock), SOTTO_FIELD(service, kNullIfEmpty),
               SOTTO_FIELD(holder, kNullIfEmpty), SOTTO_FIELD(standbys), SOTTO_FIELD(faults),

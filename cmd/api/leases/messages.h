@@ -106,6 +106,7 @@ struct VipNotice {
   std::string shutdown;        // "restart" or "stop" if sottod is about to exit
   bool can_grant = false;      // a majority of the voters can store a new grant
   bool has_successor = false;  // a standby can get the lock, and keep it without this node
+  double round_trip_s = 0;     // to the farthest voter or standby
   static const Type& Describe();
 };
 

@@ -10,6 +10,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto::cli {
 namespace {
@@ -17,6 +18,7 @@ namespace {
 // The daemon notices only at the grant that a client has gone, so each wait is short.
 constexpr Duration kWaitPerCall = Duration::Seconds(1);
 constexpr Duration kCallTimeout = Duration::Seconds(2);
+constexpr Duration kListingTimeout = ReplyWait({}, kRoundTripMax) + kCallTimeout;
 constexpr Duration kLateReleaseTimeout = Duration::Millis(500);
 constexpr Duration kServiceTimeout = Duration::Millis(200);  // it must not delay a renewal much
 constexpr Duration kRetryPause = Duration::Millis(50);
@@ -100,7 +102,9 @@ absl::Status LockCandidate::Ask(const R& route, const typename R::Request& reque
   if (!response.ok()) return response.status();
   lease_ = response->data;
   deadline_ = sent + Duration::Millis(static_cast<int64_t>(lease_.valid_s * 1000));
-  renew_at_ = sent + flags_.ttl() / lease::kRenewalsPerTtl;
+  // A late reply to an earlier call gives less time, so the next renewal is due sooner.
+  const Duration interval = flags_.ttl() / lease::kRenewalsPerTtl;
+  renew_at_ = std::min(sent + interval, deadline_ - flags_.ttl() * 3 / 4);
   return absl::OkStatus();
 }
 
@@ -202,7 +206,7 @@ std::optional<LockCandidate::Acquisition> LockCandidate::GiveUp(const Terms& ter
 }
 
 std::optional<api::HeldLease> LockCandidate::FindConfirmedHolder() {
-  SetTimeout(kCallTimeout);
+  SetTimeout(kListingTimeout);
   const auto response = client_.Call(api::kGetLeases);
   if (!response.ok()) return std::nullopt;
   for (const api::HeldLease& held : response->data.leases) {

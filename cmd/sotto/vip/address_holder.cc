@@ -17,6 +17,7 @@
 #include "cmd/sotto/vip/reporter.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto::cli {
 namespace {
@@ -88,7 +89,7 @@ class AddressHolder {
       if (end.ok() || is_refused) return end;
       context_.err() << "warning: removed the addresses, because " << end.message() << ".\n"
                      << std::flush;
-      if (candidate_.signals().Take(kPauseAfterLoss) != 0) return absl::OkStatus();
+      if (candidate_.signals().Take(HeadStart(kPauseAfterLoss)) != 0) return absl::OkStatus();
     }
   }
 
@@ -121,6 +122,13 @@ class AddressHolder {
     return candidate_.Acquire(terms);
   }
 
+  // Another host must hear of the release, query the voters, and send its request.
+  Duration HeadStart(Duration floor) const {
+    const api::VipNotice& notice = reporter_.notice();
+    return notice.has_successor ? ReplyWait(floor, api::LeaseDuration(notice.round_trip_s), 2)
+                                : floor;
+  }
+
   // Returns false after a signal.
   bool ReleaseForRetake(Retake retake) {
     candidate_.Release();
@@ -131,7 +139,7 @@ class AddressHolder {
     }
     context_.Note("Handing the addresses over, because sottod is shutting down.");
     candidate_.notifier().Enter("standby");
-    return candidate_.signals().Take(kSuccessorHeadStart) == 0;
+    return candidate_.signals().Take(HeadStart(kSuccessorHeadStart)) == 0;
   }
 
   absl::Status CheckCarriers() {

@@ -7,11 +7,13 @@
 #include "absl/strings/str_join.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/renders.pb.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_driver.h"
+#include "gossip/protocol/reply_wait.h"
 #include "gossip/wire/lease_codec.h"
 
 namespace sotto {
@@ -20,7 +22,8 @@ namespace {
 using renders::VipCandidate;
 
 // If several hosts restart together, another host's holder needs this node's vote for that long.
-constexpr std::chrono::seconds kShortestHandover{1};
+constexpr Duration kShortestHandover = Duration::Seconds(1);
+constexpr int kHandoverTrips = 4;  // renew, release, query and acquire
 constexpr size_t kVipFaultsMax = 8;
 
 void AddVipCandidate(const std::string& member, const StateEntries& records, const std::string& key,
@@ -45,6 +48,14 @@ bool MayCompeteUnreported(const MemberInfo& member) {
          (capabilities & kCapabilityStreamQueries) == 0;
 }
 
+Duration FarthestOf(const NodeView& view, const std::vector<std::string>& names) {
+  Duration longest;
+  for (const MemberInfo& member : view.members) {
+    if (std::ranges::count(names, member.name) > 0) longest = std::max(longest, member.round_trip);
+  }
+  return longest;
+}
+
 }  // namespace
 
 absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) {
@@ -56,10 +67,13 @@ absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) 
   PublishIfChanged(OwnRecords());
   reported_.notify_all();
   const api::VipStatus others = ObserveOthers(report);
+  std::vector<std::string> involved = leases_.health().list.Names();
+  involved.insert(involved.end(), others.standbys.begin(), others.standbys.end());
   return api::VipNotice{
       .shutdown = Shutdown(),
       .can_grant = CanGrantLease(leases_),
-      .has_successor = CanGrantLease(leases_, leases_.name()) && !others.standbys.empty()};
+      .has_successor = CanGrantLease(leases_, leases_.name()) && !others.standbys.empty(),
+      .round_trip_s = ToSeconds(FarthestOf(*node_.View(), involved))};
 }
 
 std::vector<api::VipStatus> VipMonitor::List() {
@@ -185,12 +199,15 @@ bool VipMonitor::TakesPartInHandover() {
 void VipMonitor::AwaitHandover(bool for_restart) {
   if (!TakesPartInHandover()) return;
   const Clock::time_point start = Clock::now();
+  const Duration round_trip = FarthestOf(*node_.View(), leases_.health().list.Names());
+  const std::chrono::nanoseconds shortest = std::min(
+      ReplyWait(kShortestHandover, round_trip, kHandoverTrips), Duration(kHandoverTimeout));
   std::unique_lock lock(mutex_);
   shutdown_ = for_restart ? "restart" : "stop";
   lock.unlock();
   PublishIfChanged(OwnRecords());
   lock.lock();
-  reported_.wait_until(lock, start + kShortestHandover, [this] { return !TakesPartInHandover(); });
+  reported_.wait_until(lock, start + shortest, [this] { return !TakesPartInHandover(); });
   reported_.wait_until(lock, start + kHandoverTimeout, [this] {
     return std::ranges::all_of(reports_.Vips(Clock::now()), [this](const auto& entry) {
       return !entry.second.ttl_s || entry.second.prepared_for == shutdown_;

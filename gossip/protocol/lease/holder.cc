@@ -4,22 +4,34 @@
 #include <utility>
 #include <vector>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto::lease {
 namespace {
 
 constexpr size_t kSessionsMax = 1'024;
 constexpr Duration kRoundLength = Duration::Seconds(1);
 constexpr Duration kReleaseLength = Duration::Millis(300);
+// `sotto lock` waits 2 s for the result of a renewal or a release.
+constexpr Duration kResultWithin = Duration::Millis(1'800);
 constexpr Duration kCollisionTimeout = Duration::Millis(200);
 constexpr Duration kPollInterval = Duration::Seconds(1);
 constexpr Duration kJitter = Duration::Millis(40);  // keeps waiters from splitting the votes
 constexpr Duration kSplitVoteRetries = Duration::Millis(1'500);  // beyond the caller's wait
 constexpr Duration kHeadStart = Duration::Millis(200);  // for a waiter with a higher priority
-// Long enough for a rival to end its round, and then to query and acquire again.
-constexpr Duration kTieBreakPause = kCollisionTimeout * 3;
+// In collision timeouts. A rival must end its round, and then query and acquire again.
+constexpr int kTieBreakTimeouts = 3;
+constexpr int kSplitVoteTrips = 5;
 
 // A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
 Duration ValidFor(Duration ttl) { return ttl * 98 / 100; }
+
+Duration RoundLength(Kind kind, Duration ttl, Duration round_trip) {
+  if (kind == Kind::kAcquire) return ttl / 2;  // it needs the disk
+  const Duration wait =
+      ReplyWait(kind == Kind::kRelease ? kReleaseLength : kRoundLength, round_trip);
+  return kind == Kind::kRenew || kind == Kind::kRelease ? std::min(wait, kResultWithin) : wait;
+}
 
 Outcome OutcomeOf(const Round& round, const StoredState& state) {
   const VoterList& list = state.list;
@@ -81,7 +93,6 @@ void Holder::Release(uint64_t operation, const Grant& grant) {
   if (session == nullptr) return;
   session->give_up = ctx_.now;
   Ask(*session, Kind::kRelease, voter_.list());
-  session->round.set_end(ctx_.now + kReleaseLength);
 }
 
 void Holder::Drop(uint64_t operation) {
@@ -114,6 +125,7 @@ void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
   session.is_backing_off = false;
   session.reported.clear();
   session.rival_priority = 0;
+  session.rival_round_trip = {};
   // A waiter that receives no replies cannot take over, so no holder should yield to it.
   const uint32_t priority = session.is_queued ? session.priority : 0;
   session.round.Begin(ctx_,
@@ -125,8 +137,7 @@ void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
                        .time = grant.ttl,
                        .priority = priority,
                        .user = grant.user},
-                      list.Names(),
-                      kind == Kind::kAcquire ? grant.ttl / 2 : kRoundLength);  // it needs the disk
+                      list.Names(), RoundLength(kind, grant.ttl, ctx_.Farthest(list.Names())));
 }
 
 void Holder::Backoff(Session& session, Duration length) {
@@ -134,9 +145,19 @@ void Holder::Backoff(Session& session, Duration length) {
   session.round.Backoff(ctx_, length);
 }
 
+Duration Holder::CollisionTimeout() const {
+  return ReplyWait(kCollisionTimeout, ctx_.Farthest(voter_.list().Names()));
+}
+
 void Holder::OnReply(const std::string& from, const Message& reply) {
+  const bool is_late = late_renewals_.OnReply(from, reply);
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || session.grant.name != reply.name || LoseIfLate(session)) continue;
+    if (is_late) {
+      session.rival_priority = std::max(session.rival_priority, reply.priority);
+      AcceptLateRenewal(session);
+      continue;
+    }
     if (session.round.request().kind == Kind::kHandOver) {
       const NamedVoter* voter = voter_.previous_list().Find(from);
       if (voter == nullptr || voter->id != reply.voter_id) continue;
@@ -153,21 +174,24 @@ void Holder::OnVote(Session& session, const std::string& from, const Message& re
   if (kind == Kind::kQuery) {
     session.grant.token = std::max(session.grant.token, reply.token);
     session.reported.erase(from);
+    if (reply.verdict == Verdict::kYes) {
+      session.rival_round_trip = std::max(session.rival_round_trip, reply.time);
+    }
   }
   if (!reply.grants.empty()) {
     session.held_by = reply.grants[0].member;
     session.reported[from] = {session.held_by, reply.grants[0].token};
   }
   session.rival_priority = std::max(session.rival_priority, reply.priority);
-  const size_t majority = round.size() / 2 + 1;
-  if (round.Count(Verdict::kYes) >= majority) return OnMajority(session);
+  if (round.HasMajority()) return OnMajority(session);
   if (kind != Kind::kQuery && kind != Kind::kAcquire) return;
   const size_t refusals =
       round.Count(Verdict::kHeld) + round.Count(Verdict::kWaiting) + round.Count(Verdict::kFull);
-  if (refusals >= majority) return OnFailedRound(session);
+  if (refusals > round.size() / 2) return OnFailedRound(session);
   // If a voter is down, two rivals can each hold half of the other votes.
   if (kind == Kind::kAcquire && reply.verdict == Verdict::kHeld) {
-    round.set_end(std::min(round.end(), ctx_.now + kCollisionTimeout * (session.collisions + 1)));
+    round.set_end(std::min(round.end(),
+                           ctx_.now + CollisionTimeout() + kCollisionTimeout * session.collisions));
   }
 }
 
@@ -176,7 +200,8 @@ void Holder::OnMajority(Session& session) {
   switch (session.round.request().kind) {
     case Kind::kQuery:
       if (session.rival_priority > session.priority && !std::exchange(session.has_deferred, true)) {
-        return Backoff(session, kHeadStart);
+        // The rival must hear of the release, query the voters, and send its request.
+        return Backoff(session, kHeadStart + ReplyWait({}, session.rival_round_trip, 2));
       }
       // A new holder ID, so that the release of an earlier attempt cannot free this one.
       grant.holder = ctx_.NewId();
@@ -196,6 +221,7 @@ void Holder::OnMajority(Session& session) {
   grant.deadline = session.round.started() + ValidFor(grant.ttl);
   grant.rank = session.round.request().rank;
   session.is_held = true;
+  late_renewals_.Forget(grant.name);
   session.collisions = 0;
   session.has_deferred = false;
   Report(session, {.grant = grant, .waiting_priority = session.rival_priority},
@@ -203,7 +229,24 @@ void Holder::OnMajority(Session& session) {
   Backoff(session, session.round.started() + grant.ttl / kRenewalsPerTtl - ctx_.now);
 }
 
+// The caller has checked that the lease is still valid. The new deadline counts from the start of
+// the round that has the majority.
+bool Holder::AcceptLateRenewal(Session& session) {
+  const Round* won = session.is_held ? late_renewals_.FindWon(session.grant) : nullptr;
+  if (won == nullptr || won->request().rank != voter_.list().rank ||
+      won->started() + ValidFor(session.grant.ttl) <= session.grant.deadline) {
+    return false;
+  }
+  session.round = *won;
+  OnMajority(session);
+  return true;
+}
+
 void Holder::OnFailedRound(Session& session) {
+  if (AcceptLateRenewal(session)) return;  // its replies came between two calls
+  if (session.round.request().kind == Kind::kRenew) {
+    late_renewals_.Add(session.round, session.grant.deadline);
+  }
   Result result{.outcome = OutcomeOf(session.round, voter_.state()),
                 .held_by = std::exchange(session.held_by, {}),
                 .voters = session.round.Missing()};
@@ -227,10 +270,13 @@ void Holder::OnFailedRound(Session& session) {
                            return vote.second.first < ctx_.self;
                          });
   Withdraw(session);
+  const Duration overtime =
+      ReplyWait(kSplitVoteRetries, ctx_.Farthest(voter_.list().Names()), kSplitVoteTrips);
   const bool is_last =
-      ctx_.now >= session.give_up && (!is_split || ctx_.now - session.give_up >= kSplitVoteRetries);
+      ctx_.now >= session.give_up && (!is_split || ctx_.now - session.give_up >= overtime);
   if (is_last || session.auto_renews) Report(session, std::move(result), is_last);
-  const Duration shortest = session.has_deferred ? kTieBreakPause : Duration();
+  const Duration shortest =
+      session.has_deferred ? CollisionTimeout() * kTieBreakTimeouts : Duration();
   Backoff(session, std::max(shortest, std::min(pause, session.give_up - ctx_.now)) +
                        ctx_.rng.Between(Duration(), kJitter * (session.collisions + 1)));
 }
@@ -296,6 +342,7 @@ void Holder::OnNewList() {
 }
 
 void Holder::OnTime() {
+  late_renewals_.DropExpired(ctx_.now);
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || LoseIfLate(session)) continue;
     if (ctx_.now < session.round.end()) {

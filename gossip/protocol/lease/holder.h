@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "gossip/base/time.h"
+#include "gossip/protocol/lease/late_renewals.h"
 #include "gossip/protocol/lease/round.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/protocol/lease/voter.h"
@@ -56,6 +57,7 @@ class Holder {
     std::map<std::string, std::pair<std::string, uint64_t>> reported;  // member and token, by voter
     uint32_t priority = 0;
     uint32_t rival_priority = 0;  // the highest in this round's replies
+    Duration rival_round_trip;    // the longest between a voter and its preferred waiter
     bool is_queued = false;       // the last attempt found the lease held
     bool has_deferred = false;    // to a rival that should go first
   };
@@ -66,6 +68,8 @@ class Holder {
   void Backoff(Session& session, Duration length);
   void OnVote(Session& session, const std::string& from, const Message& reply);
   void OnMajority(Session& session);
+  bool AcceptLateRenewal(Session& session);
+  Duration CollisionTimeout() const;
   void OnFailedRound(Session& session);
   bool HasFoundHolder(const Session& session) const;
   void SendToVoters(Message message, Kind kind);
@@ -76,6 +80,7 @@ class Holder {
   Context& ctx_;
   const Voter& voter_;
   std::map<uint64_t, Session> sessions_;
+  LateRenewals late_renewals_;
   // By holder ID, until the lease would have expired. Their renewals must not succeed any more.
   std::map<uint64_t, Instant> released_;
 };

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto::lease {
 namespace {
 
@@ -70,7 +72,12 @@ uint64_t ListChanger::NextBallot() {
 void ListChanger::Ask(Phase phase, Message request, const std::vector<std::string>& targets) {
   phase_ = phase;
   request.rank = voter_.list().rank;
-  round_.Begin(ctx_, std::move(request), targets, kPhaseTimeout);
+  phase_timeout_ = ReplyWait(kPhaseTimeout, ctx_.Farthest(targets), 2);  // a list may go first
+  round_.Begin(ctx_, std::move(request), targets, phase_timeout_);
+}
+
+Duration ListChanger::VoterWait(Duration floor, int trips) const {
+  return ReplyWait(floor, ctx_.Farthest(voter_.list().Names()), trips);
 }
 
 void ListChanger::Identify() {
@@ -144,7 +151,7 @@ void ListChanger::OnReply(const std::string& from, const Message& reply) {
   const Verdict verdict = EffectiveVerdict(from, reply);
   if (!round_.Take(from, {.round = reply.round, .time = reply.time, .verdict = verdict})) return;
   // A holder can move only to the direct successor of its list, so it gets the time to do that.
-  if (verdict == Verdict::kWaiting) round_.set_end(ctx_.now + kPhaseTimeout);
+  if (verdict == Verdict::kWaiting) round_.set_end(ctx_.now + phase_timeout_);
   if (reply.verdict == Verdict::kStaleBallot) {
     highest_ballot_ = std::max(highest_ballot_, reply.ballot);
     return Retry();
@@ -156,7 +163,7 @@ void ListChanger::OnReply(const std::string& from, const Message& reply) {
     return Retry();
   }
   OnYes(from, reply);
-  round_.set_end(ctx_.now + kPhaseTimeout);
+  round_.set_end(ctx_.now + phase_timeout_);
   if (round_.Count(Verdict::kYes) >= (NeedsOldMajority() ? round_.size() / 2 + 1 : round_.size())) {
     OnEnoughReplies();
   }
@@ -258,12 +265,13 @@ void ListChanger::OnNewList() {
 void ListChanger::Retry() {
   if (operation_ == 0 || ++retries_ > kRetriesMax) return Finish(Outcome::kBusy);
   phase_ = Phase::kBackoff;
-  round_.Backoff(ctx_, ctx_.rng.Between(Duration::Millis(200), Duration::Millis(600)));
+  const Duration pause = VoterWait(Duration::Millis(200), 1);
+  round_.Backoff(ctx_, ctx_.rng.Between(pause, pause * 3));
 }
 
 void ListChanger::Finish(Outcome outcome) {
   phase_ = Phase::kIdle;
-  last_finished_ = ctx_.now + ctx_.rng.Between(Duration(), kRepairAfter);
+  last_finished_ = ctx_.now + ctx_.rng.Between(Duration(), VoterWait(kRepairAfter, 2));
   if (operation_ == 0) return;
   ctx_.results.push_back({.operation = operation_,
                           .outcome = outcome,
@@ -295,8 +303,9 @@ void ListChanger::Repair() {
 }
 
 Instant ListChanger::RepairAt() const {
+  if (voter_.changing_since() == Instant::Never()) return Instant::Never();
   if (MayRepeatAccept()) return voter_.changing_since() + kRepeatAcceptAfter;
-  return std::max(voter_.changing_since(), last_finished_) + kRepairAfter;
+  return std::max(voter_.changing_since(), last_finished_) + VoterWait(kRepairAfter, 2);
 }
 
 // Every voter tries, because the others may run an earlier release. A returned voter goes first.
@@ -308,7 +317,7 @@ void ListChanger::SetRestorable(std::vector<std::string> names) {
   } else if (restore_at_ == Instant::Never()) {
     const int64_t turn =
         restorable_.front() == ctx_.self ? 1 : 4 + (self - voter_.list().voters.data());
-    restore_at_ = ctx_.now + kRestoreStagger * turn;
+    restore_at_ = ctx_.now + VoterWait(kRestoreStagger, 1) * turn;
     restore_pause_ = kRestorePauseMin;
   }
 }

@@ -68,6 +68,7 @@ class ListChanger {
   std::vector<std::string> AllMembers() const;
   std::vector<NamedVoter> WantedVoters() const;
   bool MayRepeatAccept() const;
+  Duration VoterWait(Duration floor, int trips) const;
   void Repair();
   Instant RepairAt() const;
   void Restore();
@@ -99,6 +100,7 @@ class ListChanger {
   int retries_ = 0;
   Instant last_finished_;
   Round round_;
+  Duration phase_timeout_;
   std::map<std::string, uint64_t> ids_;
   uint64_t highest_min_generation_ = 0;
   bool had_voters_ = false;

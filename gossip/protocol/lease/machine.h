@@ -51,6 +51,10 @@ class Machine {
   void OnLimitedMessage(const std::string& from, const Message& message, const GroupRule& rule);
   // A lease that this host's rule forbids is no longer renewed, and ends at its deadline.
   void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }
+  // Without this, all waits are those for one site.
+  void set_round_trips(std::function<Duration(const std::string& member)> estimate) {
+    ctx_.round_trip = std::move(estimate);
+  }
   void OnStored(bool ok) { voter_.OnStored(ok); }
   // An evicted host exchanges no messages, not even with itself. It neither votes nor renews.
   void set_evicted(bool is_evicted) { is_evicted_ = is_evicted; }

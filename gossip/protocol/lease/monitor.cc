@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto::lease {
 namespace {
 
@@ -12,6 +14,7 @@ constexpr int kUnansweredMax = 4;
 constexpr size_t kListRequestPeers = 3;
 constexpr Duration kUseLasts = Duration::Seconds(60);
 constexpr Duration kPageTimeout = Duration::Millis(500);
+constexpr Duration kExtraPagesFrom = Duration::Millis(5);  // of round trip
 
 }  // namespace
 
@@ -55,7 +58,7 @@ Instant Monitor::PollAt() const {
 
 void Monitor::Poll() {
   next_poll_ = ctx_.now + kStatusInterval;
-  poll_round_ = ctx_.NewId();
+  poll_round_ = polled_.empty() ? ctx_.NewId() / 2 + 1 : poll_round_ + 1;
   if (!IsInvolved())
     cluster_delay_ = kPollDelayPerMember * static_cast<int64_t>(ctx_.peers().size());
   const VoterList& list = voter_.list();
@@ -105,8 +108,24 @@ void Monitor::BeginListing() {
 }
 
 void Monitor::AskPage(Reading& reading, const std::string& after) {
-  reading.page.Begin(ctx_, {.kind = Kind::kGrants, .rank = voter_.list().rank, .name = after},
-                     {reading.status.name}, kPageTimeout);
+  const Duration round_trip = ctx_.round_trip(reading.status.name);
+  reading.received.clear();
+  reading.page.Begin(ctx_,
+                     {.kind = Kind::kGrants,
+                      .rank = voter_.list().rank,
+                      .name = after,
+                      .token = round_trip >= kExtraPagesFrom ? kExtraPagesMax : 0},
+                     {reading.status.name}, ReplyWait(kPageTimeout, round_trip));
+  ExtendWhileAnswering(reading);
+}
+
+// The estimate lags behind a rising delay. A voter that still answers polls is not unreachable.
+void Monitor::ExtendWhileAnswering(Reading& reading) const {
+  const auto polled = polled_.find(reading.status.name);
+  if (polled == polled_.end() || polled->second.answered_round == 0) return;
+  const Instant next_answer_by = polled->second.answered_at + kStatusInterval + kPageTimeout;
+  const Instant limit = reading.page.started() + ReplyWait({}, kRoundTripMax);
+  reading.page.set_end(std::max(reading.page.end(), std::min(next_answer_by, limit)));
 }
 
 void Monitor::EndListing() {
@@ -134,32 +153,58 @@ void Monitor::EndListing() {
 // ---- inputs -------------------------------------------------------------------------------------
 
 void Monitor::OnReply(const std::string& from, const Message& reply) {
-  const VoterStatus status{from, reply.verdict, reply.time};
-  if (reply.round == poll_round_ && polled_.contains(from)) {
-    polled_[from] = {.status = status, .usage = reply.usage};
-    polled_[from].status.delays_all_names =
-        reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
-    if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;
-    if (HasMajority(0)) is_unconfirmed_ = false;
-  }
+  OnPollReply(from, reply);
   for (Reading& reading : readings_) {
-    if (!reading.page.Take(from, reply)) continue;
-    reading.status = status;
-    reading.is_awaited = reply.is_awaited;
-    for (const GrantInfo& grant : reply.grants) {
-      HeldLease& lease =
-          leases_.try_emplace({grant.name, grant.token}, HeldLease{grant}).first->second;
-      if (lease.member != grant.member) continue;
-      ++lease.votes;
-      lease.age = std::max(lease.age, grant.age);
-      lease.is_restored = lease.is_restored && grant.is_restored;
-    }
-    if (reply.grants.size() == kGrantsPerPage && leases_.size() <= kNamesMax * kVotersMax) {
-      AskPage(reading, reply.grants.back().name);
-    } else {
-      reading.page.Backoff(ctx_, Duration());
-    }
+    const Message& request = reading.page.request();
+    if (reading.status.name != from || request.kind != Kind::kGrants) continue;
+    ExtendWhileAnswering(reading);
+    if (reply.round == request.round) OnPage(reading, reply);
   }
+}
+
+// A reply counts even if later polls have been sent, unless one of those has been answered.
+void Monitor::OnPollReply(const std::string& from, const Message& reply) {
+  const auto found = polled_.find(from);
+  if (found == polled_.end() || poll_round_ - reply.round >= uint64_t{kUnansweredMax}) return;
+  Polled& polled = found->second;
+  if (reply.round < polled.answered_round) return;
+  polled = {.status = {from, reply.verdict, reply.time},
+            .usage = reply.usage,
+            .answered_round = reply.round,
+            .answered_at = ctx_.now};
+  polled.status.delays_all_names =
+      reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
+  if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;
+  if (HasMajority(0)) is_unconfirmed_ = false;
+}
+
+// The pages of a round can arrive in any order. They count once none is missing.
+void Monitor::OnPage(Reading& reading, const Message& reply) {
+  reading.status = {reading.status.name, reply.verdict, reply.time};
+  reading.is_awaited = reply.is_awaited;
+  if (reading.received.size() <= kNamesMax) reading.received[reply.name] = reply;
+  std::vector<GrantInfo> grants;
+  std::string after = reading.page.request().name;
+  bool has_more = true;
+  for (uint64_t pages = 0; has_more && pages <= kExtraPagesMax; ++pages) {
+    const auto found = reading.received.find(after);
+    if (found == reading.received.end()) return;
+    const Message& page = found->second;
+    grants.insert(grants.end(), page.grants.begin(), page.grants.end());
+    has_more = page.grants.size() == kGrantsPerPage;
+    if (has_more) after = page.grants.back().name;
+    if (page.token == 0) break;
+  }
+  for (const GrantInfo& grant : grants) {
+    HeldLease& lease =
+        leases_.try_emplace({grant.name, grant.token}, HeldLease{grant}).first->second;
+    if (lease.member != grant.member) continue;
+    ++lease.votes;
+    lease.age = std::max(lease.age, grant.age);
+    lease.is_restored = lease.is_restored && grant.is_restored;
+  }
+  if (has_more && leases_.size() <= kNamesMax * kVotersMax) return AskPage(reading, after);
+  reading.page.Backoff(ctx_, Duration());
 }
 
 void Monitor::OnNewList() {

@@ -49,11 +49,14 @@ class Monitor {
     VoterStatus status;
     int unanswered = 0;
     std::optional<Usage> usage{};
+    uint64_t answered_round = 0;  // 0: no reply yet
+    Instant answered_at{};
   };
   struct Reading {
     VoterStatus status;
     Round page;
     bool is_awaited = false;
+    std::map<std::string, Message> received{};  // this round's pages, by the name that they follow
   };
 
   bool MissesList() const { return voter_.state().had_voters && !voter_.list().exists(); }
@@ -64,6 +67,9 @@ class Monitor {
   void Poll();
   void BeginListing();
   void AskPage(Reading& reading, const std::string& after);
+  void ExtendWhileAnswering(Reading& reading) const;
+  void OnPollReply(const std::string& from, const Message& reply);
+  void OnPage(Reading& reading, const Message& reply);
   void EndListing();
 
   Context& ctx_;
@@ -71,9 +77,9 @@ class Monitor {
 
   Instant used_until_;
   Instant next_poll_;
-  Duration cluster_delay_;  // between the polls of an uninvolved host
-  Instant own_pause_ends_;  // a voter has paused the restoration of this host's vote
-  uint64_t poll_round_ = 0;
+  Duration cluster_delay_;   // between the polls of an uninvolved host
+  Instant own_pause_ends_;   // a voter has paused the restoration of this host's vote
+  uint64_t poll_round_ = 0;  // random for each list, and then rises by one with each poll
   int list_requests_ = 0;
   bool is_unconfirmed_ = voter_.state().had_voters || voter_.list().exists();
   std::map<std::string, Polled> polled_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gossip/protocol/reply_wait.h"
+
 namespace sotto::lease {
 namespace {
 
@@ -22,6 +24,12 @@ std::vector<std::string> Context::NextPeers(size_t count) {
   return names;
 }
 
+Duration Context::Farthest(const std::vector<std::string>& members) const {
+  Duration longest;
+  for (const std::string& member : members) longest = std::max(longest, round_trip(member));
+  return longest;
+}
+
 void Round::Begin(Context& ctx, Message request, const std::vector<std::string>& targets,
                   Duration length) {
   request_ = std::move(request);
@@ -35,8 +43,9 @@ void Round::Begin(Context& ctx, Message request, const std::vector<std::string>&
 }
 
 void Round::Discover(Context& ctx, const VoterList& known) {
-  Begin(ctx, {.kind = Kind::kList, .list = known}, ctx.NextPeers(kDiscoveryPeers),
-        kDiscoveryLength);
+  const std::vector<std::string> peers = ctx.NextPeers(kDiscoveryPeers);
+  Begin(ctx, {.kind = Kind::kList, .list = known}, peers,
+        ReplyWait(kDiscoveryLength, ctx.Farthest(peers)));
 }
 
 void Round::ResendIfDue(Context& ctx) {

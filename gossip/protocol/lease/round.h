@@ -17,6 +17,9 @@
 
 namespace sotto::lease {
 
+// A voter sends up to this many further pages for one kGrants request.
+inline constexpr uint64_t kExtraPagesMax = 20;
+
 struct Outgoing {
   std::string to;
   Message message;
@@ -27,6 +30,8 @@ struct Context {
   uint64_t NewId() { return rng.Next() | 1; }
   // Up to `count` other members that are not limited. Successive calls go through all of them.
   std::vector<std::string> NextPeers(size_t count);
+  // The longest round trip to one of these members.
+  Duration Farthest(const std::vector<std::string>& members) const;
 
   std::string self;
   std::function<std::vector<Peer>()> peers;  // the other members, whether alive or dead
@@ -36,6 +41,10 @@ struct Context {
   std::vector<Result> results;
   size_t next_peer = 0;
   std::vector<HolderChange> changes;
+  // The node's estimate for a member. It sets waits for replies, and never the validity of a lease.
+  std::function<Duration(const std::string&)> round_trip = [](const std::string&) {
+    return Duration();
+  };
 };
 
 // Repeats one request to each target until the target says yes or the round ends.
@@ -59,6 +68,7 @@ class Round {
 
   size_t size() const { return targets_.size(); }
   size_t Count(Verdict verdict) const;
+  bool HasMajority() const { return Count(Verdict::kYes) > size() / 2; }
   // The targets that have not said yes.
   std::vector<VoterStatus> Missing() const;
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gossip/protocol/nearly_full.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto::lease {
 namespace {
@@ -73,6 +74,7 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
   reply.verdict = Decide(from, request, &reply);
   if (reply.verdict == Verdict::kSilent) return SendList(from);
   reply.voter_id = state_.id;
+  if (request.kind == Kind::kGrants) return SendPages(from, request, std::move(reply));
   uint64_t needed = 0;
   if (reply.verdict == Verdict::kYes && IsPromise(request.kind)) {
     const auto grant = running_.find(request.name);
@@ -86,6 +88,20 @@ void Voter::OnRequest(const std::string& from, const Message& request) {
     ctx_.Send(from, std::move(notice));
   }
   if (held_back_.size() < kHeldBackMax) held_back_.push_back({needed, {from, std::move(reply)}});
+}
+
+// The request's `token` asks for further pages. A page's `token` is 1 if another one follows.
+void Voter::SendPages(const std::string& to, Message request, Message page) {
+  for (uint64_t left = std::min(request.token, kExtraPagesMax);
+       left > 0 && page.grants.size() == kGrantsPerPage; --left) {
+    page.token = 1;
+    ctx_.Send(to, page);
+    page.name = request.name = page.grants.back().name;
+    page.grants.clear();
+    OnStatus(request, &page);
+  }
+  page.token = 0;
+  ctx_.Send(to, std::move(page));
 }
 
 void Voter::OnLimitedRequest(const std::string& from, Message request) {
@@ -141,7 +157,8 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
 }
 
 Verdict Voter::OnQuery(const std::string& from, const Message& request, Message* reply) {
-  awaited_until_ = ctx_.now + kPriorityLasts;
+  const Instant next_query_by = ctx_.now + kPriorityLasts + ReplyWait({}, ctx_.round_trip(from));
+  awaited_until_ = std::max(awaited_until_, next_query_by);
   if (VotingState() != Verdict::kYes) return VotingState();
   const bool has_room = MakeRoom(request.name);  // it may raise the floor
   reply->token = HighestToken(request.name);
@@ -155,13 +172,17 @@ Verdict Voter::OnQuery(const std::string& from, const Message& request, Message*
       waiters.push_back(from);
     }
     if (request.priority > reply->priority) {
-      running_[request.name].preferred = {from, request.priority, ctx_.now + kPriorityLasts};
+      running_[request.name].preferred = {from, request.priority, next_query_by};
     }
     return Verdict::kHeld;
   }
   if (WaitLeftFor(request.name) > Duration()) return Verdict::kWaiting;
   if (ExceedsApplicationLimit(request)) return Verdict::kFull;
-  return has_room && !IsRoomReserved(request) ? Verdict::kYes : Verdict::kFull;
+  if (!has_room || IsRoomReserved(request)) return Verdict::kFull;
+  if (reply->priority > 0) {  // the sender derives that waiter's head start from this
+    reply->time = std::min(ctx_.round_trip(running_[request.name].preferred.member), kRoundTripMax);
+  }
+  return Verdict::kYes;
 }
 
 Verdict Voter::OnAcquire(const std::string& from, const Message& request, Message* reply) {

@@ -78,6 +78,7 @@ class Voter {
     Outgoing reply;
   };
 
+  void SendPages(const std::string& to, Message request, Message page);
   Verdict Decide(const std::string& from, const Message& request, Message* reply);
   Verdict OnQuery(const std::string& from, const Message& request, Message* reply);
   Verdict OnAcquire(const std::string& from, const Message& request, Message* reply);

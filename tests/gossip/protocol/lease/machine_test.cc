@@ -65,6 +65,12 @@ class LeaseMachineTest : public ::testing::Test {
     world_.LoseDisk(host);
     world_.Start(host);
   }
+  void MoveAway(size_t host, int64_t round_trip_ms, Duration estimate_lag = {}) {
+    for (size_t other = 0; other < world_.size(); ++other) {
+      if (other == host) continue;
+      world_.SetRoundTrip(host, other, Duration::Millis(round_trip_ms), estimate_lag);
+    }
+  }
 
   World world_{6, 1};
 };
@@ -544,6 +550,76 @@ TEST_F(LeaseMachineTest, WaitersWinInOrderOfPriorityAndVotersReportIt) {
     seen += change.grant.member + "+-!"[static_cast<size_t>(change.type)];
   }
   EXPECT_EQ(seen, "a+a-f+f!e+e!d+d!c+c!b+b!");
+}
+
+TEST_F(LeaseMachineTest, ALateReplyRenewsFromTheStartOfItsOwnRound) {
+  NameThree();
+  Grant grant = Acquire(0, "job", {}, kTtlMax).grant;
+  for (const int64_t round_trip_ms : {1'020, 1'600, 3'000, 20'000}) {
+    MoveAway(0, round_trip_ms, Duration::Hours(1));
+    const Instant first_call = world_.now();
+    Result result{.outcome = Outcome::kNoMajority};
+    while (result.outcome == Outcome::kNoMajority) {
+      result = world_.Await(0, [&](Machine& m, uint64_t op) { m.holder().Renew(op, grant); });
+      world_.RunFor(Duration::Millis(50));
+    }
+    ASSERT_EQ(result.outcome, Outcome::kOk) << round_trip_ms;
+    grant = result.grant;
+    EXPECT_EQ(grant.deadline, first_call + kTtlMax * 98 / 100);
+  }
+}
+
+TEST_F(LeaseMachineTest, AReplyAfterTheDeadlineDoesNotCount) {
+  NameThree();
+  const auto holder = AcquireAndRenew(3);
+  MoveAway(3, 1'700, Duration::Hours(1));
+  world_.RunFor(kSecond * 5);
+  EXPECT_EQ(holder->losses, 1);
+  EXPECT_FALSE(holder->grant);
+}
+
+TEST_F(LeaseMachineTest, FarVotersAreListedBeforeTheEstimateRisesButAStoppedOneIsNot) {
+  NameThree();
+  MoveAway(1, 1'600, Duration::Hours(1));
+  world_.Crash(2);
+  world_.RunFor(kSecond * 10);
+  for (const auto& voters : {ListLeases(0).voters, world_.host(0).machine->monitor().Statuses()}) {
+    EXPECT_EQ(voters.at(1).verdict, Verdict::kYes);
+    EXPECT_EQ(voters.at(2).verdict, Verdict::kSilent);
+  }
+}
+
+TEST_F(LeaseMachineTest, AFarHostListsAHundredLeasesInTwoRoundTrips) {
+  NameThree();
+  for (int i = 0; i < 100; ++i) Acquire(0, std::to_string(i), {}, kTtlMax);
+  MoveAway(3, 600);
+  const Instant start = world_.now();
+  const Result listing = ListLeases(3);
+  EXPECT_LT(world_.now() - start, Duration::Millis(1'300));
+  EXPECT_EQ(listing.leases.size(), 100U);
+  for (const HeldLease& held : listing.leases) EXPECT_EQ(held.votes, 3U);
+}
+
+TEST_F(LeaseMachineTest, OnlyAFarPreferredWaiterGetsALongHeadStart) {
+  NameThree();
+  MoveAway(5, 600);
+  const auto wait_with_priority = [this](size_t host) {
+    world_.Do(host,
+              [](Machine& m, uint64_t op) { m.holder().Acquire(op, "job", kTtlMax, kTtlMax, 9); });
+    world_.RunFor(kSecond * 3);
+  };
+  const auto first = AcquireAndRenew(0), second = AcquireAndRenew(1);
+  wait_with_priority(4);
+  world_.Crash(4);
+  Drop(0, *first);
+  world_.RunFor(Duration::Millis(300));
+  ASSERT_TRUE(second->grant);
+
+  AcquireAndRenew(2);
+  wait_with_priority(5);
+  Drop(1, *second);
+  world_.RunFor(kSecond * 3);
+  EXPECT_EQ(ListLeases(0).leases.at(0).member, "f");
 }
 
 TEST_F(LeaseMachineTest, ApplicationsOnSeveralHostsLeaveTheOperatorsReserve) {
