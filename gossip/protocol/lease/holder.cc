@@ -150,6 +150,10 @@ Duration Holder::CollisionTimeout() const {
 }
 
 void Holder::OnReply(const std::string& from, const Message& reply) {
+  if (const auto release = failed_releases_.find(reply.round); release != failed_releases_.end()) {
+    release->second.Take(from, reply);
+    return;
+  }
   const bool is_late = late_renewals_.OnReply(from, reply);
   for (auto& [operation, session] : sessions_) {
     if (session.is_done || session.grant.name != reply.name || LoseIfLate(session)) continue;
@@ -246,6 +250,10 @@ void Holder::OnFailedRound(Session& session) {
   if (AcceptLateRenewal(session)) return;  // its replies came between two calls
   if (session.round.request().kind == Kind::kRenew) {
     late_renewals_.Add(session.round, session.grant.deadline);
+  }
+  if (session.round.request().kind == Kind::kRelease && failed_releases_.size() < kNamesMax) {
+    Round& release = failed_releases_[session.round.request().round] = session.round;
+    release.set_end(release.started() + session.grant.ttl);
   }
   Result result{.outcome = OutcomeOf(session.round, voter_.state()),
                 .held_by = std::exchange(session.held_by, {}),
@@ -354,6 +362,10 @@ void Holder::OnTime() {
     }
   }
   std::erase_if(sessions_, [](const auto& entry) { return entry.second.is_done; });
+  std::erase_if(failed_releases_, [this](const auto& entry) {
+    return entry.second.HasMajority() || entry.second.end() <= ctx_.now;
+  });
+  for (auto& [id, release] : failed_releases_) release.ResendIfDue(ctx_);
 }
 
 Instant Holder::NextWake() const {
@@ -362,6 +374,7 @@ Instant Holder::NextWake() const {
     wake = std::min(wake, session.round.NextWake());
     if (session.is_held) wake = std::min(wake, session.grant.deadline);
   }
+  for (const auto& [id, release] : failed_releases_) wake = std::min(wake, release.NextWake());
   return wake;
 }
 

@@ -83,6 +83,8 @@ class Holder {
   LateRenewals late_renewals_;
   // By holder ID, until the lease would have expired. Their renewals must not succeed any more.
   std::map<uint64_t, Instant> released_;
+  // By round ID. They are repeated until a majority confirms them, or the lease has expired.
+  std::map<uint64_t, Round> failed_releases_;
 };
 
 }  // namespace sotto::lease

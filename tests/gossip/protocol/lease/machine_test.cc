@@ -622,6 +622,25 @@ TEST_F(LeaseMachineTest, OnlyAFarPreferredWaiterGetsALongHeadStart) {
   EXPECT_EQ(ListLeases(0).leases.at(0).member, "f");
 }
 
+TEST_F(LeaseMachineTest, AReleaseIsRepeatedUntilTheLinkReturns) {
+  NameThree();
+  const Grant grant = Acquire(0, "job", {}, kTtlMax).grant;
+  const auto waiter = AcquireAndRenew(1);
+  world_.Isolate(0);
+  world_.StopWork(grant);
+  const auto release = [&](Machine& m, uint64_t op) { m.holder().Release(op, grant); };
+  EXPECT_EQ(world_.Await(0, release).outcome, Outcome::kNoMajority);
+  world_.RunFor(kSecond * 2);
+  world_.network().cuts.clear();
+  world_.RunFor(Duration::Millis(300));
+  EXPECT_TRUE(waiter->grant);
+  world_.network().drops = [](size_t, size_t, const Message& message) {
+    EXPECT_NE(message.kind, Kind::kRelease);
+    return false;
+  };
+  world_.RunFor(kSecond);
+}
+
 TEST_F(LeaseMachineTest, ApplicationsOnSeveralHostsLeaveTheOperatorsReserve) {
   NameThree();
   const auto acquire_as_application = [this](size_t host, const std::string& name) {
