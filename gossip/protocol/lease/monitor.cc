@@ -40,11 +40,14 @@ bool Monitor::HasMajority(int unanswered_max) const {
 
 std::vector<std::string> Monitor::RestorableVoters() const {
   std::vector<std::string> names;
+  size_t answered = 0;  // the replies say whether this host's restoration is paused
   for (const auto& [name, polled] : polled_) {
-    if (polled.status.verdict != Verdict::kNotVoter || voter_.IsRestorationPaused(name)) continue;
+    const bool is_lost = polled.status.verdict == Verdict::kNotVoter;
+    if (!is_lost && polled.answered_round != 0) ++answered;
+    if (!is_lost || voter_.IsRestorationPaused(name, polled.verdict_since)) continue;
     if (name != ctx_.self || ctx_.now >= own_pause_ends_) names.push_back(name);
   }
-  if (!names.empty() && !HasMajority(1)) names.clear();
+  if (answered < voter_.list().majority() || !HasMajority(1)) names.clear();
   return names;
 }
 
@@ -168,10 +171,12 @@ void Monitor::OnPollReply(const std::string& from, const Message& reply) {
   if (found == polled_.end() || poll_round_ - reply.round >= uint64_t{kUnansweredMax}) return;
   Polled& polled = found->second;
   if (reply.round < polled.answered_round) return;
-  polled = {.status = {from, reply.verdict, reply.time},
-            .usage = reply.usage,
-            .answered_round = reply.round,
-            .answered_at = ctx_.now};
+  polled = {
+      .status = {from, reply.verdict, reply.time},
+      .usage = reply.usage,
+      .answered_round = reply.round,
+      .answered_at = ctx_.now,
+      .verdict_since = reply.verdict == polled.status.verdict ? polled.verdict_since : ctx_.now};
   polled.status.delays_all_names =
       reply.verdict == Verdict::kWaiting && !reply.wait_names && !voter_.list().wait_names;
   if (reply.ballot != 0) own_pause_ends_ = ctx_.now + kStatusInterval * kUnansweredMax;

@@ -50,6 +50,22 @@ Instant Voter::changing_since() const {
   return VotingState() == Verdict::kChanging ? changing_since_ : Instant::Never();
 }
 
+// A new list waits for the longest TTL in use before it frees a lease that nobody renews. Such a
+// lease with a shorter TTL therefore expires first. Later grants do not count, so the pause ends.
+bool Voter::IsRestorationPaused(const std::string& member, Instant lost_by) const {
+  Duration longest;
+  Duration shortest_abandoned = kTtlMax;
+  for (const auto& [name, grant] : state_.grants) {
+    if (!FindLive(name)) continue;
+    longest = std::max(longest, grant.ttl);
+    const Instant renewed = running_.at(name).expires - grant.ttl;
+    if (renewed <= lost_by && (grant.member == member || ctx_.now - renewed > grant.ttl / 2)) {
+      shortest_abandoned = std::min(shortest_abandoned, grant.ttl);
+    }
+  }
+  return shortest_abandoned < longest || backoff_.IsPaused(member, ctx_.now);
+}
+
 void Voter::Adopt(const VoterList& list) {
   const bool was_voter = VotingState() != Verdict::kNotVoter;
   retired_names_ = was_voter && list.rank == state_.list.rank.Next() ? NamesInUse() : WaitNames();
@@ -136,7 +152,7 @@ Verdict Voter::Decide(const std::string& from, const Message& request, Message* 
       if (list().rank <= request.rank) return Verdict::kSilent;
       return HasLaterRival(request) ? Verdict::kHeld : Verdict::kYes;
     case Kind::kStatus:
-      reply->ballot = IsRestorationPaused(from) ? 1 : 0;  // that host has lost its own history
+      reply->ballot = IsRestorationPaused(from, ctx_.now) ? 1 : 0;  // that host cannot know it
       [[fallthrough]];
     case Kind::kGrants:
       return is_same_list ? OnStatus(request, reply) : Verdict::kSilent;

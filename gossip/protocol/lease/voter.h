@@ -36,9 +36,8 @@ class Voter {
   // `names` must include every name that may be held under an earlier list.
   void LimitWaitTo(std::set<uint32_t> names) { wait_names_ = std::move(names); }
 
-  bool IsRestorationPaused(const std::string& name) const {
-    return backoff_.IsPaused(name, ctx_.now);
-  }
+  // `lost_by` is a time at which the member had already lost its state.
+  bool IsRestorationPaused(const std::string& member, Instant lost_by) const;
 
   // `list` must rank above the current one.
   void Adopt(const VoterList& list);

@@ -641,6 +641,20 @@ TEST_F(LeaseMachineTest, AReleaseIsRepeatedUntilTheLinkReturns) {
   world_.RunFor(kSecond);
 }
 
+TEST_F(LeaseMachineTest, ARestorationDoesNotExtendALostLeaseToAnotherLeasesTtl) {
+  NameThree();
+  world_.Do(0, [](Machine& m, uint64_t op) { m.holder().AcquireAndRenew(op, "nightly", kTtlMax); });
+  ASSERT_EQ(Acquire(2, "job", {}, kSecond * 10).outcome, Outcome::kOk);
+  const auto waiter = AcquireAndRenew(1);
+  ReplaceDisk(2);
+  // A new lease of the returned host must not postpone the restoration forever.
+  world_.Do(2, [](Machine& m, uint64_t op) { m.holder().AcquireAndRenew(op, "new", kTtlMin); });
+  world_.RunFor(kSecond * 10);
+  EXPECT_TRUE(waiter->grant);
+  world_.RunFor(kSecond * 3);
+  EXPECT_EQ(world_.host(0).disk.list.Find("c")->id, world_.host(2).disk.id);
+}
+
 TEST_F(LeaseMachineTest, ApplicationsOnSeveralHostsLeaveTheOperatorsReserve) {
   NameThree();
   const auto acquire_as_application = [this](size_t host, const std::string& name) {
