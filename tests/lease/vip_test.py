@@ -68,6 +68,17 @@ class VipTest(NamespaceCase):
         self.assertNotIn("100/", self.on(1, "ip", "address"))
         self.expect_log(1, "<stopped>")
 
+    def test_an_address_under_two_lock_names_has_one_holder(self):
+        first = self.compete(0)
+        self.expect_holders(0)
+        self.expect(lambda: "_sotto/vip/vip" in self.sotto(1, "state", "ls", "_sotto/vip/"))
+        argv = self.system.sotto(1, "vip", "renamed", "FD77:0::100/64@eth0", GROUP[0])
+        self.system.spawn(1, argv, "contender")
+        self.expect_finding(1, "uses fd77::100 under the lock vip")
+        self.expect_holders(0)
+        first.terminate()
+        self.expect_holders(1)
+
     def test_one_lost_carrier_removes_the_whole_group(self):
         self.on(0, "ip", "link", "add", "eth1", "up", "type", "veth", "peer", "name", "cable")
         self.compete(0, "10.78.0.100@eth1")

@@ -48,10 +48,12 @@ SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
               SOTTO_FIELD(service, kOptional, {.bytes_max = 128}), SOTTO_FIELD(process, kOptional),
               SOTTO_FIELD(prepared_for, kOptional, {.bytes_max = 16}),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty,
-                          {.minimum = 1, .maximum = 60, .complaint = "must be from 1 to 60"}));
+                          {.minimum = 1, .maximum = 60, .complaint = "must be from 1 to 60"}),
+              SOTTO_FIELD(addresses, kOmitIfEmpty, {.bytes_max = 45, .items_max = 64}));
 
 SOTTO_MESSAGE(VipNotice, "", SOTTO_FIELD(shutdown, kNullIfEmpty), SOTTO_FIELD(can_grant),
-              SOTTO_FIELD(has_successor), SOTTO_FIELD(round_trip_s, kOptional));
+              SOTTO_FIELD(has_successor), SOTTO_FIELD(round_trip_s, kOptional),
+              SOTTO_FIELD(conflict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(VipStatus, "vip_status", SOTTO_FIELD(lock), SOTTO_FIELD(service, kNullIfEmpty),
               SOTTO_FIELD(holder, kNullIfEmpty), SOTTO_FIELD(standbys), SOTTO_FIELD(faults),

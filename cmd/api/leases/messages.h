@@ -98,6 +98,7 @@ struct VipReport {
   uint64_t process = 0;         // distinguishes two candidates for one lock
   std::string prepared_for;     // the VipNotice::shutdown that the candidate has acted on
   std::optional<double> ttl_s;  // absent: the candidate exits
+  Strings addresses;            // in canonical form, without link-local ones
   static const Type& Describe();
 };
 
@@ -107,6 +108,7 @@ struct VipNotice {
   bool can_grant = false;      // a majority of the voters can store a new grant
   bool has_successor = false;  // a standby can get the lock, and keep it without this node
   double round_trip_s = 0;     // to the farthest voter or standby
+  std::string conflict;        // why the candidate must leave an address to another lock
   static const Type& Describe();
 };
 

@@ -68,12 +68,13 @@ class AddressHolder {
         addresses_(addresses),
         ttl_(flags.ttl()),
         candidate_(context, flags, std::move(client)),
-        reporter_(candidate_.client(), flags) {}
+        reporter_(candidate_.client(), flags, addresses) {}
 
   // Returns OK after a signal.
   absl::Status Run() {
     SOTTO_RETURN_IF_ERROR(CheckNetlinkAccess());
     SOTTO_RETURN_IF_ERROR(announcer_.Open());
+    reporter_.FetchNotice();
     while (true) {
       const LockCandidate::Acquisition result = Acquire();
       if (result.signal != 0 || !result.status.ok()) return result.status;
@@ -162,7 +163,12 @@ class AddressHolder {
                               " is already configured on this host, and the holder adds it too. If "
                               "it stays, remove it with `ip address delete`");
     }
-    return absl::OkStatus();
+    return CheckNoOtherLock();
+  }
+
+  absl::Status CheckNoOtherLock() const {
+    const std::string& conflict = reporter_.notice().conflict;
+    return conflict.empty() ? absl::OkStatus() : NotEligibleError(conflict);
   }
 
   // Returns why the addresses must go. OK: a signal, or a planned release that sets retake_.
@@ -187,6 +193,7 @@ class AddressHolder {
       SOTTO_RETURN_IF_ERROR(Refresh());
       retake_ = reporter_.ReportHolding(expires_) ? PlanForShutdown() : PlanAfterRestart();
       if (retake_) return {};
+      SOTTO_RETURN_IF_ERROR(CheckNoOtherLock());
     }
   }
 

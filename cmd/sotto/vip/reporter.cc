@@ -1,8 +1,10 @@
 #include "cmd/sotto/vip/reporter.h"
 
+#include <arpa/inet.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 
 #include "cmd/agent/lease/boot_clock.h"
 #include "gossip/base/coded_error.h"
@@ -21,12 +23,20 @@ constexpr size_t kVipServiceBytesMax = 128;
 
 }  // namespace
 
-VipReporter::VipReporter(const ApiClient& client, const CandidateFlags& flags)
+VipReporter::VipReporter(const ApiClient& client, const CandidateFlags& flags,
+                         const std::vector<VirtualAddress>& addresses)
     : client_(client),
       report_{.lock = flags.name,
               .service = EscapeToAscii(flags.service).substr(0, kVipServiceBytesMax),
               .process = static_cast<uint64_t>(getpid()),
-              .ttl_s = kVipReportTtlS} {}
+              .ttl_s = kVipReportTtlS} {
+  for (const VirtualAddress& address : addresses) {
+    if (address.is_link_local()) continue;  // each link may have its own holder
+    std::array<char, INET6_ADDRSTRLEN> text{};
+    inet_ntop(address.is_v6() ? AF_INET6 : AF_INET, address.bytes.data(), text.data(), text.size());
+    addresses_.emplace_back(text.data());
+  }
+}
 
 VipReporter::~VipReporter() {
   if (report_.state.empty()) return;
@@ -51,18 +61,31 @@ void VipReporter::ReportRefusal(const absl::Status& refusal) {
   Send(kVipReportTimeout);
 }
 
+void VipReporter::FetchNotice() {
+  report_.state = "fault";
+  report_.ttl_s.reset();
+  Send(kWithdrawalTimeout);
+  report_.ttl_s = kVipReportTtlS;
+}
+
 void VipReporter::Send(Duration timeout) {
   if (client_.socket_path() == app_socket_) return;
   report_.prepared_for = notice_.shutdown;
-  const auto response =
-      ApiClient(client_.socket_path(), ToSeconds(timeout)).Call(api::kPostVipReport, report_);
+  report_.addresses = addresses_;
+  const ApiClient client(client_.socket_path(), ToSeconds(timeout));
+  auto response = client.Call(api::kPostVipReport, report_);
+  if (ErrorCode(response.status()) == codes::kApiBadRequest) {
+    report_.addresses.clear();  // sottod 0.4.0 rejects the field
+    response = client.Call(api::kPostVipReport, report_);
+  }
   repeat_at_ = BootNow() + kHolderReportInterval;
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
   if (response.ok()) {
     notice_ = response->data;
   } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
     // An older sottod does not know the route, and cannot tell whether the voters can write.
-    notice_ = {.can_grant = ErrorCode(response.status()) == codes::kApiUnknownCall};
+    const bool is_older = ErrorCode(response.status()) == codes::kApiUnknownCall;
+    notice_ = {.can_grant = is_older, .conflict = is_older ? "" : notice_.conflict};
   }
 }
 

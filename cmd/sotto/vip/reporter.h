@@ -5,15 +5,18 @@
 #define SOTTO_CMD_SOTTO_VIP_REPORTER_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/sotto/lock/candidate.h"
+#include "cmd/sotto/vip/address.h"
 
 namespace sotto::cli {
 
 class VipReporter {
  public:
-  VipReporter(const ApiClient& client, const CandidateFlags& flags);
+  VipReporter(const ApiClient& client, const CandidateFlags& flags,
+              const std::vector<VirtualAddress>& addresses);
   // Withdraws the report.
   ~VipReporter();
   VipReporter(const VipReporter&) = delete;
@@ -23,6 +26,8 @@ class VipReporter {
   // This one blocks until `limit` at most. It returns true if a shutdown has just been announced.
   bool ReportHolding(Instant limit);
   void ReportRefusal(const absl::Status& refusal);
+  // Gets the first notice, without publishing a state.
+  void FetchNotice();
 
   const api::VipNotice& notice() const { return notice_; }
 
@@ -30,6 +35,7 @@ class VipReporter {
   void Send(Duration timeout);
 
   const ApiClient& client_;
+  std::vector<std::string> addresses_;
   api::VipReport report_;
   api::VipNotice notice_;
   std::string app_socket_;  // it takes no reports

@@ -48,6 +48,39 @@ bool MayCompeteUnreported(const MemberInfo& member) {
          (capabilities & kCapabilityStreamQueries) == 0;
 }
 
+bool MayMemberHold(const NodeView& view, const std::string& name, const std::string& lock) {
+  const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
+  if (member == view.members.end() || member->owner == nullptr) return view.rules.empty();
+  const GroupRule* rule = view.rules.RuleOf(member->owner->group);
+  return rule == nullptr || rule->Allows(Permission::kLock, lock);
+}
+
+// A lock keeps its addresses while it has a holder or a standby, so also during a takeover. If two
+// locks already have holders, the lower name keeps them. Returns "" if there is no conflict.
+std::string FindAddressConflict(Node& node, const api::VipReport& report) {
+  const ClusterStateRef state = node.State();
+  const std::string prefix(kVipKeyPrefix);
+  for (const StateDocument* document : state->Documents()) {
+    if (!document->visible) continue;
+    for (const auto& [key, record] : SelectStateKeys(*document->entries, prefix)) {
+      const std::string lock = key.substr(prefix.size());
+      VipCandidate other;
+      if (lock == report.lock || !other.ParseFromString(record)) continue;
+      const bool goes_first = report.state == "holder"
+                                  ? other.state() == VipCandidate::HOLDER && lock < report.lock
+                                  : other.state() != VipCandidate::FAULT;
+      const auto shared = std::find_first_of(report.addresses.begin(), report.addresses.end(),
+                                             other.addresses().begin(), other.addresses().end());
+      if (!goes_first || shared == report.addresses.end()) continue;
+      // A limited host must not be able to stop a lock that its rule does not name.
+      if (!MayMemberHold(*node.View(), document->member, report.lock)) continue;
+      return absl::StrCat(document->member, " uses ", Escape(*shared), " under the lock ",
+                          Escape(lock), ". Use one lock name for this address on all hosts");
+    }
+  }
+  return "";
+}
+
 Duration FarthestOf(const NodeView& view, const std::vector<std::string>& names) {
   Duration longest;
   for (const MemberInfo& member : view.members) {
@@ -73,7 +106,8 @@ absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) 
       .shutdown = Shutdown(),
       .can_grant = CanGrantLease(leases_),
       .has_successor = CanGrantLease(leases_, leases_.name()) && !others.standbys.empty(),
-      .round_trip_s = ToSeconds(FarthestOf(*node_.View(), involved))};
+      .round_trip_s = ToSeconds(FarthestOf(*node_.View(), involved)),
+      .conflict = FindAddressConflict(node_, report)};
 }
 
 std::vector<api::VipStatus> VipMonitor::List() {
@@ -158,6 +192,7 @@ StateEntries VipMonitor::OwnRecords() {
     } else {
       candidate.set_state(VipCandidate::STANDBY);
     }
+    for (const std::string& address : report.addresses) candidate.add_addresses(address);
     records[lock] = candidate.SerializeAsString();
   }
   return records;

@@ -1,6 +1,6 @@
 // Tracks which hosts can hold each virtual IP address (decision 0053). It publishes the reports of
-// this host's candidates as member state, and reads those of the other members. The result is
-// advice: only the lease decides who holds an address.
+// this host's candidates as member state, and reads those of the other members. Among the
+// candidates for one lock, only the lease decides who holds an address.
 //
 // Threads: any. Only AwaitHandover and the destructor block.
 // Ownership: it borrows the node, the leases and the reports.
