@@ -127,13 +127,16 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
 absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,
                                                        const StoreOptions& options) {
   SOTTO_ASSIGN_OR_RETURN(StoreUrl parsed, ParseStoreUrl(url));
+  const bool is_strict =
+      options.is_deadline_strict.value_or(options.deadline != StoreOptions().deadline);
+  parsed.is_deadline_strict = is_strict;
   std::unique_ptr<SqlDriver> driver;
   if (parsed.dialect == SqlDialect::kSqlite) {
     driver = MakeSqliteDriver(parsed.path, options.also_owner, options.sqlite_vfs);
   } else {
     SOTTO_ASSIGN_OR_RETURN(driver, MakeServerDriver(std::move(parsed), options));
   }
-  return std::make_shared<Database>(std::move(driver), options.deadline, options.create);
+  return std::make_shared<Database>(std::move(driver), options.deadline, options.create, is_strict);
 }
 
 absl::Status CheckStore(Database& database, bool create) {

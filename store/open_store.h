@@ -36,6 +36,9 @@ struct StoreOptions {
   std::optional<uid_t> also_owner;
   // The name of a registered SQLite VFS; empty for the system's. Fault tests put a shim there.
   std::string sqlite_vfs;
+  // A strict deadline is not extended for a far server. Unset: strict unless `deadline` has its
+  // default value.
+  std::optional<bool> is_deadline_strict = std::nullopt;
 };
 
 // The database behind the URL; connects at the first transaction. Each connection reads the

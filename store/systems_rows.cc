@@ -72,10 +72,14 @@ absl::Status ClashOf(const SqlTransaction& transaction, const std::string& name)
 
 }  // namespace
 
+SqlStatement SystemsRowQuery(SqlDialect dialect, std::string_view name, RowLock lock) {
+  return {SelectRows(dialect, lock), {name}};
+}
+
 absl::StatusOr<std::string> ReadSystemsRow(SqlTransaction& transaction, std::string_view name,
                                            RowLock lock) {
   SOTTO_ASSIGN_OR_RETURN(SqlResult result,
-                         transaction.Run(SelectRows(transaction.dialect(), lock), {name}));
+                         transaction.Run(SystemsRowQuery(transaction.dialect(), name, lock)));
   const std::string wanted(name);
   SqlRow* found = nullptr;
   size_t count = 0;

@@ -27,6 +27,10 @@ enum class RowLock : uint8_t { kNone, kForUpdate };
 absl::StatusOr<std::string> ReadSystemsRow(SqlTransaction& transaction, std::string_view name,
                                            RowLock lock = RowLock::kNone);
 
+// The statement of ReadSystemsRow, for SqlTransaction::Prefetch.
+SqlStatement SystemsRowQuery(SqlDialect dialect, std::string_view name,
+                             RowLock lock = RowLock::kNone);
+
 // Adds the row, which ReadSystemsRow has not found. FAILED_PRECONDITION ROW_NAME_CLASH: the
 // column's collation takes another row's name for the same one.
 absl::Status AddSystemsRow(SqlTransaction& transaction, std::string_view name,

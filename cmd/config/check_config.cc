@@ -341,6 +341,7 @@ class Checker {
     options.create = false;
     const bool is_server = IsServerStore(config_);
     if (is_server) options.deadline = kServerDeadline;
+    options.is_deadline_strict = false;
     if (!CheckPassword(options)) return;
     absl::StatusOr<std::shared_ptr<Database>> database = OpenDatabase(config_.store.url, options);
     absl::Status status = database.status();

@@ -23,6 +23,11 @@ constexpr milliseconds kRetryMax{100};
 constexpr milliseconds kRollbackTime{200};
 constexpr std::chrono::seconds kPrimarySearchInterval{3};
 
+// Leaves room to extend a deadline of "never".
+SqlTime Extendable(SqlTime deadline) {
+  return std::min(deadline, SqlTime::max() - std::chrono::hours(24));
+}
+
 milliseconds Jittered(milliseconds base) {
   thread_local std::minstd_rand random(std::random_device{}());
   const auto half = base.count() / 2;
@@ -65,9 +70,6 @@ class RevocableConnection : public SqlConnection {
   absl::Status Rollback(SqlTime deadline) override {
     return IsOpen() ? inner_->Rollback(deadline) : closed_;
   }
-  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
-    return IsOpen() ? inner_->IsReadOnly(deadline) : closed_;
-  }
   absl::Status Listen(std::string_view channel, SqlTime deadline) override {
     return IsOpen() ? inner_->Listen(channel, deadline) : closed_;
   }
@@ -91,24 +93,18 @@ class RevocableConnection : public SqlConnection {
 
 }  // namespace
 
-absl::StatusOr<SqlResult> SqlTransaction::Run(std::string_view sql,
-                                              std::span<const SqlParam> params) {
-  absl::StatusOr<SqlResult> result = connection_.Run(sql, params, deadline_);
-  was_read_only_ |= ErrorCode(result.status()) == codes::kDbReadOnly;
-  return result;
-}
-
-absl::Status SqlTransaction::CheckOwner() {
-  if (const auto check = std::exchange(owner_check_, nullptr)) owner_ = check(*this);
-  return owner_;
-}
-
 // One call's hold on the connection.
 class Database::Turn {
  public:
   Turn(Database& database, SqlTime deadline) : database_(database) {
     std::unique_lock<std::mutex> lock(database_.mutex_);
-    is_mine_ = database_.free_.wait_until(lock, deadline, [&] { return !database_.is_taken_; });
+    const auto place = database_.queue_.insert(database_.queue_.end(), this);
+    const auto is_next = [&] { return !database_.is_taken_ && database_.queue_.front() == this; };
+    // The estimate may rise during the wait.
+    const auto until = [&] { return database_.round_trip_.ForAttempt(deadline); };
+    while (!is_next() && Clock::now() < until()) database_.free_.wait_until(lock, until());
+    is_mine_ = is_next();
+    database_.queue_.erase(place);
     if (is_mine_) database_.is_taken_ = true;
   }
   ~Turn() {
@@ -118,7 +114,7 @@ class Database::Turn {
       if (!database_.suspension_.ok()) database_.connection_.reset();
       database_.is_taken_ = false;
     }
-    database_.free_.notify_one();
+    database_.free_.notify_all();
   }
   Turn(const Turn&) = delete;
   Turn& operator=(const Turn&) = delete;
@@ -130,17 +126,23 @@ class Database::Turn {
   bool is_mine_ = false;
 };
 
-Database::Database(std::unique_ptr<SqlDriver> driver, milliseconds deadline, bool may_create)
-    : driver_(std::move(driver)), default_deadline_(deadline), may_create_(may_create) {
+Database::Database(std::unique_ptr<SqlDriver> driver, milliseconds deadline, bool may_create,
+                   bool is_deadline_strict)
+    : driver_(std::move(driver)),
+      default_deadline_(deadline),
+      is_deadline_strict_(is_deadline_strict),
+      may_create_(may_create) {
   SOTTO_CHECK(driver_ != nullptr);
 }
 
 absl::StatusOr<std::unique_ptr<SqlConnection>> Database::Connect(SqlTime deadline) {
+  deadline = Extendable(deadline);
   const Turn turn(*this, deadline);  // the driver serves one call at a time
   if (!turn.is_mine()) return WhyBusy();
   const uint64_t epoch = *epoch_;
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
-  SOTTO_ASSIGN_OR_RETURN(auto connection, driver_->Connect(/*may_create=*/false, deadline));
+  SOTTO_ASSIGN_OR_RETURN(auto connection,
+                         driver_->Connect(/*may_create=*/false, round_trip_.ForReply(deadline)));
   return std::make_unique<RevocableConnection>(std::move(connection), display_url(), epoch_, epoch);
 }
 
@@ -184,7 +186,7 @@ absl::Status Database::Ready(SqlTime deadline) {
   SOTTO_RETURN_IF_ERROR(CheckNotSuspended());
   if (connection_ != nullptr && connection_->IsUsable()) return absl::OkStatus();
   connection_.reset();
-  auto connection = driver_->Connect(may_create_, deadline);
+  auto connection = driver_->Connect(may_create_, round_trip_.ForReply(deadline));
   {
     const std::lock_guard lock(mutex_);
     last_connect_ = connection.status();
@@ -195,22 +197,20 @@ absl::Status Database::Ready(SqlTime deadline) {
   return absl::OkStatus();
 }
 
-absl::Status Database::Begin(SqlMode mode, bool is_new, SqlTime deadline) {
-  SOTTO_RETURN_IF_ERROR(connection_->Begin(mode, deadline));
-  SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection_->IsReadOnly(deadline));
-  if (is_new)
-    next_primary_search_ = is_read_only ? Clock::now() + kPrimarySearchInterval : SqlTime();
-  // A demoted primary no longer receives changes, so reads must leave it too.
-  const bool may_stay = mode == SqlMode::kRead && (is_new || Clock::now() < next_primary_search_);
-  return is_read_only && !may_stay ? internal::DbReadOnly(display_url()) : absl::OkStatus();
-}
-
-// A server that is demoted during a transaction may still commit it.
-absl::Status Database::CheckStillWritable(SqlTime deadline) {
-  const absl::StatusOr<bool> is_read_only = connection_->IsReadOnly(deadline);
-  // PostgreSQL rejects the query in an aborted transaction. Commit reports that case.
-  if (!is_read_only.ok()) return connection_->IsUsable() ? absl::OkStatus() : is_read_only.status();
-  return *is_read_only ? internal::DbReadOnly(display_url()) : absl::OkStatus();
+SqlTransaction::Options Database::OptionsFor(SqlMode mode, SqlTime deadline, bool is_new,
+                                             const Attempt& previous) {
+  const bool is_read = mode == SqlMode::kRead;
+  const std::lock_guard lock(mutex_);
+  return {.mode = mode,
+          .where = display_url(),
+          .deadline = deadline,
+          .round_trip = connection_->CanBatch() && !is_deadline_strict_ ? &round_trip_ : nullptr,
+          .may_have_committed = previous.may_have_committed,
+          // A retry keeps its snapshot, so busy rows cannot starve it.
+          .may_commit_early = is_read && previous.status.ok(),
+          // A demoted primary no longer receives changes, so reads must leave it too.
+          .accepts_read_only = is_read && (is_new || Clock::now() < next_primary_search_),
+          .owner_check = owner_check_};
 }
 
 Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline,
@@ -218,28 +218,25 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   bool may_have_committed = previous.may_have_committed;
   size_t avoided = previous.servers_avoided;
   const bool is_new = connection_ == nullptr || !connection_->IsUsable();
+  const SqlTime begun = Clock::now();
   absl::Status status = Ready(deadline);
   if (!status.ok()) return {status, may_have_committed, /*is_demoted=*/false, avoided};
-  bool is_read_only = false;
-  status = Begin(mode, is_new, deadline);
-  if (status.ok()) {
-    SqlTransaction transaction(*connection_, display_url(), deadline, may_have_committed);
-    {
-      const std::lock_guard lock(mutex_);
-      transaction.owner_check_ = owner_check_;
-    }
-    status = body(transaction);
-    is_read_only = transaction.was_read_only();
-    if (status.ok() && mode != SqlMode::kRead) status = CheckStillWritable(deadline);
-    if (status.ok()) status = CheckNotSuspended();
-    if (status.ok()) {
-      status = connection_->Commit(deadline);
-      if (status.ok()) return {status, may_have_committed};
-      const std::string code = ErrorCode(status);
-      may_have_committed |= code == codes::kDbConnectionLost || code == codes::kDbTimeout;
-    }
+  if (is_new && !is_deadline_strict_) deadline += Clock::now() - begun;
+  SqlTransaction transaction(*connection_, OptionsFor(mode, deadline, is_new, previous));
+  status = transaction.Execute(body);
+  if (is_new) {
+    next_primary_search_ = transaction.is_server_read_only_
+                               ? round_trip_.ForAttempt(Clock::now() + kPrimarySearchInterval)
+                               : SqlTime();
   }
-  is_read_only |= ErrorCode(status) == codes::kDbReadOnly;
+  if (status.ok()) status = CheckNotSuspended();
+  if (status.ok()) {
+    status = transaction.Commit();
+    if (status.ok()) return {status, may_have_committed};
+    const std::string code = ErrorCode(status);
+    may_have_committed |= code == codes::kDbConnectionLost || code == codes::kDbTimeout;
+  }
+  const bool is_read_only = transaction.was_read_only() || ErrorCode(status) == codes::kDbReadOnly;
   // A server that was the primary when we came. Another one takes writes by now, behind the same
   // name or in the same list.
   bool is_demoted = is_read_only && !is_new;
@@ -249,7 +246,7 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   }
   if (is_demoted) ++*epoch_;
   // A server may end a session and answer the body with something else first.
-  if (is_demoted || !connection_->Rollback(std::max(deadline, Clock::now() + kRollbackTime)).ok()) {
+  if (is_demoted || !transaction.Rollback(Clock::now() + kRollbackTime).ok()) {
     connection_.reset();
   }
   return {status, may_have_committed, is_demoted, avoided};
@@ -262,6 +259,7 @@ bool Database::IsWorthRetrying(const absl::Status& status) const {
 }
 
 absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline) {
+  deadline = Extendable(deadline);
   const Turn turn(*this, deadline);
   if (!turn.is_mine()) return WhyBusy();
   milliseconds pause = kRetryFirst;
@@ -273,11 +271,12 @@ absl::Status Database::Transact(SqlMode mode, const Body& body, SqlTime deadline
     const bool is_best = telling.ok() || RankOf(attempt.status) >= RankOf(telling);
     if (is_best) telling = attempt.status;
     const SqlTime now = Clock::now();
-    if (now >= deadline) return telling;
+    const SqlTime end = IsServerDown(attempt.status) ? deadline : round_trip_.ForAttempt(deadline);
+    if (now >= end) return telling;
     if (!attempt.is_demoted && !IsWorthRetrying(attempt.status)) {
       return ErrorCode(attempt.status) == codes::kDbTimeout ? telling : attempt.status;
     }
-    const auto left = std::chrono::ceil<milliseconds>(deadline - now);
+    const auto left = std::chrono::ceil<milliseconds>(end - now);
     std::this_thread::sleep_for(std::min(Jittered(pause), left));
     pause = std::min(pause * 2, kRetryMax);
   }

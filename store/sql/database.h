@@ -1,9 +1,10 @@
 // A database that is there as long as the process is: connects when it is first needed, again after
 // a connection was lost, and runs transactions that are repeated until they are through.
 //
-// Threads: safe; transactions run one at a time on one connection, and a call that waits for its
-// turn waits until its deadline at most. Blocking: never on a node's strand. Each call ends by its
-// deadline, its pauses included; only a lock of SQLite's own disk calls can hold it longer.
+// Threads: safe; transactions run on one connection, in the order of their calls.
+// Blocking: never on a node's strand. Each call ends by its deadline, its pauses included; only a
+// lock of SQLite's own disk calls can hold it longer. Unless deadlines are strict, connecting is
+// not charged to them, and the distance to a server extends them (round_trip.h).
 // Errors: those of sql.h; whatever the body returns. DB_LOCKED, DB_CONFLICT, DB_CONNECTION_LOST,
 // DB_TOO_MANY_CLIENTS, and DB_REFUSED once there was a connection, are tried again after short
 // pauses with jitter; at the deadline the most telling of them is returned. So is DB_READ_ONLY on a
@@ -18,7 +19,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
-#include <initializer_list>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -26,48 +27,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "store/sql/round_trip.h"
 #include "store/sql/sql.h"
+#include "store/sql/transaction.h"
 
 namespace sotto {
-
-// What a body sees of its transaction.
-class SqlTransaction {
- public:
-  SqlTransaction(SqlConnection& connection, std::string_view where, SqlTime deadline,
-                 bool may_have_committed)
-      : connection_(connection),
-        where_(where),
-        deadline_(deadline),
-        may_have_committed_(may_have_committed) {}
-
-  absl::StatusOr<SqlResult> Run(std::string_view sql, std::span<const SqlParam> params);
-  absl::StatusOr<SqlResult> Run(std::string_view sql, std::initializer_list<SqlParam> params = {}) {
-    return Run(sql, std::span<const SqlParam>(params.begin(), params.size()));
-  }
-
-  SqlDialect dialect() const { return connection_.dialect(); }
-  // The database's display URL, for messages.
-  const std::string& where() const { return where_; }
-  SqlTime deadline() const { return deadline_; }
-  // The answer to an earlier COMMIT of this call was lost: what the body is about to do may be done
-  // already, by itself.
-  bool may_have_committed() const { return may_have_committed_; }
-  // Whether a statement failed with DB_READ_ONLY, whatever error the body returns for that.
-  bool was_read_only() const { return was_read_only_; }
-  // Runs the database's owner check, once. Call it before using a cluster's rows.
-  absl::Status CheckOwner();
-
- private:
-  friend class Database;
-
-  SqlConnection& connection_;
-  const std::string where_;
-  const SqlTime deadline_;
-  const bool may_have_committed_;
-  bool was_read_only_ = false;
-  std::function<absl::Status(SqlTransaction&)> owner_check_;  // null once it has run
-  absl::Status owner_;
-};
 
 // Whether the error says that no server accepts connections.
 bool IsServerDown(const absl::Status& status);
@@ -79,12 +43,15 @@ class Database {
 
   // `deadline`: of calls that name none. `may_create`: as SqlDriver::Connect, for the first
   // connection alone; a database that goes away at run time is never made anew.
-  Database(std::unique_ptr<SqlDriver> driver, std::chrono::milliseconds deadline, bool may_create);
+  Database(std::unique_ptr<SqlDriver> driver, std::chrono::milliseconds deadline, bool may_create,
+           bool is_deadline_strict = false);
   Database(const Database&) = delete;
   Database& operator=(const Database&) = delete;
 
   SqlDialect dialect() const { return driver_->dialect(); }
   const std::string& display_url() const { return driver_->display_url(); }
+  // Zero for SQLite, for strict deadlines, and before the first reply.
+  SqlTime::duration round_trip() const { return round_trip_.estimate(); }
 
   absl::Status Transact(SqlMode mode, const Body& body) {
     return Transact(mode, body, std::chrono::steady_clock::now() + default_deadline_);
@@ -115,17 +82,20 @@ class Database {
   absl::Status CheckNotSuspended();
   absl::Status WhyBusy();
   absl::Status Ready(SqlTime deadline);
-  absl::Status Begin(SqlMode mode, bool is_new, SqlTime deadline);
-  absl::Status CheckStillWritable(SqlTime deadline);
+  SqlTransaction::Options OptionsFor(SqlMode mode, SqlTime deadline, bool is_new,
+                                     const Attempt& previous);
   Attempt Try(SqlMode mode, const Body& body, SqlTime deadline, const Attempt& previous);
   bool IsWorthRetrying(const absl::Status& status) const;
 
   const std::unique_ptr<SqlDriver> driver_;
   const std::chrono::milliseconds default_deadline_;
+  const bool is_deadline_strict_;
+  SqlRoundTrip round_trip_;
   // Incremented to close the connections that Connect has returned.
   const std::shared_ptr<std::atomic<uint64_t>> epoch_ = std::make_shared<std::atomic<uint64_t>>(0);
-  std::mutex mutex_;  // guards is_taken_, suspension_, last_connect_ and owner_check_
+  std::mutex mutex_;  // guards queue_, is_taken_, suspension_, last_connect_ and owner_check_
   std::condition_variable free_;
+  std::list<const Turn*> queue_;  // the calls that wait
   bool is_taken_ = false;
   absl::Status suspension_;
   absl::Status last_connect_;

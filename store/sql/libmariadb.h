@@ -36,6 +36,9 @@ struct Libmariadb : ClientLibrary {
   SOTTO_CLIENT_FUNCTION(mysql_free_result);
   SOTTO_CLIENT_FUNCTION(mysql_get_socket);
   SOTTO_CLIENT_FUNCTION(mysql_init);
+  SOTTO_CLIENT_FUNCTION(mysql_more_results);
+  SOTTO_CLIENT_FUNCTION(mysql_next_result_cont);
+  SOTTO_CLIENT_FUNCTION(mysql_next_result_start);
   SOTTO_CLIENT_FUNCTION(mysql_num_fields);
   SOTTO_CLIENT_FUNCTION(mysql_options);
   SOTTO_CLIENT_FUNCTION(mysql_real_connect_cont);

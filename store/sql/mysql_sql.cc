@@ -46,6 +46,8 @@ constexpr int kStepsToGiveUp = 1000;
 constexpr char kSession[] =
     "SET SESSION sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, "
     "completion_type = 0";
+constexpr char kMysqlCommit[] = "COMMIT; SET SESSION wait_timeout = DEFAULT";
+constexpr char kMysqlRollback[] = "ROLLBACK; SET SESSION wait_timeout = DEFAULT";
 constexpr char kAuthPlugins[] =
     "mysql_native_password,client_ed25519,caching_sha2_password,sha256_password";
 
@@ -243,41 +245,6 @@ SqlValue MysqlValue(const MYSQL_FIELD& field, const char* data, size_t size) {
   }
 }
 
-// The statement with its values in it. A text goes as hex digits: nothing in it can end a literal.
-std::string Filled(std::string_view sql, std::span<const SqlParam> params) {
-  std::string out;
-  size_t bytes = sql.size();
-  for (const SqlParam& param : params) {
-    const auto* text = std::get_if<std::string_view>(&param);
-    bytes += text != nullptr ? text->size() * 2 + 16 : 24;
-  }
-  out.reserve(bytes);  // no copy of a secret is left behind by growing
-  size_t next = 0;
-  for (const char c : sql) {
-    if (c != '?') {
-      out += c;
-      continue;
-    }
-    SOTTO_CHECK(next < params.size());
-    const SqlParam& param = params[next++];
-    if (const auto* number = std::get_if<int64_t>(&param)) {
-      absl::StrAppend(&out, *number);
-    } else if (const auto* text = std::get_if<std::string_view>(&param)) {
-      constexpr char kHex[] = "0123456789abcdef";
-      out += "_utf8mb4 X'";
-      for (const char byte : *text) {
-        out += kHex[static_cast<uint8_t>(byte) >> 4];
-        out += kHex[static_cast<uint8_t>(byte) & 15];
-      }
-      out += '\'';
-    } else {
-      out += "NULL";
-    }
-  }
-  SOTTO_CHECK(next == params.size());
-  return out;
-}
-
 // Shuts a socket down at a deadline, from another thread, unless it is destroyed first. Some
 // versions of libmariadb do the TLS handshake in blocking mode, even within a non-blocking call.
 class SocketWatchdog {
@@ -341,9 +308,10 @@ class MysqlHandle {
   }
 
   // Runs an operation: `start` and `go_on` give what libmariadb waits for, 0 when it is done. False
-  // if the deadline came first; the handle is then good for nothing but closing.
+  // if the deadline came first; the handle is then good for nothing but closing. `go_on` may
+  // extend the deadline.
   bool Drive(const std::function<int()>& start, const std::function<int(int)>& go_on,
-             SqlTime deadline) {
+             const SqlTime& deadline) {
     const NoSigpipe quiet;
     int waits_for = start();
     while (waits_for != 0) {
@@ -400,70 +368,65 @@ class MysqlConnection : public SqlConnection {
 
   absl::StatusOr<SqlResult> Run(std::string_view sql, std::span<const SqlParam> params,
                                 SqlTime deadline) override {
-    std::string text = Filled(sql, params);
-    absl::StatusOr<SqlResult> result = Query(text, !params.empty(), deadline);
+    std::string text = internal::WithLiterals(dialect(), sql, params);
+    SqlReply reply = Query(text, !params.empty(), deadline);
     WipeText(&text);
-    return result;
+    SOTTO_RETURN_IF_ERROR(reply.status);
+    return std::move(reply.results.front());
+  }
+
+  bool CanBatch() const override { return true; }
+  SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline) override {
+    std::vector<std::string> opening;
+    if (batch.begin) opening = Opening(*batch.begin, deadline);
+    const std::string sql = internal::BatchText(dialect(), opening, batch, kMysqlCommit);
+    const bool has_values = std::ranges::any_of(
+        batch.statements, [](const SqlStatement& one) { return !one.params().empty(); });
+    return internal::TrimReply(Query(sql, has_values, deadline), opening.size(),
+                               batch.statements.size(), where_);
   }
 
   absl::Status Begin(SqlMode mode, SqlTime deadline) override {
-    SOTTO_RETURN_IF_ERROR(SetLimits(deadline));
+    return RunBatch({.begin = mode}, deadline).status;
+  }
+
+  absl::Status Commit(SqlTime deadline) override { return End(kMysqlCommit, deadline); }
+
+  absl::Status Rollback(SqlTime deadline) override {
+    if (is_lost_) return absl::OkStatus();  // the server does it
+    return End(kMysqlRollback, deadline);
+  }
+
+ private:
+  std::vector<std::string> Opening(SqlMode mode, SqlTime deadline) const {
     const char* isolation = mode == SqlMode::kRead    ? "REPEATABLE READ"
                             : mode == SqlMode::kWrite ? "SERIALIZABLE"
                             // Its view begins behind the lock, which is just as good.
                             : logs_statements_ ? "REPEATABLE READ"
                                                : "READ COMMITTED";
-    SOTTO_RETURN_IF_ERROR(
-        Query(absl::StrCat("SET TRANSACTION ISOLATION LEVEL ", isolation), false, deadline)
-            .status());
-    return Query(mode == SqlMode::kRead ? "START TRANSACTION READ ONLY" : "START TRANSACTION",
-                 false, deadline)
-        .status();
+    return {Limits(deadline), absl::StrCat("SET TRANSACTION ISOLATION LEVEL ", isolation),
+            mode == SqlMode::kRead ? "START TRANSACTION READ ONLY" : "START TRANSACTION"};
   }
 
-  absl::Status Commit(SqlTime deadline) override { return End("COMMIT", deadline); }
-
-  absl::Status Rollback(SqlTime deadline) override {
-    if (is_lost_) return absl::OkStatus();  // the server does it
-    return End("ROLLBACK", deadline);
-  }
-
-  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
-    // Aurora's readers set only innodb_read_only.
-    SOTTO_ASSIGN_OR_RETURN(
-        const SqlResult result,
-        Query("SELECT @@GLOBAL.read_only, @@GLOBAL.innodb_read_only", false, deadline));
-    const auto is_on = [&result](size_t column) {
-      if (const std::string* word = result.Text(0, column)) return *word != "OFF";
-      const int64_t* number = result.Number(0, column);
-      return number != nullptr && *number != 0;
-    };
-    return is_on(0) || is_on(1);
-  }
-
- private:
-  absl::Status End(const std::string& statement, SqlTime deadline) {
-    SOTTO_RETURN_IF_ERROR(Query(statement, false, deadline).status());
-    // If this fails, the server closes the idle connection, and the next call opens another.
-    Query("SET SESSION wait_timeout = DEFAULT", false, deadline).IgnoreError();
-    return absl::OkStatus();
+  absl::Status End(const std::string& sql, SqlTime deadline) {
+    const SqlReply reply = Query(sql, false, deadline);
+    // If only the SET fails, the server closes the idle connection. The next call reconnects.
+    return reply.results.empty() ? reply.status : absl::OkStatus();
   }
 
   // MariaDB can refuse a lock at once, and the caller's loop then does the waiting; MySQL waits for
   // whole seconds only.
-  absl::Status SetLimits(SqlTime deadline) {
+  std::string Limits(SqlTime deadline) const {
     const auto wait = std::chrono::floor<std::chrono::seconds>(internal::LockWait(deadline));
     const int64_t seconds = std::max<int64_t>(wait.count(), is_mariadb_ ? 0 : 1);
     const auto left = std::max(LeftUntil(deadline), milliseconds(1));
     const int64_t silence = internal::SilenceLimit(deadline).count();
-    const std::string limits =
-        absl::StrCat("SET SESSION innodb_lock_wait_timeout = ", seconds,
-                     ", lock_wait_timeout = ", seconds, ", wait_timeout = ", silence,
-                     ", net_read_timeout = ", silence, ", net_write_timeout = ", silence,
-                     is_mariadb_ ? absl::StrFormat(", max_statement_time = %.3f",
-                                                   std::chrono::duration<double>(left).count())
-                                 : "");
-    return Query(limits, false, deadline).status();
+    return absl::StrCat("SET SESSION innodb_lock_wait_timeout = ", seconds,
+                        ", lock_wait_timeout = ", seconds, ", wait_timeout = ", silence,
+                        ", net_read_timeout = ", silence, ", net_write_timeout = ", silence,
+                        is_mariadb_ ? absl::StrFormat(", max_statement_time = %.3f",
+                                                      std::chrono::duration<double>(left).count())
+                                    : "");
   }
 
   absl::Status Late() {
@@ -488,16 +451,30 @@ class MysqlConnection : public SqlConnection {
     return status;
   }
 
-  absl::StatusOr<SqlResult> Query(const std::string& sql, bool has_values, SqlTime deadline) {
-    if (is_lost_) return internal::DbLost(where_, "before a statement");
+  // The results up to the first error.
+  SqlReply Query(const std::string& sql, bool has_values, SqlTime deadline) {
+    if (is_lost_) return {{}, internal::DbLost(where_, "before a statement")};
     MYSQL* const mysql = handle_.get();
+    std::vector<SqlResult> results;
     int failed = 0;
-    if (!handle_.Drive(
-            [&] { return lib_.mysql_real_query_start(&failed, mysql, sql.data(), sql.size()); },
-            [&](int got) { return lib_.mysql_real_query_cont(&failed, mysql, got); }, deadline)) {
-      return Late();
+    bool is_in_time = handle_.Drive(
+        [&] { return lib_.mysql_real_query_start(&failed, mysql, sql.data(), sql.size()); },
+        [&](int got) { return lib_.mysql_real_query_cont(&failed, mysql, got); }, deadline);
+    while (is_in_time && failed == 0) {
+      absl::StatusOr<SqlResult> result = ReadResult(has_values, deadline);
+      if (result.ok()) results.push_back(std::move(result.value()));
+      if (!result.ok() || lib_.mysql_more_results(mysql) == 0) {
+        return {std::move(results), result.status()};
+      }
+      is_in_time = handle_.Drive(
+          [&] { return lib_.mysql_next_result_start(&failed, mysql); },
+          [&](int got) { return lib_.mysql_next_result_cont(&failed, mysql, got); }, deadline);
     }
-    if (failed != 0) return LastError(has_values);
+    return {std::move(results), is_in_time ? LastError(has_values) : Late()};
+  }
+
+  absl::StatusOr<SqlResult> ReadResult(bool has_values, SqlTime deadline) {
+    MYSQL* const mysql = handle_.get();
     MYSQL_RES* raw = nullptr;
     if (!handle_.Drive([&] { return lib_.mysql_store_result_start(&raw, mysql); },
                        [&](int got) { return lib_.mysql_store_result_cont(&raw, mysql, got); },
@@ -551,9 +528,10 @@ class MysqlDriver : public SqlDriver {
         url_, /*each_address=*/false, deadline,
         [this](const ServerPlace& place, std::string_view attrs,
                SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
-          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, until));
+          HandshakeDeadline handshake(url_, until);
+          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, handshake));
           if (attrs == "any") return connection;
-          SOTTO_RETURN_IF_ERROR(CheckWritable(*connection, until));
+          SOTTO_RETURN_IF_ERROR(CheckWritable(*connection, handshake.get()));
           return connection;
         });
   }
@@ -562,7 +540,8 @@ class MysqlDriver : public SqlDriver {
 
  private:
   absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectTo(const ServerPlace& place,
-                                                           SqlTime deadline) const {
+                                                           HandshakeDeadline& handshake) const {
+    const SqlTime& deadline = handshake.get();
     MysqlHandle handle(lib_);
     SetOptions(handle.get());
     std::string password(password_.view().begin(), password_.view().end());
@@ -572,9 +551,11 @@ class MysqlDriver : public SqlDriver {
           return lib_.mysql_real_connect_start(
               &connected, handle.get(), place.host.empty() ? nullptr : place.host.c_str(),
               url_.user.c_str(), password.c_str(), url_.database.c_str(), place.port,
-              url_.socket.empty() ? nullptr : url_.socket.c_str(), CLIENT_FOUND_ROWS);
+              url_.socket.empty() ? nullptr : url_.socket.c_str(),
+              CLIENT_FOUND_ROWS | CLIENT_MULTI_STATEMENTS | CLIENT_MULTI_RESULTS);
         },
         [&](int got) {
+          handshake.OnProgress();
           std::optional<SocketWatchdog> watchdog;
           if (url_.tls) watchdog.emplace(lib_.mysql_get_socket(handle.get()), deadline);
           return lib_.mysql_real_connect_cont(&connected, handle.get(), got);

@@ -236,6 +236,28 @@ struct Arguments {
   std::vector<int> formats;
 };
 
+std::vector<std::string> PostgresOpening(SqlMode mode, SqlTime deadline) {
+  // READ WRITE would override default_transaction_read_only on a demoted primary.
+  const char* isolation = mode == SqlMode::kRead    ? "REPEATABLE READ READ ONLY"
+                          : mode == SqlMode::kWrite ? "SERIALIZABLE"
+                                                    : "READ COMMITTED";
+  // 0 would mean no limit.
+  const int64_t left = std::clamp<int64_t>(LeftUntil(deadline).count(), 1, 1 << 30);
+  const int64_t silence = milliseconds(internal::SilenceLimit(deadline)).count();
+  std::vector<std::string> opening = {
+      absl::StrCat("BEGIN ISOLATION LEVEL ", isolation),
+      absl::StrCat("SET LOCAL lock_timeout = ", internal::LockWait(deadline).count()),
+      absl::StrCat("SET LOCAL statement_timeout = ", left),
+      absl::StrCat("SET LOCAL idle_in_transaction_session_timeout = ", silence)};
+  if (mode != SqlMode::kRead) {
+    // A session that is stuck sending a result is not idle. The setting exists since version 12.
+    opening.push_back(
+        absl::StrCat("SELECT set_config('tcp_user_timeout', '", silence,
+                     "', true) WHERE current_setting('tcp_user_timeout', true) IS NOT NULL"));
+  }
+  return opening;
+}
+
 class PostgresConnection : public SqlConnection {
  public:
   PostgresConnection(const Libpq& lib, std::string where, Conn conn)
@@ -256,54 +278,39 @@ class PostgresConnection : public SqlConnection {
         conn_.get(), text.c_str(), static_cast<int>(params.size()), arguments.types.data(),
         arguments.values.data(), arguments.lengths.data(), arguments.formats.data(), 0);
     if (sent == 0) return SendError();
-    return Answer(deadline);
+    SqlReply reply = internal::TrimReply(Answer(deadline), 0, 1, where_);
+    SOTTO_RETURN_IF_ERROR(reply.status);
+    return std::move(reply.results.front());
+  }
+
+  // A query of several statements needs neither libpq 14's pipeline mode nor a pooler's support.
+  bool CanBatch() const override { return true; }
+  SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline) override {
+    std::vector<std::string> opening;
+    if (batch.begin) opening = PostgresOpening(*batch.begin, deadline);
+    const std::string sql = internal::BatchText(dialect(), opening, batch, "COMMIT");
+    return internal::TrimReply(Simple(sql, deadline), opening.size(), batch.statements.size(),
+                               where_);
   }
 
   absl::Status Begin(SqlMode mode, SqlTime deadline) override {
-    // READ WRITE would override default_transaction_read_only on a demoted primary.
-    const char* isolation = mode == SqlMode::kRead    ? "REPEATABLE READ READ ONLY"
-                            : mode == SqlMode::kWrite ? "SERIALIZABLE"
-                                                      : "READ COMMITTED";
-    // 0 would mean no limit.
-    const int64_t left = std::max<int64_t>(LeftUntil(deadline).count(), 1);
-    const int64_t silence = milliseconds(internal::SilenceLimit(deadline)).count();
-    std::string sql =
-        absl::StrCat("BEGIN ISOLATION LEVEL ", isolation,
-                     "; SET LOCAL lock_timeout = ", internal::LockWait(deadline).count(),
-                     "; SET LOCAL statement_timeout = ", std::min<int64_t>(left, 1 << 30),
-                     "; SET LOCAL idle_in_transaction_session_timeout = ", silence);
-    if (mode != SqlMode::kRead) {
-      // A session that is stuck sending a result is not idle. The setting exists since version 12.
-      absl::StrAppend(&sql, "; SELECT set_config('tcp_user_timeout', '", silence,
-                      "', true) WHERE current_setting('tcp_user_timeout', true) IS NOT NULL");
-    }
-    return Simple(sql, deadline);
+    return RunBatch({.begin = mode}, deadline).status;
   }
 
   absl::Status Commit(SqlTime deadline) override {
     if (!IsUsable()) return Lost("before COMMIT");
-    const EnglishMessages english;
-    if (lib_.PQsendQuery(conn_.get(), "COMMIT") == 0) return SendError();
-    absl::StatusOr<SqlResult> result = Answer(deadline);
+    SOTTO_RETURN_IF_ERROR(Simple("COMMIT", deadline).status);
     // A transaction in which something failed ends so, without an error.
-    if (result.ok() && last_tag_ == "ROLLBACK") {
+    if (last_tag_ == "ROLLBACK") {
       return DbError(absl::StatusCode::kAborted, codes::kDbConflict, where_,
                      "the server rolled the transaction back");
     }
-    return result.status();
+    return absl::OkStatus();
   }
 
   absl::Status Rollback(SqlTime deadline) override {
     if (!IsUsable()) return absl::OkStatus();  // the server does it
-    return Simple("ROLLBACK", deadline);
-  }
-
-  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
-    SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                           Run("SELECT 1 WHERE pg_is_in_recovery() OR "
-                               "current_setting('default_transaction_read_only') = 'on'",
-                               {}, deadline));
-    return !result.rows.empty();
+    return Simple("ROLLBACK", deadline).status;
   }
 
   absl::Status Listen(std::string_view channel, SqlTime deadline) override {
@@ -311,7 +318,7 @@ class PostgresConnection : public SqlConnection {
       return absl::ascii_islower(static_cast<unsigned char>(c)) || c == '_' ||
              absl::ascii_isdigit(static_cast<unsigned char>(c));
     }));
-    return Simple(absl::StrCat("LISTEN ", std::string(channel)), deadline);
+    return Simple(absl::StrCat("LISTEN ", std::string(channel)), deadline).status;
   }
 
   absl::StatusOr<std::optional<SqlNotification>> WaitForNotification(SqlTime until,
@@ -332,11 +339,11 @@ class PostgresConnection : public SqlConnection {
   }
 
  private:
-  absl::Status Simple(const std::string& sql, SqlTime deadline) {
-    if (!IsUsable()) return Lost("before a statement");
+  SqlReply Simple(const std::string& sql, SqlTime deadline) {
+    if (!IsUsable()) return {{}, Lost("before a statement")};
     const EnglishMessages english;
-    if (lib_.PQsendQuery(conn_.get(), sql.c_str()) == 0) return SendError();
-    return Answer(deadline).status();
+    if (lib_.PQsendQuery(conn_.get(), sql.c_str()) == 0) return {{}, SendError()};
+    return Answer(deadline);
   }
 
   absl::Status Lost(std::string_view why) {
@@ -376,17 +383,17 @@ class PostgresConnection : public SqlConnection {
     }
   }
 
-  // The last result with rows of what was sent, or the first error.
-  absl::StatusOr<SqlResult> Answer(SqlTime deadline) {
-    SqlResult out;
+  // The results up to the first error.
+  SqlReply Answer(SqlTime deadline) {
+    std::vector<SqlResult> results;
     absl::Status status;
     while (true) {
-      SOTTO_RETURN_IF_ERROR(AwaitResult(deadline));
+      if (const absl::Status ready = AwaitResult(deadline); !ready.ok()) return {{}, ready};
       const Result result(lib_.PQgetResult(conn_.get()), lib_.PQclear);
       if (result == nullptr) break;
       const ExecStatusType kind = lib_.PQresultStatus(result.get());
       if (kind == PGRES_TUPLES_OK || kind == PGRES_COMMAND_OK) {
-        Take(result.get(), &out);
+        Take(result.get(), &results.emplace_back());
       } else if (status.ok()) {
         status = ErrorOf(result.get());
       }
@@ -394,16 +401,14 @@ class PostgresConnection : public SqlConnection {
     // PQgetResult gives a last error before a connection ends; the state tells that it has.
     if (lib_.PQstatus(conn_.get()) != CONNECTION_OK) {
       const bool is_told = ErrorCode(status) == codes::kDbConnectionLost;
-      return Lost(is_told ? std::string(status.message()) : lib_.PQerrorMessage(conn_.get()));
+      return {{}, Lost(is_told ? std::string(status.message()) : lib_.PQerrorMessage(conn_.get()))};
     }
-    if (!status.ok()) return status;
-    return out;
+    return {std::move(results), status};
   }
 
   void Take(PGresult* result, SqlResult* out) {
     last_tag_ = lib_.PQcmdStatus(result);
     const std::string_view changed = lib_.PQcmdTuples(result);
-    out->changed = 0;
     std::from_chars(changed.data(), changed.data() + changed.size(), out->changed);
     for (int row = 0; row < lib_.PQntuples(result); ++row) {
       SqlRow values;
@@ -523,6 +528,7 @@ class PostgresDriver : public SqlDriver {
                                                            std::string_view attrs,
                                                            SqlTime deadline) const {
     const EnglishMessages english;
+    HandshakeDeadline until(url_, deadline);
     Conn conn = Start(place, attrs);
     if (conn == nullptr) {
       return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, url_.display,
@@ -535,9 +541,10 @@ class PostgresDriver : public SqlDriver {
         lib_.PQstatus(conn.get()) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING;
     while (next != PGRES_POLLING_OK && next != PGRES_POLLING_FAILED) {
       const int events = next == PGRES_POLLING_READING ? POLLIN : POLLOUT;
-      if (internal::PollUntil(lib_.PQsocket(conn.get()), events, -1, deadline) == 0) {
+      if (internal::PollUntil(lib_.PQsocket(conn.get()), events, -1, until.get()) == 0) {
         return internal::DbTimeout(url_.display, "connecting");
       }
+      until.OnProgress();
       next = lib_.PQconnectPoll(conn.get());
     }
     if (next == PGRES_POLLING_FAILED) return Refused(conn.get());

@@ -8,12 +8,15 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/sql/host_lookup.h"
+#include "store/sql/round_trip.h"
 
 namespace sotto {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 using Connection = absl::StatusOr<std::unique_ptr<SqlConnection>>;
+
+constexpr std::chrono::seconds kHandshakeExtensionMax{20};
 
 // What is left, in equal parts for `parts` things to do.
 SqlTime Share(SqlTime deadline, size_t parts) {
@@ -54,6 +57,19 @@ std::vector<std::string_view> WishesOf(const StoreUrl& url, size_t places) {
 
 }  // namespace
 
+HandshakeDeadline::HandshakeDeadline(const StoreUrl& url, SqlTime deadline)
+    : deadline_(deadline),
+      limit_(url.is_deadline_strict ? deadline : deadline + kHandshakeExtensionMax) {
+  if (url.connect_timeout.count() > 0)
+    limit_ = std::min(limit_, last_progress_ + url.connect_timeout);
+}
+
+void HandshakeDeadline::OnProgress() {
+  const SqlTime now = Clock::now();
+  const auto step = now - std::exchange(last_progress_, now);
+  deadline_ = std::min(limit_, SqlRoundTrip::ForReply(deadline_, step));
+}
+
 Connection ServerList::Connect(const StoreUrl& url, bool each_address, SqlTime deadline,
                                const ConnectToPlace& connect) {
   SOTTO_ASSIGN_OR_RETURN(std::vector<ServerPlace> places, PlacesOf(url, each_address, deadline));
@@ -71,11 +87,18 @@ Connection ServerList::Connect(const StoreUrl& url, bool each_address, SqlTime d
       if (url.connect_timeout.count() > 0) {
         until = std::min(until, Clock::now() + url.connect_timeout);
       }
+      const SqlTime begun = Clock::now();
       Connection connection = connect(places[i], wishes[wish], until);
       if (connection.ok()) {
         last_ = places[i];
         alternatives_ = wants_primary ? places.size() - 1 : 0;
         return connection;
+      }
+      const bool has_answered = absl::IsPermissionDenied(connection.status()) ||
+                                absl::IsUnauthenticated(connection.status());
+      if (!url.is_deadline_strict) {
+        deadline +=
+            std::max(Clock::now() - (has_answered ? begun : until), Clock::duration::zero());
       }
       if (first.ok()) first = connection.status();
       if (ErrorCode(connection.status()) == codes::kDbAuthFailed)

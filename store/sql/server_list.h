@@ -4,6 +4,7 @@
 // choice, the first server that takes writes is taken, and where none does, the first that answers:
 // after a failover the list leads to the new primary. Each place has its share of the time that is
 // left, so that a silent one does not take that of those behind it.
+// The time that a server spends on answering is not charged to the others.
 // A rejected login does not end the search, but is the result if no server is writable.
 // Threads: one call at a time. Blocking until the deadline.
 #ifndef SOTTO_STORE_SQL_SERVER_LIST_H_
@@ -31,6 +32,22 @@ struct ServerPlace {
 // `attrs` as target_session_attrs: a server that does not have them is refused with DB_READ_ONLY.
 using ConnectToPlace = std::function<absl::StatusOr<std::unique_ptr<SqlConnection>>(
     const ServerPlace&, std::string_view attrs, SqlTime deadline)>;
+
+// The deadline of one handshake. Each step extends it as in round_trip.h, because the distance to
+// the server is not known yet. connect_timeout and a strict deadline stay limits.
+class HandshakeDeadline {
+ public:
+  HandshakeDeadline(const StoreUrl& url, SqlTime deadline);
+
+  // Call it whenever the socket becomes ready.
+  void OnProgress();
+  const SqlTime& get() const { return deadline_; }
+
+ private:
+  SqlTime last_progress_ = SqlTime::clock::now();
+  SqlTime deadline_;
+  SqlTime limit_;
+};
 
 class ServerList {
  public:

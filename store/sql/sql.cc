@@ -5,7 +5,9 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {
@@ -69,6 +71,37 @@ const int64_t* SqlResult::Number(size_t row, size_t column) const {
 const std::string* SqlResult::Text(size_t row, size_t column) const {
   if (row >= rows.size() || column >= rows[row].size()) return nullptr;
   return std::get_if<std::string>(&rows[row][column]);
+}
+
+SqlStatement::SqlStatement(std::string text, std::span<const SqlParam> values)
+    : sql_(std::move(text)), values_(values.size()) {
+  for (size_t i = 0; i < values.size(); ++i) {
+    if (const auto* number = std::get_if<int64_t>(&values[i])) values_[i] = *number;
+    if (const auto* view = std::get_if<std::string_view>(&values[i]))
+      values_[i] = std::string(*view);
+  }
+}
+
+std::vector<SqlParam> SqlStatement::params() const {
+  std::vector<SqlParam> out(values_.size());
+  for (size_t i = 0; i < out.size(); ++i) {
+    if (const auto* number = std::get_if<int64_t>(&values_[i])) out[i] = *number;
+    if (const auto* text = std::get_if<std::string>(&values_[i])) out[i] = std::string_view(*text);
+  }
+  return out;
+}
+
+absl::StatusOr<bool> SqlConnection::IsReadOnly(SqlTime deadline) {
+  if (dialect() == SqlDialect::kSqlite) return false;
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                         Run(internal::ReadOnlyQuery(dialect()).sql(), {}, deadline));
+  return internal::SaysReadOnly(result);
+}
+
+SqlReply SqlConnection::RunBatch(const SqlBatch&, SqlTime) {
+  return {{},
+          CodedError(absl::StatusCode::kInternal, codes::kInternal,
+                     "this connection does not support batches")};
 }
 
 absl::Status SqlConnection::Listen(std::string_view, SqlTime) { return NoNotify(); }

@@ -36,11 +36,13 @@
 
 #include <chrono>
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -62,6 +64,7 @@ using SqlParam = std::variant<std::monostate, int64_t, std::string_view>;
 // A value of a type that we store nothing in: "real", "blob", "bytea".
 struct SqlOther {
   std::string type;
+  friend bool operator==(const SqlOther&, const SqlOther&) = default;
 };
 using SqlValue = std::variant<std::monostate, int64_t, std::string, SqlOther>;
 using SqlRow = std::vector<SqlValue>;
@@ -94,6 +97,36 @@ enum class SqlMode : uint8_t {
   kLocked,
 };
 
+// A statement that owns its values. They must not be secret: they are not wiped, and a server may
+// log them.
+class SqlStatement {
+ public:
+  SqlStatement(std::string text, std::span<const SqlParam> values);
+  SqlStatement(std::string text, std::initializer_list<SqlParam> values)
+      : SqlStatement(std::move(text), std::span<const SqlParam>(values.begin(), values.size())) {}
+
+  const std::string& sql() const { return sql_; }
+  // The texts point into this object.
+  std::vector<SqlParam> params() const;
+  friend bool operator==(const SqlStatement&, const SqlStatement&) = default;
+
+ private:
+  std::string sql_;
+  SqlRow values_;
+};
+
+// What a server gets in one round trip. It stops at the first error.
+struct SqlBatch {
+  std::optional<SqlMode> begin = std::nullopt;  // first begin a transaction
+  std::vector<SqlStatement> statements = {};
+  bool commits = false;  // only for a read
+};
+
+struct SqlReply {
+  std::vector<SqlResult> results;  // of the statements that succeeded; all if `status` is OK
+  absl::Status status;
+};
+
 struct SqlNotification {
   std::string channel;
   std::string payload;
@@ -123,7 +156,11 @@ class SqlConnection {
   virtual absl::Status Rollback(SqlTime deadline) = 0;
 
   // Whether the server is a standby or is set to read-only, even if this user could still write.
-  virtual absl::StatusOr<bool> IsReadOnly(SqlTime /*deadline*/) { return false; }
+  virtual absl::StatusOr<bool> IsReadOnly(SqlTime deadline);
+
+  // True for a server. RunBatch may be called only then.
+  virtual bool CanBatch() const { return false; }
+  virtual SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline);
 
   // Asks for notifications of `channel` (lower-case letters, digits, "_").
   // UNIMPLEMENTED DB_NO_NOTIFY: not PostgreSQL; poll instead.
@@ -144,7 +181,8 @@ class SqlDriver {
   virtual SqlDialect dialect() const = 0;
   // For logs and `status`; without a password.
   virtual const std::string& display_url() const = 0;
-  // With `may_create` it may make the database file (SQLite).
+  // With `may_create` it may make the database file (SQLite). A handshake that makes progress may
+  // outlast the deadline (server_list.h).
   virtual absl::StatusOr<std::unique_ptr<SqlConnection>> Connect(bool may_create,
                                                                  SqlTime deadline) = 0;
   // Call it if the newest connection refused a write as read-only. Connect then tries that server

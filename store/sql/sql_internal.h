@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
@@ -70,6 +72,20 @@ inline std::string FirstLine(std::string_view text) {
   while (!text.empty() && (text.back() == ' ' || text.back() == '\r')) text.remove_suffix(1);
   return std::string(text);
 }
+
+// Asks whether a server is a standby or is set to read-only, even if this user could still write.
+SqlStatement ReadOnlyQuery(SqlDialect dialect);
+bool SaysReadOnly(const SqlResult& result);
+
+// The statement with its values as literals. No byte of a text can end its literal.
+std::string WithLiterals(SqlDialect dialect, std::string_view sql,
+                         std::span<const SqlParam> params);
+
+// The text of a batch. `opening` are the statements that begin its transaction, if any.
+std::string BatchText(SqlDialect dialect, std::vector<std::string> opening, const SqlBatch& batch,
+                      std::string_view commit);
+// Keeps the `count` results that follow the first `skipped` ones.
+SqlReply TrimReply(SqlReply reply, size_t skipped, size_t count, std::string_view where);
 
 // A refusal of `password`, with what in it looks like a slip of whoever saved it.
 absl::Status WithPasswordDoubt(const absl::Status& status, const SecretBytes& password);

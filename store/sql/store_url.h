@@ -50,7 +50,8 @@ struct StoreUrl {
   std::string session_attrs;  // as libpq's target_session_attrs; empty: see server_list.h
   std::chrono::seconds connect_timeout{0};                     // for one host; 0: no limit
   std::vector<std::pair<std::string, std::string>> for_libpq;  // as they are
-  std::string display;  // without user and parameters, but with the socket
+  std::string display;              // without user and parameters, but with the socket
+  bool is_deadline_strict = false;  // from StoreOptions
 };
 
 // INVALID_ARGUMENT STORE_URL_INVALID, with what is wrong and what would be right.

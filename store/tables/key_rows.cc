@@ -14,15 +14,12 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
+#include "store/tables/key_queries.h"
 #include "store/tables/order_rows.h"
 
 namespace sotto {
 namespace {
 
-// More keys and members than a cluster ever has: a table that was filled by somebody must not fill
-// the memory of every node.
-constexpr int64_t kKeyRowsMax = 4'096;
-constexpr int64_t kMemberRowsMax = 16'384;
 // One rotation a second for 30'000 years: a higher number was written to break ours.
 constexpr int64_t kGenerationMax = 1'000'000'000'000;
 // Of the columns Actor and Detail (schema.cc).
@@ -30,7 +27,6 @@ constexpr size_t kActorMax = 128;
 constexpr size_t kDetailMax = 1'024;
 // Of what is told of others' rows.
 constexpr size_t kRowNameMax = 64;
-constexpr int kNeighboursMax = 4;
 
 // At most `max` bytes, which are at most as many characters; never a part of one.
 std::string_view Cut(std::string_view text, size_t max) {
@@ -124,13 +120,7 @@ void DropDoubles(KeyRows* out) {
 }
 
 absl::Status ReadKeys(SqlTransaction& transaction, std::string_view cluster, KeyRows* out) {
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult result,
-      transaction.Run(absl::StrCat("SELECT Generation, KeyId, State, Value, CreatedAt, "
-                                   "ActivatedAt, RetireAt, Actor, Automatic FROM ClusterKeys WHERE "
-                                   "ClusterName = ? ORDER BY Generation DESC LIMIT ",
-                                   kKeyRowsMax),
-                      {cluster}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(KeysQuery(cluster)));
   for (size_t i = result.rows.size(); i-- > 0;) {
     KeyRow row;
     if (ReadKeyRow(result, i, &row)) {
@@ -147,16 +137,10 @@ absl::Status ReadKeys(SqlTransaction& transaction, std::string_view cluster, Key
   return absl::OkStatus();
 }
 
-// Appends the rows to `members`. `rest` continues the WHERE clause.
-absl::StatusOr<SqlResult> SelectMembers(SqlTransaction& transaction, const std::string& rest,
-                                        const std::vector<SqlParam>& params,
+// Appends the rows to `members`.
+absl::StatusOr<SqlResult> SelectMembers(SqlTransaction& transaction, const SqlStatement& query,
                                         std::vector<KeyMember>* members, std::string* malformed) {
-  SOTTO_ASSIGN_OR_RETURN(
-      SqlResult result,
-      transaction.Run(absl::StrCat("SELECT Name, GenerationHeld, GenerationSealing, Trouble, "
-                                   "LastSeenAt FROM ClusterMembers WHERE ClusterName = ? ",
-                                   rest),
-                      params));
+  SOTTO_ASSIGN_OR_RETURN(SqlResult result, transaction.Run(query));
   for (size_t i = 0; i < result.rows.size(); ++i) {
     KeyMember member;
     if (ReadMemberRow(result, i, &member)) {
@@ -196,25 +180,11 @@ absl::Status ReadRowInUse(SqlTransaction& transaction, std::string_view cluster,
 
 // Who else uses the table and the key.
 absl::Status ReadNeighbours(SqlTransaction& transaction, std::string_view cluster, KeyRows* out) {
-  const std::string row(kClusterKeyRow);
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult foreign,
-      transaction.Run(absl::StrCat("SELECT Name FROM Systems WHERE Name <> '", row,
-                                   "' AND Name NOT LIKE '", row, ":%' LIMIT 1")));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult foreign, transaction.Run(ForeignRowQuery()));
   if (const std::string* name = foreign.Text(0, 0)) {
     out->foreign_row = absl::CHexEscape(std::string(Cut(*name, kRowNameMax)));
   }
-  // Wrapped values of two clusters always differ. A cluster without members uses no key.
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult same,
-      transaction.Run(
-          absl::StrCat("SELECT theirs.ClusterName FROM ClusterKeys ours INNER JOIN ClusterKeys "
-                       "theirs ON theirs.Value = ours.Value WHERE ours.ClusterName = ? AND "
-                       "ours.State = 'ACTIVE' AND theirs.ClusterName <> ? AND theirs.State = "
-                       "'ACTIVE' AND (SELECT MIN(Name) FROM ClusterMembers WHERE ClusterName = "
-                       "theirs.ClusterName) IS NOT NULL ORDER BY theirs.ClusterName LIMIT ",
-                       kNeighboursMax),
-          {cluster, cluster}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult same, transaction.Run(SameKeyQuery(cluster)));
   for (size_t i = 0; i < same.rows.size(); ++i) {
     if (const std::string* name = same.Text(i, 0)) out->same_key.push_back(*name);
   }
@@ -323,31 +293,22 @@ const KeyRow* KeyRows::FindUpcoming(KeyId id) const {
 
 absl::Status KeyRows::ReadMembers(SqlTransaction& transaction, std::string_view cluster,
                                   const MemberQuery& query) {
-  const auto select = [&](const std::string& rest, const std::vector<SqlParam>& params) {
-    return SelectMembers(transaction, rest, params, &members, &malformed);
+  const auto select = [&](const SqlStatement& statement) {
+    return SelectMembers(transaction, statement, &members, &malformed);
   };
   if (query.all) {
-    SOTTO_RETURN_IF_ERROR(select(absl::StrCat("LIMIT ", kMemberRowsMax), {cluster}).status());
+    SOTTO_RETURN_IF_ERROR(select(MemberPageQuery(cluster, query)).status());
     coverage.is_complete = true;
   } else if (query.page_rows > 0) {
-    const std::string order = absl::StrCat("ORDER BY Name LIMIT ", query.page_rows);
-    const std::string_view after = query.after;
-    SOTTO_ASSIGN_OR_RETURN(const SqlResult page,
-                           after.empty() ? select(order, {cluster})
-                                         : select("AND Name > ? " + order, {cluster, after}));
-    coverage.is_complete = after.empty() && page.rows.size() < query.page_rows;
+    SOTTO_ASSIGN_OR_RETURN(const SqlResult page, select(MemberPageQuery(cluster, query)));
+    coverage.is_complete = query.after.empty() && page.rows.size() < query.page_rows;
     if (const std::string* last = page.Text(query.page_rows - 1, 0)) coverage.next_page = *last;
   }
-  if (!coverage.is_complete) coverage.names = query.names;
-  for (auto name = coverage.names.begin(); name != coverage.names.end();) {
-    std::vector<SqlParam> params = {cluster};
-    std::string marks;
-    for (; name != coverage.names.end() && params.size() <= MemberQuery::kNamesPerStatement;
-         ++name) {
-      params.emplace_back(std::string_view(*name));
-      marks += marks.empty() ? "?" : ", ?";
+  if (!coverage.is_complete) {
+    coverage.names = query.names;
+    for (const SqlStatement& lookup : MemberNameQueries(cluster, query)) {
+      SOTTO_RETURN_IF_ERROR(select(lookup).status());
     }
-    SOTTO_RETURN_IF_ERROR(select("AND Name IN (" + marks + ")", params).status());
   }
   // By bytes, whatever the collation.
   std::ranges::sort(members, {}, &KeyMember::name);
@@ -455,6 +416,7 @@ absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string
                                         const MemberQuery& members, bool lock, bool tables) {
   // Without the tables there is no member row to miss.
   KeyRows out = tables ? KeyRows() : ClusterRows();
+  if (tables) SOTTO_RETURN_IF_ERROR(PrefetchKeyRows(transaction, cluster, members, lock));
   // The lock first: what is read after it has been committed before it.
   SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, lock, &out));
   if (!tables) return out;
@@ -465,9 +427,7 @@ absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string
   // A leftover marker must not block a new cluster with the same name.
   if (out.has_own_row_marker && !out.keys.empty()) RequireOwnRow(cluster, &out);
   SOTTO_ASSIGN_OR_RETURN(out.labels, ReadLabelsRow(transaction, cluster));
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult moved,
-      transaction.Run("SELECT MovedTo FROM ClusterMoves WHERE ClusterName = ?", {cluster}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult moved, transaction.Run(MovedToQuery(cluster)));
   if (const std::string* to = moved.Text(0, 0)) out.moved_to = *to;
   if (!lock) SOTTO_RETURN_IF_ERROR(ReadNeighbours(transaction, cluster, &out));
   return out;
@@ -475,10 +435,11 @@ absl::StatusOr<KeyRows> ReadKeyRowsWith(SqlTransaction& transaction, std::string
 
 absl::Status NotifyKeys(SqlTransaction& transaction, std::string_view cluster) {
   if (transaction.dialect() != SqlDialect::kPostgres) return absl::OkStatus();
-  return transaction.Run("SELECT pg_notify(?, ?)", {kKeysChannel, cluster}).status();
+  return transaction.Defer({"SELECT pg_notify(?, ?)", {kKeysChannel, cluster}});
 }
 
 absl::StatusOr<KeyRows> ReadKeysOnly(SqlTransaction& transaction, std::string_view cluster) {
+  PrefetchKeysOnly(transaction, cluster);
   KeyRows out;
   SOTTO_RETURN_IF_ERROR(ReadRowInUse(transaction, cluster, /*lock=*/false, &out));
   SOTTO_RETURN_IF_ERROR(ReadKeys(transaction, cluster, &out));
@@ -520,9 +481,8 @@ absl::Status WriteKeyMember(SqlTransaction& transaction, std::string_view cluste
                              OrNull(member.sealing),
                              std::string_view(member.trouble),
                              member.last_seen_ms};
-  return transaction
-      .Run(SqlUpsert(transaction.dialect(), "ClusterMembers", kMemberColumns, 2), params)
-      .status();
+  return transaction.Defer(
+      {SqlUpsert(transaction.dialect(), "ClusterMembers", kMemberColumns, 2), params});
 }
 
 absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluster,
@@ -541,12 +501,10 @@ absl::Status InsertKeyEvent(SqlTransaction& transaction, std::string_view cluste
                              static_cast<int64_t>(event.generation),
                              std::string_view(key_id),
                              Cut(event.detail, kDetailMax)};
-  return transaction
-      .Run(
-          "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Actor, Action, Generation, KeyId, "
-          "Detail) VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
-          params)
-      .status();
+  return transaction.Defer(
+      {"INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Actor, Action, Generation, KeyId, "
+       "Detail) VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+       params});
 }
 
 absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,

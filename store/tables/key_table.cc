@@ -551,15 +551,13 @@ absl::Status KeyTable::Record(std::span<const KeyMember> members) {
       };
       // Never back: an answer may have been under way while the member wrote its own row. But
       // what is of the future was written by a wrong clock.
-      SOTTO_RETURN_IF_ERROR(
-          transaction
-              .Run("UPDATE ClusterMembers SET GenerationHeld = ?, GenerationSealing = ?, "
-                   "Trouble = ?, LastSeenAt = ? WHERE ClusterName = ? AND Name = ? AND "
-                   "(LastSeenAt <= ? OR LastSeenAt > ?)",
-                   {number(member.held), number(member.sealing), std::string_view(member.trouble),
-                    member.last_seen_ms, std::string_view(cluster_), std::string_view(member.name),
-                    member.last_seen_ms, member.last_seen_ms + kSkewMs})
-              .status());
+      SOTTO_RETURN_IF_ERROR(transaction.Defer(
+          {"UPDATE ClusterMembers SET GenerationHeld = ?, GenerationSealing = ?, "
+           "Trouble = ?, LastSeenAt = ? WHERE ClusterName = ? AND Name = ? AND "
+           "(LastSeenAt <= ? OR LastSeenAt > ?)",
+           {number(member.held), number(member.sealing), std::string_view(member.trouble),
+            member.last_seen_ms, std::string_view(cluster_), std::string_view(member.name),
+            member.last_seen_ms, member.last_seen_ms + kSkewMs}}));
     }
     return absl::OkStatus();
   });

@@ -15,10 +15,13 @@ constexpr char kFromNoteRow[] =
 
 }  // namespace
 
+SqlStatement NoteRowQuery(std::string_view cluster, std::string_view id) {
+  return {absl::StrCat("SELECT Detail", kFromNoteRow), {cluster, id}};
+}
+
 absl::StatusOr<std::string> ReadNoteRow(SqlTransaction& transaction, std::string_view cluster,
                                         std::string_view id) {
-  const std::string sql = absl::StrCat("SELECT Detail", kFromNoteRow);
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, id}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(NoteRowQuery(cluster, id)));
   const std::string* text = result.Text(0, 0);
   std::string bytes;
   return text != nullptr && absl::Base64Unescape(*text, &bytes) ? bytes : std::string();
@@ -33,16 +36,15 @@ absl::Status WriteNoteRow(SqlTransaction& transaction, std::string_view cluster,
   SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
   const std::string text = absl::Base64Escape(bytes);
-  return transaction
-      .Run(SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
-           {cluster, int64_t{-2}, id, std::string_view("note"), std::string_view(text)})
-      .status();
+  return transaction.Defer(
+      {SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
+       {cluster, int64_t{-2}, id, std::string_view("note"), std::string_view(text)}});
 }
 
 absl::Status DeleteNoteRow(SqlTransaction& transaction, std::string_view cluster,
                            std::string_view id) {
   SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
-  return transaction.Run(absl::StrCat("DELETE", kFromNoteRow), {cluster, id}).status();
+  return transaction.Defer({absl::StrCat("DELETE", kFromNoteRow), {cluster, id}});
 }
 
 }  // namespace sotto

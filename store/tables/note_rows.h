@@ -22,6 +22,8 @@ inline constexpr size_t kNoteBytesMax = 768;
 // Empty if the row is missing or damaged. An `id` has at most 32 characters.
 absl::StatusOr<std::string> ReadNoteRow(SqlTransaction& transaction, std::string_view cluster,
                                         std::string_view id);
+// The statement of ReadNoteRow, for SqlTransaction::Prefetch.
+SqlStatement NoteRowQuery(std::string_view cluster, std::string_view id);
 // Adds or replaces the note. INTERNAL: `bytes` is longer than kNoteBytesMax.
 absl::Status WriteNoteRow(SqlTransaction& transaction, std::string_view cluster,
                           std::string_view id, const std::string& bytes);

@@ -21,10 +21,8 @@ absl::Status WriteOrderRow(SqlTransaction& transaction, std::string_view cluster
                            std::string_view id, std::string_view text) {
   SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   constexpr std::string_view kColumns[] = {"ClusterName", "At", "Id", "Action", "Detail"};
-  return transaction
-      .Run(SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
-           {cluster, int64_t{-1}, id, std::string_view("order"), text})
-      .status();
+  return transaction.Defer({SqlUpsert(transaction.dialect(), "ClusterKeyHistory", kColumns, 3),
+                            {cluster, int64_t{-1}, id, std::string_view("order"), text}});
 }
 
 absl::StatusOr<std::map<std::string, std::string>> EvictionRowsById(SqlTransaction& transaction,
@@ -44,9 +42,16 @@ absl::StatusOr<std::map<std::string, std::string>> EvictionRowsById(SqlTransacti
 
 }  // namespace
 
+SqlStatement LabelsRowQuery(std::string_view cluster) {
+  return {absl::StrCat("SELECT Detail", kFromOrderRows, "Id = ?"), {cluster, kLabelsId}};
+}
+
+SqlStatement OwnRowMarkerQuery(std::string_view cluster) {
+  return {absl::StrCat("SELECT Id", kFromOrderRows, "Id = ?"), {cluster, kOwnRowId}};
+}
+
 absl::StatusOr<std::string> ReadLabelsRow(SqlTransaction& transaction, std::string_view cluster) {
-  const std::string sql = absl::StrCat("SELECT Detail", kFromOrderRows, "Id = ?");
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kLabelsId}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(LabelsRowQuery(cluster)));
   const std::string* text = result.Text(0, 0);
   std::string labels;
   return text != nullptr && absl::Base64Unescape(*text, &labels) ? labels : std::string();
@@ -58,8 +63,7 @@ absl::Status WriteLabelsRow(SqlTransaction& transaction, std::string_view cluste
 }
 
 absl::StatusOr<bool> HasOwnRowMarker(SqlTransaction& transaction, std::string_view cluster) {
-  const std::string sql = absl::StrCat("SELECT Id", kFromOrderRows, "Id = ?");
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(sql, {cluster, kOwnRowId}));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, transaction.Run(OwnRowMarkerQuery(cluster)));
   return !result.rows.empty();
 }
 
@@ -81,7 +85,7 @@ absl::Status WriteEvictionRows(SqlTransaction& transaction, std::string_view clu
   const std::string remove = absl::StrCat("DELETE", kFromOrderRows, "Id = ?");
   for (const auto& [id, line] : rows) {
     if (lines.erase(line) != 0) continue;
-    SOTTO_RETURN_IF_ERROR(transaction.Run(remove, {cluster, id}).status());
+    SOTTO_RETURN_IF_ERROR(transaction.Defer({remove, {cluster, id}}));
   }
   for (const std::string& line : lines) {
     SOTTO_RETURN_IF_ERROR(

@@ -18,6 +18,10 @@
 
 namespace sotto {
 
+// The statements of ReadLabelsRow and HasOwnRowMarker, for SqlTransaction::Prefetch.
+SqlStatement LabelsRowQuery(std::string_view cluster);
+SqlStatement OwnRowMarkerQuery(std::string_view cluster);
+
 // Empty if the row is missing or damaged.
 absl::StatusOr<std::string> ReadLabelsRow(SqlTransaction& transaction, std::string_view cluster);
 absl::Status WriteLabelsRow(SqlTransaction& transaction, std::string_view cluster,

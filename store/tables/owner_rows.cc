@@ -9,6 +9,7 @@
 #include "store/discovery.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
+#include "store/tables/key_queries.h"
 #include "store/tables/order_rows.h"
 #include "store/tables/systems_key.h"
 
@@ -61,9 +62,7 @@ absl::StatusOr<std::set<std::string>> FindKeyHolders(SqlTransaction& transaction
   std::set<std::string> holders;
   if (value.empty()) return holders;
   // The value is compared here, because the server may log a statement's parameters.
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult keys,
-                         transaction.Run("SELECT ClusterName, KeyId, Value FROM ClusterKeys ORDER "
-                                         "BY CreatedAt DESC LIMIT 4096"));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult keys, transaction.Run(AllKeysQuery()));
   std::map<std::string, std::string> ids;  // the fingerprint of `value` in each cluster
   for (size_t i = 0; i < keys.rows.size(); ++i) {
     const std::string *name = keys.Text(i, 0), *id = keys.Text(i, 1), *stored = keys.Text(i, 2);

@@ -17,6 +17,8 @@ namespace sotto {
 
 // The note (note_rows.h) that holds the identity.
 inline constexpr std::string_view kIdentityNote = "identity";
+// The note that changes with every write of an access removal's marker.
+inline constexpr char kMarkerStampNote[] = "access";
 // The note by which a cluster with its own row notices a change of the shared row.
 inline constexpr std::string_view kSharedRowNote = "shared-row";
 

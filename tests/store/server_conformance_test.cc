@@ -19,6 +19,8 @@
 #include "store/data_load.h"
 #include "store/schema.h"
 #include "store/systems_rows.h"
+#include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
 #include "tests/store/sql_relay.h"
 #include "tests/store/store_under_test.h"
 #include "tests/support/other_user.h"
@@ -136,6 +138,7 @@ TEST(ServerConformance, ReadsAndWritesLeaveADemotedPrimary) {
   SOTTO_ASSERT_OK(listener);
   int attempts = 0;
   const auto body = [&](SqlTransaction& transaction) {
+    transaction.Run("SELECT 1").IgnoreError();  // begins the transaction
     if (++attempts == 1) old->Demote();
     return AddSystemsRow(transaction, "a", "1");
   };
@@ -329,6 +332,89 @@ TEST(ServerConformance, ABodyLearnsThatItMayHaveCommitted) {
   EXPECT_THAT(OpenTable(database)->Get("a"), IsOkAndHolds(Eq("1")));
 }
 
+// ---- far servers --------------------------------------------------------------------------------
+
+std::string NewStoreWithKey() {
+  std::string database = NewStore();
+  const auto base = OpenBase(database);
+  SOTTO_EXPECT_OK(EnsureSchema(*base, steady_clock::now() + seconds(60)));
+  SOTTO_EXPECT_OK(LoadOrCreateClusterKey(*OpenTable(database), "edge", {.may_create = true}));
+  SOTTO_EXPECT_OK(KeyTable(base, "edge").Adopt({}, "gw-1"));
+  return database;
+}
+
+TEST(ServerConformance, KeyStepsTakeFewRoundTrips) {
+  SqlRelay relay(Server().port());
+  const auto base =
+      OpenDatabase(UrlAt(relay.port(), NewStoreWithKey()), Within(seconds(60))).value();
+  base->SetOwnerCheck([](SqlTransaction& transaction) {
+    return ReadNoteRow(transaction, "edge", kIdentityNote).status();
+  });
+  KeyTable table(base, "edge");
+  const auto trips = [&](const absl::Status& status) {
+    SOTTO_EXPECT_OK(status);
+    return relay.TakeRoundTrips();
+  };
+  trips(CheckSystemsTable(*base));
+  EXPECT_EQ(trips(table.Acknowledge({"gw-1", 1, 1, "", 1})), 3);
+  EXPECT_EQ(trips(table.Read().status()), 1);
+  EXPECT_EQ(trips(table.ReadWith({.page_rows = 1, .after = "a", .names = {"b"}}).status()), 1);
+  EXPECT_EQ(trips(table.Record(std::vector<KeyMember>(50, {"gw-1", 1, 1, "", 2}))), 3);
+  EXPECT_EQ(trips(table.Prepare({}, {.actor = "test"}).status()), 5);
+  EXPECT_EQ(trips(table.Activate({}, {2, {}, 0, "test"})), 8);
+}
+
+TEST(ServerConformance, AReadOfSeveralRoundTripsSeesOneState) {
+  const std::string database = NewStore();
+  const auto session = Store().Session(database);
+  session->Run("INSERT INTO Systems VALUES ('a', '0'), ('b', '0')");
+  int attempts = 0;
+  SOTTO_EXPECT_OK(OpenBase(database)->Transact(
+      SqlMode::kRead, [&](SqlTransaction& transaction) -> absl::Status {
+        SOTTO_ASSIGN_OR_RETURN(const std::string a, ReadSystemsRow(transaction, "a"));
+        session->Run(absl::StrCat("UPDATE Systems SET Value = '", ++attempts, "'"));
+        SOTTO_ASSIGN_OR_RETURN(const std::string b, ReadSystemsRow(transaction, "b"));
+        EXPECT_EQ(a, b);
+        return absl::OkStatus();
+      }));
+  EXPECT_EQ(attempts, 2);
+}
+
+TEST(ServerConformance, AFailedDeferredWriteRollsBackEvenIfTheBodyIgnoresIt) {
+  const std::string database = NewStore();
+  const auto body = [](SqlTransaction& transaction) {
+    const SqlStatement insert("INSERT INTO Systems VALUES (?, 'v')", {"a"});
+    transaction.Defer(insert).IgnoreError();
+    transaction.Defer(insert).IgnoreError();
+    transaction.Run("SELECT 1").IgnoreError();
+    return absl::OkStatus();
+  };
+  EXPECT_THAT(OpenBase(database)->Transact(SqlMode::kLocked, body), HasCode("DB_DUPLICATE"));
+  EXPECT_EQ(Store().Session(database)->Run("SELECT count(*) FROM Systems"), "0");
+}
+
+TEST(ServerConformance, ABatchKeepsEveryCharacterOfAValue) {
+  const auto table = OpenTable(NewStore());
+  for (const char* name : {"it's; --", "a\\", "\\x41?$1", "-abc", "ключ'\n"}) {
+    SOTTO_ASSERT_OK(table->InsertIfAbsent(name, name));
+    EXPECT_THAT(table->Get(name), IsOkAndHolds(Eq(name)));
+  }
+}
+
+TEST(ServerConformance, DistanceExtendsADeadlineUnlessItIsStrict) {
+  SqlRelay relay(Server().port());
+  relay.Delay(milliseconds(200));
+  const std::string url = UrlAt(relay.port(), NewStoreWithKey());
+  StoreOptions options = Within(milliseconds(550));  // less than a handshake or a key change
+  KeyTable strict(OpenDatabase(url, options).value(), "edge");
+  EXPECT_THAT(strict.Prepare({}, {.actor = "test"}), HasCode("DB_TIMEOUT"));
+  options.is_deadline_strict = false;
+  KeyTable table(OpenDatabase(url, options).value(), "edge");
+  SOTTO_EXPECT_OK(table.Prepare({}, {.actor = "test"}));
+  relay.Mute();
+  EXPECT_THAT(table.Read().status(), HasCode("DB_TIMEOUT"));
+}
+
 // ---- servers that do not answer -----------------------------------------------------------------
 
 TEST(ServerConformance, ASilentServerHoldsNobodyBeyondTheDeadline) {
@@ -354,7 +440,9 @@ TEST(ServerConformance, AServerThatFallsSilentHoldsNobodyBeyondTheDeadline) {
   for (const bool tls : {false, true}) {
     SqlRelay relay(Server().port());
     const std::string url = tls ? TlsUrlAt(relay.port(), database) : UrlAt(relay.port(), database);
-    const auto table = OpenSystemsTable(url, Within(seconds(2)));
+    StoreOptions options = Within(seconds(2));
+    options.is_deadline_strict = false;  // a near server gets no extra time
+    const auto table = OpenSystemsTable(url, options);
     SOTTO_ASSERT_OK(table);
     relay.Mute();
     for (int i = 0; i < 2; ++i) {

@@ -7,8 +7,10 @@
 
 #include <array>
 #include <string_view>
+#include <utility>
 
 #include "gossip/base/check.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -32,10 +34,10 @@ bool SendAll(int fd, std::string_view bytes) {
   return true;
 }
 
-// The statement "COMMIT" as the last thing that a client has sent. PostgreSQL's has a NUL after it.
-bool EndsInCommit(std::string_view bytes) {
+// PostgreSQL's query ends with COMMIT and a NUL. On MySQL another statement follows.
+bool HasCommit(std::string_view bytes) {
   if (bytes.ends_with('\0')) bytes.remove_suffix(1);
-  return bytes.ends_with("COMMIT");
+  return bytes.ends_with("COMMIT") || bytes.find("COMMIT;") != bytes.npos;
 }
 
 }  // namespace
@@ -75,6 +77,7 @@ void SqlRelay::Serve(int client) {
   bool is_open = server < 0 ||
                  connect(server, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0;
   bool is_losing = false;
+  size_t last_side = 1;
   while (is_open && !is_stopping_) {
     const bool is_silent = is_mute_ || server < 0;
     std::array<pollfd, 2> entries{pollfd{client, POLLIN, 0}, pollfd{server, POLLIN, 0}};
@@ -84,8 +87,12 @@ void SqlRelay::Serve(int client) {
       std::array<char, 16'384> space{};
       const ssize_t got = recv(entries[side].fd, space.data(), space.size(), 0);
       const std::string_view bytes(space.data(), got > 0 ? static_cast<size_t>(got) : 0);
+      if (got > 0 && std::exchange(last_side, side) == 1 && side == 0) {
+        ++round_trips_;
+        if (Eventually([this] { return is_stopping_.load(); }, delay_)) break;
+      }
       if (side == 0 && mutes_at_tls_ && bytes.find("\x16\x03\x01") != bytes.npos) is_mute_ = true;
-      if (side == 0 && EndsInCommit(bytes) && commits_to_lose_ > 0) {
+      if (side == 0 && HasCommit(bytes) && commits_to_lose_ > 0) {
         --commits_to_lose_;
         is_losing = true;
       }

@@ -6,6 +6,7 @@
 #define SOTTO_TESTS_STORE_SQL_RELAY_H_
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <mutex>
 #include <thread>
@@ -31,6 +32,10 @@ class SqlRelay {
   void Mute() { is_mute_ = true; }
   // As Mute(), from the first TLS record that a client sends.
   void MuteAtTlsHandshake() { mutes_at_tls_ = true; }
+  // Holds each request back, as a far server would.
+  void Delay(std::chrono::milliseconds time) { delay_ = time; }
+  // The requests since the last call. A request is all that a client sends between two replies.
+  int TakeRoundTrips() { return round_trips_.exchange(0); }
 
  private:
   void Accept();
@@ -40,7 +45,8 @@ class SqlRelay {
   int listener_ = -1;
   uint16_t port_ = 0;
   std::atomic<bool> is_stopping_{false}, is_mute_{false}, mutes_at_tls_{false};
-  std::atomic<int> commits_to_lose_{0}, lost_{0};
+  std::atomic<int> commits_to_lose_{0}, lost_{0}, round_trips_{0};
+  std::atomic<std::chrono::milliseconds> delay_{std::chrono::milliseconds(0)};
   std::mutex mutex_;  // guards threads_
   std::vector<std::thread> threads_;
   std::thread acceptor_;

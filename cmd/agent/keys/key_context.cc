@@ -1,5 +1,6 @@
 #include "cmd/agent/keys/key_context.h"
 
+#include <algorithm>
 #include <tuple>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/protocol/reply_wait.h"
 #include "store/data_load.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
@@ -77,6 +79,22 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyContext::Table() {
   const std::lock_guard lock(mutex_);
   if (table.ok()) table_ = *table;
   return table;
+}
+
+int64_t KeyContext::MemberWaitMs(int64_t floor_ms, int trips) const {
+  const std::shared_ptr<const NodeView> view = env.View();
+  Duration farthest;
+  for (const MemberInfo& member : view->members) {
+    if (IsLiving(member.state) && !member.is_self) farthest = std::max(farthest, member.round_trip);
+  }
+  return ReplyWait(Duration::Millis(floor_ms), farthest, trips).millis();
+}
+
+int64_t KeyContext::StepsWaitMs(int64_t floor_ms) const {
+  constexpr int kTrips = 20;
+  const auto round_trip = std::chrono::ceil<std::chrono::milliseconds>(database->round_trip());
+  return ReplyWait(Duration::Millis(floor_ms), Duration::Millis(round_trip.count()), kTrips)
+      .millis();
 }
 
 void KeyContext::UpdateIdentity() const {

@@ -31,7 +31,7 @@
 
 namespace sotto {
 
-// How long a `_sotto/keys` query waits for answers.
+// How long a `_sotto/keys` query waits for answers within one site.
 inline constexpr int64_t kKeyQueryTimeoutMs = 1'000;
 // How long a new host waits for a member to send the label of its first key.
 inline constexpr int64_t kFirstLabelWaitMs = 60'000;
@@ -75,6 +75,13 @@ struct KeyContext {
   void Wake(KeyWake wake) const { scheduler.Wake(wake); }
   // Every step and command gets the key table here. SCHEMA_NOT_ALLOWED, DB_*. It may block.
   absl::StatusOr<std::shared_ptr<KeyTable>> Table();
+
+  // ReplyWait for the farthest live member.
+  int64_t MemberWaitMs(int64_t floor_ms, int trips) const;
+  // A member may read its database or fetch a key before it answers.
+  int64_t QueryTimeoutMs() const { return MemberWaitMs(kKeyQueryTimeoutMs, 5); }
+  // How long to wait for a few of this node's steps, which take longer with a far database.
+  int64_t StepsWaitMs(int64_t floor_ms) const;
 
   // Tells the owner check which CAs and keys this node has by now.
   void UpdateIdentity() const;

@@ -28,10 +28,12 @@ namespace {
 
 // A progress display asks twice a second; the members are asked once.
 constexpr Duration kAskAgain = Duration::Millis(900);
-// How long one request waits for all its queries together. `sotto` gives a request 15 s.
+// How long one request waits for all its queries together. `sotto` gives it at least 15 s.
 constexpr Duration kAnswersWithin = Duration::Seconds(12);
 constexpr std::chrono::seconds kProbeWithin{1};
-constexpr Duration kRowsWithin = Duration::Seconds(3);
+// Beyond this round trip, a probe before every request costs more time than it saves.
+constexpr std::chrono::milliseconds kProbedRoundTripMax{40};
+constexpr int64_t kRowsWithinMs = 3'000;
 // The status reports a refusal for this long.
 constexpr int64_t kMismatchMs = 600'000;
 
@@ -41,9 +43,10 @@ std::string KekText(const std::string& value) {
 }
 
 // After a repair, the members that share the server need a moment to write their rows again.
-void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
+void AwaitMemberRows(KeyContext& context, KeyTable& table, KeySurvey& survey) {
   if (table.database().dialect() == SqlDialect::kSqlite) return;
-  const Instant end = env.Now() + kRowsWithin;
+  AgentEnv& env = context.env;
+  const Instant end = env.Now() + Duration::Millis(context.MemberWaitMs(kRowsWithinMs, 5));
   while (env.Now() < end) {
     const absl::StatusOr<ClusterRows> rows = table.Read();
     if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
@@ -76,14 +79,9 @@ absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster
 
 }  // namespace
 
-void KeyOperations::Ask(KeyTable* table, bool is_news, Instant deadline) {
+bool KeyOperations::Ask(const KeyRows& rows, bool is_news, Instant deadline) {
   const std::lock_guard lock(ask_mutex_);
-  const auto read = [table] {
-    absl::StatusOr<ClusterRows> rows = table == nullptr ? ClusterRows() : table->Read();
-    return rows.ok() ? *std::move(rows) : ClusterRows();
-  };
   if (is_news) context_.Wake(KeyWake::kNow);
-  const ClusterRows rows = read();
   const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
   const std::pair table_state(active, rows.newest());
   // Answers from before a change of the table would show members as lagging.
@@ -94,10 +92,17 @@ void KeyOperations::Ask(KeyTable* table, bool is_news, Instant deadline) {
     if (is_news && query.generation == 0) query.generation = active;
     keys_.survey().Await(keys_.survey().Ask(query), deadline);
     asked_ = env_.Now();
-  } else {
-    keys_.survey().Await(keys_.survey().AnyOpen(), deadline);
+    return true;
   }
-  if (table != nullptr) keys_.survey().RecordAnswers(read(), *table);
+  const uint64_t open = keys_.survey().AnyOpen();
+  keys_.survey().Await(open, deadline);
+  return open != 0;
+}
+
+void KeyOperations::AskAndRecord(KeyTable& table, bool is_news, Instant deadline) {
+  ClusterRows rows = table.Read().value_or(ClusterRows());
+  if (Ask(rows, is_news, deadline)) rows = table.Read().value_or(ClusterRows());
+  keys_.survey().RecordAnswers(rows, table);
 }
 
 // ---- the overview -------------------------------------------------------------------------------
@@ -120,9 +125,10 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
-  if (ask) {
-    Ask(rows.ok() ? table->get() : nullptr, /*is_news=*/false, deadline);
-    if (rows.ok()) rows = ReadShared(**table);
+  const ClusterRows none;
+  // The answers may name a key that was added during the wait.
+  if (ask && Ask(rows.ok() ? *rows : none, /*is_news=*/false, deadline) && rows.ok()) {
+    rows = ReadShared(**table);
   }
   if (rows.ok() && rows->keys.empty()) {
     out.store = CodedError(absl::StatusCode::kNotFound, codes::kKeyTableEmpty,
@@ -139,7 +145,6 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
     AddHeldKeys(&out);
     AddMembers(ClusterRows(), &out);
   }
-  const ClusterRows none;
   AddUnmet(rows.ok() ? *rows : none, &out);
   return out;
 }
@@ -300,7 +305,9 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   if (ErrorCode(status) == codes::kEvicted) return status;
   const bool was_away = context_.is_store_down && IsRetryable(status, RetryWithin::kService);
   if (was_away) context_.Wake(KeyWake::kNow);
-  if (was_away || context_.database->dialect() != SqlDialect::kSqlite) {
+  const bool is_near_server = context_.database->dialect() != SqlDialect::kSqlite &&
+                              context_.database->round_trip() <= kProbedRoundTripMax;
+  if (was_away || is_near_server) {
     // A short probe tells whether the server is down, without the usual retries.
     const absl::Status probe =
         ReadSchemaVersion(*context_.database, std::chrono::steady_clock::now() + kProbeWithin)
@@ -332,7 +339,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
     out.active_id = row.id;
   }
   if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
-  Ask(&table, /*is_news=*/true, deadline);
+  Ask(rows, /*is_news=*/true, deadline);
   return out;
 }
 
@@ -342,9 +349,9 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   // The answers tell who cannot receive keys.
-  Ask(table.get(), /*is_news=*/false, deadline);
+  Ask(rows, /*is_news=*/false, deadline);
   if (!keys_.CheckReach(rows, order.skip).ok()) {
-    Ask(table.get(), /*is_news=*/true, deadline);
+    Ask(rows, /*is_news=*/true, deadline);
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
@@ -366,9 +373,9 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
   }
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   // One failed read ends the request, before further calls wait for their deadlines too.
-  SOTTO_RETURN_IF_ERROR(table->Read().status());
+  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->ReadWith({}));
   // The members get the order before the new key.
-  Ask(table.get(), /*is_news=*/true, deadline);
+  Ask(rows, /*is_news=*/true, deadline);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
                          keys_.driver().Replace(*table, order.actor, order.skip));
   return Describe(prepared, *table, deadline);
@@ -405,7 +412,7 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   }
   std::vector<LivingMember> living = keys_.survey().Living(rows);
   if (!Lacking(rows, living, order.generation).empty()) {
-    Ask(table.get(), /*is_news=*/false, deadline);
+    AskAndRecord(*table, /*is_news=*/false, deadline);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
     living = keys_.survey().Living(rows);
   }
@@ -421,7 +428,7 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   params.without = order.skip;
   SOTTO_RETURN_IF_ERROR(table->Activate(context_.keyring->policy(), params));
   if (row != nullptr) keys_.survey().NoteActivated(row->id);
-  Ask(table.get(), /*is_news=*/true, deadline);
+  Ask(table->ReadWith({}).value_or(KeyRows()), /*is_news=*/true, deadline);
   return absl::OkStatus();
 }
 
@@ -472,14 +479,14 @@ absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_RETURN_IF_ERROR(table->Read().status());
   // A live member's row may be older than what it does.
-  Ask(table.get(), /*is_news=*/false, deadline);
+  AskAndRecord(*table, /*is_news=*/false, deadline);
   absl::Status status = TryRemove(*table, order);
   if (ErrorCode(status) == codes::kKeyStillNeeded) {
-    Ask(table.get(), /*is_news=*/true, deadline);
+    AskAndRecord(*table, /*is_news=*/true, deadline);
     status = TryRemove(*table, order);
   }
   SOTTO_RETURN_IF_ERROR(status);
-  Ask(table.get(), /*is_news=*/true, deadline);
+  AskAndRecord(*table, /*is_news=*/true, deadline);
   return absl::OkStatus();
 }
 
@@ -517,12 +524,12 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != codes::kKeyState) return status;
     if (repaired) {
-      Ask(table.get(), /*is_news=*/true, deadline);
-      AwaitMemberRows(env_, *table, keys_.survey());
+      AskAndRecord(*table, /*is_news=*/true, deadline);
+      AwaitMemberRows(context_, *table, keys_.survey());
     }
   }
   // A member with another database reports its keys by id.
-  Ask(table.get(), /*is_news=*/false, deadline);
+  AskAndRecord(*table, /*is_news=*/false, deadline);
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
   std::vector<KeyCheck> checks;
   const auto add = [&](std::string name, absl::Status status) {

@@ -31,10 +31,13 @@ class KeyOperations final : public KeyAdmin {
   absl::StatusOr<std::vector<KeyCheck>> VerifyKeys(bool repair, const std::string& actor) override;
 
  private:
-  // Gets the members' answers, and tells them what the table holds. With `is_news` false, answers
-  // of the last second are good enough. `table` null: the database is down. All queries of one
-  // request share its `deadline`.
-  void Ask(KeyTable* table, bool is_news, Instant deadline);
+  // Gets the members' answers, and tells them what `rows` hold. With `is_news` false, answers of
+  // the last second are good enough. All queries of one request share its `deadline`.
+  // Returns whether it waited for a query.
+  bool Ask(const KeyRows& rows, bool is_news, Instant deadline);
+  // Ask for the table's current rows. It also writes the answers into the member rows, for a step
+  // that checks those.
+  void AskAndRecord(KeyTable& table, bool is_news, Instant deadline);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
                                           Instant deadline);
   void AddUnmet(const ClusterRows& rows, KeyOverview* out) const;

@@ -290,7 +290,7 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   // The node's generation is on disk before it encrypts with a newer key.
   if (refresh_due_) write_status_.Update(context_.ledger.Save());
   // A start rejects a cache that is older than that generation, so the cache also precedes the
-  // switch. A key that is only added must not wait, because the node already reports holding it.
+  // switch. A key that is only added must not wait, because the other members wait for it.
   if (refresh_due_ && context_.options.cache != nullptr) {
     const NodeKeys ring = context_.keyring->ring();
     if (ring.sealing != context_.env.View()->sealing_key) context_.options.cache->Note(ring);
@@ -379,6 +379,7 @@ void KeyReconciler::RefreshNode() {
   const NodeKeys ring = context_.keyring->ring();
   const absl::Status status = context_.env.RefreshKeys();
   refresh_due_ = !status.ok();
+  if (!status.ok()) context_.keyring->NoteInstalled(context_.env.View()->keys);
   LogRecord record{
       status.ok() ? LogLevel::kInfo : LogLevel::kError,
       "keys_changed",
@@ -504,7 +505,7 @@ absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
 
 void KeyReconciler::AwaitRepair() {
   context_.Wake(KeyWake::kNow);
-  context_.scheduler.Await(kRepairWithinMs, [this] {
+  context_.scheduler.Await(context_.StepsWaitMs(kRepairWithinMs), [this] {
     const absl::Status status = Report().status;
     return status.ok() || status == context_.access.CheckNoneLost();
   });
@@ -531,16 +532,17 @@ absl::Status KeyReconciler::DestroyOlderKeys(KeyTable& table) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
   const KeyRow* active = rows.active();
   context_.Wake(KeyWake::kNow);
-  bool is_done = active != nullptr && context_.scheduler.Await(kDestroyWithinMs, [&] {
-    return context_.keyring->ring().sealing == active->id;
-  });
+  bool is_done =
+      active != nullptr && context_.scheduler.Await(context_.StepsWaitMs(kDestroyWithinMs), [&] {
+        return context_.keyring->ring().sealing == active->id;
+      });
   if (is_done) {
     const std::vector<KeyId> known = context_.keyring->lineage().ids();
     std::set<KeyId> older(known.begin(), known.end());
     for (const NodeKey& key : context_.keyring->ring().keys) older.insert(key.key->id());
     older.erase(active->id);
     SOTTO_RETURN_IF_ERROR(cleanup_.Destroy(older));
-    is_done = context_.scheduler.Await(kDestroyWithinMs,
+    is_done = context_.scheduler.Await(context_.StepsWaitMs(kDestroyWithinMs),
                                        [&] { return context_.env.View()->keys.size() == 1; });
   }
   if (is_done) return absl::OkStatus();

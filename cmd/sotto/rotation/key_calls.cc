@@ -10,6 +10,8 @@ namespace {
 
 // The daemon waits for the members, up to 12 s in a large cluster, and for the database.
 constexpr double kStepTimeoutS = 15;
+// Without --timeout, a step also has time for many round trips to a far database.
+constexpr double kDefaultStepTimeoutS = 45;
 
 absl::StatusOr<PreparedKey> ReadPrepared(
     const absl::StatusOr<api::Response<PreparedKey>>& response) {
@@ -39,7 +41,7 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response) {
 }
 
 ApiKeyCalls::ApiKeyCalls(api::ApiClient client, double timeout_s) : client_(std::move(client)) {
-  client_.set_timeout_s(std::max(timeout_s, kStepTimeoutS));
+  client_.set_timeout_s(timeout_s > 0 ? std::max(timeout_s, kStepTimeoutS) : kDefaultStepTimeoutS);
 }
 
 absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {

@@ -15,12 +15,11 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"
 #include "store/tables/note_rows.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
 
-// This note changes with every write of a marker.
-constexpr char kMarkerStampNote[] = "access";
 // The key history must fit into one message. The other losses follow when these are confirmed.
 constexpr size_t kLostLinesBytesMax = 512;
 constexpr std::chrono::seconds kMarkerProbeTimeout{2};
@@ -86,6 +85,9 @@ absl::StatusOr<AccessRemovals::Confirmations> AccessRemovals::Compare(SqlTransac
   std::unique_lock lock(mutex_);
   if (!stamp.empty() && stamp == settled_stamp_ && known == settled_) return unwritten;
   lock.unlock();
+  std::vector<SqlStatement> markers;
+  for (const auto& [id, one] : known) markers.push_back(NoteRowQuery(cluster_, MarkerNote(id)));
+  transaction.Prefetch(markers);
   for (auto& [id, one] : known) {
     SOTTO_ASSIGN_OR_RETURN(const std::string bytes,
                            ReadNoteRow(transaction, cluster_, MarkerNote(id)));

@@ -9,7 +9,9 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/schema.h"
+#include "store/systems_rows.h"
 #include "store/tables/first_key.h"
+#include "store/tables/key_queries.h"
 #include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
 
@@ -26,6 +28,8 @@ struct SharedRowState {
 
 absl::StatusOr<SharedRowState> ReadSharedRowState(SqlTransaction& transaction,
                                                   const std::string& cluster, KeyId active) {
+  transaction.Prefetch({NoteRowQuery(cluster, kSharedRowNote),
+                        SystemsRowQuery(transaction.dialect(), kClusterKeyRow)});
   SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadNoteRow(transaction, cluster, kSharedRowNote));
   SOTTO_ASSIGN_OR_RETURN(std::string value, ReadSharedRow(transaction));
   const absl::Cleanup wipe = [&value] { WipeText(&value); };
@@ -46,6 +50,7 @@ absl::StatusOr<SharedRowState> ReadSharedRowState(SqlTransaction& transaction,
 absl::Status KeyRowWatch::CheckReuse(const KeyRow& active) {
   const std::string& cluster = context_.options.cluster;
   return context_.database->Transact(SqlMode::kRead, [&](SqlTransaction& sql) -> absl::Status {
+    sql.Prefetch({NoteRowQuery(cluster, kReusedKeyNote), AllKeysQuery()});
     SOTTO_ASSIGN_OR_RETURN(const std::string reused, ReadNoteRow(sql, cluster, kReusedKeyNote));
     SOTTO_ASSIGN_OR_RETURN(auto holders, FindKeyHolders(sql, active.value));
     holders.erase(cluster);

@@ -16,7 +16,7 @@ namespace {
 constexpr char kProbeFound[] = "yes", kProbeMissing[] = "no";
 // The member's other disk work waits for the read.
 constexpr std::chrono::seconds kProbeReadTime{1};
-constexpr std::chrono::milliseconds kProbeAnswerTime{2'000};
+constexpr int64_t kProbeAnswerMs = 2'000;
 constexpr std::chrono::milliseconds kProbeReplicaLag{500};
 
 std::string ProbeNoteOf(uint64_t number) { return absl::StrCat("probe-", number); }
@@ -33,10 +33,12 @@ AgentEnv::Answers CollectProbeAnswers(KeyContext& context, const std::vector<std
   };
   if (!context.database->Transact(SqlMode::kLocked, write).ok()) return answers;
   const auto has_found = [&](const std::string& name) { return answers[name] == kProbeFound; };
+  // A member is at most as far from the database as by way of this node.
+  const std::chrono::milliseconds timeout(
+      std::max(context.MemberWaitMs(kProbeAnswerMs, 5), context.StepsWaitMs(0) / 4));
   for (int round = 0; round < 2 && context.env.Now() < deadline; ++round) {
     if (round > 0 && !context.env.Sleep(kProbeReplicaLag)) break;
-    const auto asked =
-        context.env.AskAgents(kStoreProbeTopic, absl::StrCat(*number), {}, kProbeAnswerTime);
+    const auto asked = context.env.AskAgents(kStoreProbeTopic, absl::StrCat(*number), {}, timeout);
     for (const auto& [name, answer] : asked.value_or(AgentEnv::Answers())) {
       if (!answer.empty() && !has_found(name)) answers[name] = answer;
     }

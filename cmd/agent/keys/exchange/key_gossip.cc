@@ -26,7 +26,20 @@ std::string ChooseSource(const std::set<std::string>& live, const std::string& s
   return *std::next(live.begin(), static_cast<std::ptrdiff_t>(rng.Below(live.size())));
 }
 
+std::vector<KeyId> IdsOfRing(const NodeKeys& ring) {
+  std::vector<KeyId> ids;
+  ids.reserve(ring.keys.size());
+  for (const NodeKey& key : ring.keys) ids.push_back(key.key->id());
+  return ids;
+}
+
 }  // namespace
+
+KeyGossip::KeyGossip(KeyContext* context, KeyRemovals* removals)
+    : context_(*context), removals_(*removals) {
+  context_.keyring->NoteInstalled(
+      IdsOfRing(context_.keyring->ring()));  // the node starts with them
+}
 
 KeyGossip::Reports KeyGossip::reports() const {
   const std::lock_guard lock(mutex_);
@@ -48,6 +61,8 @@ void KeyGossip::Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id
 
 KeySet KeyGossip::Keys() {
   const NodeKeys ring = context_.keyring->ring();
+  // The node installs these keys before it handles or sends another frame.
+  context_.keyring->NoteInstalled(IdsOfRing(ring));
   return {ring.Keys(), ring.sealing};
 }
 

@@ -37,8 +37,7 @@ class KeyGossip final : public KeyCourier {
     absl::Status write_status;           // why this node cannot store keys or marks
   };
 
-  KeyGossip(KeyContext* context, KeyRemovals* removals)
-      : context_(*context), removals_(*removals) {}
+  KeyGossip(KeyContext* context, KeyRemovals* removals);
 
   Reports reports() const;
   // This node reports the failure in its answers.

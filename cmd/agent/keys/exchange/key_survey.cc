@@ -109,7 +109,7 @@ absl::Status KeySurvey::Send(uint64_t number, const KeyQuery& query,
   params.name = std::string(kKeysQueryName);
   params.payload = EncodeKeyQuery(query);
   params.timeout = std::chrono::milliseconds(
-      kKeyQueryTimeoutMs + (names.empty() ? ExtraAskMs(*context_.env.View()) : 0));
+      context_.QueryTimeoutMs() + (names.empty() ? ExtraAskMs(*context_.env.View()) : 0));
   params.filter.names = names;
   params.acks = false;
   const auto on_reply = [to = receiver_, number](const QueryReply& reply) {
@@ -126,8 +126,8 @@ absl::Status KeySurvey::Send(uint64_t number, const KeyQuery& query,
 
 void KeySurvey::Await(uint64_t number, Instant deadline) const {
   const AgentEnv& env = context_.env;
-  const int64_t timeout_ms =
-      std::min(2 * kKeyQueryTimeoutMs + ExtraAskMs(*env.View()), (deadline - env.Now()).millis());
+  const int64_t timeout_ms = std::min(2 * context_.QueryTimeoutMs() + ExtraAskMs(*env.View()),
+                                      (deadline - env.Now()).millis());
   context_.scheduler.Await(timeout_ms, [&] { return !IsOpen(number); });
 }
 
@@ -192,7 +192,7 @@ std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
     living.push_back(member.name);
   }
   return WithAnswers(living, rows, Answers(), context_.options.node,
-                     context_.keyring->ring().newest());
+                     context_.keyring->NewestInstalled());
 }
 
 bool KeySurvey::HasAnswersToRecord() const {

@@ -541,10 +541,27 @@ absl::Status LocalKeyring::JudgeSystemsRow(const KeyRows& rows, bool* external) 
   return absl::OkStatus();
 }
 
+void LocalKeyring::NoteInstalled(std::vector<KeyId> ids) {
+  const std::lock_guard lock(mutex_);
+  installed_ = std::move(ids);
+}
+
+bool LocalKeyring::IsInstalled(const NodeKey& key) const {
+  return !installed_ || std::ranges::count(*installed_, key.key->id()) > 0;
+}
+
+uint64_t LocalKeyring::NewestInstalled() const {
+  const std::lock_guard lock(mutex_);
+  NodeKeys installed = ring_;
+  std::erase_if(installed.keys, [this](const NodeKey& key) { return !IsInstalled(key); });
+  return installed.newest();
+}
+
 KeyClaim LocalKeyring::Claim() const {
   const std::lock_guard lock(mutex_);
   KeyClaim claim;
   for (const NodeKey& key : ring_.keys) {
+    if (!IsInstalled(key)) continue;
     // A key for this host's own store counts only once it is stored.
     if (key.opens_only || (key.provisional && (table_counts_ || key.wrapped.empty()))) continue;
     claim.held = key.key->generation();

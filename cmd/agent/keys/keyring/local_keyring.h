@@ -143,6 +143,11 @@ class LocalKeyring {
   // For the operator who restored an old backup on purpose.
   void AcceptRollback();
 
+  // The node decrypts with these keys now. Before the first call, every key counts as installed.
+  void NoteInstalled(std::vector<KeyId> ids);
+  // The highest generation among the installed keys.
+  uint64_t NewestInstalled() const;
+  // It names only an installed key, because the members may encrypt with that key at once.
   // Without key_drops, which the caller counts.
   KeyClaim Claim() const;
   // Whether the row of this node is to be written: it says something else, or is a minute old.
@@ -224,9 +229,12 @@ class LocalKeyring {
   absl::Status JudgeSystemsRow(const KeyRows& rows, bool* external) const;
 
   const std::string cluster_, node_;
+  bool IsInstalled(const NodeKey& key) const;  // with mutex_ held
+
   mutable std::mutex mutex_;  // guards what follows
   KeyPolicy policy_;
   NodeKeys ring_;
+  std::optional<std::vector<KeyId>> installed_;
   std::string trouble_;
   std::string table_labels_;
   uint64_t generation_seen_ = 0;

@@ -181,7 +181,8 @@ bool LeakCleanup::Finish(const KeyRows& rows, const ClusterRows* all) {
     return true;
   }
   const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
-  if (lasted_ms < (is_ordered_here ? kInFlightWaitMs : TakeOverDelayMs(rank))) {
+  if (lasted_ms <
+      (is_ordered_here ? context_.MemberWaitMs(kInFlightWaitMs, 1) : TakeOverDelayMs(rank))) {
     context_.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
     return false;
   }

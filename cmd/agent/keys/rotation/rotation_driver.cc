@@ -183,9 +183,10 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
   const int64_t heard_ms = context_.env.SteadyMs() - reports.in_use->since_ms;
   const bool has_driver = reports.announced && reports.announced->id == next.id;
   const auto rank = static_cast<int64_t>(RankAmong(living, context_.options.node));
-  const int64_t delay_ms = (has_driver ? kOrderWaitMs : 0) + std::min<int64_t>(rank * 50, 1'000);
+  const int64_t delay_ms = (has_driver ? context_.MemberWaitMs(kOrderWaitMs, 2) : 0) +
+                           std::min<int64_t>(rank * 50, 1'000);
   std::vector<LivingMember> awaited = living;
-  if (heard_ms >= delay_ms + kKeyQueryTimeoutMs) {
+  if (heard_ms >= delay_ms + context_.QueryTimeoutMs()) {
     const Instant since = context_.env.Now() - Duration::Millis(heard_ms + kArrivalMarginMs);
     DropSilentArrivals(*context_.env.View(), since, &awaited);
   }
@@ -343,7 +344,8 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
 bool RotationDriver::AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
                                       const std::vector<LivingMember>& living) {
   if (plan.step != RotationStep::kActivate || context_.own_store) return false;
-  if (context_.env.SteadyMs() - started_ms_ >= kFirstSyncWaitMs) return false;
+  if (context_.env.SteadyMs() - started_ms_ >= context_.MemberWaitMs(kFirstSyncWaitMs, 8))
+    return false;
   const bool may_cut_off = std::ranges::any_of(rows.members, [&](const KeyMember& row) {
     return row.held.value_or(0) < plan.generation &&
            std::ranges::find(living, row.name, &LivingMember::name) == living.end();

@@ -145,7 +145,7 @@ int RunHistory(Context& context, int64_t limit) {
 int RunVerify(Context& context, bool repair) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  client->set_timeout_s(context.TimeoutOr(3 * kQueryTimeoutS));  // the database may be far away
   const auto envelope = client->Call(api::kPostKeyVerify, {.repair = repair});
   if (!envelope.ok()) return context.Fail(envelope.status());
   const std::vector<api::KeyCheck>& checks = envelope->data;

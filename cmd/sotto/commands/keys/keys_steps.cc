@@ -24,7 +24,7 @@
 namespace sotto::cli {
 namespace {
 
-constexpr double kStepTimeoutS = 15;  // the daemon waits 5 s for its database, more than once
+constexpr double kStepTimeoutS = 45;  // the daemon may need many round trips to a far database
 
 struct KeysStepsFlags {
   std::string key, retire_after;

@@ -114,11 +114,16 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
   if (flags.store.empty() && IsServerStore(config)) {
     SOTTO_RETURN_IF_ERROR(CheckHostNotEvicted(config, target));
   }
+  StoreOptions existing = target.options;
+  existing.create = false;
+  if (const double timeout_s = context.TimeoutOr(0);
+      timeout_s > 0 && parsed.dialect != SqlDialect::kSqlite) {
+    target.options.deadline = std::chrono::milliseconds(static_cast<int64_t>(timeout_s * 1000));
+    target.options.is_deadline_strict = true;
+  }
   // With both flags, the command does not use this host's configuration.
   if (flags.accepts_other_cluster || (!flags.store.empty() && !flags.cluster.empty()))
     return target;
-  StoreOptions existing = target.options;
-  existing.create = false;
   if (const auto database = OpenDatabase(target.url, existing); database.ok()) {
     SOTTO_RETURN_IF_ERROR(
         CheckOwnCluster(context, target.cluster, **database, !flags.store.empty()));

@@ -90,8 +90,9 @@ int RunForget(Context& context, const std::vector<std::string>& words) {
     if (!named.ok()) return context.Fail(named);
     if (std::ranges::find(names, word) == names.end()) names.push_back(word);
   }
-  const auto client = context.Client();
+  auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));  // the database may be far away
   const auto members = client->Call(api::kGetMembers, {.all = true});
   if (!members.ok()) return context.Fail(members.status());
   std::vector<std::string> known, alive;

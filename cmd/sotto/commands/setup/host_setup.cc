@@ -45,7 +45,8 @@
 namespace sotto::cli {
 namespace {
 
-constexpr std::chrono::seconds kStartWithin{20};
+// A first start takes about 70 round trips to the database. systemd allows the same time.
+constexpr std::chrono::seconds kStartWithin{90};
 constexpr char kPackageFolder[] = "/etc/sotto";
 constexpr char kPackageState[] = "/var/lib/sotto";
 

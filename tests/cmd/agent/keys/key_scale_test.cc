@@ -200,6 +200,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
   std::map<std::string, int64_t> EphemeralDelays() const override { return {}; }
   absl::Status RefreshKeys() override {
     if (on_refresh) on_refresh();
+    keys->gossip().Keys();
     return absl::OkStatus();
   }
   void SyncSoon(std::string_view member) override { sought.emplace_back(member); }
@@ -292,6 +293,26 @@ TEST(KeysAtScale, TheCacheHasTheActiveKeyBeforeTheNodeUsesIt) {
   };
   cluster.Rotate();
   EXPECT_EQ(used, 2U);
+}
+
+TEST(KeysAtScale, AMemberClaimsAKeyOnlyAfterItIsInstalled) {
+  LargeCluster cluster(3, 1, StoreKind::kRemoteServer);
+  const KeyId old = cluster.Rows().active()->id;
+  const KeyId key = cluster.table().Prepare({}, {.actor = "test"}).value().id;
+  KeyGossip& gossip = cluster.keys->gossip();
+  const auto claimed = [&] { return DecodeKeyClaim(gossip.Claim(old, 0)).value().held_id; };
+  // The query arrives after the node has read the key, and before it installs the key.
+  cluster.on_refresh = [&] {
+    ASSERT_NE(cluster.keys->context().keyring->ring().Find(key), nullptr);
+    EXPECT_EQ(claimed(), old);
+    EXPECT_EQ(cluster.keys->survey().Living(cluster.Rows())[1].held, 1U);
+    EXPECT_EQ(cluster.Rows().FindMember(NameOf(1))->held, 1U);
+    cluster.Receive(EncodeKeyQuery({.generation = 2, .hold = key}));
+  };
+  cluster.keys->Step();
+  EXPECT_EQ(cluster.answers, 1);
+  EXPECT_EQ(claimed(), key);
+  EXPECT_EQ(cluster.Rows().FindMember(NameOf(1))->held, 2U);
 }
 
 TEST(KeysAtScale, TheLastMemberToAnswerCanStillRefuseKeys) {
