@@ -76,10 +76,10 @@ constexpr CodeInfo kKeysPages[] = {
      "Only PostgreSQL sends notifications. sottod polls other databases instead.",
      "No action is needed. store.poll sets the polling interval."},
     {"DB_PERMISSION", "The database user lacks a required privilege.",
-     "sotto needs to read and write rows in the Systems table. It creates that table only if "
-     "store.create is true.",
-     "As the database administrator, run `GRANT SELECT, INSERT, UPDATE ON Systems TO USER` for "
-     "the user in store.url."},
+     "sotto needs to read and write rows in the Systems table and in its own tables. MySQL also "
+     "reports a missing table this way if the user has no privilege on it.",
+     "As the database administrator, run the SQL that `sotto store schema --store URL` prints. It "
+     "creates the tables and grants the privileges to the user in the URL."},
     {"DB_POOL_MODE",
      "The PostgreSQL connection pooler is configured in a way that sotto cannot use.",
      "PgBouncer runs in statement pooling mode, or it rejects a connection parameter.",
