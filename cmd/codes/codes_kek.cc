@@ -116,8 +116,8 @@ constexpr CodeInfo kKekPages[] = {
      "a backup."},
     {"KEY_FROM_CACHE",
      "This node is using cached keys because the database was unavailable when it started.",
-     "The database is down or unreachable. The node works normally and gets newer keys from other "
-     "members over TLS.",
+     "The database is down, is unreachable, or rejects the login. The node works normally and "
+     "gets newer keys from other members over TLS.",
      "Restore access to the database, and this warning clears automatically. To require the "
      "database at startup, set store.when_down = \"refuse\"."},
     {"KEY_PLAIN",

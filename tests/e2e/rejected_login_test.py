@@ -23,6 +23,18 @@ class RejectedLoginTest(unittest.TestCase):
         self.server.change_password()
         self.assert_start_exits(os.EX_CONFIG)
 
+    def test_a_member_with_a_key_cache_starts_and_warns(self):
+        self.cluster.host("a").settings["store.when_down"] = "cached-plain"
+        self.cluster.start("a")
+        self.cluster.stop("a")
+        self.server.query("REVOKE CONNECT ON DATABASE app FROM public, sotto")
+        self.assert_start_exits(os.EX_TEMPFAIL, "DB_PERMISSION")
+        self.server.change_password()
+        self.cluster.start("a")
+        status = self.cluster.attempt("a", "status").stdout
+        self.assertIn("DB_AUTH_FAILED", status)
+        self.assertIn("KEY_FROM_CACHE", status)
+
     def test_a_member_is_retried_until_its_login_works_again(self):
         self.cluster.start("a")
         self.cluster.stop("a")

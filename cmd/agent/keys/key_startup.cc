@@ -103,12 +103,13 @@ void UseCachedKeys(const KeyStartup& start, const absl::Status& table_status, No
 }
 
 // Starts from the key cache after the database failed with `table_status`. Returns that error if
-// the cache is unusable or the failure needs an operator.
+// the cache is unusable or the failure needs an operator. A rejected login counts as an outage.
 absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& table_status,
                                FirstKeys* keys) {
   const AgentConfig& config = start.config;
   const LogSink& log = start.log;
-  const bool is_away = IsRetryable(table_status, RetryWithin::kService);
+  const bool is_away = IsRetryable(table_status, RetryWithin::kService) ||
+                       ErrorCode(table_status) == codes::kDbAuthFailed;
   if (!is_away || !UsesKeyCache(config)) return table_status;
   if (keys->policy.keks == nullptr && !AllowsPlainCache(config)) return table_status;
   absl::StatusOr<NodeKeys> ring =

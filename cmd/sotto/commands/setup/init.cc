@@ -256,6 +256,11 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  if (IsServerStore(checked.config)) {
+    context.Note(
+        "To restart while the database is down, a node needs a key cache. Configure a KEK, or set "
+        "store.when_down = \"cached-plain\".");
+  }
   return Founded{place, name, recovery,
                  flags.bind.empty() ? AddressChoiceText(first.bind, place) : ""};
 }
