@@ -25,6 +25,12 @@ LogSink SerializedLog(LogSink log) {
   };
 }
 
+absl::Status ApplyGuard(const AgentParts& parts, const PlannedChange& change, CostGuard& guard) {
+  SOTTO_RETURN_IF_ERROR(parts.fork.Check());
+  guard.warnings = CostOf(parts, change);
+  return CheckCost(guard.warnings, guard.strict);
+}
+
 }  // namespace
 
 Agent::Agent() : parts_(std::make_unique<AgentParts>()) {}
@@ -105,8 +111,23 @@ absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {
   return admin().Invite(params);
 }
 
+absl::StatusOr<std::string> Agent::Invite(const InviteParams& params, CostGuard& guard) {
+  SOTTO_RETURN_IF_ERROR(ApplyGuard(*parts_, {.group = params.group, .allow = params.allow}, guard));
+  return Invite(params);
+}
+
+absl::Status Agent::CheckVoters(const VoterChange& change, CostGuard& guard) {
+  return ApplyGuard(*parts_, {.voters = change.voters}, guard);
+}
+
 absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
                                           std::chrono::milliseconds timeout) {
+  CostGuard guard;
+  return Evict(name, timeout, guard);
+}
+
+absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
+                                          std::chrono::milliseconds timeout, CostGuard& guard) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   SOTTO_RETURN_IF_ERROR(admin().CheckUnlimited("evict hosts"));
   const std::shared_ptr<const NodeView> view = node().View();
@@ -115,7 +136,10 @@ absl::StatusOr<EvictOutcome> Agent::Evict(const std::string& name,
     return CodedError(absl::StatusCode::kNotFound, codes::kMemberUnknown,
                       "there is no member named " + name + "; nothing was changed");
   }
-  return EvictAndWait(admin(), name, timeout);
+  SOTTO_RETURN_IF_ERROR(ApplyGuard(*parts_, {.evict = name}, guard));
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, EvictAndWait(admin(), name, timeout));
+  outcome.warnings = guard.warnings;
+  return outcome;
 }
 
 absl::StatusOr<KeyId> Agent::RotateKey(std::chrono::milliseconds timeout) {
@@ -129,6 +153,11 @@ absl::Status Agent::Leave(std::chrono::milliseconds timeout) {
   parts_->hosts->BeginLeave();
   parts_->has_left = true;
   return node().Leave(timeout);
+}
+
+absl::Status Agent::Leave(std::chrono::milliseconds timeout, CostGuard& guard) {
+  SOTTO_RETURN_IF_ERROR(ApplyGuard(*parts_, {.leave = true}, guard));
+  return Leave(timeout);
 }
 
 }  // namespace sotto

@@ -76,6 +76,15 @@ struct AgentOptions : AgentConfig {
   std::vector<std::string> never_stale;
 };
 
+// Reports what a call costs: the lock voters' majority or fault tolerance, the last CA key, or the
+// served instances and held locks that a group rule withdraws.
+struct CostGuard {
+  // With any warning, the call changes nothing and fails with CONFIRMATION_NEEDED.
+  bool strict = false;
+  // Set by the call, also when it refuses. NoteLevel::kRed means that running work stops.
+  std::vector<HealthNote> warnings = {};
+};
+
 class Agent {
  public:
   // Blocks on the disk, the database and, during enrollment, the issuer. After any failure or
@@ -120,6 +129,14 @@ class Agent {
 
   // Announces a graceful leave, as Node::Leave. The next start joins the cluster again.
   absl::Status Leave(std::chrono::milliseconds timeout);
+
+  // The same calls with a guard. They first wait up to a second for the lock voters.
+  absl::StatusOr<std::string> Invite(const InviteParams& params, CostGuard& guard);
+  absl::StatusOr<EvictOutcome> Evict(const std::string& name, std::chrono::milliseconds timeout,
+                                     CostGuard& guard);
+  absl::Status Leave(std::chrono::milliseconds timeout, CostGuard& guard);
+  // Call it before Leases::SetVoters. It changes nothing and does not block.
+  absl::Status CheckVoters(const VoterChange& change, CostGuard& guard);
 
   // For sottod, which checks its configuration and certificates itself. Not a stable interface.
   static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options, const AgentHost& host);

@@ -145,6 +145,10 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
   return LeaveOutcome{!unheard, is_reset_confirmed, !forgotten.ok()};
 }
 
+std::vector<HealthNote> AgentAdmin::Cost(const PlannedChange& change) {
+  return CostOf(parts_, change);
+}
+
 absl::StatusOr<bool> AgentAdmin::Forget(std::string_view name) {
   SOTTO_RETURN_IF_ERROR(CheckUnlimited("remove other hosts"));
   absl::StatusOr<bool> is_understood = parts_.evictor->ForgetEverywhere(std::string(name));

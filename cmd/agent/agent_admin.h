@@ -33,6 +33,7 @@ class AgentAdmin final : public ClusterAdmin {
  public:
   explicit AgentAdmin(AgentParts* parts) : parts_(*parts) {}
 
+  std::vector<HealthNote> Cost(const PlannedChange& change) override;
   absl::StatusOr<bool> Forget(std::string_view name) override;
   absl::StatusOr<EvictOutcome> Evict(const EvictOrder& order) override;
   absl::StatusOr<PingResult> ReversePing(std::string_view member,

@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "cmd/agent/certs/member_certificate.h"
+#include "cmd/agent/cost/request_cost.h"
 #include "cmd/agent/diagnostics/reach_findings.h"
 #include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/eviction/evict_order.h"
@@ -34,6 +35,8 @@ class ClusterAdmin {
  public:
   virtual ~ClusterAdmin() = default;
 
+  // What the change would cost. The commands below do not check that themselves.
+  virtual std::vector<HealthNote> Cost(const PlannedChange&) { return {}; }
   // Tells all members to forget a host. Returns false if one of them runs an earlier release.
   virtual absl::StatusOr<bool> Forget(std::string_view name) = 0;
   // Evicts a host, revokes its tokens and forgets it. The codes of evictor.h.

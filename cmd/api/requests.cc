@@ -52,7 +52,11 @@ SOTTO_MESSAGE(
 SOTTO_MESSAGE(TimeoutRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout));
 
 SOTTO_MESSAGE(LeaveRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMinimum, kTimeout),
-              SOTTO_FIELD(reset, kOmitIfEmpty));
+              SOTTO_FIELD(reset, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
+
+SOTTO_MESSAGE(CostRequest, "", SOTTO_FIELD(evict, kOmitIfEmpty, kName),
+              SOTTO_FIELD(leave, kOmitIfEmpty), SOTTO_FIELD(voters, kOmitIfEmpty),
+              SOTTO_FIELD(group, kOmitIfEmpty, kName), SOTTO_FIELD(allow, kOmitIfEmpty));
 
 SOTTO_MESSAGE(JoinRequest, "",
               SOTTO_FIELD(contacts, 0,
@@ -87,7 +91,7 @@ SOTTO_MESSAGE(
 SOTTO_MESSAGE(EvictRequest, "", SOTTO_FIELD(name, 0, kName), SOTTO_FIELD(rekey, kOmitIfEmpty),
               SOTTO_FIELD(access_removed, kOmitIfEmpty),
               SOTTO_FIELD(line, kOmitIfEmpty, {.bytes_max = 2'048}),
-              SOTTO_FIELD(check, kOmitIfEmpty));
+              SOTTO_FIELD(check, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(KeysRequest, "", SOTTO_FIELD(ask, kOmitIfEmpty), SOTTO_FIELD(removed, kOmitIfEmpty));
 
@@ -123,10 +127,10 @@ SOTTO_MESSAGE(InviteRequest, "", SOTTO_FIELD(uses, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(ephemeral_s, kOmitIfEmpty, kTokenNumber),
               SOTTO_FIELD(addresses, kOmitIfEmpty,
                           {.bytes_max = kContactBytesMax, .items_max = kTokenAddressesMax}),
-              SOTTO_FIELD(allow, kOmitIfEmpty));
+              SOTTO_FIELD(allow, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(GroupRuleRequest, "", SOTTO_FIELD(group, 0, kName), SOTTO_FIELD(allow, kOmitIfEmpty),
-              SOTTO_FIELD(unlimited, kOmitIfEmpty));
+              SOTTO_FIELD(unlimited, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RevokeTokenRequest, "", SOTTO_FIELD(id, 0, kName));
 

@@ -65,6 +65,16 @@ struct TimeoutRequest {
 struct LeaveRequest {
   std::optional<double> timeout_s;
   bool reset = false;
+  bool strict = false;
+  static const Type& Describe();
+};
+
+struct CostRequest {
+  std::string evict{};
+  bool leave = false;
+  std::string voters{};  // separated by commas
+  std::string group{};
+  std::string allow{};
   static const Type& Describe();
 };
 
@@ -117,6 +127,7 @@ struct EvictRequest {
   bool access_removed = false;
   std::string line;
   bool check = false;
+  bool strict = false;
   static const Type& Describe();
 };
 
@@ -186,6 +197,7 @@ struct InviteRequest {
   std::optional<int64_t> ephemeral_s;
   Strings addresses;
   std::optional<std::string> allow{};
+  bool strict = false;
   static const Type& Describe();
 };
 
@@ -193,6 +205,7 @@ struct GroupRuleRequest {
   std::string group;
   std::string allow;
   bool unlimited = false;
+  bool strict = false;
   static const Type& Describe();
 };
 

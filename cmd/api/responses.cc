@@ -23,6 +23,10 @@ constexpr Rules kEventNames{
 SOTTO_MESSAGE(Envelope, "", SOTTO_FIELD(schema), SOTTO_FIELD(observer),
               SOTTO_FIELD(as_of, 0, kTime), SOTTO_FIELD(complete), SOTTO_FIELD(next, kOmitIfEmpty));
 
+SOTTO_MESSAGE(Warning, "warning", SOTTO_FIELD(code),
+              SOTTO_FIELD(level, 0, {.values = "yellow red"}), SOTTO_FIELD(text),
+              SOTTO_FIELD(members));
+
 SOTTO_MESSAGE(Problem, "problem", SOTTO_FIELD(status, 0, {.minimum = 400}), SOTTO_FIELD(code),
               SOTTO_FIELD(title), SOTTO_FIELD(detail), SOTTO_FIELD(fix, kNullIfEmpty),
               SOTTO_FIELD(detail_has_fix, kOmitIfEmpty));
@@ -139,7 +143,7 @@ SOTTO_MESSAGE(Reach, "", SOTTO_FIELD(members),
 SOTTO_MESSAGE(Joined, "", SOTTO_FIELD(answered));
 
 SOTTO_MESSAGE(Left, "", SOTTO_FIELD(heard), SOTTO_FIELD(forgotten, kOmitIfEmpty),
-              SOTTO_FIELD(keeps_row, kOmitIfEmpty));
+              SOTTO_FIELD(keeps_row, kOmitIfEmpty), SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Forgotten, "", SOTTO_FIELD(name), SOTTO_FIELD(announced, kOptional));
 
@@ -152,7 +156,7 @@ SOTTO_MESSAGE(Eviction, "", SOTTO_FIELD(name), SOTTO_FIELD(refused_by), SOTTO_FI
               SOTTO_FIELD(earlier_release, kOptional), SOTTO_FIELD(was_issuer, kOptional),
               SOTTO_FIELD(has_store_access, kOptional), SOTTO_FIELD(admitted_hosts, kOptional),
               SOTTO_FIELD(admitted_hosts_truncated, kOptional),
-              SOTTO_FIELD(issuers_pending, kOptional));
+              SOTTO_FIELD(issuers_pending, kOptional), SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(KeyName, "", SOTTO_FIELD(generation), SOTTO_FIELD(id, 0, kKeyId));
 
@@ -230,7 +234,7 @@ SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
 SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty),
               SOTTO_FIELD(changed, kOptional));
 
-SOTTO_MESSAGE(IssuerRemoved, "", SOTTO_FIELD(changed));
+SOTTO_MESSAGE(IssuerRemoved, "", SOTTO_FIELD(changed), SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(TrustedCa, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(not_after, 0, kTime));
 
@@ -250,7 +254,7 @@ SOTTO_MESSAGE(CaRecovery, "", SOTTO_FIELD(fingerprint), SOTTO_FIELD(recovery));
 SOTTO_MESSAGE(Invitation, "", SOTTO_FIELD(token), SOTTO_FIELD(uses), SOTTO_FIELD(valid_s),
               SOTTO_FIELD(name), SOTTO_FIELD(group, kNullIfEmpty | kOptional),
               SOTTO_FIELD(ephemeral_s, kNullIfEmpty | kOptional), SOTTO_FIELD(id, kOmitIfEmpty),
-              SOTTO_FIELD(allow, kOmitIfEmpty));
+              SOTTO_FIELD(allow, kOmitIfEmpty), SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Token, "", SOTTO_FIELD(id),
               SOTTO_FIELD(state, 0, {.values = "valid used_up expired revoked"}),
@@ -263,7 +267,8 @@ SOTTO_MESSAGE(Group, "", SOTTO_FIELD(group), SOTTO_FIELD(allow, kNullIfEmpty),
               SOTTO_FIELD(changed_by), SOTTO_FIELD(changed_at, 0, kTime));
 
 SOTTO_MESSAGE(GroupRuleSet, "", SOTTO_FIELD(group), SOTTO_FIELD(allow, kNullIfEmpty),
-              SOTTO_FIELD(changed), SOTTO_FIELD(unconfirmed), SOTTO_FIELD(not_enforcing));
+              SOTTO_FIELD(changed), SOTTO_FIELD(unconfirmed), SOTTO_FIELD(not_enforcing),
+              SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(TokenRevoked, "", SOTTO_FIELD(id), SOTTO_FIELD(unconfirmed));
 

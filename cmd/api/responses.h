@@ -26,6 +26,16 @@ struct Envelope {
   static const Type& Describe();
 };
 
+// One thing that a request costs the cluster.
+struct Warning {
+  std::string code;
+  std::string level;
+  std::string text;
+  Strings members;
+  static const Type& Describe();
+};
+using Warnings = std::vector<Warning>;
+
 // The body of every error response.
 struct Problem {
   int64_t status = 0;
@@ -336,6 +346,7 @@ struct Left {
   bool heard = false;
   bool forgotten = false;
   bool keeps_row = false;
+  Warnings warnings{};
   static const Type& Describe();
 };
 
@@ -366,6 +377,7 @@ struct Eviction {
   Strings admitted_hosts;
   bool admitted_hosts_truncated = false;
   Strings issuers_pending;
+  Warnings warnings{};
   static const Type& Describe();
 };
 
@@ -548,6 +560,7 @@ struct IssuerAdded {
 
 struct IssuerRemoved {
   bool changed = false;
+  Warnings warnings{};
   static const Type& Describe();
 };
 
@@ -591,6 +604,7 @@ struct Invitation {
   int64_t ephemeral_s = 0;
   std::string id;
   std::string allow{};  // the group's rule
+  Warnings warnings{};
   static const Type& Describe();
 };
 
@@ -623,6 +637,7 @@ struct GroupRuleSet {
   bool changed = false;
   Strings unconfirmed;
   Strings not_enforcing;
+  Warnings warnings{};
   static const Type& Describe();
 };
 

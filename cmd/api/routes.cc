@@ -25,6 +25,9 @@ constinit const decltype(kPostJoin) kPostJoin({"POST", "/v1/join", Permission::k
 constinit const decltype(kPostLeave) kPostLeave({"POST", "/v1/leave", Permission::kAdmin,
                                                  Pool::kCommands, "sotto.leave/1",
                                                  "Leave the cluster and stop the daemon"});
+constinit const decltype(kGetCost) kGetCost({"GET", "/v1/cost", Permission::kAdmin, Pool::kCommands,
+                                             "sotto.cost/1",
+                                             "Get the warnings for a change without making it"});
 constinit const decltype(kPostForget) kPostForget({"POST", "/v1/forget", Permission::kAdmin,
                                                    Pool::kCommands, "sotto.forget/1",
                                                    "Remove a member from the list"});
@@ -188,7 +191,7 @@ constinit const decltype(kPostVipReport) kPostVipReport(
      "Report the state of a candidate for a virtual IP address"});
 constinit const decltype(kGetVips) kGetVips(
     {"GET", "/v1/vips", Permission::kRead, Pool::kStatus, "sotto.vips/1",
-     "List the holder and the standbys of each virtual IP address that this node competes for"});
+     "List the holder and the standbys of each virtual IP address"});
 constinit const decltype(kGetEvictions) kGetEvictions({"GET", "/v1/evictions", Permission::kRead,
                                                        Pool::kStatus, "sotto.evictions/1",
                                                        "List the names of the evicted hosts"});
@@ -222,6 +225,7 @@ std::span<const Route* const> AllRoutes() {
                                           &kPostTags,
                                           &kPostJoin,
                                           &kPostLeave,
+                                          &kGetCost,
                                           &kPostForget,
                                           &kPostEvict,
                                           &kPostReload,

@@ -107,6 +107,7 @@ bool Keyboard::Act(char key) {
       Restart();
       const absl::Status told = story_.Tell();
       if (!told.ok()) say_.Say(Describe(told));
+      next_event_.clear();
       Help();
       break;
     }
@@ -121,7 +122,9 @@ void Keyboard::PrintNews() {
   for (const int node : story_.Running()) {
     if (frozen_.contains(node)) continue;
     const auto since = static_cast<uint64_t>(next_event_[node]);
-    const auto answer = lab_.Client(node).Call(api::kGetEvents, {.since = since, .limit = 200});
+    api::EventsRequest request{.limit = 200};
+    if (since != 0) request.since = since;  // otherwise the page ends at the latest event
+    const auto answer = lab_.Client(node).Call(api::kGetEvents, request);
     if (!answer.ok() || !answer->next) continue;
     next_event_[node] = static_cast<int64_t>(*answer->next);
     if (since == 0) continue;  // the story has already shown the earlier events

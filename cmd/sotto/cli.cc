@@ -11,6 +11,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/check.h"
 #include "cmd/sotto/container/commands.h"
+#include "cmd/sotto/guesses.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lock/command.h"
@@ -118,7 +119,7 @@ class Scan {
         only_words = true;
       } else if (!only_words && arg.size() > 1 && arg[0] == '-') {
         if (auto complaint = Flag(args, &i)) return complaint;
-      } else if (auto complaint = Word(arg)) {
+      } else if (auto complaint = Word(arg, i + 1 < args.size() ? args[i + 1] : "")) {
         return complaint;
       }
     }
@@ -126,6 +127,7 @@ class Scan {
   }
 
   const CLI::App* verb() const { return verb_; }
+  std::string first_argument() const { return words_ == 0 ? "" : first_word_; }
   bool wants_help() const { return wants_help_; }
   bool wants_version() const { return wants_version_; }
 
@@ -178,9 +180,10 @@ class Scan {
     return std::nullopt;
   }
 
-  std::optional<Complaint> Word(const std::string& word) {
+  std::optional<Complaint> Word(const std::string& word, const std::string& next) {
     if (words_ == 0) {
       first_word_ = word;
+      second_word_ = next;
       for (const CLI::App* sub : verb_->get_subcommands(Any)) {
         if (sub->get_name() != word) continue;
         verb_ = sub;
@@ -206,7 +209,12 @@ class Scan {
     }
     known.emplace_back("--help");
     std::string text = "\"" + PathOf(*verb_) + "\" has no option \"" + Escape(flag) + "\"";
-    const std::string near = Nearest(flag, known);
+    std::string near = Nearest(flag, known);
+    if (flag == "--json" || flag == "--format" || flag.starts_with("-format")) near = "-o json";
+    // serf and Consul have options where sotto has subcommands, as in `keys -list`.
+    if (const size_t start = flag.find_first_not_of('-'); near.empty() && start != flag.npos) {
+      near = SuggestCommand(*verb_, flag.substr(start), "");
+    }
     if (!near.empty()) text += "; did you mean \"" + near + "\"?";
     return Usage(text);
   }
@@ -220,9 +228,12 @@ class Scan {
                    "; unexpected argument \"" + Escape(word) + "\"");
     }
     std::string text = "\"" + PathOf(*verb_) + "\" has no command \"" + Escape(first_word_) + "\"";
-    const std::string near = Nearest(first_word_, known);
-    text += near.empty() ? "; its commands are " + JoinWords(known)
-                         : "; did you mean \"" + near + "\"?";
+    const std::string near = SuggestCommand(*verb_, first_word_, second_word_);
+    if (!near.empty()) {
+      text += "; did you mean \"" + near + "\"?";
+    } else if (verb_->get_parent() != nullptr) {
+      text += "; its commands are " + JoinWords(known);
+    }
     return Usage(text);
   }
 
@@ -235,6 +246,7 @@ class Scan {
   const CLI::App* verb_;
   size_t words_ = 0;
   std::string first_word_;  // after verb_
+  std::string second_word_;
   bool wants_help_ = false;
   bool wants_version_ = false;
 };
@@ -401,6 +413,9 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
     return kExitOk;
   }
   const std::function<int()>* run = context.FindRun(verb);
+  if (!ConfirmGuess(context, *verb, scan.first_argument())) {
+    return context.Fail(context.NotConfirmed());
+  }
   if (run != nullptr) return (*run)();
   if (verb == &root) {
     context.out() << HelpOf(root, context);

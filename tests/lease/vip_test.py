@@ -50,6 +50,19 @@ class VipTest(NamespaceCase):
         for state in ("<holder>", "<standby>", "<fault>"):
             self.expect_log(1, state)
 
+    def test_any_member_lists_the_addresses(self):
+        def row():
+            return self.sotto(2, "vip", "ls", "-o", "tsv", "--no-headers").split()
+        first = self.compete(0)
+        self.expect_holders(0)
+        self.compete(1)
+        self.expect(lambda: len(row()) == 4)
+        lock, addresses, holder, standby = row()
+        self.assertEqual(addresses.split(","), list(PAIR))
+        first.kill()
+        self.expect(lambda: row() == [lock, addresses, standby])
+        self.expect(lambda: f"{holder}: `sotto vip` was killed" in self.sotto(2, "vip", "ls"))
+
     def test_the_group_leaves_a_failed_host(self):
         first = self.compete(0)
         self.expect_holders(0)

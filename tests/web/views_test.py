@@ -451,6 +451,21 @@ class LiveUpdatesTest(unittest.TestCase):
         node.responses["/v1/leases"]["leases"][0]["age_s"] = 3 * 3600
         page.expect("#locks tr", "vip gw-2 held 3 h")
 
+    def test_an_address_stays_listed_without_a_holder(self):
+        vip = {"lock": "vip", "addresses": ["10.0.3.100/24"], "holder": "gw-2",
+               "standbys": ["gw-1", "web-1"], "faults": [], "complete": True}
+
+        def prepare(node):
+            with_a_lock(node)
+            node.responses["/v1/status"]["version"] = "0.5.0"
+            node.responses["/v1/vips"] = [vip]
+        node, page = self.start(prepare), self.open("locks")
+        page.expect("#vips tr", "10.0.3.100/24 vip gw-2 gw-1, web-1")
+        vip.update(holder=None, standbys=[], faults=["gw-2: <b>eth0</b> has no carrier"])
+        page.expect("#vips tr", "10.0.3.100/24 vip none none gw-2: <b>eth0</b> has no carrier")
+        node.errors["/v1/vips"] = (503, "STATE_NOT_READY", "not fetched yet")
+        page.expect("#vips", "Cannot read virtual IP addresses")
+
     def test_old_lock_holders_are_not_shown(self):
         node, page = self.start(with_a_lock), self.open("locks")
         page.expect("#locks tr", "vip gw-2 held")

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/health_note.h"
+
 namespace sotto {
 
 // The member to evict, and the signed eviction (crypto/pki/eviction.h). If that is empty, this node
@@ -32,6 +34,7 @@ struct EvictOutcome {
   std::vector<std::string> admitted_hosts;   // other hosts that its join tokens admitted
   std::vector<std::string> issuers_pending;  // issuers that have not confirmed revoking the tokens
   bool admitted_hosts_truncated = false;
+  std::vector<HealthNote> warnings{};  // what the eviction costs, such as the voters' majority
 };
 
 }  // namespace sotto

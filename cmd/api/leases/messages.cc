@@ -23,10 +23,11 @@ SOTTO_MESSAGE(LeaseVotersRequest, "", SOTTO_FIELD(voters, 0, {.bytes_max = 128})
               SOTTO_FIELD(reset_token_floor, kOmitIfEmpty,
                           {.minimum = 0, .complaint = "must be a whole number"}),
               SOTTO_FIELD(gone, kOptional, {.bytes_max = 128, .items_max = 64}),
-              SOTTO_FIELD(allow_ephemeral, kOmitIfEmpty));
+              SOTTO_FIELD(allow_ephemeral, kOmitIfEmpty), SOTTO_FIELD(strict, kOmitIfEmpty));
 
 SOTTO_MESSAGE(LeaseVotersNamed, "", SOTTO_FIELD(voters), SOTTO_FIELD(wait_s),
-              SOTTO_FIELD(changed, kOptional), SOTTO_FIELD(ephemeral, kOptional));
+              SOTTO_FIELD(changed, kOptional), SOTTO_FIELD(ephemeral, kOptional),
+              SOTTO_FIELD(warnings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(LeaseVoter, "lease_voter", SOTTO_FIELD(name),
               SOTTO_FIELD(state, 0,
@@ -55,8 +56,10 @@ SOTTO_MESSAGE(VipNotice, "", SOTTO_FIELD(shutdown, kNullIfEmpty), SOTTO_FIELD(ca
               SOTTO_FIELD(has_successor), SOTTO_FIELD(round_trip_s, kOptional),
               SOTTO_FIELD(conflict, kOmitIfEmpty));
 
+SOTTO_MESSAGE(VipsRequest, "", SOTTO_FIELD(all, kOmitIfEmpty));
+
 SOTTO_MESSAGE(VipStatus, "vip_status", SOTTO_FIELD(lock), SOTTO_FIELD(service, kNullIfEmpty),
               SOTTO_FIELD(holder, kNullIfEmpty), SOTTO_FIELD(standbys), SOTTO_FIELD(faults),
-              SOTTO_FIELD(complete));
+              SOTTO_FIELD(complete), SOTTO_FIELD(addresses, kOptional));
 
 }  // namespace sotto::api

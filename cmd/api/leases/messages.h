@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/api/responses.h"
 #include "cmd/api/type.h"
 #include "gossip/base/time.h"
 
@@ -52,6 +53,7 @@ struct LeaseVotersRequest {
   std::optional<uint64_t> reset_token_floor;
   Strings gone;
   bool allow_ephemeral = false;
+  bool strict = false;
   static const Type& Describe();
 };
 
@@ -60,6 +62,7 @@ struct LeaseVotersNamed {
   double wait_s = 0;  // the longest time for which they grant no new lease
   bool changed = true;
   bool ephemeral = false;  // most voters are ephemeral
+  Warnings warnings{};
   static const Type& Describe();
 };
 
@@ -112,7 +115,12 @@ struct VipNotice {
   static const Type& Describe();
 };
 
-// A virtual IP address that this node competes for.
+struct VipsRequest {
+  bool all = false;  // also the addresses that only other members compete for
+  static const Type& Describe();
+};
+
+// The virtual IP addresses of one lock, and their candidates.
 struct VipStatus {
   std::string lock;
   std::string service;
@@ -120,6 +128,7 @@ struct VipStatus {
   Strings standbys;
   Strings faults;        // "MEMBER: PROBLEM"
   bool complete = true;  // false if some members may compete without reporting it
+  Strings addresses{};   // as in VipReport; candidates up to 0.4.0 report none
   static const Type& Describe();
 };
 

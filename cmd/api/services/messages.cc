@@ -75,7 +75,8 @@ SOTTO_MESSAGE(LocalInstance, "local_instance", SOTTO_FIELD(service), SOTTO_FIELD
               SOTTO_FIELD(status, 0, kInstanceStatus), SOTTO_FIELD(reason, kNullIfEmpty),
               SOTTO_FIELD(check, 0, {.values = "none http tcp run ttl"}),
               SOTTO_FIELD(detail, kNullIfEmpty), SOTTO_FIELD(tags, kOptional),
-              SOTTO_FIELD(changed, kOmitIfEmpty), SOTTO_FIELD(owner_uid, kOmitIfEmpty));
+              SOTTO_FIELD(changed, kOmitIfEmpty), SOTTO_FIELD(owner_uid, kOmitIfEmpty),
+              SOTTO_FIELD(target, kOmitIfEmpty));
 
 SOTTO_MESSAGE(RenderReport, "", SOTTO_FIELD(file, 0, {.bytes_max = 4096}),
               SOTTO_FIELD(problem, kOptional, {.bytes_max = 512}),

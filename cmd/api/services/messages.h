@@ -136,6 +136,7 @@ struct LocalInstance {
   Strings tags{};
   std::optional<bool> changed{};        // only in the response to an addition
   std::optional<uint64_t> owner_uid{};  // of an application; unset for the operator
+  std::string target{};                 // of the check; only in GET /v1/services/local
   static const Type& Describe();
 };
 

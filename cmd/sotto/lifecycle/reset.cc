@@ -17,6 +17,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/lifecycle/reset_plan.h"
@@ -201,7 +202,14 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   if (!host->has_node) return Print(context, *host, {});
   const Config::Node& node = host->config.node;
   const std::string warning = IssuerWarning(*host);
-  if (!warning.empty()) context.err() << "warning: " << warning << '\n';
+  if (!warning.empty()) {
+    context.err() << "warning: " << warning << '\n';
+  } else if (host->daemon.pid != 0 && FileExists(CaKeyPathIn(node.state_dir))) {
+    // During a CA rotation, the other issuers may have only the former key.
+    CostPrompt cost(context);
+    cost.OmitVoterWarnings();
+    cost.Preview(ApiClient(host->config.admin.socket, 2), {.leave = true});
+  }
   if (IsStoredLockVoter(node.state_dir, node.name)) {
     const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
       return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);

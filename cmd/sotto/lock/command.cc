@@ -14,6 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
 #include "gossip/base/error_codes.h"
@@ -93,8 +94,9 @@ int RunLock(Context& context, const LockFlags& flags) {
   } else if (run.exit_if_held >= 0 && run.wait == Duration::Max()) {
     problem = "--if-held needs --no-wait or --wait";
   }
-  if (problem != nullptr) return LockUsage(context, problem, "sotto lock --help");
-  return RunLocked(context, run);
+  if (problem == nullptr) return RunLocked(context, run);
+  const bool means_list = run.candidate.name == "list" && run.command.empty();
+  return LockUsage(context, problem, means_list ? "sotto lock ls" : "sotto lock --help");
 }
 
 // Why no lock can be acquired. Empty if one can.
@@ -173,6 +175,13 @@ bool AwaitMovedHolders(const ApiClient& client, Instant wait_ends, Instant give_
 int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  CostPrompt cost(context);
+  // A reset has already asked.
+  if (!request.reset_token_floor &&
+      !cost.Confirm(*client, {.voters = absl::StrJoin(request.voters, ",")},
+                    "Replace the voters?")) {
+    return context.Fail(context.NotConfirmed());
+  }
   client->set_timeout_s(context.TimeoutOr(kVoterChangeTimeoutS));
   const Instant give_up = BootNow() + api::LeaseDuration(client->timeout_s());
   auto response = client->Call(api::kPostLeaseVoters, request);
@@ -181,6 +190,7 @@ int NameLockVoters(Context& context, const api::LeaseVotersRequest& request) {
     if (complaint.code == codes::kLockChangeUnfinished) complaint.exit = kExitPartial;
     return context.Fail(complaint);
   }
+  cost.Print(response->data.warnings);
   if (response->data.wait_s > 0 && !request.reset_token_floor) {
     context.Note(absl::StrCat("Waiting up to ", std::ceil(response->data.wait_s),
                               " s for the holders to move to the new voters."));

@@ -21,29 +21,6 @@ constexpr double kVotersSettleWithinS = 20;  // a holder with the longest TTL re
 constexpr int kVoterSurveyPauseMs = 500;
 constexpr Duration kLockRequestFadesWithin = Duration::Seconds(3);
 
-bool DeletesVoterState(VoterLoss loss) {
-  return loss == VoterLoss::kReset || loss == VoterLoss::kRejoin;
-}
-
-struct VoterCounts {
-  explicit VoterCounts(const VoterSurvey& survey) : majority(survey.states.size() / 2 + 1) {
-    for (const auto& [name, state] : survey.states) {
-      const bool is_busy = state == "waiting" || state == "changing";
-      const bool works = is_busy || state == "voting";
-      if (works) ++working;
-      if (works && name != survey.member) ++others_working;
-      // Renewals need no disk, so a voter with a failed disk still keeps the holders running.
-      if (works || state == "disk_failed") ++renewing;
-      if (state == "lost_state") ++lost;
-      if (is_busy) ++busy;
-    }
-  }
-  bool IsSettling() const { return working >= majority && lost + busy > 0; }
-
-  size_t majority;
-  size_t working = 0, others_working = 0, renewing = 0, lost = 0, busy = 0;
-};
-
 VoterSurvey AwaitSettledVoters(Context& context, const std::function<VoterSurvey()>& ask) {
   const double limit_s = std::min(context.TimeoutOr(kVotersSettleWithinS), kVotersSettleWithinS);
   const Instant give_up = BootNow() + api::LeaseDuration(limit_s);
@@ -65,18 +42,6 @@ bool AreLocksIdle(VoterSurvey& survey, const std::function<VoterSurvey()>& ask) 
     if (VoterSurvey next = ask(); !next.states.empty()) survey = std::move(next);
   }
   return survey.held.empty() && !survey.is_awaited;
-}
-
-bool DestroysVoterMajority(const VoterSurvey& survey, VoterLoss loss) {
-  const VoterCounts counts(survey);
-  const std::string& state = survey.states.at(survey.member);
-  if (counts.others_working >= counts.majority || state == "lost_state") return false;
-  if (counts.renewing >= counts.majority && state != "unreachable") return true;
-  // Locks have already stopped, but this voter's state may be needed to resume without a reset.
-  if (loss == VoterLoss::kEviction) {
-    return counts.lost > 0 && survey.states.size() - counts.lost == counts.majority;
-  }
-  return DeletesVoterState(loss) && counts.lost < counts.majority && !survey.is_cut_off;
 }
 
 absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
@@ -112,8 +77,8 @@ absl::Status AskToStopLocks(Context& context, const VoterSurvey& survey) {
 VoterSurvey SurveyVoters(const Context& context, ApiClient client, const std::string& member) {
   client.set_timeout_s(std::min(context.TimeoutOr(kVoterSurveyTimeoutS), kVoterSurveyTimeoutS));
   const auto response = client.Call(api::kGetLeases);
-  if (!response.ok()) return {member};
-  VoterSurvey survey{member.empty() ? response->observer : member};
+  if (!response.ok()) return {{member}};
+  VoterSurvey survey{{member.empty() ? response->observer : member}};
   survey.is_cut_off = survey.member == response->observer;
   for (const api::LeaseVoter& voter : response->data.voters) {
     survey.states[voter.name] = voter.state;
@@ -136,7 +101,7 @@ absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
   const bool may_wait = !has_consent && loss != VoterLoss::kEviction;
   VoterSurvey voters = may_wait ? AwaitSettledVoters(context, survey) : survey();
   const std::string who = DeletesVoterState(loss) ? "this host" : Escape(voters.member);
-  const auto warn = [&](const char* text) {
+  const auto warn = [&](const std::string& text) {
     context.err() << "warning: " << who << " is a lock voter. " << text << '\n';
     return absl::OkStatus();
   };
@@ -153,11 +118,7 @@ absl::Status CheckVoterLoss(Context& context, VoterLoss loss, bool has_consent,
         "The voters have no majority without it. No lock is held now, but later locks, cron jobs "
         "and virtual IP addresses will fail. See `sotto explain LOCK_NO_MAJORITY`.");
   }
-  if (const VoterCounts counts(voters); counts.others_working < counts.majority) {
-    return warn(
-        "No majority of the other voters is available. See `sotto explain LOCK_NO_MAJORITY`.");
-  }
-  return warn("If no host returns under its name, replace it with `sotto lock voters set`.");
+  return warn(DescribeRemainingVoters(voters));
 }
 
 // Not Verb::Switch, which would also read the consent from the environment.

@@ -6,8 +6,12 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_join.h"
+#include "cmd/sotto/commands/services/state_call.h"
+#include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/vip/address_holder.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/lease/values.h"
 #include "gossip/wire/lease_codec.h"
@@ -20,11 +24,42 @@ struct VipFlags {
   std::vector<std::string> addresses;
 };
 
+int ListVips(Context& context) {
+  using Row = api::VipStatus;
+  auto response = CallStateRoute(context, api::kGetVips, {.all = true});
+  const bool is_local_only = ErrorCode(response.status()) == codes::kDaemonTooOld;
+  if (is_local_only) response = CallStateRoute(context, api::kGetVips);
+  if (!response.ok()) return context.Fail(response.status());
+  const std::vector<Row>& rows = response->data;
+  ListView view;
+  view.fields = {
+      {"LOCK", Cells(rows, &Row::lock)},
+      {"ADDRESSES", Cells(rows, [](const Row& row) { return absl::StrJoin(row.addresses, ","); })},
+      {"HOLDER", Cells(rows, &Row::holder)},
+      {"STANDBYS", Cells(rows, [](const Row& row) { return absl::StrJoin(row.standbys, ","); })}};
+  view.notes = [&rows](size_t row) { return rows[row].faults; };
+  view.empty = "No host reports a virtual IP address.";
+  const int exit = PrintList(context, response->json, view);
+  if (is_local_only) {
+    context.Note(
+        "The running sottod is an older release, and lists only the addresses that this node "
+        "competes for.");
+  } else if (!std::ranges::all_of(rows, &Row::complete)) {
+    context.Note("Some members have not reported. Releases before 0.4.0 never do.");
+  }
+  return exit;
+}
+
 int RunVip(Context& context, const VipFlags& flags) {
   const auto usage = [&](const std::string& problem) {
     return context.Fail(
         Complaint{kExitUsage, codes::kUsage, problem, {}}.Add("do", "sotto vip --help"));
   };
+  // `ls` is no subcommand, because a lock can have that name.
+  if (flags.addresses.empty()) {
+    if (flags.candidate.name == "ls" || flags.candidate.name == "list") return ListVips(context);
+    return usage("\"sotto vip\" needs NAME and ADDRESS; `sotto vip ls` lists the addresses");
+  }
   if (const char* problem = flags.candidate.Problem()) return usage(problem);
   if (!lease::IsValidLeaseName(flags.candidate.name)) {
     return usage("NAME must be 1 to 64 letters, digits, dots, underscores or hyphens");
@@ -60,8 +95,9 @@ void AddVip(Verb& root) {
          "CAP_NET_RAW.")
       .Example("sotto vip vip-web 10.0.3.100/24@eth0 --while-service web",
                "Keep the address on a node whose service web is healthy")
-      .Word("NAME", &flags->candidate.name, true, "The name of the lock")
-      .Words("ADDRESS", &flags->addresses, 1, 64, "An IPv4 or IPv6 address, as IP[/PREFIX]@DEVICE")
+      .Example("sotto vip ls", "List the cluster's addresses with their holders and standbys")
+      .Word("NAME", &flags->candidate.name, false, "The name of the lock, or ls without an ADDRESS")
+      .Words("ADDRESS", &flags->addresses, 0, 64, "An IPv4 or IPv6 address, as IP[/PREFIX]@DEVICE")
       .Seconds("--ttl", &flags->candidate.ttl_s,
                "Takeover time after a failure, 3s to 60s (default: 3s)")
       .Run([&context, flags] { return RunVip(context, *flags); });

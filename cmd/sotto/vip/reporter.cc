@@ -7,6 +7,7 @@
 #include <array>
 
 #include "cmd/agent/lease/boot_clock.h"
+#include "cmd/api/client/older_daemons.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
@@ -71,12 +72,18 @@ void VipReporter::FetchNotice() {
 void VipReporter::Send(Duration timeout) {
   if (client_.socket_path() == app_socket_) return;
   report_.prepared_for = notice_.shutdown;
-  report_.addresses = addresses_;
-  const ApiClient client(client_.socket_path(), ToSeconds(timeout));
-  auto response = client.Call(api::kPostVipReport, report_);
-  if (ErrorCode(response.status()) == codes::kApiBadRequest) {
-    report_.addresses.clear();  // sottod 0.4.0 rejects the field
-    response = client.Call(api::kPostVipReport, report_);
+  const auto call = [this, give_up = BootNow() + timeout] {
+    report_.addresses = omits_addresses_ ? api::Strings() : addresses_;
+    const Duration left = std::max(give_up - BootNow(), Duration::Millis(1));
+    return ApiClient(client_.socket_path(), ToSeconds(left)).Call(api::kPostVipReport, report_);
+  };
+  auto response = call();
+  if (api::IsUnknownOption(response.status())) {
+    omits_addresses_ = true;
+    response = call();
+  } else if (ErrorCode(response.status()) == codes::kDaemonUnreachable ||
+             (response.ok() && response->data.shutdown.empty() && !notice_.shutdown.empty())) {
+    omits_addresses_ = false;  // a restart may be an upgrade
   }
   repeat_at_ = BootNow() + kHolderReportInterval;
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();

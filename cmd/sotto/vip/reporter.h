@@ -38,7 +38,8 @@ class VipReporter {
   std::vector<std::string> addresses_;
   api::VipReport report_;
   api::VipNotice notice_;
-  std::string app_socket_;  // it takes no reports
+  std::string app_socket_;        // it takes no reports
+  bool omits_addresses_ = false;  // sottod 0.4.0 rejects them
   Instant repeat_at_;
 };
 

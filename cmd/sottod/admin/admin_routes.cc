@@ -11,6 +11,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
 #include "cmd/config/services/service_findings.h"
@@ -22,10 +23,12 @@
 #include "cmd/sottod/apps/state_guard.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/leases/vip_monitor.h"
+#include "cmd/sottod/services/check_address.h"
 #include "cmd/sottod/services/service_json.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_rule.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
 
@@ -83,6 +86,30 @@ absl::StatusOr<CaAdmin*> CaOf(const Call& call) {
                     "this daemon manages no CA");
 }
 
+absl::StatusOr<std::vector<HealthNote>> GuardChange(const Call& call, const PlannedChange& change,
+                                                    bool is_strict) {
+  std::vector<HealthNote> warnings = call.backend.cluster().Cost(change);
+  SOTTO_RETURN_IF_ERROR(CheckCost(warnings, is_strict));
+  return warnings;
+}
+
+Answer GetCost(const Call& call, const api::CostRequest& request) {
+  if (request.group.empty() != request.allow.empty()) {
+    return api::BadRequest("set both of \"group\" and \"allow\", or neither");
+  }
+  if (std::string error; !request.allow.empty() && !GroupRule::Parse(request.allow, &error)) {
+    return api::BadRequest("\"allow\" is not a valid rule: " + error);
+  }
+  const std::vector<std::string> voters = absl::StrSplit(request.voters, ',', absl::SkipEmpty());
+  const PlannedChange change{.evict = request.evict,
+                             .leave = request.leave,
+                             .voters = voters,
+                             .group = request.group,
+                             .allow = request.allow};
+  return Respond(api::kGetCost, CurrentObserver(call.backend),
+                 ToApiWarnings(call.backend.cluster().Cost(change)));
+}
+
 Answer GetVersion(const Call& call, const api::EmptyRequest&) {
   const DaemonSnapshot snapshot = call.backend.Look();
   return VersionJson({snapshot.node, snapshot.unix_ms}, snapshot.version);
@@ -128,10 +155,17 @@ Answer PostJoin(const Call& call, const api::JoinRequest& request) {
 }
 
 Answer PostLeave(const Call& call, const api::LeaveRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome left,
-                         call.backend.Leave(TimeoutFrom(request.timeout_s), request.reset));
+  const int64_t start_ns = SteadyNanos();
+  SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, {.leave = true}, request.strict));
+  std::chrono::milliseconds timeout = TimeoutFrom(request.timeout_s);
+  // The wait for a silent voter counts towards the timeout.
+  if (!warnings.empty()) {
+    timeout -=
+        std::min(timeout / 2, std::chrono::milliseconds((SteadyNanos() - start_ns) / 1'000'000));
+  }
+  SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome left, call.backend.Leave(timeout, request.reset));
   return Respond(api::kPostLeave, CurrentObserver(call.backend),
-                 {left.is_heard, left.is_forgotten, left.keeps_row});
+                 {left.is_heard, left.is_forgotten, left.keeps_row, ToApiWarnings(warnings)});
 }
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {
@@ -148,7 +182,10 @@ Answer PostEvict(const Call& call, const api::EvictRequest& request) {
                          .rekey = request.rekey.value_or(false),
                          .access_removed = request.access_removed,
                          .check = request.check};
-  SOTTO_ASSIGN_OR_RETURN(const EvictOutcome outcome, call.backend.cluster().Evict(order));
+  const PlannedChange change{.evict = order.check || order.access_removed ? "" : order.name};
+  SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, change, request.strict));
+  SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome, call.backend.cluster().Evict(order));
+  outcome.warnings = warnings;
   return EvictJson(CurrentObserver(call.backend), request.name, outcome);
 }
 
@@ -274,9 +311,12 @@ Answer PostIssuer(const Call& call, const api::NameRequest& request) {
 }
 
 Answer PostIssuerRemove(const Call& call, const api::RemoveIssuerRequest& request) {
+  // Without `allow_last`, the removal itself refuses unless another issuer confirms its key.
+  const auto warnings = call.backend.cluster().Cost({.delete_ca_key = request.allow_last});
   SOTTO_ASSIGN_OR_RETURN(const bool had_key,
                          call.backend.cluster().RemoveIssuer(request.allow_last));
-  return Respond(api::kPostIssuerRemove, CurrentObserver(call.backend), {had_key});
+  return Respond(api::kPostIssuerRemove, CurrentObserver(call.backend),
+                 {had_key, ToApiWarnings(warnings)});
 }
 
 Answer GetCa(const Call& call, const api::EmptyRequest&) {
@@ -309,11 +349,13 @@ Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
 
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(InviteParams params, InviteParamsOf(request));
+  const PlannedChange change{.group = params.group, .allow = params.allow};
+  SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, change, request.strict));
   SOTTO_ASSIGN_OR_RETURN(const std::string token, call.backend.cluster().Invite(params));
   for (const GroupEntry& entry : call.backend.cluster().ListGroupRules()) {
     if (entry.group == params.group) params.allow = entry.allow;
   }
-  return InviteJson(CurrentObserver(call.backend), params, token);
+  return InviteJson(CurrentObserver(call.backend), params, token, ToApiWarnings(warnings));
 }
 
 Answer GetGroups(const Call& call, const api::EmptyRequest&) {
@@ -324,11 +366,13 @@ Answer PostGroup(const Call& call, const api::GroupRuleRequest& request) {
   if (request.allow.empty() != request.unlimited) {
     return api::BadRequest("set exactly one of \"allow\" and \"unlimited\"");
   }
+  const PlannedChange change{.group = request.group, .allow = request.allow};
+  SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, change, request.strict));
   SOTTO_ASSIGN_OR_RETURN(const RuleOutcome outcome,
                          call.backend.cluster().SetGroupRule(request.group, request.allow));
   return Respond(api::kPostGroup, CurrentObserver(call.backend),
                  {request.group, outcome.entry.allow, outcome.is_changed, outcome.unconfirmed,
-                  outcome.not_enforcing},
+                  outcome.not_enforcing, ToApiWarnings(warnings)},
                  outcome.unconfirmed.empty());
 }
 
@@ -389,8 +433,10 @@ Answer PostVipReport(const StateAdmin& state, const api::VipReport& report) {
   return Respond(api::kPostVipReport, StateObserver(state), notice);
 }
 
-Answer GetVips(const StateAdmin& state, const api::EmptyRequest&) {
-  return Respond(api::kGetVips, StateObserver(state), state.vips->List());
+Answer GetVips(const StateAdmin& state, const api::VipsRequest& request) {
+  if (request.all) SOTTO_RETURN_IF_ERROR(state.node->State()->CheckReady());
+  return Respond(api::kGetVips, StateObserver(state),
+                 request.all ? state.vips->ListAll() : state.vips->List());
 }
 
 Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
@@ -398,9 +444,13 @@ Answer GetEvictions(const StateAdmin& state, const api::EmptyRequest&) {
 }
 
 Answer GetLocalServices(const StateAdmin& state, const api::EmptyRequest&, AppUser user) {
+  const auto view = state.node->View();
+  const Endpoint own_address = DefaultCheckAddress(view->advertised, view->bound);
   std::vector<api::LocalInstance> list;
   for (const auto& [id, service] : state.services->List()) {
-    if (service.Admits(user)) list.push_back(ToApi(service));
+    if (!service.Admits(user)) continue;
+    // A target can hold a password, so no other response has it.
+    list.emplace_back(ToApi(service)).target = DescribeCheckTarget(service.config, own_address);
   }
   return Respond(api::kGetLocalServices, StateObserver(state), list);
 }
@@ -436,9 +486,11 @@ Answer PostServiceDrain(const StateAdmin& state, const api::ServiceIdRequest& re
 }
 
 template <bool kDraining>
-Answer PostHostDrain(const StateAdmin& state, const api::EmptyRequest& request) {
+Answer PostHostDrain(const StateAdmin& state, const api::EmptyRequest&) {
   SOTTO_RETURN_IF_ERROR(kDraining ? state.services->DrainHost() : state.services->UndrainHost());
-  return GetLocalServices(state, request, AppUser());
+  std::vector<api::LocalInstance> list;
+  for (const auto& [id, service] : state.services->List()) list.push_back(ToApi(service));
+  return Respond(api::kPostHostDrain, StateObserver(state), list);
 }
 
 template <bool kPassing>
@@ -490,6 +542,7 @@ constexpr Binding kBindings[] = {
     kBind<api::kPostTags, PostTags>,
     kBind<api::kPostJoin, PostJoin>,
     kBind<api::kPostLeave, PostLeave>,
+    kBind<api::kGetCost, GetCost>,
     kBind<api::kPostForget, PostForget>,
     kBind<api::kPostEvict, PostEvict>,
     kBind<api::kPostReload, PostReload>,

@@ -306,7 +306,8 @@ std::string EvictJson(const Observer& observer, std::string_view name,
                   .has_store_access = outcome.has_store_access,
                   .admitted_hosts = outcome.admitted_hosts,
                   .admitted_hosts_truncated = outcome.admitted_hosts_truncated,
-                  .issuers_pending = outcome.issuers_pending});
+                  .issuers_pending = outcome.issuers_pending,
+                  .warnings = ToApiWarnings(outcome.warnings)});
 }
 
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags) {

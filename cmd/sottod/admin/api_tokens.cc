@@ -33,15 +33,16 @@ absl::Status CheckTokenId(std::string_view id) {
   return api::BadRequest(absl::StrCat("\"id\" must have ", kTokenIdDigits, " hexadecimal digits"));
 }
 
-std::string InviteJson(const Observer& observer, const InviteParams& params,
-                       std::string_view token) {
+std::string InviteJson(const Observer& observer, const InviteParams& params, std::string_view token,
+                       const api::Warnings& warnings) {
   api::Invitation out{.token = std::string(token),
                       .uses = params.uses,
                       .valid_s = params.valid_s,
                       .name = params.name,
                       .group = params.group,
                       .ephemeral_s = params.ephemeral_s,
-                      .allow = params.allow};
+                      .allow = params.allow,
+                      .warnings = warnings};
   if (const absl::StatusOr<InviteToken> parsed = ParseToken(token); parsed.ok())
     out.id = TokenIdOf(*parsed);
   return Respond(api::kPostInvite, observer, out);

@@ -17,8 +17,8 @@ namespace sotto {
 absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request);
 absl::Status CheckTokenId(std::string_view id);
 
-std::string InviteJson(const Observer& observer, const InviteParams& params,
-                       std::string_view token);
+std::string InviteJson(const Observer& observer, const InviteParams& params, std::string_view token,
+                       const api::Warnings& warnings);
 std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens);
 std::string GroupsJson(const Observer& observer, const std::vector<GroupEntry>& entries);
 

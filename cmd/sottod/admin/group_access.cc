@@ -46,7 +46,7 @@ LimitedAccess LimitedAccessOf(const api::Route& route) {
   if (!RefusedActionOf(route).empty()) return LimitedAccess::kRefused;
   const bool reads = route.permission == api::Permission::kRead ||
                      IsRouteIn(route, {&api::kGetPing, &api::kGetRtt, &api::kGetKeys, &api::kGetCa,
-                                       &api::kGetLocalServices});
+                                       &api::kGetLocalServices, &api::kGetCost});
   const bool is_local =
       IsRouteIn(route, {&api::kPostTags, &api::kPostJoin, &api::kPostLeave, &api::kPostReload,
                         &api::kPostState, &api::kPostServiceRemove, &api::kPostServiceDrain,

@@ -13,4 +13,13 @@ api::Envelope EnvelopeOf(const Observer& observer, bool complete) {
   return {.observer = observer.node, .as_of = UtcMillis(observer.unix_ms), .complete = complete};
 }
 
+api::Warnings ToApiWarnings(const std::vector<HealthNote>& warnings) {
+  api::Warnings out;
+  for (const HealthNote& one : warnings) {
+    out.push_back(
+        {one.code, one.level == NoteLevel::kRed ? "red" : "yellow", one.text, one.members});
+  }
+  return out;
+}
+
 }  // namespace sotto

@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
+#include "cmd/agent/health_note.h"
 #include "cmd/api/codec.h"
 #include "cmd/api/routes.h"
 #include "gossip/base/time.h"
@@ -23,6 +25,8 @@ struct Observer {
 double Seconds(Duration duration);
 
 api::Envelope EnvelopeOf(const Observer& observer, bool complete);
+
+api::Warnings ToApiWarnings(const std::vector<HealthNote>& warnings);
 
 // The JSON text of a response.
 template <typename R>

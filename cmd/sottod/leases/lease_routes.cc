@@ -13,6 +13,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/cost/request_cost.h"
+#include "cmd/agent/cost/voter_cost.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/sottod/admin/json_parts.h"
 #include "cmd/sottod/leases/vip_monitor.h"
@@ -166,11 +168,13 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
                         ReplyWithLease(call), call.client.user);
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
+    const auto warnings = CostOfVoterList(call.leases.health().list.Names(), request.voters);
+    SOTTO_RETURN_IF_ERROR(CheckCost(warnings, request.strict));
     call.leases.ChangeVoters(
         {request.voters, request.reset_token_floor, request.gone, request.allow_ephemeral},
-        call.Reply(api::kPostLeaseVoters, [](const lease::Result& result) {
+        call.Reply(api::kPostLeaseVoters, [warnings](const lease::Result& result) {
           return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait), result.is_changed,
-                                       result.is_ephemeral};
+                                       result.is_ephemeral, ToApiWarnings(warnings)};
         }));
   } else {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));

@@ -1,6 +1,7 @@
 #include "cmd/sottod/leases/vip_monitor.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -25,6 +26,18 @@ using renders::VipCandidate;
 constexpr Duration kShortestHandover = Duration::Seconds(1);
 constexpr int kHandoverTrips = 4;  // renew, release, query and acquire
 constexpr size_t kVipFaultsMax = 8;
+constexpr size_t kVipAddressesMax = 64;
+constexpr size_t kVipAddressBytesMax = 64;
+
+// The candidates of one lock can have different addresses. The holder's are those in use.
+void TakeVipAddresses(const VipCandidate& candidate, bool is_holder, api::VipStatus& status) {
+  if (candidate.addresses().empty() || (!is_holder && !status.addresses.empty())) return;
+  status.addresses.clear();
+  for (const std::string& address : candidate.addresses()) {
+    if (status.addresses.size() == kVipAddressesMax) break;
+    status.addresses.push_back(EscapeToAscii(address.substr(0, kVipAddressBytesMax)));
+  }
+}
 
 void AddVipCandidate(const std::string& member, const StateEntries& records, const std::string& key,
                      api::VipStatus& status) {
@@ -39,6 +52,7 @@ void AddVipCandidate(const std::string& member, const StateEntries& records, con
   } else if (status.faults.size() < kVipFaultsMax) {
     status.faults.push_back(absl::StrCat(member, ": ", Escape(candidate.problem())));
   }
+  TakeVipAddresses(candidate, status.holder == member, status);
 }
 
 // Candidate records and stream queries both came with 0.4.0.
@@ -118,6 +132,29 @@ std::vector<api::VipStatus> VipMonitor::List() {
     ObserveOthers(report);
     vips.push_back(StatusOf(report, records));
   }
+  return vips;
+}
+
+std::vector<api::VipStatus> VipMonitor::ListAll() {
+  std::map<std::string, api::VipStatus> by_lock;
+  for (const api::VipStatus& vip : List()) by_lock[vip.lock] = vip;
+  const ClusterStateRef state = node_.State();
+  for (const StateDocument* document : state->Documents()) {
+    const bool is_dead = document->member_state == MemberState::kDead;
+    if (document->is_self || (!document->visible && !is_dead)) continue;
+    for (const auto& [key, record] : SelectStateKeys(*document->entries, kVipKeyPrefix)) {
+      const std::string lock = key.substr(kVipKeyPrefix.size());
+      VipCandidate candidate;
+      if (!lease::IsValidLeaseName(lock) || !candidate.ParseFromString(record)) continue;
+      api::VipStatus& vip = by_lock[lock];
+      if (vip.lock.empty()) vip = StatusOf({.lock = lock}, {});
+      if (!is_dead || vip.faults.size() >= kVipFaultsMax) continue;
+      vip.faults.push_back(document->member + ": the member is dead");
+      TakeVipAddresses(candidate, /*is_holder=*/false, vip);
+    }
+  }
+  std::vector<api::VipStatus> vips;
+  for (auto& [lock, vip] : by_lock) vips.push_back(std::move(vip));
   return vips;
 }
 

@@ -36,6 +36,8 @@ class VipMonitor {
   absl::StatusOr<api::VipNotice> Report(const api::VipReport& report);
   // The addresses that this host competes for. It also publishes which candidates are overdue.
   std::vector<api::VipStatus> List();
+  // The addresses of the whole cluster, sorted by lock. A dead member's candidate is a fault.
+  std::vector<api::VipStatus> ListAll();
   void AddNotes(const std::vector<api::VipStatus>& vips, std::vector<HealthNote>* notes) const;
 
   // LOCK_NOT_ELIGIBLE while an operator's candidate on any host holds the lock or is ready to.

@@ -20,6 +20,7 @@
 #include "cmd/agent/catalog/port_probes.h"
 #include "cmd/config/handlers.h"
 #include "cmd/config/services/service_findings.h"
+#include "cmd/sottod/services/check_address.h"
 #include "cmd/sottod/services/check_tls.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
@@ -217,8 +218,7 @@ CheckResult RunProbe(const ServiceConfig& service, const Endpoint& own_address,
                      const StopSignal& stop, const std::vector<std::string>& allowed_networks) {
   const ServiceCheck check = service.check.value_or(ServiceCheck());
   if (service.RunsCommand()) return RunCommand(service, check, stop);
-  Endpoint target = ConfiguredCheckAddress(service).value_or(own_address);
-  target.port = static_cast<uint16_t>(check.port.value_or(service.port));
+  const Endpoint target = CheckedEndpoint(service, own_address);
   // An address can move to another host at any time. Only the file may allow a remote one.
   if (service.origin.empty() || !ConfiguredCheckAddress(service)) {
     const absl::Status local = CheckApiMayProbe(target, allowed_networks);

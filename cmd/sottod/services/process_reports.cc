@@ -79,6 +79,7 @@ std::map<std::string, api::VipReport> ProcessReports::Vips(Clock::time_point now
     if (!key.is_vip) continue;
     if (report.expiry <= now) {
       vips.insert({key.name, {key.name, "fault", "`sotto vip` " + report.OverdueCause()}});
+      vips[key.name].addresses = report.vip.addresses;
     } else if (!report.is_restored) {
       vips.insert({key.name, report.vip});
     }

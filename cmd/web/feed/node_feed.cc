@@ -35,7 +35,8 @@ json::value ErrorJson(const absl::Status& status) {
 
 // A daemon's read-only socket refuses a route that it does not know as not permitted.
 bool IsUnknownRoute(const absl::Status& status) {
-  return ErrorCode(status) == codes::kApiUnknownCall || ErrorCode(status) == codes::kNotPermitted;
+  return ErrorCode(status) == codes::kApiUnknownCall || ErrorCode(status) == codes::kNotPermitted ||
+         api::IsUnknownOption(status);
 }
 
 // The page has no expiry rule, so it needs the field `expiry` even from an older daemon.
@@ -58,15 +59,16 @@ struct NodeFeed::Source {
   int unwatched_s = 0;  // the interval otherwise; 0: never
   Lane lane = Lane::kFast;
   std::optional<int> after_change_s;  // the interval after a membership event
-  bool is_new = false;  // version 0.1 lacks the route, and would log the request as a fault
+  int since_minor = 0;  // earlier versions 0.x lack the route, and would log the request as a fault
 };
 
 const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
   static const auto* const sources = new std::vector<Source>{
       {"status", api::TargetOf(api::kGetStatus), 2, 2, Lane::kFast, 0},
       {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, Lane::kFast, 0},
-      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0, true},
-      {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}, true},
+      {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0, 2},
+      {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}, 2},
+      {"vips", api::TargetOf(api::kGetVips, {.all = true}), 2, 0, Lane::kFast, {}, 4},
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, Lane::kSlow, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, Lane::kSlow, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, Lane::kSlow, 5},
@@ -147,16 +149,19 @@ void NodeFeed::Poll(Node* node, Lane lane) {
   } while (Sleep(kPollTurn));
 }
 
-bool NodeFeed::IsEarlierRelease(const Node& node) const {
+bool NodeFeed::IsEarlierRelease(const Node& node, int minor) const {
   const std::lock_guard lock(mutex_);
-  return node.status.version.starts_with("0.1.");
+  for (int earlier = 1; earlier < minor; ++earlier) {
+    if (node.status.version.starts_with(absl::StrCat("0.", earlier, "."))) return true;
+  }
+  return false;
 }
 
 void NodeFeed::Fetch(Node* node, const Source& source) {
-  if (source.is_new && IsEarlierRelease(*node)) {
+  if (IsEarlierRelease(*node, source.since_minor)) {
     return StoreResult(node, source.part,
                        CodedError(absl::StatusCode::kUnimplemented, codes::kApiUnknownCall,
-                                  "version 0.1 of sottod does not have this route"));
+                                  "this version of sottod does not have this route"));
   }
   auto answer = api::ApiClient(node->socket, kRequestTimeoutS).Get(source.target);
   if (answer.ok()) {

@@ -77,7 +77,7 @@ class NodeFeed {
 
   static const std::vector<Source>& Sources();
   void Poll(Node* node, Lane lane);
-  bool IsEarlierRelease(const Node& node) const;
+  bool IsEarlierRelease(const Node& node, int minor) const;
   void Fetch(Node* node, const Source& source);
   void StoreStatus(Node* node, api::Status status);
   void StoreResult(Node* node, const std::string& part, const absl::Status& result);

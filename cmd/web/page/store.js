@@ -3,7 +3,7 @@
 import {compareText} from "./format.js";
 
 const PARTS = ["status", "trouble", "errors", "members", "services", "keys", "key_history",
-  "certificates", "reach_summary", "last_event", "leases"];
+  "certificates", "reach_summary", "last_event", "leases", "vips"];
 // sotto-web sends a new status or a new error within 8 s, even if sottod hangs.
 const STREAM_SILENT_MS = 10000;
 const STATUS_SILENT_MS = 12000;
@@ -53,6 +53,13 @@ export function currentLocks() {
   if (!leases || outage() || partError("leases")) return null;
   const age = secondsSince(leases.as_of);
   return age < LEASES_AGE_MAX_S ? {...leases.data, as_of: leases.as_of, age_s: age} : null;
+}
+
+// The virtual IP addresses of the cluster. Null unless the data is current.
+export function currentVips() {
+  const {vips} = nodes[0];
+  if (!vips || outage() || partError("vips")) return null;
+  return secondsSince(vips.as_of) < LEASES_AGE_MAX_S ? vips.data : null;
 }
 
 // Why a node's data is out of date, or null if it is current.

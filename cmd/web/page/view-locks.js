@@ -1,8 +1,9 @@
-// The locks with their holders, and the voters that grant them.
+// The locks with their holders, the virtual IP addresses, and the voters.
 
 import {lockProblems, usesLocks, voterLevel} from "./assess.js";
+import {h} from "./dom.js";
 import {clock, duration, words} from "./format.js";
-import {currentLocks, part} from "./store.js";
+import {currentLocks, currentVips, part} from "./store.js";
 import {badge, card, empty, memberLink, missing, muted, page, problemList, table}
   from "./widgets.js";
 
@@ -25,6 +26,27 @@ function leaseTable({leases: rows, age_s: age}) {
       cell: (row) => [duration(row.remaining_s - age), muted(` of ${row.ttl_s} s`)]}]});
 }
 
+function vipTable(rows) {
+  const none = (row, level) => (row.complete ? badge(level, "none") : muted("not reported"));
+  return table({label: "Virtual IP addresses", rows, keyOf: (row) => row.lock, prefix: "vip_",
+    columns: [
+      {title: "Address", class: "wrap", cell: (row) =>
+        [...row.addresses.map((address) => h("div", {}, address)), muted(row.lock)]},
+      {title: "Holder", sort: (row) => row.holder ?? "",
+        cell: (row) => (row.holder ? memberLink(row.holder) : none(row, "warning"))},
+      {title: "Standbys", class: "wrap", cell: (row) => [
+        h("div", {}, row.standbys.length === 0 ? none(row, "info") :
+          row.standbys.flatMap((name, index) => [index > 0 && ", ", memberLink(name)])),
+        ...row.faults.map((fault) => h("div", {}, muted(fault)))]}]});
+}
+
+function vipCard() {
+  const rows = currentVips();
+  return part("vips")?.length > 0 &&
+    card({id: "vips", title: "Virtual IP addresses"},
+      missing("vips", "virtual IP addresses", Boolean(rows)) ?? vipTable(rows));
+}
+
 function voterTable({voters: rows, age_s: age}) {
   return table({label: "Voters", rows, prefix: "voter_", columns: [
     {title: "Voter", class: "fill", cell: (row) => memberLink(row.name)},
@@ -38,12 +60,13 @@ export function locksView() {
   if (!locks || !hasLocks()) {
     return page({title: "Locks"}, card({id: "locks"}, missing("leases", "locks", Boolean(locks)) ??
       empty("Locks are not set up", "Name 1, 3 or 5 members as voters.",
-        "sotto explain LOCK_NO_VOTERS")));
+        "sotto explain LOCK_NO_VOTERS")), vipCard());
   }
   const problems = lockProblems().map((problem) => ({...problem, link: null}));
   const voting = locks.voters.filter((voter) => voter.state === "voting").length;
   return page({title: "Locks", cli: "sotto lock ls"},
     problems.length > 0 && card({id: "lock-problems"}, problemList(problems)),
+    vipCard(),
     card({id: "locks", title: "Holders", aside: muted(`reported at ${clock(locks.as_of)}`)},
       locks.leases.length ? leaseTable(locks) :
         empty(locks.state === "ok" ? "No lock is held" : "No holder is known")),

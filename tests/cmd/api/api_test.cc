@@ -117,7 +117,7 @@ TEST(ApiPermission, DependsOnTheRoute) {
                 "POST /v1/tags", "POST /v1/join", "POST /v1/leave", "POST /v1/forget",
                 "POST /v1/reload", "GET /v1/ping/{name}", "GET /v1/keys", "POST /v1/keys/prepare",
                 "POST /v1/keys/replace", "POST /v1/keys/activate", "POST /v1/keys/remove",
-                "POST /v1/keys/verify", "GET /v1/ca", "POST /v1/leases/voters"}));
+                "POST /v1/keys/verify", "GET /v1/ca", "POST /v1/leases/voters", "GET /v1/cost"}));
   EXPECT_EQ(
       RoutesThatNeed(Permission::kOwner),
       (std::set<std::string>{"POST /v1/evict", "POST /v1/issuers", "POST /v1/issuers/remove",

@@ -318,8 +318,9 @@ TEST(Commands, AskOnATerminalUnlessToldNotTo) {
   const RunResult no = RunSotto({"--target", dir.File("s"), "--color", "never", "leave"}, terminal);
   EXPECT_EQ(no.exit, 5);
   EXPECT_TRUE(Has(no.err, "[y/N] refused NOT_CONFIRMED: cancelled; nothing was changed")) << no.err;
-  ASSERT_EQ(daemon.requests().size(), 1);
-  EXPECT_EQ(daemon.requests()[0].line, "GET /v1/leases") << "only the check for a lock voter";
+  ASSERT_EQ(daemon.requests().size(), 2) << "only the checks";
+  EXPECT_EQ(daemon.requests()[0].line, "GET /v1/leases");
+  EXPECT_EQ(daemon.requests()[1].line, "GET /v1/cost?leave=1");
   terminal.in = "y\n";
   EXPECT_EQ(RunSotto({"--target", dir.File("s"), "leave"}, terminal).exit, 0);
   terminal.in = "";

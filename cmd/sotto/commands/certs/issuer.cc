@@ -15,6 +15,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -177,6 +178,7 @@ int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
   const auto envelope = client->Call(api::kPostIssuerRemove, {.allow_last = flags.allow_last});
   if (!envelope.ok()) return context.Fail(api::ExplainOldDaemon(envelope.status()));
   if (!envelope->data.changed) return PrintDone(context, *envelope, "This node is not an issuer.");
+  CostPrompt(context).Print(envelope->data.warnings);
   const int exit = PrintDone(context, *envelope,
                              "This node has deleted its CA key, and is no longer an issuer.");
   context.Note(

@@ -15,6 +15,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -233,6 +234,8 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   }
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
+  CostPrompt cost(context);
+  cost.OmitVoterWarnings();
   if (!flags.access_removed) {
     const auto question = QuestionFor(*client, flags.name);
     if (!question.ok()) return context.Fail(question.status());
@@ -243,6 +246,7 @@ int RunEvict(Context& context, const EvictFlags& flags) {
         CheckVoterLoss(context, VoterLoss::kEviction, flags.may_stop_locks,
                        [&] { return SurveyVoters(context, *client, flags.name); });
     if (!allowed.ok()) return context.Fail(allowed);
+    cost.Preview(*client, {.evict = flags.name});
     if (!flags.keep_key) WarnIfRowIsShared(context, *client);
     if (!context.Confirm(question->text)) return context.Fail(context.NotConfirmed());
   }
@@ -250,7 +254,10 @@ int RunEvict(Context& context, const EvictFlags& flags) {
   bool can_check = false;
   auto envelope = Order(*client, flags, &can_check);
   if (!envelope.ok()) return context.Fail(envelope.status());
+  const api::Warnings warnings = envelope->data.warnings;
+  cost.Print(warnings);
   if (can_check) *envelope = AwaitMembers(context, *client, flags.name, *envelope);
+  if (!warnings.empty()) envelope->json.at("data").as_object()["warnings"] = api::ToJson(warnings);
   envelope->json.at("data").as_object()["changed"] = true;  // a repeat also signs a new entry
   const api::Eviction& data = envelope->data;
   const size_t confirmed = data.refused_by.size();

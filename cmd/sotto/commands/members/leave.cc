@@ -6,6 +6,7 @@
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
@@ -19,6 +20,9 @@ int RunLeave(Context& context, bool may_stop_locks) {
   const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kLeave, may_stop_locks,
                                               [&] { return SurveyVoters(context, *client, ""); });
   if (!allowed.ok()) return context.Fail(allowed);
+  CostPrompt cost(context);
+  cost.OmitVoterWarnings();
+  cost.Preview(*client, {.leave = true});
   if (!context.Confirm("The node at " + client->socket_path() +
                        " will leave its cluster, and sottod will stop. Continue?")) {
     return context.Fail(context.NotConfirmed());
@@ -27,6 +31,7 @@ int RunLeave(Context& context, bool may_stop_locks) {
   client->set_timeout_s(deadline);
   auto envelope = client->Call(api::kPostLeave, {.timeout_s = std::min(deadline * 0.8, 60.0)});
   if (!envelope.ok()) return context.Fail(envelope.status());
+  cost.Print(envelope->data.warnings);
   envelope->json.at("data").as_object()["changed"] = true;
   const std::string& node = envelope->observer;
   const bool heard = envelope->data.heard;

@@ -136,6 +136,15 @@ int ListLocalServices(Context& context) {
        .color = Cells(rows, [](const Row& row) { return StatusColor(row.status); })},
       {.name = "REASON", .text = Cells(rows, &Row::reason), .wide = true},
       {.name = "RESULT", .text = Cells(rows, &Row::detail), .cut = true}};
+  // On a terminal, another column would leave no room for the result.
+  if (context.streams().out_is_terminal) {
+    view.notes = [&rows](size_t row) {
+      return rows[row].target.empty() ? api::Strings()
+                                      : api::Strings{"target: " + rows[row].target};
+    };
+  } else {
+    view.fields.push_back({.name = "TARGET", .text = Cells(rows, &Row::target), .in_tsv = false});
+  }
   view.empty =
       "This node has no instances that you can manage. `sotto services` lists all services.";
   return PrintList(context, response->json, view);

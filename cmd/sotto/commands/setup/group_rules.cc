@@ -23,6 +23,12 @@ std::string DescribeGroupRule(const std::string& group, const std::string& allow
   return "All hosts of the group " + group + " are limited by the rule \"" + allow + "\".";
 }
 
+bool ConfirmGroupRule(CostPrompt& cost, const ApiClient& client, const std::string& group,
+                      const std::string& allow) {
+  return allow.empty() || cost.Confirm(client, {.group = group, .allow = allow},
+                                       "Apply the rule to all hosts of the group?");
+}
+
 int ListGroupRules(Context& context, const ApiClient& client) {
   const auto envelope = client.Call(api::kGetGroups);
   if (!envelope.ok()) return context.Fail(envelope.status());
@@ -40,9 +46,14 @@ int ListGroupRules(Context& context, const ApiClient& client) {
 }
 
 int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request) {
+  CostPrompt cost(context);
+  if (!ConfirmGroupRule(cost, client, request.group, request.allow)) {
+    return context.Fail(context.NotConfirmed());
+  }
   const auto envelope = client.Call(api::kPostGroup, request);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const api::GroupRuleSet& data = envelope->data;
+  cost.Print(data.warnings);
   const int exit = PrintDone(context, *envelope, DescribeGroupRule(data.group, data.allow));
   if (!data.not_enforcing.empty()) {
     context.Note("Earlier releases do not enforce the rule. Upgrade " +

@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/cost_prompt.h"
 
 namespace sotto::cli {
 
@@ -16,6 +17,9 @@ namespace sotto::cli {
 absl::Status CheckRuleOption(const std::string& option, const std::string& text);
 // A sentence for the operator. An empty `allow` means no limit.
 std::string DescribeGroupRule(const std::string& group, const std::string& allow);
+// False if the rule would stop running work, and the user declines.
+bool ConfirmGroupRule(CostPrompt& cost, const ApiClient& client, const std::string& group,
+                      const std::string& allow);
 
 int ListGroupRules(Context& context, const ApiClient& client);
 int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRuleRequest& request);

@@ -15,6 +15,7 @@
 #include "cmd/sotto/commands/setup/group_rules.h"
 #include "cmd/sotto/commands/setup/invitation.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -89,9 +90,14 @@ int Create(Context& context, const InviteFlags& flags) {
   auto client = context.Client();
   if (!client.ok()) return context.Fail(client.status());
   client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
+  CostPrompt cost(context);
+  if (!ConfirmGroupRule(cost, *client, flags.group, flags.Rule())) {
+    return context.Fail(context.NotConfirmed());
+  }
   const auto envelope = client->Call(api::kPostInvite, *body);
   if (!envelope.ok()) return context.Fail(envelope.status());
   const api::Invitation& data = envelope->data;
+  cost.Print(data.warnings);
   const int exit =
       PrintOne(context, *envelope, [&](std::ostream& out) { out << JoinLine(data.token) << '\n'; });
   const std::string lifetime = HumanDuration(static_cast<double>(body->valid_s.value_or(0)));

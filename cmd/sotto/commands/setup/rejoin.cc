@@ -206,8 +206,8 @@ absl::Status CheckVoteLoss(Context& context, const ConfiguredHost& host, const J
     if (offer.lock_voters.empty()) {
       return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name);
     }
-    if (std::exchange(is_first, false)) return VoterSurvey{node.name, offer.lock_voters};
-    return VoterSurvey{node.name, ask_issuer().value_or(Joined()).lock_voters};
+    if (std::exchange(is_first, false)) return VoterSurvey{{node.name, offer.lock_voters}};
+    return VoterSurvey{{node.name, ask_issuer().value_or(Joined()).lock_voters}};
   });
 }
 

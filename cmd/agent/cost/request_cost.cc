@@ -1,0 +1,173 @@
+#include "cmd/agent/cost/request_cost.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <memory>
+#include <optional>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/agent_parts.h"
+#include "cmd/agent/certs/issuer_list.h"
+#include "cmd/agent/certs/staged_ca.h"
+#include "cmd/agent/cost/voter_cost.h"
+#include "cmd/agent/keys/unmet.h"
+#include "crypto/pki/ca_rotation.h"
+#include "crypto/pki/limited_groups.h"
+#include "gossip/base/error_codes.h"
+#include "gossip/base/error_details.h"
+
+namespace sotto {
+namespace {
+
+using CostWarnings = std::vector<HealthNote>;
+
+CostWarnings CostOfLosingCaKey(const AgentParts& parts, const std::string& name) {
+  const AgentConfig& config = parts.config;
+  const bool is_self = name == config.node.name;
+  // The record does not list a new CA's key while it is only staged.
+  const bool has_staged_key = StagedCa(config.node.state_dir, CaChange::kPlanned).Exists() ||
+                              StagedCa(config.node.state_dir, CaChange::kCompromised).Exists();
+  if (!is_self && has_staged_key) return {};
+  const TrustStoreRef trust = parts.env->Trust();
+  const std::shared_ptr<const NodeView> view = parts.env->View();
+  const std::string newest_ca = CaKeyId(*NewestCa(*trust));
+  bool is_issuer = is_self && parts.issuers->has_ca_key_file();
+  std::vector<std::string> down;
+  for (const IssuerEntry& issuer : Issuers(trust->record())) {
+    is_issuer |= issuer.name == name;
+    if (issuer.name == name || issuer.ca != newest_ca) continue;
+    const auto member = std::ranges::find(view->members, issuer.name, &MemberInfo::name);
+    if (member != view->members.end() && IsLiving(member->state)) return {};
+    down.push_back(issuer.name);
+  }
+  if (!is_issuer) return {};
+  return {
+      {codes::kNoIssuer,
+       NoteLevel::kYellow,
+       absl::StrCat(name, " is the last issuer with the current CA key",
+                    down.empty() ? "" : ", apart from hosts that are down (" + NameList(down) + ")",
+                    ". Without an issuer, no host can join and no certificate is renewed. Add one "
+                    "with `sotto issuer add`, or make sure that you have the recovery file."),
+       {name}}};
+}
+
+bool HasOnlyItself(const AgentParts& parts) {
+  const std::shared_ptr<const NodeView> view = parts.env->View();
+  return parts.roster().DeadBeforeStart().empty() &&
+         std::ranges::all_of(view->members, [](const MemberInfo& member) {
+           return member.is_self || member.state == MemberState::kLeft ||
+                  member.state == MemberState::kForgotten;
+         });
+}
+
+std::vector<lease::HeldLease> AskForHeldLeases(LeaseDriver& leases) {
+  if (leases.health().list.voters.empty()) return {};
+  const auto answer = std::make_shared<std::promise<std::vector<lease::HeldLease>>>();
+  auto held = answer->get_future();
+  leases.ListLeases([answer](const absl::Status&, const lease::Result& result) {
+    answer->set_value(result.leases);
+  });
+  if (held.wait_for(std::chrono::seconds(1)) != std::future_status::ready) return {};
+  return held.get();
+}
+
+// The services or locks that a rule takes from hosts.
+struct WithdrawnUses {
+  std::set<std::string> names, hosts;
+
+  void Add(const std::string& name, const std::string& host) {
+    names.insert(name);
+    hosts.insert(host);
+  }
+  HealthNote ToWarning(const char* code, const std::string& before,
+                       const std::string& after) const {
+    const std::vector<std::string> members(hosts.begin(), hosts.end());
+    return {
+        code, NoteLevel::kRed,
+        absl::StrCat(before, names.size() == 1 ? " " : "s ", NameList({names.begin(), names.end()}),
+                     " from ", NameList(members), after),
+        members};
+  }
+};
+
+CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
+                             const std::string& allow) {
+  std::string error;  // the request itself reports it
+  const std::optional<GroupRule> rule = GroupRule::Parse(allow, &error);
+  const std::string former =
+      FindGroupEntry(parts.env->Trust()->record(), group).value_or(GroupEntry()).allow;
+  if (!rule || rule->Text() == former) return {};
+  std::set<std::string> hosts;
+  for (const auto& [name, certificate] : parts.env->MemberCertificates()) {
+    if (MemberGroupOf(*certificate).name == group) hosts.insert(name);
+  }
+  const std::string subject = "the new rule of group " + group;
+  const std::string replaces = former.empty() ? ". The group had no limit."
+                                              : ". It replaces the whole rule \"" + former + "\".";
+  const auto served = parts.node->State()->Instances("");
+  if (!served.ok()) {
+    return {{codes::kStateNotReady, NoteLevel::kYellow,
+             subject +
+                 " was not checked, because this node has not fetched the cluster's services yet" +
+                 replaces}};
+  }
+  if (hosts.empty()) return {};
+  WithdrawnUses services, locks;
+  for (const ServiceInstance& one : *served) {
+    if (hosts.contains(one.member) && !rule->Allows(Permission::kService, one.service.name)) {
+      services.Add(one.service.name, one.member);
+    }
+  }
+  for (const lease::HeldLease& one : AskForHeldLeases(parts.leases->driver())) {
+    if (hosts.contains(one.member) && !rule->Allows(Permission::kLock, one.name)) {
+      locks.Add(one.name, one.member);
+    }
+  }
+  CostWarnings warnings;
+  if (!services.names.empty()) {
+    warnings.push_back(services.ToWarning(codes::kServiceNotPublished,
+                                          subject + " withdraws the service", replaces));
+  }
+  if (!locks.names.empty()) {
+    warnings.push_back(locks.ToWarning(codes::kLockLost, subject + " takes the lock", replaces));
+  }
+  return warnings;
+}
+
+}  // namespace
+
+std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& change) {
+  const std::string& self = parts.config.node.name;
+  CostWarnings warnings;
+  const auto add = [&warnings](const CostWarnings& more) {
+    warnings.insert(warnings.end(), more.begin(), more.end());
+  };
+  const auto add_removal = [&](const std::string& name, VoterLoss loss) {
+    add(CostOfVoterRemoval({name, parts.leases->VoterStatesFor(name, /*ask=*/true)}, loss));
+    add(CostOfLosingCaKey(parts, name));
+  };
+  if (!change.evict.empty() && change.evict != self)
+    add_removal(change.evict, VoterLoss::kEviction);
+  if (change.leave && !HasOnlyItself(parts)) add_removal(self, VoterLoss::kLeave);
+  if (change.delete_ca_key) add(CostOfLosingCaKey(parts, self));
+  if (!change.voters.empty()) {
+    add(CostOfVoterList(parts.leases->driver().health().list.Names(), change.voters));
+  }
+  if (!change.group.empty() && !change.allow.empty()) {
+    add(CostOfGroupRule(parts, change.group, change.allow));
+  }
+  return warnings;
+}
+
+absl::Status CheckCost(const std::vector<HealthNote>& warnings, bool is_strict) {
+  if (!is_strict || warnings.empty()) return absl::OkStatus();
+  std::string text = "nothing was changed, because the request is strict and has a warning.";
+  for (const HealthNote& warning : warnings)
+    absl::StrAppend(&text, " ", warning.code, ": ", warning.text);
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kConfirmationNeeded,
+                      text + " To continue anyway, repeat the request without `strict`");
+}
+
+}  // namespace sotto

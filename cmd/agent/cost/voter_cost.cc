@@ -1,0 +1,86 @@
+#include "cmd/agent/cost/voter_cost.h"
+
+#include "absl/strings/str_cat.h"
+#include "cmd/agent/keys/unmet.h"
+#include "gossip/base/error_codes.h"
+
+namespace sotto {
+namespace {
+
+std::string ToleratedFailures(size_t count) {
+  return count == 0 ? "no failure" : absl::StrCat(count, count == 1 ? " failure" : " failures");
+}
+
+}  // namespace
+
+bool DeletesVoterState(VoterLoss loss) {
+  return loss == VoterLoss::kReset || loss == VoterLoss::kRejoin;
+}
+
+VoterCounts::VoterCounts(const VoterRemoval& removal) : majority(removal.states.size() / 2 + 1) {
+  for (const auto& [name, state] : removal.states) {
+    const bool is_busy = state == "waiting" || state == "changing";
+    const bool works = is_busy || state == "voting";
+    if (works) ++working;
+    if (works && name != removal.member) ++others_working;
+    // Renewals need no disk, so a voter with a failed disk still keeps the holders running.
+    if (works || state == "disk_failed") ++renewing;
+    if (state == "lost_state") ++lost;
+    if (is_busy) ++busy;
+  }
+}
+
+bool DestroysVoterMajority(const VoterRemoval& removal, VoterLoss loss) {
+  const VoterCounts counts(removal);
+  const std::string& state = removal.states.at(removal.member);
+  if (counts.others_working >= counts.majority || state == "lost_state") return false;
+  if (counts.renewing >= counts.majority && state != "unreachable") return true;
+  // Locks have already stopped, but this voter's state may be needed to resume without a reset.
+  if (loss == VoterLoss::kEviction) {
+    return counts.lost > 0 && removal.states.size() - counts.lost == counts.majority;
+  }
+  return DeletesVoterState(loss) && counts.lost < counts.majority && !removal.is_cut_off;
+}
+
+std::string DescribeRemainingVoters(const VoterRemoval& removal) {
+  const VoterCounts counts(removal);
+  if (counts.others_working < counts.majority) {
+    return "No majority of the other voters is available. See `sotto explain LOCK_NO_MAJORITY`.";
+  }
+  return absl::StrCat(
+      "Without it, the voters tolerate ",
+      ToleratedFailures(counts.others_working - counts.majority),
+      ". If no host returns under its name, replace it with `sotto lock voters set`.");
+}
+
+std::vector<HealthNote> CostOfVoterRemoval(const VoterRemoval& removal, VoterLoss loss) {
+  if (!removal.states.contains(removal.member) || removal.is_last_member) return {};
+  const std::string subject = removal.member + " is a lock voter. ";
+  if (DestroysVoterMajority(removal, loss)) {
+    return {
+        {codes::kLockNoMajority,
+         NoteLevel::kRed,
+         subject +
+             "The voters have no majority without it, so all locks and virtual IP addresses stop.",
+         {removal.member}}};
+  }
+  return {{codes::kLockVoterDown,
+           NoteLevel::kYellow,
+           subject + DescribeRemainingVoters(removal),
+           {removal.member}}};
+}
+
+std::vector<HealthNote> CostOfVoterList(const std::vector<std::string>& current,
+                                        const std::vector<std::string>& next) {
+  // The lease driver rejects an even number of voters.
+  if (next.size() % 2 == 0 || next.size() >= current.size()) return {};
+  return {
+      {codes::kLockVoterDown, NoteLevel::kYellow,
+       absl::StrCat("the new voter list (", NameList(next), ") tolerates ",
+                    ToleratedFailures(next.size() / 2), ". It replaces the whole list (",
+                    NameList(current), "), which tolerates ", ToleratedFailures(current.size() / 2),
+                    ". Name ", current.size(), " voters to keep that tolerance."),
+       next}};
+}
+
+}  // namespace sotto

@@ -1,0 +1,42 @@
+#include "cmd/sotto/cost_prompt.h"
+
+#include <algorithm>
+#include <ostream>
+
+#include "gossip/base/error_codes.h"
+#include "gossip/base/escape.h"
+
+namespace sotto::cli {
+
+bool ConfirmOnTerminal(Context& context, std::string_view question) {
+  const Streams& streams = context.streams();
+  return !streams.in_is_terminal || !streams.err_is_terminal || context.Confirm(question);
+}
+
+void CostPrompt::OmitVoterWarnings() {
+  shown_codes_.emplace(codes::kLockNoMajority);
+  shown_codes_.emplace(codes::kLockVoterDown);
+}
+
+bool CostPrompt::Preview(ApiClient client, const api::CostRequest& change) {
+  constexpr double kPreviewTimeoutS = 3;
+  client.set_timeout_s(std::min(client.timeout_s(), kPreviewTimeoutS));
+  const auto response = client.Call(api::kGetCost, change);
+  if (!response.ok()) return false;
+  Print(response->data);
+  return !response->data.empty();
+}
+
+bool CostPrompt::Confirm(const ApiClient& client, const api::CostRequest& change,
+                         std::string_view question) {
+  return !Preview(client, change) || ConfirmOnTerminal(context_, question);
+}
+
+void CostPrompt::Print(const api::Warnings& warnings) {
+  for (const api::Warning& warning : warnings) {
+    if (!shown_codes_.insert(warning.code).second) continue;
+    context_.err() << "warning: " << Escape(warning.text) << '\n';
+  }
+}
+
+}  // namespace sotto::cli
