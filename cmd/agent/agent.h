@@ -135,7 +135,7 @@ class Agent {
   absl::StatusOr<EvictOutcome> Evict(const std::string& name, std::chrono::milliseconds timeout,
                                      CostGuard& guard);
   absl::Status Leave(std::chrono::milliseconds timeout, CostGuard& guard);
-  // Call it before Leases::SetVoters. It changes nothing and does not block.
+  // Call it before Leases::SetVoters. It changes nothing, and can also wait a second.
   absl::Status CheckVoters(const VoterChange& change, CostGuard& guard);
 
   // For sottod, which checks its configuration and certificates itself. Not a stable interface.

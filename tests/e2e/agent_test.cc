@@ -245,10 +245,14 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   EXPECT_NE(Key(), first_key);
   for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), ToString(*second_key));
 
+  CostGuard guard{.strict = true};
+  EXPECT_THAT(agent_->Evict(lab_->name(0), Seconds(60), guard), HasCode("CONFIRMATION_NEEDED"));
+  ASSERT_EQ(guard.warnings.size(), 1u);
+  EXPECT_EQ(guard.warnings[0].code, "NO_ISSUER");
   EXPECT_THAT(agent_->Invite(), HasCode("NO_ISSUER"));
   EXPECT_THAT(agent_->Evict(lab_->name(1), Seconds(60)), HasCode("NO_ISSUER"));
   ASSERT_EQ(Sotto({"issuer", "add", "app"}), 0) << output_;
-  const absl::StatusOr<std::string> token = agent_->Invite();
+  const absl::StatusOr<std::string> token = agent_->Invite({}, guard);
   SOTTO_ASSERT_OK(token);
   AgentOptions options = Options(*token);
   options.node.state_dir = folder_.File("other");
@@ -257,10 +261,19 @@ TEST_F(EmbeddedAgent, InvitesRotatesAndEvicts) {
   SOTTO_ASSERT_OK(other);
   ASSERT_TRUE(Eventually([&] { return agent_->node().View()->members.size() == 4; }, Seconds(60)));
 
+  ASSERT_TRUE(Eventually(
+      [&] {
+        return Sotto({"lock", "voters", "set", lab_->name(0), "app", "other"}) == 0;
+      },
+      Seconds(60)))
+      << output_;
+  ASSERT_TRUE(Eventually([&] { return !agent_->CheckVoters({{"app"}}, guard).ok(); }, Seconds(60)));
+  EXPECT_THAT(agent_->Leave(Seconds(5), guard), HasCode("CONFIRMATION_NEEDED"));
   EXPECT_THAT(agent_->Evict("otter", Seconds(60)), HasCode("MEMBER_UNKNOWN"));
   const absl::StatusOr<EvictOutcome> outcome = agent_->Evict("other", Seconds(60));
   SOTTO_ASSERT_OK(outcome);
   EXPECT_EQ(outcome->refused_by.size(), 3u);
+  EXPECT_EQ(outcome->warnings.size(), 1u);
   EXPECT_NE(Key(), ToString(*second_key));
   for (int i = 0; i < 2; ++i) EXPECT_EQ(lab_->StatusText(i, "key.id"), Key());
   EXPECT_TRUE(Eventually([&] { return (*other)->is_evicted(); }, Seconds(60)));

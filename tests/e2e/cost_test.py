@@ -63,7 +63,9 @@ class CostTest(unittest.TestCase):
         self.join("bc")
         self.expect_cost("evict=b")
         self.assertNotIn("warning", self.terminal("lock voters set a b c", "n", 0))
-        self.assert_refused("leases/voters", {"voters": ["a"]}, "LOCK_VOTER_DOWN")
+        self.join("d")  # it has to fetch the list
+        for node in "da":
+            self.assert_refused("leases/voters", {"voters": ["a"]}, "LOCK_VOTER_DOWN", node)
         self.assertIn("tolerates no failure", self.terminal("lock voters set a", "n", 5))
         self.assertEqual(len(self.api("leases")["voters"]), 3)
         self.assertEqual(self.script("lock voters set a").count("warning: "), 1)

@@ -62,15 +62,14 @@ bool HasOnlyItself(const AgentParts& parts) {
          });
 }
 
-std::vector<lease::HeldLease> AskForHeldLeases(LeaseDriver& leases) {
-  if (leases.health().list.voters.empty()) return {};
-  const auto answer = std::make_shared<std::promise<std::vector<lease::HeldLease>>>();
-  auto held = answer->get_future();
-  leases.ListLeases([answer](const absl::Status&, const lease::Result& result) {
-    answer->set_value(result.leases);
-  });
-  if (held.wait_for(std::chrono::seconds(1)) != std::future_status::ready) return {};
-  return held.get();
+// It also fetches the voter list for a node that has just joined. Empty if the voters are slow.
+lease::Result SurveyLeases(LeaseDriver& leases) {
+  const auto answer = std::make_shared<std::promise<lease::Result>>();
+  auto listing = answer->get_future();
+  leases.ListLeases(
+      [answer](const absl::Status&, const lease::Result& result) { answer->set_value(result); });
+  if (listing.wait_for(std::chrono::seconds(1)) == std::future_status::ready) return listing.get();
+  return {};
 }
 
 // The services or locks that a rule takes from hosts.
@@ -120,7 +119,9 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
       services.Add(one.service.name, one.member);
     }
   }
-  for (const lease::HeldLease& one : AskForHeldLeases(parts.leases->driver())) {
+  LeaseDriver& leases = parts.leases->driver();
+  const lease::Result held = leases.health().list.exists() ? SurveyLeases(leases) : lease::Result();
+  for (const lease::HeldLease& one : held.leases) {
     if (hosts.contains(one.member) && !rule->Allows(Permission::kLock, one.name)) {
       locks.Add(one.name, one.member);
     }
@@ -140,6 +141,7 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
 
 std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& change) {
   const std::string& self = parts.config.node.name;
+  LeaseDriver& leases = parts.leases->driver();
   CostWarnings warnings;
   const auto add = [&warnings](const CostWarnings& more) {
     warnings.insert(warnings.end(), more.begin(), more.end());
@@ -153,7 +155,9 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
   if (change.leave && !HasOnlyItself(parts)) add_removal(self, VoterLoss::kLeave);
   if (change.delete_ca_key) add(CostOfLosingCaKey(parts, self));
   if (!change.voters.empty()) {
-    add(CostOfVoterList(parts.leases->driver().health().list.Names(), change.voters));
+    lease::VoterList list = leases.health().list;
+    if (!list.exists()) list = SurveyLeases(leases).list;
+    add(CostOfVoterList(list.Names(), change.voters));
   }
   if (!change.group.empty() && !change.allow.empty()) {
     add(CostOfGroupRule(parts, change.group, change.allow));

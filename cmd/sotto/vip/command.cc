@@ -1,5 +1,6 @@
 #include "cmd/sotto/vip/command.h"
 
+#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -97,10 +98,12 @@ void AddVip(Verb& root) {
                "Keep the address on a node whose service web is healthy")
       .Example("sotto vip ls", "List the cluster's addresses with their holders and standbys")
       .Word("NAME", &flags->candidate.name, false, "The name of the lock, or ls without an ADDRESS")
-      .Words("ADDRESS", &flags->addresses, 0, 64, "An IPv4 or IPv6 address, as IP[/PREFIX]@DEVICE")
+      .Words("ADDRESS", &flags->addresses, 1, 64, "An IPv4 or IPv6 address, as IP[/PREFIX]@DEVICE")
       .Seconds("--ttl", &flags->candidate.ttl_s,
                "Takeover time after a failure, 3s to 60s (default: 3s)")
       .Run([&context, flags] { return RunVip(context, *flags); });
+  // With a minimum of 0 words, CLI11 would reject `sotto vip NAME -- ADDRESS`.
+  vip.app()->get_option("ADDRESS")->required(false);
   flags->candidate.AddTo(vip);
 }
 

@@ -7,6 +7,7 @@
 #include <boost/json/parse.hpp>
 #include <cstdint>
 #include <fstream>
+#include <memory>
 #include <vector>
 
 #include "absl/strings/escaping.h"
@@ -151,6 +152,27 @@ absl::StatusOr<lease::Grant> GrantIn(const std::string& response, const LeaseDri
   return GrantOf(handle, leases.handle_key());
 }
 
+void BeginVoterChange(const LeaseCall& call, const api::LeaseVotersRequest& request) {
+  const auto warnings = std::make_shared<std::vector<HealthNote>>();
+  const auto reply = call.Reply(api::kPostLeaseVoters, [warnings](const lease::Result& result) {
+    return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait), result.is_changed,
+                                 result.is_ephemeral, ToApiWarnings(*warnings)};
+  });
+  const auto change = [&leases = call.leases, request, warnings,
+                       reply](const lease::VoterList& current) {
+    *warnings = CostOfVoterList(current.Names(), request.voters);
+    const absl::Status allowed = CheckCost(*warnings, request.strict);
+    if (!allowed.ok()) return reply(allowed, {});
+    leases.ChangeVoters(
+        {request.voters, request.reset_token_floor, request.gone, request.allow_ephemeral}, reply);
+  };
+  const lease::VoterList list = call.leases.health().list;
+  if (list.exists() || !request.strict) return change(list);
+  // A node that has just joined must fetch the list first.
+  call.leases.ListLeases(
+      [change](const absl::Status&, const lease::Result& result) { change(result.list); });
+}
+
 absl::Status BeginLeaseCall(const LeaseCall& call) {
   const api::Route* const route = call.target.route;
   if (route == &api::kGetLeases) {
@@ -168,14 +190,7 @@ absl::Status BeginLeaseCall(const LeaseCall& call) {
                         ReplyWithLease(call), call.client.user);
   } else if (route == &api::kPostLeaseVoters) {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseVoters));
-    const auto warnings = CostOfVoterList(call.leases.health().list.Names(), request.voters);
-    SOTTO_RETURN_IF_ERROR(CheckCost(warnings, request.strict));
-    call.leases.ChangeVoters(
-        {request.voters, request.reset_token_floor, request.gone, request.allow_ephemeral},
-        call.Reply(api::kPostLeaseVoters, [warnings](const lease::Result& result) {
-          return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait), result.is_changed,
-                                       result.is_ephemeral, ToApiWarnings(warnings)};
-        }));
+    BeginVoterChange(call, request);
   } else {
     SOTTO_ASSIGN_OR_RETURN(const auto request, call.Parse(api::kPostLeaseRenew));
     SOTTO_ASSIGN_OR_RETURN(lease::Grant grant, GrantOf(request.handle, call.leases.handle_key()));

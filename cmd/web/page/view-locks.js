@@ -27,10 +27,11 @@ function leaseTable({leases: rows, age_s: age}) {
 }
 
 function vipTable(rows) {
+  const isLong = rows.some((row) => [row.lock, ...row.addresses].some((text) => text.length > 18));
   const none = (row, level) => (row.complete ? badge(level, "none") : muted("not reported"));
   return table({label: "Virtual IP addresses", rows, keyOf: (row) => row.lock, prefix: "vip_",
     columns: [
-      {title: "Address", class: "wrap", cell: (row) =>
+      {title: "Address", class: isLong ? "wrap" : null, cell: (row) =>
         [...row.addresses.map((address) => h("div", {}, address)), muted(row.lock)]},
       {title: "Holder", sort: (row) => row.holder ?? "",
         cell: (row) => (row.holder ? memberLink(row.holder) : none(row, "warning"))},

@@ -128,7 +128,8 @@ TEST_F(ServiceDaemons, ServicesFollowReportsDrainsReloadsAndRestarts) {
          "['/bin/sh', '-c', 'echo private >&2; exit 1'] }\n";
   EXPECT_THAT(Sotto(0, {"reload"}).out, HasSubstr("service"));
   ASSERT_TRUE(Shows(1, {"services", "db"}, "exit_status"));
-  EXPECT_THAT(Sotto(0, {"services", "local"}).out, HasSubstr("private"));
+  EXPECT_THAT(Sotto(0, {"services", "local", "-o", "tsv"}).out, HasSubstr("private"));
+  EXPECT_THAT(Sotto(0, {"services", "local"}).out, HasSubstr("/bin/sh -c 'echo private"));
   EXPECT_THAT(Sotto(1, {"services", "-o", "json"}).out, Not(HasSubstr("private")));
   const std::string status = Sotto(0, {"status", "-o", "json"}).out;
   EXPECT_THAT(status, HasSubstr("SERVICE_FAILING"));

@@ -110,6 +110,26 @@ TEST(Usage, NamesTheWrongWordAndTheNearestRightOne) {
   ExpectUsageErrors(rows);
 }
 
+TEST(Usage, SuggestsOneEquivalentForAGuess) {
+  const std::pair<std::vector<std::string>, std::string> cases[] = {
+      {{"info"}, "did you mean \"sotto status\"?"},
+      {{"force-leave", "gw-2"}, "did you mean \"sotto forget\"?"},
+      {{"kv", "put", "k", "v"}, "did you mean \"sotto state set\"?"},
+      {{"drain"}, "did you mean \"sotto services drain\"?"},
+      {{"keys", "list"}, "did you mean \"sotto keys ls\"?"},
+      {{"keys", "-list"}, "did you mean \"sotto keys ls\"?"},
+      {{"services", "deregister", "web"}, "did you mean \"sotto services rm\"?"},
+      {{"members", "--json"}, "did you mean \"-o json\"?"},
+      {{"vip", "ls", "--", "bad"}, "expected a unicast address"},
+      {{"xyzzy"}, "has no command \"xyzzy\"\n"},
+  };
+  for (const auto& [args, text] : cases) {
+    const auto result = RunSotto(args);
+    EXPECT_EQ(result.exit, 2) << text;
+    EXPECT_NE(result.err.find(text), std::string::npos) << result.err;
+  }
+}
+
 TEST(Usage, OfTheKeysVerbs) {
   const BadUsage rows[] = {
       {{"keys", "rotat"}, "did you mean \"rotate\"?"},
