@@ -203,8 +203,8 @@ constexpr KeySpec kSchema[] = {
     Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour / 6,
                              "time between probes; each probe checks one member"),
     Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour / 6,
-                            "time to wait for a reply before asking other members to probe; must "
-                            "exceed the usual round-trip time"),
+                            "time to wait for a reply before asking other members to probe; it "
+                            "grows by itself for a far member"),
     Count<&P::indirect_probes>(
         "gossip.indirect_probes", 0, 16,
         "number of members asked to probe a node that did not reply to a direct probe"),

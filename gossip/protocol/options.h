@@ -1,8 +1,8 @@
 // Every knob of the protocol: its unit, its default, and why.
 //
-// Three profiles set all timers: Lan() for one site, Local() for one machine, Wan() for sites
-// apart. Sources: the SWIM paper (DSN 2002), the Lifeguard paper (DSN 2018), and the defaults that
-// hashicorp/memberlist has proven in the field.
+// Three profiles set all timers: Lan() for any network, Local() for one machine, and Wan() for less
+// traffic and slower detection. Waits for a reply grow with the member's round trip. Sources: the
+// SWIM paper (DSN 2002), the Lifeguard paper (DSN 2018), and the defaults of hashicorp/memberlist.
 #ifndef SOTTO_GOSSIP_PROTOCOL_OPTIONS_H_
 #define SOTTO_GOSSIP_PROTOCOL_OPTIONS_H_
 

@@ -262,8 +262,8 @@ void AddConfig(Verb& root) {
             "Directory for the node's state (default: /var/lib/sotto, or \"state\" next to a file "
             "given with --config)")
       .Choice("--profile", &params.profile, {"local", "lan", "wan"},
-              "Timing preset: local for one machine, lan for one site, wan for several sites "
-              "(default: lan)")
+              "Timing preset: local for one machine, lan for any distance, wan for less traffic "
+              "and slower detection (default: lan)")
       .Switch("--create-store", &flags->create_store,
               "Also create the SQLite file and its directory, or the table on the database server")
       .Example("sotto --config a/sottod.toml config init --cluster c --bind 127.0.0.1:7950",
