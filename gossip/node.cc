@@ -369,6 +369,14 @@ std::map<std::string, CertificateRef> Node::MemberCertificates() const {
   return impl_->Run([](NodeParts& parts) { return parts.trust.MemberCertificates(); });
 }
 
+absl::Status Node::SetFindings(std::vector<std::string> findings) {
+  return impl_->Run([&](NodeParts& parts) {
+    parts.context.protocol().SetFindings(SteadyNow(), std::move(findings));
+    parts.context.RunActions();
+    return absl::OkStatus();
+  });
+}
+
 absl::Status Node::SetTags(std::vector<Tag> tags) {
   return impl_->Run([&](NodeParts& parts) { return parts.commands.SetTags(std::move(tags)); });
 }

@@ -222,6 +222,8 @@ struct NodeView {
   // PERMISSION_DENIED NOT_PERMITTED.
   GroupRules rules{};
   MemberGroup group{};  // this node's; another member's group is in MemberInfo::owner
+  // How far this host's clock is ahead of most other members' clocks; 0 if it is within 30 s.
+  int64_t clock_skew_s = 0;
 };
 
 // What TLS and frames have refused lately, for `status` and tests: newest last, bounded.
@@ -380,6 +382,8 @@ class Node {
   std::map<std::string, CertificateRef> MemberCertificates() const;
   // INVALID_ARGUMENT TAGS_INVALID: keys twice, not of the alphabet, or more than kTagsBytesMax.
   absl::Status SetTags(std::vector<Tag> tags);
+  // For Agent: announces the codes of this node's problems, without an event on any member.
+  absl::Status SetFindings(std::vector<std::string> findings);
   // New certificates, CA bundle or CRL. Checked whole before anything changes; verdicts on
   // everybody's statements are redone, members whose certificate is refused now no longer count as
   // alive, and their streams are cut.

@@ -104,6 +104,13 @@ std::vector<HealthNote> Agent::Problems() const {
   return DiagnoseAgent(status);
 }
 
+std::vector<HealthFinding> Agent::Findings() const {
+  if (parts_->fork.InChild()) return {{Problems().front()}};
+  const std::lock_guard lock(parts_->stop_mutex);
+  if (parts_->is_stopping) return {};
+  return parts_->admin.Findings();
+}
+
 AgentAdmin& Agent::admin() { return parts_->admin; }
 
 absl::StatusOr<std::string> Agent::Invite(const InviteParams& params) {

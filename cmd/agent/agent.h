@@ -115,6 +115,8 @@ class Agent {
   // The worst comes first; NoteLevel::kNote needs no action by itself.
   // Empty if a callback calls it while the agent is being destroyed.
   std::vector<HealthNote> Problems() const;
+  // Problems(), and those of the other members and of the whole cluster. Causes come first.
+  std::vector<HealthFinding> Findings() const;
 
   // Creates a join token, as `sotto invite` does. NO_ISSUER unless this node has the CA key.
   absl::StatusOr<std::string> Invite(const InviteParams& params = {});

@@ -13,6 +13,8 @@
 #include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/diagnostics/finding_list.h"
+#include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
@@ -30,7 +32,6 @@
 #include "gossip/protocol/event.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
-#include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
 
@@ -86,6 +87,25 @@ void RecheckLosses(AgentParts& parts) {
   };
   wake(parts.document->loss_check());
   for (RecoverableFile& file : parts.checked_files) wake(file);
+}
+
+// The member list shows a failure sooner than the polls, and also on a node that does not poll.
+void DescribeLockVoters(const AgentParts& parts, AgentStatus* out) {
+  const LeaseDriver::Health health = parts.leases->driver().health();
+  out->voters = health.list.Names();
+  for (const std::string& name : out->voters) {
+    const auto polled = std::ranges::find(health.voters, name, &lease::VoterStatus::name);
+    const auto member = std::ranges::find(out->view->members, name, &MemberInfo::name);
+    const bool is_down = member != out->view->members.end() && !IsLiving(member->state);
+    const bool fails_polls =
+        polled != health.voters.end() && (polled->verdict == lease::Verdict::kSilent ||
+                                          polled->verdict == lease::Verdict::kDiskFailed);
+    if (is_down || fails_polls) out->failed_voters.push_back(name);
+  }
+  if (out->failed_voters.empty()) return;
+  const Roster::Census census = parts.roster().Get();
+  out->ephemeral = census.ephemeral;
+  if (census.is_self_ephemeral) out->ephemeral.insert(out->node);
 }
 
 StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int64_t unix_ms) {
@@ -286,13 +306,10 @@ AgentStatus AgentAdmin::Status() const {
   for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
     out.lasting_notes.push_back(std::move(note));
   }
-  if (const std::optional<std::string> path = PendingWrite::FindOlderThan(
-          PendingWrite::Clock::now() - std::chrono::seconds(10), parts_.config.node.state_dir)) {
-    out.lasting_notes.push_back(
-        {codes::kStateUnwritable, NoteLevel::kYellow,
-         "a write of " + *path +
-             " has not finished within 10 s. Check the disk and the kernel log"});
-  }
+  if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);
+  if (parts_.node) out.cluster_state = parts_.node->State();
+  out.show_dead = parts_.config.gossip.protocol.show_dead;
+  if (parts_.leases) DescribeLockVoters(parts_, &out);
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
@@ -314,10 +331,21 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.groups->AddNotes(&status->lasting_notes);
   parts_.group_audit->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
-  if (std::optional<HealthNote> lockout = FindLockout(*status, FormerKeys(parts_.keys->context()));
+  status->former_keys = FormerKeys(parts_.keys->context());
+  if (std::optional<HealthNote> lockout = FindLockout(*status, status->former_keys);
       lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));
   }
+}
+
+std::vector<HealthFinding> AgentAdmin::Findings() const {
+  AgentStatus status = Status();
+  AddNodeFindings(&status);
+  return ListFindings(status, DiagnoseAgent(status));
+}
+
+void AgentAdmin::ReportFindings(const std::vector<HealthFinding>& findings) {
+  parts_.findings->Update(parts_.env->Now(), findings);
 }
 
 std::vector<std::string> AgentAdmin::Flapping() const { return parts_.events->Flapping(); }

@@ -1,7 +1,8 @@
 // What sottod needs from an agent beyond the stable interface: the operator's commands, the full
 // status, and reloads. This header is not installed.
 //
-// Threads: any but the node's own. The const methods do not block, except AddNodeFindings.
+// Threads: any but the node's own. The const methods do not block, except AddNodeFindings and
+// Findings.
 // Ownership: the agent owns it.
 #ifndef SOTTO_CMD_AGENT_AGENT_ADMIN_H_
 #define SOTTO_CMD_AGENT_AGENT_ADMIN_H_
@@ -61,6 +62,10 @@ class AgentAdmin final : public ClusterAdmin {
   AgentStatus Status() const;
   // Adds the refusals, and the findings that must wait for the node.
   void AddNodeFindings(AgentStatus* status) const;
+  std::vector<HealthFinding> Findings() const;
+  // As FindingReporter::Update. With AgentHost::io, the host must call it there every few seconds,
+  // because the host has notes of its own.
+  void ReportFindings(const std::vector<HealthFinding>& findings);
   // Do not call this from an event callback.
   std::vector<std::string> Flapping() const;
   // Sorted. A name that a later host has taken is left out.

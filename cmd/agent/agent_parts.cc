@@ -287,6 +287,17 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   for (RecoverableFile& file : parts.checked_files) parts.runner.Add(&file);
 }
 
+void MakeDiagnostics(AgentParts& parts) {
+  const AgentConfig::Node& own = parts.config.node;
+  parts.disk = std::make_unique<DiskCheck>(parts.env, own.state_dir,
+                                           [&parts] { parts.key_scheduler.Wake(KeyWake::kNow); });
+  parts.runner.Add(parts.disk.get());
+  parts.findings = std::make_unique<FindingReporter>(
+      own.name, parts.log, [&parts](const std::vector<std::string>& shared) {
+        return parts.env->IsResponsive() && parts.node->SetFindings(shared).ok();
+      });
+}
+
 // A renewal changes both the member's Alive and the version of its document.
 std::string ViewDigest(const Node& node) {
   const ClusterStateRef state = node.State();
@@ -381,9 +392,11 @@ absl::Status AgentParts::Start(const AgentHost& host,
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
                            [this] { return eviction_guard->is_evicted(); }});
   runner.Add(stale.get(), StaleProber::kPause);
+  MakeDiagnostics(*this);
   ticker = std::make_unique<Ticker>(timers, kTickInterval, [this] {
     callbacks.Tick();
     Tick();
+    if (timer_loop && env->IsResponsive()) admin.ReportFindings(admin.Findings());
   });
 
   consumers.log = log;

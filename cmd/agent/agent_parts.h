@@ -23,6 +23,8 @@
 #include "cmd/agent/certs/ca_keeper.h"
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
+#include "cmd/agent/diagnostics/disk_check.h"
+#include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/disk_queue.h"
 #include "cmd/agent/document/document_file.h"
 #include "cmd/agent/enroll/admissions.h"
@@ -145,6 +147,8 @@ struct AgentParts {
   std::unique_ptr<MemberRuleOption> member_rule;  // null outside `sotto run`
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;
+  std::unique_ptr<DiskCheck> disk;
+  std::unique_ptr<FindingReporter> findings;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;
 };

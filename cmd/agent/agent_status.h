@@ -55,6 +55,12 @@ struct AgentStatus {
   std::optional<double> key_trouble_s_ago;
   std::vector<std::string> flapping;  // members that repeatedly die and return
   bool is_first_node = false;         // it has the CA key and knew no peer when it started
+  ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
+  Duration show_dead = Duration::Hours(72);
+  std::vector<std::string> voters;
+  std::vector<std::string> failed_voters;
+  std::set<std::string> ephemeral;  // filled only while a voter has failed
+  std::set<KeyId> former_keys;
 };
 
 // LOCKED_OUT. Only `former_keys` tells the two sides of a key mismatch apart.

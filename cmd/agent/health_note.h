@@ -1,4 +1,4 @@
-// A finding about a node's health. Plain data.
+// Findings about the health of a node and of its cluster. Plain data.
 #ifndef SOTTO_CMD_AGENT_HEALTH_NOTE_H_
 #define SOTTO_CMD_AGENT_HEALTH_NOTE_H_
 
@@ -16,6 +16,17 @@ struct HealthNote {
   NoteLevel level = NoteLevel::kNote;
   std::string text;                       // for people; the wording can change
   std::vector<std::string> members = {};  // the members that it is about, if they are known
+  std::string subject = {};               // the lock or service that it is about, if any
+};
+
+// One line of the list that `sotto status` shows for the whole cluster.
+struct HealthFinding : HealthNote {
+  // clock, disk, network, database, issuer, certificate, keys, locks, services or daemon
+  std::string layer = {};
+  bool is_local = false;     // it is one of this node's own notes, which decide its health
+  std::string cause = {};    // the code of the finding that it follows from, if any
+  std::string remedy = {};   // for people; empty if only the cause needs a repair
+  std::string command = {};  // the shell command that `remedy` introduces
 };
 
 }  // namespace sotto

@@ -61,6 +61,12 @@ SOTTO_MESSAGE(Member, "member", SOTTO_FIELD(name), SOTTO_FIELD(self),
 SOTTO_MESSAGE(Note, "note", SOTTO_FIELD(code), SOTTO_FIELD(level, 0, {.values = "note yellow red"}),
               SOTTO_FIELD(text), SOTTO_FIELD(members, kOmitIfEmpty));
 
+SOTTO_MESSAGE(Finding, "finding", SOTTO_FIELD(code),
+              SOTTO_FIELD(level, 0, {.values = "note yellow red"}), SOTTO_FIELD(text),
+              SOTTO_FIELD(members), SOTTO_FIELD(local), SOTTO_FIELD(subject, kOmitIfEmpty),
+              SOTTO_FIELD(layer), SOTTO_FIELD(cause, kOmitIfEmpty),
+              SOTTO_FIELD(remedy, kOmitIfEmpty), SOTTO_FIELD(command, kOmitIfEmpty));
+
 SOTTO_MESSAGE(MemberCounts, "", SOTTO_FIELD(alive), SOTTO_FIELD(suspect), SOTTO_FIELD(dead),
               SOTTO_FIELD(left), SOTTO_FIELD(forgotten));
 
@@ -106,7 +112,7 @@ SOTTO_MESSAGE(Status, "", SOTTO_FIELD(cluster), SOTTO_FIELD(node), SOTTO_FIELD(v
               SOTTO_FIELD(advertised), SOTTO_FIELD(key), SOTTO_FIELD(frames), SOTTO_FIELD(sync),
               SOTTO_FIELD(store), SOTTO_FIELD(certificate), SOTTO_FIELD(refusals),
               SOTTO_FIELD(handlers), SOTTO_FIELD(ready, kOmitIfEmpty),
-              SOTTO_FIELD(not_ready_reason, kOmitIfEmpty));
+              SOTTO_FIELD(not_ready_reason, kOmitIfEmpty), SOTTO_FIELD(findings, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Payload, "", SOTTO_FIELD(payload), SOTTO_FIELD(payload_base64));
 

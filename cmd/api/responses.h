@@ -120,6 +120,21 @@ struct Note {
   static const Type& Describe();
 };
 
+// As HealthFinding in cmd/agent/health_note.h.
+struct Finding {
+  std::string code;
+  std::string level;
+  std::string text;
+  Strings members;
+  bool local = false;
+  std::string subject;
+  std::string layer;
+  std::string cause;
+  std::string remedy;
+  std::string command;
+  static const Type& Describe();
+};
+
 struct MemberCounts {
   uint64_t alive = 0;
   uint64_t suspect = 0;
@@ -246,6 +261,8 @@ struct Status {
   std::vector<Handler> handlers;
   std::optional<bool> ready;  // clients call IsReady, because older daemons omit it
   std::string not_ready_reason;
+  // Of the whole cluster. Clients call FindingsIn, because older daemons omit it.
+  std::optional<std::vector<Finding>> findings;
   static const Type& Describe();
 };
 

@@ -68,6 +68,10 @@ constexpr CodeInfo kDaemonPages[] = {
      "with other hosts.",
      "Set gossip.advertise to an address that the other nodes can reach. `ip -brief address` "
      "lists this host's addresses."},
+    {"CLOCK_SKEW", "A host's clock differs from most other members' clocks by more than 30 s.",
+     "Time synchronization is off or broken. A scheduled job can then run twice. In a cluster of "
+     "two, both hosts report it.",
+     "Run `timedatectl set-ntp true` on that host."},
     {"CLOCK_SUSPECT", "This host's clock is probably wrong.",
      "By this clock, most members' certificates are expired or not yet valid. This node ignores "
      "their dates for now.",

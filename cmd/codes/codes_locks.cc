@@ -73,8 +73,9 @@ constexpr CodeInfo kLockPages[] = {
      "The voter is down, is unreachable, has left or was evicted. Its disk may also be full. A "
      "host that has lost its voter state gets its vote back within seconds, unless a voter's disk "
      "is too slow for the shortest TTL in use.",
-     "Run `sotto lock voters`. Repair the host, join a new host under its name, or name another "
-     "voter with `sotto lock voters set NAME...`."},
+     "Run `sotto lock voters`. Repair the host, join a new host under its name, or replace it with "
+     "the command that `sotto status` prints. That command lists all voters, including those that "
+     "stay."},
     {"VIP_FAILED", "`sotto vip` cannot manage its addresses.",
      "It lacks CAP_NET_ADMIN, CAP_NET_RAW or the library libmnl, or the kernel refused an address, "
      "for example because IPv6 is disabled on the device.",

@@ -17,6 +17,11 @@ constexpr CodeInfo kReachPages[] = {
      "port. sottod keeps retrying, and this warning clears when one responds.",
      "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, "
      "run `sotto join HOST:7950`."},
+    {"MEMBER_DEAD", "A member has stopped answering.",
+     "Its host or its sottod is down, or the network is partitioned. This does not affect the "
+     "other members' health.",
+     "Start sottod there. `sotto members show NAME` shows what the others observed. Remove a host "
+     "that is gone for good with `sotto forget NAME`."},
     {"MEMBER_FLAPS", "A member keeps switching between dead and alive.",
      "Its advertised address is unreachable, its host is overloaded, or its daemon keeps "
      "crashing. Its return is reported to event streams and handlers only after it has responded "

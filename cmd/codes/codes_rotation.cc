@@ -91,6 +91,12 @@ constexpr CodeInfo kRotationPages[] = {
      "The OpenSSL library is broken, or the host's memory is faulty. The key's value cannot cause "
      "this.",
      "Restart sottod. If the error persists, test the hardware and check `openssl version -a`."},
+    {"KEY_SPLIT", "Members reach each other, but use different cluster keys.",
+     "Some hosts missed `sotto keys rotate --now`, or were restored from a backup with an old key. "
+     "They stay locked out, even if they are the majority.",
+     "For each host with the old key, run `sotto invite NAME` on an issuer with the current key, "
+     "and `sotto join TOKEN` on the host. If no issuer has the current key, first run `sotto "
+     "issuer add --recovery FILE` on a host that has it."},
     {"KEY_SPREAD_STALLED",
      "The rotation stalled because a live member has not confirmed the new key.",
      "The member has an outdated key-encryption key (KEK), cannot reach its database, or is not "

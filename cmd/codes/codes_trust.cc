@@ -58,7 +58,8 @@ constexpr CodeInfo kTrustPages[] = {
      "lifetime.",
      "Automatic renewal needs an issuer, which is a member with the CA private key. The cluster "
      "has no issuer, or none has been reachable since the renewal was due.",
-     "Enable automatic renewal with `sotto issuer add --ca-dir DIR` on one member. To renew "
+     "Start an issuer, or run `sotto issuer add --recovery FILE` on one member. With a CA "
+     "directory, use `sotto issuer add --ca-dir DIR`. To renew "
      "manually, run `sotto certs issue NAME --renew --dir DIR`, install both files, and reload "
      "sottod. For a CA certificate, see docs/ca-replacement.md."},
     {"CERT_HOLDS_KEY", "A certificate file also contains a private key.",

@@ -28,6 +28,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/agent.h"
 #include "cmd/agent/agent_admin.h"
+#include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/events/event_feed.h"
 #include "cmd/agent/groups/member_rule_option.h"
 #include "cmd/config/http_bind.h"
@@ -688,6 +689,7 @@ void Daemon::Tick() {
   RetryConsul();
   const DaemonSnapshot snapshot = backend_->Snapshot();
   const std::vector<HealthNote> notes = FindHealthNotes(snapshot);
+  agent_->admin().ReportFindings(ListFindings(snapshot, notes));
   const std::string health(OverallHealth(notes));
   size_t alive = 0;
   for (const MemberInfo& member : snapshot.view->members) {

@@ -77,7 +77,6 @@ DaemonSnapshot NodeBackend::Look() const {
   static_cast<AgentStatus&>(out) = admin_.Status();
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
-  out.cluster_state = node_.State();
   out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
@@ -96,7 +95,6 @@ DaemonSnapshot NodeBackend::Look() const {
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
   out.flapping = admin_.Flapping();
   out.handlers = handlers_->Stats();
-  out.show_dead = admin_.config().gossip.protocol.show_dead;
   out.show_left = admin_.config().gossip.protocol.show_left;
   std::lock_guard lock(mutex_);
   if (!reload_refusal_.empty()) {

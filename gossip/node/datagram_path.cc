@@ -26,6 +26,8 @@ constexpr size_t kCertificateRepliesMax = 4;  // datagrams in reply to one
 constexpr Duration kDistrustFor = Duration::Seconds(60);
 constexpr Duration kDropLogEvery = Duration::Seconds(1);
 
+ClockSampler::Now ReadClocks() { return {SteadyNow(), static_cast<uint32_t>(UnixSeconds())}; }
+
 }  // namespace
 
 // ---- receiving ----------------------------------------------------------------------------------
@@ -100,6 +102,7 @@ void DatagramPath::ReceivePacket(const Endpoint& from, const StatementRef& sende
   if (!wire.coordinate.empty()) rtt_.LearnCoordinate(sender->subject, wire.coordinate);
   Packet packet;
   packet.messages = std::move(wire.messages);
+  if (wire.clock != 0) clocks_.Learn(ReadClocks(), sender->subject, packet, wire.clock);
   std::vector<Hash256> missing;
   packet.statements = Verify(from, *sender, wire.statements, &missing);
   const Source source{sender->subject, sender->alive->boot_id, to_former};
@@ -171,6 +174,10 @@ void DatagramPath::CountDrop(DropReason reason, const Endpoint& from, KeyId key_
   log = DropLog{now, 0};
 }
 
+int64_t DatagramPath::ClockSkewS(const std::vector<MemberInfo>& members) const {
+  return clocks_.SkewS(ReadClocks(), members);
+}
+
 void DatagramPath::Expire(Instant now) {
   fetcher_.Expire(now,
                   [this](const Hash256& hash) { return context_.cache().HoldsCertificate(hash); });
@@ -218,7 +225,13 @@ void DatagramPath::Perform(const SendPacket& action) {
   if (action.packet.messages.empty() && action.packet.statements.empty()) return;
   std::string plaintext = EncodePacket(action.packet);
   const std::string coordinate = rtt_.TakeCoordinate(SteadyNow(), action.packet, plaintext.size());
-  if (!coordinate.empty()) plaintext = EncodePacket(action.packet, {}, {}, coordinate);
+  const bool has_room = plaintext.size() + kCoordinateWireSizeMax + kClockWireSize <=
+                        context_.options().packet_bytes_max;
+  const uint32_t clock =
+      has_room ? clocks_.ClockFor(ReadClocks(), action.to->subject, action.packet) : 0;
+  if (!coordinate.empty() || clock != 0) {
+    plaintext = EncodePacket(action.packet, {}, {}, coordinate, clock);
+  }
   if (!Send(*action.to, plaintext, false)) {
     protocol.HandleSendFailed(SteadyNow(), action.to->subject);
   }

@@ -22,6 +22,7 @@
 #include "gossip/base/member.h"
 #include "gossip/base/time.h"
 #include "gossip/node/certificate_fetcher.h"
+#include "gossip/node/clock_sampler.h"
 #include "gossip/node/node_context.h"
 #include "gossip/protocol/action.h"
 #include "gossip/protocol/statement.h"
@@ -51,6 +52,7 @@ class DatagramPath {
   void Perform(const SendPacket& action);
   // Drops expired certificate requests and penalties.
   void Expire(Instant now);
+  int64_t ClockSkewS(const std::vector<MemberInfo>& members) const;
 
  private:
   struct DropLog {
@@ -81,6 +83,7 @@ class DatagramPath {
   KeyExchange& keys_;
   RttEstimator& rtt_;
   Dialer& dialer_;
+  ClockSampler clocks_;
   CertificateFetcher fetcher_{context_.options().probe_timeout};
   // Members that sent a forged statement. Their statements are ignored until the given time.
   std::map<std::string, Instant> distrusted_;

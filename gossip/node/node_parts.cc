@@ -162,6 +162,7 @@ void NodeParts::DescribeNode(NodeView* view) const {
   view->certificate_not_after_unix_s = signer.certificate().not_after_unix_s();
   view->certificate_subject =
       ToUri(CertificateIdentity{context.cluster(), CertificateRole::kNode, context.name()});
+  view->clock_skew_s = datagrams.ClockSkewS(view->members);
   view->contacts = joiner.contacts();
   view->record_status = trust.record_status();
   view->unreachable_for_topics = bus.driver().UnreachableMembers();

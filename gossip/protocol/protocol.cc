@@ -261,6 +261,10 @@ bool Protocol::JoinOnce(Instant now, ContactId contact) {
 
 void Protocol::Leave(Instant now) { router_->At(now).local.Leave(); }
 
+void Protocol::SetFindings(Instant now, std::vector<std::string> findings) {
+  router_->At(now).local.SetFindings(std::move(findings));
+}
+
 void Protocol::SetTags(Instant now, std::vector<Tag> tags) {
   router_->At(now).local.SetTags(std::move(tags));
 }

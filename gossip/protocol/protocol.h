@@ -220,6 +220,8 @@ class Protocol {
   void Leave(Instant now);
   // Replaces our tags; sorted by key, at most kTagsBytesMax (the driver has checked).
   void SetTags(Instant now, std::vector<Tag> tags);
+  // Replaces AliveClaims::findings. They are omitted if the Alive would not fit a packet.
+  void SetFindings(Instant now, std::vector<std::string> findings);
   // Has our Alive signed anew under a higher counter: new certificate, addresses or versions.
   void Reannounce(Instant now, std::vector<Endpoint> addresses);
   // Sends one ping to a member, whatever is concluded of it, for the application's own sake; an

@@ -224,7 +224,7 @@ void ProtocolRouter::OnSigned(const StatementRef& statement) {
 
 void ProtocolRouter::OnTraffic() {
   const bool was_silent = health.NoteTraffic();
-  local.AnnouncePendingTags();
+  local.AnnouncePendingChanges();
   if (!was_silent) return;
   health.EndSilence();
   detector.suspicions().ExtendAll();

@@ -53,6 +53,8 @@ constexpr bool IsOfItself(StatementKind kind) {
 inline constexpr size_t kTagsBytesMax = 512;  // keys and values together, as memberlist's metadata
 inline constexpr size_t kAddressesMax = 4;
 inline constexpr size_t kSoftwareBytesMax = 32;
+inline constexpr size_t kFindingCodesMax = 4;
+inline constexpr size_t kFindingCodeBytesMax = 32;
 
 // Bits of AliveClaims::capabilities. A feature's messages go only to members with its bit.
 inline constexpr uint64_t kCapabilityState = 1;
@@ -75,6 +77,7 @@ struct AliveClaims {
   int64_t not_after_unix_s = 0;  // end of the signing certificate's validity
   std::string software{};        // the member's version; empty for releases before 0.2.0
   uint64_t capabilities = 0;
+  std::vector<std::string> findings{};  // the codes of the member's own health problems
 
   friend bool operator==(const AliveClaims&, const AliveClaims&) = default;
 };
@@ -137,6 +140,7 @@ struct StatementDraft {
   std::shared_ptr<const Said> said = nullptr;        // for the said kinds
   uint64_t capabilities = 0;                         // for kAlive
   std::shared_ptr<const StateHead> state = nullptr;  // for kState
+  std::vector<std::string> findings{};               // for kAlive
 };
 
 }  // namespace sotto

@@ -88,6 +88,7 @@ std::string Serialize(const Statement& s) {
       Append(out, tag.key);
       Append(out, tag.value);
     }
+    for (const std::string& code : s.alive->findings) Append(out, code);
     out.append(s.alive->boot_id.bytes.begin(), s.alive->boot_id.bytes.end());
     out.append(s.alive->boot_nonce.begin(), s.alive->boot_nonce.end());
     out.append(s.alive->x25519_public.begin(), s.alive->x25519_public.end());
@@ -166,6 +167,7 @@ StatementRef FakeSign(const StatementDraft& draft, const FakeProcess& by) {
     claims.addresses = by.addresses;
     claims.tags = draft.tags;
     claims.capabilities = draft.capabilities;
+    claims.findings = draft.findings;
     claims.boot_id = by.boot_id;
     const std::string_view boot(reinterpret_cast<const char*>(by.boot_id.bytes.data()),
                                 by.boot_id.bytes.size());

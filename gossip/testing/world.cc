@@ -211,6 +211,11 @@ bool World::Forget(uint32_t at, const std::string& name) {
   return known;
 }
 
+void World::SetFindings(uint32_t node, std::vector<std::string> findings) {
+  Input(At(node), "findings",
+        [&](Protocol& core, Instant now) { core.SetFindings(now, std::move(findings)); });
+}
+
 void World::SetTags(uint32_t node, std::vector<Tag> tags) {
   Input(At(node), "tags", [&](Protocol& core, Instant now) { core.SetTags(now, std::move(tags)); });
 }

@@ -88,6 +88,7 @@ class World {
   void SetTags(uint32_t node, std::vector<Tag> tags);
   // A stream of `node` has measured the round trip to `peer`.
   void MeasureRoundTrip(uint32_t node, uint32_t peer);
+  void SetFindings(uint32_t node, std::vector<std::string> findings);
   void AddContact(uint32_t node, uint32_t contact);
   // False if it may not say that now.
   bool SendEvent(uint32_t node, const std::string& name, const std::string& payload = {});

@@ -142,6 +142,21 @@ bool IsSound(const UnverifiedStatement& parsed) {
   return !statement.alive || AreValidClaims(*statement.alive);
 }
 
+bool IsFindingCode(std::string_view text) {
+  return !text.empty() && text.size() <= kFindingCodeBytesMax &&
+         text.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == std::string_view::npos;
+}
+
+// Earlier releases accept an Alive whatever this field holds, so a bad code is only skipped.
+template <typename Strings>
+std::vector<std::string> ValidFindingCodes(const Strings& given) {
+  std::vector<std::string> valid;
+  for (const std::string& code : given) {
+    if (valid.size() < kFindingCodesMax && IsFindingCode(code)) valid.push_back(code);
+  }
+  return valid;
+}
+
 DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   // Nobody has vouched for these yet, and the boot id below is made from them.
   if (!IsValidClusterName(body.cluster()) || !IsValidMemberName(body.subject())) {
@@ -170,6 +185,7 @@ DropReason DecodeClaims(const wire::StatementBody& body, AliveClaims* claims) {
   // Earlier releases accept the statement whatever this field holds, so this one does too.
   if (IsValidSoftware(body.software())) claims->software = body.software();
   claims->capabilities = body.capabilities();
+  claims->findings = ValidFindingCodes(body.findings());
   return DropReason::kNone;
 }
 
@@ -300,6 +316,7 @@ wire::StatementBody EncodeBody(const UnverifiedStatement& parsed) {
   body.set_not_after(claims.not_after_unix_s);
   body.set_software(claims.software);
   body.set_capabilities(claims.capabilities);
+  for (const std::string& code : claims.findings) body.add_findings(code);
   return body;
 }
 
@@ -368,6 +385,7 @@ absl::StatusOr<StatementRef> SignDraft(const StatementDraft& draft,
     claims.addresses = context.addresses;
     claims.tags = draft.tags;
     claims.capabilities = draft.capabilities;
+    claims.findings = ValidFindingCodes(draft.findings);
     claims.boot_nonce = context.identity->nonce();
     claims.boot_id = MakeBootId(context.cluster, context.name, claims.boot_nonce);
     claims.x25519_public = context.identity->x25519_public();

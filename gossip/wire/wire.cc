@@ -197,7 +197,8 @@ bool IsWithinLimits(const wire::Packet& packet) {
 }  // namespace
 
 std::string EncodePacket(const Packet& packet, std::span<const Hash256> want_certificates,
-                         std::span<const std::string> certificates, std::string_view coordinate) {
+                         std::span<const std::string> certificates, std::string_view coordinate,
+                         uint32_t clock) {
   wire::Packet out;
   for (const Message& message : packet.messages) {
     std::visit(MessageEncoder{out.add_messages()}, message);
@@ -206,6 +207,7 @@ std::string EncodePacket(const Packet& packet, std::span<const Hash256> want_cer
   for (const Hash256& hash : want_certificates) Put(hash.bytes, out.add_want_certificates());
   for (const std::string& der : certificates) out.add_certificates(der);
   out.set_coordinate(coordinate.data(), coordinate.size());
+  out.set_clock(clock);
   SOTTO_CHECK(IsWithinLimits(out));
   return out.SerializeAsString();
 }
@@ -232,6 +234,7 @@ DropReason DecodePacket(std::span<const uint8_t> bytes, WirePacket* packet) {
     packet->certificates.push_back(std::move(der));
   }
   packet->coordinate = std::move(*in.mutable_coordinate());
+  packet->clock = in.clock();
   return DropReason::kNone;
 }
 

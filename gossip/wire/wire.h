@@ -77,12 +77,14 @@ struct WirePacket {
   std::vector<Hash256> want_certificates;
   std::vector<std::string> certificates;  // DER
   std::string coordinate;                 // of the sender, as coordinate.h writes it; or empty
+  uint32_t clock = 0;                     // of the sender, as in clock_sampler.h; or 0
 };
 
 // CHECKs the limits above: who fills a packet keeps a byte budget far below them.
 std::string EncodePacket(const Packet& packet, std::span<const Hash256> want_certificates = {},
                          std::span<const std::string> certificates = {},
-                         std::string_view coordinate = {});
+                         std::string_view coordinate = {}, uint32_t clock = 0);
+inline constexpr size_t kClockWireSize = 5;
 inline constexpr size_t kCoordinateWireSizeMax = kCoordinateFieldBytesMax + 2;
 // What a certificate adds to a packet at most.
 size_t CertificateWireSizeMax(size_t der_bytes);

@@ -92,6 +92,7 @@ absl::StatusOr<std::optional<SecretBytes>> ReadAtRest(const std::string& path,
 }
 
 absl::Status WriteError(const std::string& path, int error) {
+  ++FailedWrites();
   if (error == ENOSPC || error == EDQUOT) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kDiskFull,
                       absl::StrCat(path, ": no space is left on the disk"));

@@ -52,6 +52,11 @@ std::optional<std::string> PendingWrite::FindOlderThan(Clock::time_point time,
   return std::nullopt;
 }
 
+std::atomic<uint64_t>& FailedWrites() {
+  static std::atomic<uint64_t> count{0};
+  return count;
+}
+
 std::string_view TargetOfTemporaryFile(std::string_view name) {
   constexpr std::string_view kSuffix = ".new";
   if (!name.ends_with(kSuffix)) return {};

@@ -4,7 +4,9 @@
 #ifndef SOTTO_STORE_FILES_PENDING_WRITES_H_
 #define SOTTO_STORE_FILES_PENDING_WRITES_H_
 
+#include <atomic>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,6 +31,9 @@ class PendingWrite {
   const std::string path_;
   const Clock::time_point start_ = Clock::now();
 };
+
+// Counts this process's failed writes. A change tells the agent to test its disk.
+std::atomic<uint64_t>& FailedWrites();
 
 // NAME for AtomicWrite's temporary file ".NAME.PID.COUNT.new", and empty for any other file name.
 std::string_view TargetOfTemporaryFile(std::string_view name);

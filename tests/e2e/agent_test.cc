@@ -392,6 +392,7 @@ TEST_F(EmbeddedAgent, ReportsThatItIsIsolated) {
   for (int i = 0; i < 2; ++i) lab_->Kill(i);
   EXPECT_TRUE(
       Eventually([&] { return testing::Value(agent_->Problems(), is_cut_off); }, Seconds(60)));
+  EXPECT_THAT(agent_->Findings().at(0).code, testing::AnyOf("ISOLATED", "MINORITY"));
 }
 
 TEST_F(EmbeddedAgent, RejoinsWithItsCaAfterItRanWithItsOwnCertificates) {

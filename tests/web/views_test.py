@@ -577,8 +577,21 @@ class LiveUpdatesTest(unittest.TestCase):
                 one.update(held=None, sealing=None, held_id=None, sealing_id=None, seen_s=None)
         self.start(prepare)
         page = self.open("keys")
-        page.expect(".tile", "No report from 4 members")
-        page.expect("#keys", "Installed 1 of 5 4 not reported", "run sotto keys status")
+        page.expect(".tile", "Used by all live members")
+        page.expect("#keys", "Installed 5 of 5", "Active 5 of 5")
+        self.assertNotIn("not reported", page.text("#keys"))
+
+    def test_the_page_adds_no_verdict_to_the_daemons_findings(self):
+        def prepare(node):
+            node.responses["/v1/keys/status"]["blocked"] = {"code": "SYSTEMS_SHARED", "message": ""}
+            node.responses["/v1/status"]["findings"] = [
+                {"code": "SYSTEMS_SHARED", "level": "note", "text": HOSTILE, "members": [],
+                 "local": True, "layer": "keys"}]
+        self.start(prepare)
+        page = self.open()
+        page.expect(".tile", "Used by all live members")
+        page.expect("#attention", "Notes", "SYSTEMS_SHARED", HOSTILE)
+        page.expect("#health", "Healthy")
 
     def test_the_matrix_hides_old_results_of_a_dead_member(self):
         self.start(lambda node: node.responses["/v1/members"][1].update(state="dead"))

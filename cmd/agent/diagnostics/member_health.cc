@@ -1,6 +1,7 @@
 #include "cmd/agent/diagnostics/member_health.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <map>
 #include <string>
 #include <utility>
@@ -9,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/hosts/member_list.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -91,6 +94,35 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
                         "use a different cluster key. Compare the keys with `sotto keys status`",
                         *s.key_trouble_s_ago));
   }
+}
+
+// A healthy node stays healthy, because one outdated host must not fail all others.
+void AddKeySplit(const AgentStatus& s, Notes& notes) {
+  const auto cut_off = std::ranges::find_if(notes, [](const HealthNote& note) {
+    return note.code == codes::kIsolated || note.code == codes::kMinority;
+  });
+  const bool is_affected = std::ranges::any_of(notes, [](const HealthNote& note) {
+    const bool is_symptom =
+        (FindingKindOf(note.code).follows & FindingKind::kRejected) != 0 ||
+        note.code == codes::kNoIssuer || note.code == codes::kContactsUnreached ||
+        note.code == codes::kLockResetNeeded || note.code == codes::kLockNoMajority;
+    return is_symptom && note.level != NoteLevel::kNote;
+  });
+  std::optional<HealthNote> split = is_affected ? FindKeySplit(s) : std::nullopt;
+  if (!split) return;
+  if (cut_off != notes.end()) cut_off->text = "this node reaches no majority of the known members";
+  notes.push_back(*std::move(split));
+}
+
+void AddClockSkew(const NodeView& view, Notes& notes) {
+  if (view.clock_skew_s == 0) return;
+  constexpr int64_t kSecondsPerDay = 86'400;
+  const int64_t skew_s = std::abs(view.clock_skew_s);
+  Add(notes, NoteLevel::kNote, codes::kClockSkew,
+      absl::StrCat("this host's clock is ",
+                   skew_s < 2 * kSecondsPerDay ? absl::StrCat(skew_s, " s")
+                                               : absl::StrCat(skew_s / kSecondsPerDay, " days"),
+                   view.clock_skew_s > 0 ? " ahead of" : " behind", " the other members' clocks"));
 }
 
 std::string AdvertisedOf(const NodeView& view) {
@@ -344,6 +376,36 @@ void AddViews(const AgentStatus& s, Notes& notes) {
 
 }  // namespace
 
+std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
+  std::map<std::string, const Refusal*> latest;
+  for (const Refusal& refusal : status.refusals) {
+    const bool is_recent = status.unix_ms - refusal.unix_ms <= kRecentRefusalMs;
+    if (refusal.code == codes::kKeyMismatch && is_recent) latest[refusal.peer] = &refusal;
+  }
+  if (latest.empty()) return std::nullopt;
+  // A member that died long after the mismatch had been repaired in between.
+  constexpr int64_t kDetectionMs = 30'000;
+  for (const MemberInfo* member : ListedMembers(status)) {
+    const auto found = latest.find(member->name);
+    if (found == latest.end()) continue;
+    const int64_t since_ms = status.unix_ms - (status.now - member->since).millis();
+    if (member->state != MemberState::kDead || since_ms > found->second->unix_ms + kDetectionMs)
+      latest.erase(found);
+  }
+  if (latest.empty()) return std::nullopt;
+  HealthNote note{codes::kKeySplit, NoteLevel::kYellow, ""};
+  bool has_newer_key = true;
+  for (const auto& [name, refusal] : latest) {
+    note.members.push_back(name);
+    has_newer_key &= refusal->peer_key && status.former_keys.contains(*refusal->peer_key);
+  }
+  note.text = absl::StrCat(
+      "the cluster is split by keys: this node reaches ", NameList(note.members), ", but has ",
+      has_newer_key ? "a newer cluster key" : "another cluster key, which may be outdated",
+      ". A restore from an old backup or a missed rotation causes this");
+  return note;
+}
+
 bool HasMetOthers(const NodeView& view) {
   return std::any_of(view.members.begin(), view.members.end(),
                      [](const MemberInfo& member) { return !member.is_self; });
@@ -357,6 +419,7 @@ bool HasContacts(const NodeView& view) {
 std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<HealthNote> notes) {
   notes.insert(notes.begin(), status.lasting_notes.begin(), status.lasting_notes.end());
   AddStanding(status, notes);
+  AddClockSkew(*status.view, notes);
   AddInbound(status, notes);
   AddBrokenLinks(status, notes);
   AddContacts(status, notes);
@@ -367,9 +430,10 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddStore(status, notes);
   AddCertificates(status, notes);
   AddRefusals(status, notes);
+  AddKeySplit(status, notes);
   AddViews(status, notes);
   std::stable_sort(notes.begin(), notes.end(), [](const HealthNote& a, const HealthNote& b) {
-    return a.level != b.level ? a.level > b.level : a.code < b.code;
+    return a.level != b.level ? a.level > b.level : FindingRank(a.code) < FindingRank(b.code);
   });
   return notes;
 }

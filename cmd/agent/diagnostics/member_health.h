@@ -4,6 +4,7 @@
 #ifndef SOTTO_CMD_AGENT_DIAGNOSTICS_MEMBER_HEALTH_H_
 #define SOTTO_CMD_AGENT_DIAGNOSTICS_MEMBER_HEALTH_H_
 
+#include <optional>
 #include <vector>
 
 #include "cmd/agent/agent_status.h"
@@ -12,9 +13,12 @@
 
 namespace sotto {
 
-// All findings, together with the caller's own. Sorted: the worst first, then by code.
+// All findings, together with the caller's own. Sorted: the worst first, then by layer.
 std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status,
                                       std::vector<HealthNote> notes = {});
+
+// KEY_SPLIT, if hosts that seem down answer over TLS with another cluster key.
+std::optional<HealthNote> FindKeySplit(const AgentStatus& status);
 
 // Whether the node has seen another member since it started. That member may be gone.
 bool HasMetOthers(const NodeView& view);

@@ -21,6 +21,13 @@ inline bool RunsEarlierRelease(const MemberInfo& member) {
   return !member.is_self && !member.claims->addresses.empty() && !HasCapabilities(member);
 }
 
+// The records of `sotto vip` and stream queries both came with 0.4.0.
+inline bool MayCompeteUnreported(const MemberInfo& member) {
+  const uint64_t capabilities = member.claims->capabilities;
+  return member.state == MemberState::kAlive && (capabilities & kCapabilityLeases) != 0 &&
+         (capabilities & kCapabilityStreamQueries) == 0;
+}
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_HOSTS_MEMBER_RELEASE_H_

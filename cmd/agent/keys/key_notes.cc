@@ -43,6 +43,13 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
     notes.push_back(
         {ErrorCode(report.remark), NoteLevel::kYellow, std::string(report.remark.message())});
   }
+  const std::string row_error = report.status.ok() ? ErrorCode(report.own_row) : "";
+  if (row_error == codes::kDbFull || row_error == codes::kDbReadOnly) {
+    // A read-only database can be the operator's choice.
+    notes.push_back(
+        {row_error, row_error == codes::kDbFull ? NoteLevel::kYellow : NoteLevel::kNote,
+         absl::StrCat("this node cannot write to its database: ", report.own_row.message())});
+  }
   notes.insert(notes.end(), report.row_notes.begin(), report.row_notes.end());
   return notes;
 }

@@ -8,6 +8,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
+#include "store/files/pending_writes.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
 
@@ -396,8 +397,11 @@ void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
   const std::lock_guard lock(row_mutex_);
   const int64_t now_ms = table.Now();
   if (has_left_ || !context_.keyring->NeedsAck(rows, now_ms)) return;
-  ack_log_.Report(context_.env, "key_not_acknowledged",
-                  table.Acknowledge(context_.keyring->Ack(now_ms)), LogLevel::kWarn);
+  const absl::Status written = table.Acknowledge(context_.keyring->Ack(now_ms));
+  ack_log_.Report(context_.env, "key_not_acknowledged", written, LogLevel::kWarn);
+  if (!written.ok() && context_.own_store) ++FailedWrites();
+  const std::lock_guard reporting(mutex_);
+  report_.own_row = written;
 }
 
 // ---- reporting ----------------------------------------------------------------------------------

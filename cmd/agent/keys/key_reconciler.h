@@ -41,6 +41,7 @@ struct KeyReport {
   std::vector<std::string> waits_for;  // live members that lack the next key
   std::vector<Unmet> unmet;
   std::vector<HealthNote> row_notes;
+  absl::Status own_row;                    // of the last write of this node's row
   int64_t last_read_ms = 0;                // Unix time of the last step without an error
   std::chrono::microseconds read_time{0};  // how long the last step took
 };

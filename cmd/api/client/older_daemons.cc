@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/time.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
@@ -30,6 +31,23 @@ bool IsReady(const Status& status) {
            (note.code == codes::kIssuerPending && IsAboutSelf(status, note)) ||
            (note.code == codes::kContactsUnreached && status.members.alive <= 1);
   });
+}
+
+std::vector<Finding> FindingsIn(const Status& status, const std::vector<Member>& members) {
+  if (status.findings) return *status.findings;
+  std::vector<Finding> findings;
+  for (const Note& note : status.notes) {
+    findings.push_back({note.code, note.level, note.text, note.members, /*local=*/true});
+    if (note.level != "note") findings.back().command = "sotto explain " + note.code;
+  }
+  Strings dead;
+  for (const Member& member : members) {
+    if (member.state == "dead") dead.push_back(member.name);
+  }
+  if (dead.empty()) return findings;
+  findings.push_back({codes::kMemberDead, "yellow", "dead: " + absl::StrJoin(dead, ", "), dead});
+  findings.back().command = "sotto members --all";
+  return findings;
 }
 
 bool IsAboutSelf(const Status& status, const Note& note) {

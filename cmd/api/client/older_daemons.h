@@ -1,4 +1,4 @@
-// Reads what sottod has decided, with fallbacks for releases up to 0.3.0, which send less. Only
+// Reads what sottod has decided, with fallbacks for older releases, which send less. Only
 // these fallbacks may decide by the words of a message: a released daemon's wording cannot change.
 //
 // Threads: pure functions. They cannot fail.
@@ -6,6 +6,7 @@
 #define SOTTO_CMD_API_CLIENT_OLDER_DAEMONS_H_
 
 #include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/api/responses.h"
@@ -13,6 +14,9 @@
 namespace sotto::api {
 
 bool IsReady(const Status& status);
+
+// For releases up to 0.4.0, these are the node's notes and the dead ones of `members`.
+std::vector<Finding> FindingsIn(const Status& status, const std::vector<Member>& members = {});
 
 // Whether `note`, which is one of `status.notes`, names the node that sent the status.
 bool IsAboutSelf(const Status& status, const Note& note);

@@ -37,15 +37,12 @@ namespace sotto {
 struct DaemonSnapshot : AgentStatus {
   std::string version;
   int pid = 0;
-  ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   TopicStats topics;
   std::vector<HandlerStats> handlers;  // in the order of the configuration
   ServiceSummary services;             // its notes are also in lasting_notes
   std::vector<api::VipStatus> vips;
-  // How long the gone are shown.
-  Duration show_dead = Duration::Hours(72);
   Duration show_left = Duration::Hours(24);
 };
 

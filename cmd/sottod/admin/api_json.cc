@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/api/json_text.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sottod/admin/health.h"
@@ -244,6 +245,12 @@ std::string StatusJson(const DaemonSnapshot& s) {
   for (const HealthNote& note : notes) {
     out.notes.push_back(
         {note.code, std::string(ToString(note.level)), Shorten(note.text), note.members});
+  }
+  out.findings.emplace();
+  for (const HealthFinding& one : ListFindings(s, notes)) {
+    out.findings->push_back({one.code, std::string(ToString(one.level)), Shorten(one.text),
+                             one.members, one.is_local, one.subject, one.layer, one.cause,
+                             one.remedy, one.command});
   }
   std::vector<HealthCheck> checks = CheckLiveness(s);
   for (HealthCheck& check : CheckIssuerReadiness(s, notes)) checks.push_back(std::move(check));

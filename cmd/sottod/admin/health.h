@@ -14,7 +14,7 @@
 
 namespace sotto {
 
-// Sorted: the worst first, then by code. A finding that outsiders can cause by knocking (a refused
+// Sorted: the worst first, then by layer. A finding that outsiders can cause by knocking (a refused
 // certificate) is never more than a note, so that nobody can paint a healthy node red.
 std::vector<HealthNote> FindHealthNotes(const DaemonSnapshot& snapshot);
 

@@ -8,8 +8,11 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
+#include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/sottod/admin/health.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
@@ -93,6 +96,35 @@ void AddFindings(const std::vector<HealthNote>& notes, const std::vector<Unmet>&
   }
 }
 
+// Alerts group by these, so all nodes must give the same subjects for one incident.
+std::vector<std::string> SubjectLabels(const HealthFinding& finding) {
+  constexpr size_t kNamedMembersMax = 5;
+  if (!finding.subject.empty()) return {finding.subject};
+  // Each side of a split names the other.
+  if (finding.members.empty() || finding.code == codes::kKeySplit) return {"the cluster"};
+  if (finding.members.size() > kNamedMembersMax) return {"many members"};
+  if (finding.code == codes::kMemberDead) return finding.members;
+  return {absl::StrJoin(finding.members, ", ")};
+}
+
+void AddClusterFindings(const std::vector<HealthFinding>& findings, Families& out) {
+  constexpr size_t kFindingSeriesMax = 200;
+  out.Gauge("sotto_cluster_finding", "1 for each finding of sotto status, on any member");
+  // Only a cause raises an alert, so it takes the level of its worst consequence.
+  std::map<std::string, NoteLevel> worst;
+  for (const HealthFinding& one : findings)
+    worst[one.cause] = std::max(worst[one.cause], one.level);
+  std::set<std::tuple<std::string, std::string>> added;
+  for (const HealthFinding& one : findings) {
+    const std::string level(ToString(std::max(one.level, worst[one.code])));
+    for (const std::string& subject : SubjectLabels(one)) {
+      if (added.size() == kFindingSeriesMax || !added.emplace(one.code, subject).second) continue;
+      out.Add({{"code", one.code}, {"subject", subject}, {"level", level}, {"cause", one.cause}},
+              1);
+    }
+  }
+}
+
 void AddNode(const DaemonSnapshot& s, Families& out) {
   const Standing& standing = s.view->standing;
   out.Gauge("sotto_build_info", "Version of sottod, as a label; the value is always 1")
@@ -111,6 +143,7 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
     out.Add({{"level", std::string(ToString(level))}}, findings[static_cast<size_t>(level)]);
   }
   AddFindings(notes, s.unmet, out);
+  AddClusterFindings(ListFindings(s, notes), out);
   out.Gauge("sotto_local_health_score",
             "Local health score, from 0 (healthy) to 8 (this node is slow or is losing packets)")
       .Add({}, standing.health_score);

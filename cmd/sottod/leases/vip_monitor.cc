@@ -6,8 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/lease/vip_candidate.pb.h"
 #include "cmd/sottod/leases/lease_routes.h"
-#include "cmd/sottod/renders.pb.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
@@ -53,13 +54,6 @@ void AddVipCandidate(const std::string& member, const StateEntries& records, con
     status.faults.push_back(absl::StrCat(member, ": ", Escape(candidate.problem())));
   }
   TakeVipAddresses(candidate, status.holder == member, status);
-}
-
-// Candidate records and stream queries both came with 0.4.0.
-bool MayCompeteUnreported(const MemberInfo& member) {
-  const uint64_t capabilities = member.claims->capabilities;
-  return member.state == MemberState::kAlive && (capabilities & kCapabilityLeases) != 0 &&
-         (capabilities & kCapabilityStreamQueries) == 0;
 }
 
 bool MayMemberHold(const NodeView& view, const std::string& name, const std::string& lock) {
@@ -188,9 +182,11 @@ void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
     if (!vip.complete) causes += ". Some members have not reported; releases before 0.4.0 never do";
     const NoteLevel level = vip.complete ? NoteLevel::kYellow : NoteLevel::kNote;
     if (vip.holder.empty()) {
-      notes->push_back(
-          {codes::kVipNoHolder, level,
-           absl::StrCat("no host reports holding the addresses of ", vip.lock, causes)});
+      notes->push_back({codes::kVipNoHolder,
+                        level,
+                        absl::StrCat("no host reports holding the addresses of ", vip.lock, causes),
+                        {},
+                        vip.lock});
     } else if (vip.standbys.empty()) {
       // A rollout waits for the first host to be healthy before it sets up the standby.
       const bool is_missed = reports_.HasHadStandby(vip.lock) && node_.View()->members.size() > 1;

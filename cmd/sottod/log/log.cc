@@ -55,7 +55,7 @@ struct Limit {
 // A reader takes the last of these lines for the node's current state, so none may come late.
 bool IsStateChange(const LogRecord& record) {
   return record.event == "health_changed" || record.event == "node_minority" ||
-         record.event == "node_isolated";
+         record.event == "node_isolated" || record.event.starts_with("finding_");
 }
 
 // Not by peer, because a sender with many addresses could then fill the disk.

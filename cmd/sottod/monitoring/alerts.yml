@@ -2,11 +2,37 @@
 # alerts_test.yml has a case for each: promtool test rules alerts_test.yml
 # If the targets have their own label `cluster`, Prometheus renames sotto's to `exported_cluster`.
 # The rules therefore group by both labels.
+# One incident raises one alert, which names its `subject`. Releases up to 0.4.0 do not have
+# sotto_cluster_finding, so the part of a rule after `or` covers their nodes one by one.
 groups:
   - name: sotto
     rules:
+      # Each finding that is a cause on at least one node.
+      - record: cluster:finding:causes
+        expr: >-
+          max by (cluster, exported_cluster, code, subject, level) (sotto_cluster_finding{cause=""}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
+
+      # A cut-off node sees running members as dead, and a member with a critical alert needs no second.
+      - record: cluster:member:dead
+        expr: >-
+          max by (cluster, exported_cluster, subject) (cluster:finding:causes{code="MEMBER_DEAD"}
+          unless on (cluster, exported_cluster, subject) label_replace(sotto_node_info
+          and on (job, instance) sotto_health_findings{level="red"} > 0, "subject", "$1", "node", "(.*)"))
+          or max by (cluster, exported_cluster, subject) (sotto_cluster_finding{code="MEMBER_DEAD", subject!="many members"}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
+          unless on (cluster, exported_cluster, subject) label_replace(sotto_node_info, "subject", "$1", "node", "(.*)"))
+
+      - record: cluster:service:down
+        expr: >-
+          min by (cluster, exported_cluster, service) (label_replace(sotto_served_instances, "service", "$1", "exported_service", "(.+)")
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) == 0
+
       - alert: SottoNotScraped
-        expr: up{job="sotto"} == 0
+        expr: >-
+          up{job="sotto"} == 0 unless on (job, instance)
+          (label_replace(last_over_time(sotto_node_info[1d]), "subject", "$1", "node", "(.*)")
+          and on (cluster, exported_cluster, subject) cluster:member:dead)
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -15,12 +41,14 @@ groups:
 
       - alert: SottoMemberDead
         expr: >-
-          max by (cluster, exported_cluster) (sotto_members{state="dead"}
+          cluster:member:dead
+          or on (cluster, exported_cluster) max by (cluster, exported_cluster)
+          ((sotto_members{state="dead"} unless on (job, instance) sotto_cluster_finding)
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ $value }} dead member(s)"
+          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ with $labels.subject }}lost {{ . }}{{ else }}{{ $value }} dead member(s){{ end }}"
           description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
 
       - alert: SottoMembersMissing
@@ -28,6 +56,7 @@ groups:
           min by (cluster, exported_cluster) (sotto_members{state="alive"}
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
           < count by (cluster, exported_cluster) (sotto_node_info)
+          unless on (cluster, exported_cluster) cluster:finding:causes{level="red"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -43,37 +72,50 @@ groups:
           description: "Member lists normally converge within seconds. Run `sotto reach` to find nodes that cannot reach each other."
 
       - alert: SottoUnhealthy
-        expr: sotto_health_findings{level="red"} > 0
+        expr: >-
+          cluster:finding:causes{level="red"}
+          or (sotto_health_findings{level="red"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reports critical health"
-          description: "Run `sotto status` on that host to see the problem and how to fix it."
+          summary: "{{ with $labels.subject }}{{ $labels.code }} on {{ . }}{{ else }}{{ $labels.instance }} reports critical health{{ end }}"
+          description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoWarnings
-        expr: sotto_health_findings{level="yellow"} > 0
+        expr: >-
+          ((cluster:finding:causes{level="yellow", code!~"MEMBER_DEAD|LOCK_NO_MAJORITY|LOCK_RESET_NEEDED|VIP_NO_HOLDER|DB_.*",
+          code!~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"}
+          or on (cluster, exported_cluster, code, subject) cluster:finding:causes{code="CLOCK_SKEW"})
+          unless on (cluster, exported_cluster, code, subject) (cluster:finding:causes{level="red"}
+          or label_replace(label_join(cluster:service:down, "subject", "", "service"), "code", "SERVICE_FAILING", "", "")))
+          or (sotto_health_findings{level="yellow"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has reported a health warning for 30 minutes"
-          description: "Run `sotto status` on that host to see the problem and how to fix it."
+          summary: "{{ with $labels.subject }}{{ $labels.code }} on {{ . }}{{ else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}"
+          description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoKeyExposed
         expr: >-
-          sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
+          max by (cluster, exported_cluster, code, subject)
+          (cluster:finding:causes{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"})
+          or (sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
+          unless on (job, instance) sotto_cluster_finding)
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} reports an unfinished eviction or leak response ({{ $labels.code }})"
-          description: "Run `sotto status` on that host. It names the host that blocks it and the command that helps."
+          summary: "An eviction or leak response is unfinished: {{ $labels.code }} ({{ or $labels.subject $labels.instance }})"
+          description: "Run `sotto status`. It names the host that blocks it and the command that helps."
 
       - alert: SottoKeyChangeBlocked
-        expr: sotto_unmet_blocked_by > 0
+        expr: >-
+          max by (cluster, exported_cluster, code, member) (sotto_unmet_blocked_by
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.member }} blocks a key change or an eviction ({{ $labels.code }})"
-          description: "Run `sotto status` on {{ $labels.instance }} to see the command that helps."
+          description: "Run `sotto status` to see the command that helps."
 
       - alert: SottoFramesForged
         expr: rate(sotto_frames_dropped_total{reason="bad_tag"}[5m]) > 0
@@ -113,18 +155,37 @@ groups:
           description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
 
       - alert: SottoDatabaseDown
-        expr: sotto_sql_up == 0
+        expr: >-
+          max by (cluster, exported_cluster, subject) (cluster:finding:causes{code=~"DB_.*", level!="note"})
+          or (sotto_sql_up == 0 unless on (job, instance) sotto_cluster_finding)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot reach its database"
+          summary: "{{ or $labels.subject $labels.instance }} cannot use the database"
           description: "The cluster keeps working with its current keys, but key rotation is paused."
+
+      # A cut-off node has its own alert, so it counts only if no scraped node can get a lock.
+      - alert: SottoLocksStopped
+        expr: >-
+          count by (cluster, exported_cluster) (sotto_node_info and on (job, instance)
+          (sotto_health_finding{code=~"LOCK_NO_MAJORITY|LOCK_RESET_NEEDED"}
+          unless on (job, instance, code) sotto_cluster_finding{cause!=""}))
+          or count by (cluster, exported_cluster) (sotto_node_info and on (job, instance)
+          sotto_cluster_finding{code=~"LOCK_NO_MAJORITY|LOCK_RESET_NEEDED"})
+          == count by (cluster, exported_cluster) (sotto_node_info)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Locks have stopped in cluster {{ or $labels.exported_cluster $labels.cluster }}"
+          description: "No majority of the voters is available. Run `sotto lock voters` to see which ones have failed."
 
       # A scheduled job's lock is normally free. Add other locks that must always have a holder.
       - alert: SottoLockHasNoHolder
         expr: >-
           max by (cluster, exported_cluster, lock) (sotto_lock_held{lock=~"vip(-.*)?"}
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) == 0
+          or max by (cluster, exported_cluster, lock)
+          (label_join(cluster:finding:causes{code="VIP_NO_HOLDER", level!="note"}, "lock", "", "subject"))
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -141,19 +202,20 @@ groups:
           description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."
 
       - alert: SottoServiceDown
-        expr: sotto_served_instances == 0
+        expr: >-
+          cluster:service:down
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} sees no served instance of {{ or $labels.exported_service $labels.service }}"
-          description: "Run `sotto services` on that host to see why each instance is out of service."
+          summary: "Service {{ $labels.service }} has no served instance"
+          description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
 
       - alert: SottoServiceGone
-        expr: |
-          (sotto_served_instances offset 1h unless sotto_served_instances)
-          and on (job, instance) sotto_node_info
+        expr: >-
+          max by (cluster, exported_cluster, service, exported_service) ((sotto_served_instances offset 1h unless sotto_served_instances)
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} knows no instance of {{ or $labels.exported_service $labels.service }} any more"
+          summary: "Service {{ or $labels.exported_service $labels.service }} has no instance any more"
           description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."

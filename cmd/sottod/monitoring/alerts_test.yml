@@ -142,7 +142,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: sotto, instance: a}
             exp_annotations:
-              summary: "a cannot reach its database"
+              summary: "a cannot use the database"
               description: "The cluster keeps working with its current keys, but key rotation is paused."
 
   - name: a node that stays behind a change of the key
@@ -167,6 +167,7 @@ tests:
     input_series:
       - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_NOT_DESTROYED", level="yellow"}', values: "1x10"}
       - {series: 'sotto_health_finding{job="sotto", instance="a", code="KEY_PLAIN", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
       - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", code="KEY_NOT_DESTROYED", member="c"}', values: "1x10"}
     alert_rule_test:
       - {eval_time: 2m, alertname: SottoKeyExposed, exp_alerts: []}
@@ -176,15 +177,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: sotto, instance: a, code: KEY_NOT_DESTROYED, level: yellow}
             exp_annotations:
-              summary: "a reports an unfinished eviction or leak response (KEY_NOT_DESTROYED)"
-              description: "Run `sotto status` on that host. It names the host that blocks it and the command that helps."
+              summary: "An eviction or leak response is unfinished: KEY_NOT_DESTROYED (a)"
+              description: "Run `sotto status`. It names the host that blocks it and the command that helps."
       - eval_time: 6m
         alertname: SottoKeyChangeBlocked
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: a, code: KEY_NOT_DESTROYED, member: c}
+          - exp_labels: {severity: warning, cluster: edge, code: KEY_NOT_DESTROYED, member: c}
             exp_annotations:
               summary: "c blocks a key change or an eviction (KEY_NOT_DESTROYED)"
-              description: "Run `sotto status` on a to see the command that helps."
+              description: "Run `sotto status` to see the command that helps."
 
   - name: two clusters whose targets have their own label cluster
     interval: 1m
@@ -235,6 +236,7 @@ tests:
   - name: a service loses its last instance
     interval: 1m
     input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
       - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "1 0x10"}
       - {series: 'sotto_served_instances{job="sotto", instance="a", service="db"}', values: "1x11"}
     alert_rule_test:
@@ -242,10 +244,10 @@ tests:
       - eval_time: 5m
         alertname: SottoServiceDown
         exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: a, service: web}
+          - exp_labels: {severity: critical, cluster: edge, service: web}
             exp_annotations:
-              summary: "a sees no served instance of web"
-              description: "Run `sotto services` on that host to see why each instance is out of service."
+              summary: "Service web has no served instance"
+              description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
 
   - name: the last instance of a service is removed
     interval: 1m
@@ -259,9 +261,9 @@ tests:
       - eval_time: 65m
         alertname: SottoServiceGone
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: a, service: web}
+          - exp_labels: {severity: warning, service: web}
             exp_annotations:
-              summary: "a knows no instance of web any more"
+              summary: "Service web has no instance any more"
               description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."
       - {eval_time: 125m, alertname: SottoServiceGone, exp_alerts: []}
 
@@ -274,3 +276,98 @@ tests:
     alert_rule_test:
       - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
       - {eval_time: 5m, alertname: SottoRevocationListEnds, exp_alerts: []}
+
+  - name: a dead voter raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", cluster="edge", node="c"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="c"}', values: "1 0x39"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="LOCK_VOTER_DOWN", subject="c", level="yellow", cause="MEMBER_DEAD"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="LOCK_VOTER_DOWN", subject="c", level="yellow", cause="MEMBER_DEAD"}', values: "1x40"}
+      - {series: 'sotto_members{job="sotto", instance="a", state="dead"}', values: "1x40"}
+      - {series: 'sotto_health_findings{job="sotto", instance="a", level="yellow"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, service, lock) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoMemberDead", subject="c"}', value: 1}
+
+  - name: an isolated voter raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="ISOLATED", subject="b", level="red"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="MEMBER_DEAD", subject="a", level="yellow", cause="ISOLATED"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="LOCK_NO_MAJORITY", subject="b", level="yellow", cause="ISOLATED"}', values: "1x40"}
+      - {series: 'sotto_health_finding{job="sotto", instance="b", code="LOCK_NO_MAJORITY"}', values: "1x40"}
+      - {series: 'sotto_health_findings{job="sotto", instance="b", level="red"}', values: "1x40"}
+      - {series: 'sotto_members{job="sotto", instance="b", state="alive"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, service, lock) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", subject="b"}', value: 1}
+
+  - name: five incidents raise five alerts, whether one node sees them or all
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CLOCK_SKEW", subject="a", level="note"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a, b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="a, b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_sql_up{job="sotto", instance="a"}', values: "0x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="VIP_NO_HOLDER", subject="front", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="VIP_NO_HOLDER", subject="front", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "0x40"}
+      - {series: 'sotto_served_instances{job="sotto", instance="b", service="web"}', values: "0x40"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, service, lock) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", subject="b"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="a"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", subject="a, b"}', value: 1}
+          - {labels: '{alertname="SottoLockHasNoHolder", lock="front"}', value: 1}
+          - {labels: '{alertname="SottoServiceDown", service="web"}', value: 1}
+
+  - name: the last node of a cluster reports the dead member and the locks
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISOLATED", subject="a", level="red"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow", cause="ISOLATED"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="LOCK_NO_MAJORITY", subject="a", level="yellow", cause="ISOLATED"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, service, lock) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", subject="a"}', value: 1}
+          - {labels: '{alertname="SottoMemberDead", subject="b"}', value: 1}
+          - {labels: '{alertname="SottoLocksStopped"}', value: 1}
+
+  - name: one node sees that locks have stopped
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_health_finding{job="sotto", instance="a", code="LOCK_NO_MAJORITY"}', values: "1x40"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: SottoLocksStopped, exp_alerts: []}
+      - eval_time: 2m
+        alertname: SottoLocksStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: edge}
+            exp_annotations:
+              summary: "Locks have stopped in cluster edge"
+              description: "No majority of the voters is available. Run `sotto lock voters` to see which ones have failed."

@@ -1,6 +1,6 @@
 // The frame of the web UI: navigation, connection state and theme. It draws the current view.
 
-import {attention, clusterVerdict, inState, lockProblems, nodeLevel, services, unmetRequirements}
+import {attention, clusterVerdict, inState, keyProblems, lockProblems, nodeLevel, services}
   from "./assess.js";
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
@@ -26,7 +26,7 @@ const VIEWS = [
     alerts: () => services()?.filter((service) => service.failed).length},
   {path: "locks", title: "Locks", list: locksView, isListed: hasLocks,
     alerts: () => lockProblems().length},
-  {path: "keys", title: "Keys", list: keysView, alerts: () => unmetRequirements().length},
+  {path: "keys", title: "Keys", list: keysView, alerts: () => keyProblems().length},
   {path: "network", title: "Network", list: networkView,
     alerts: () => reachSummary()?.findings},
   {path: "events", title: "Events", list: eventsView},

@@ -1,13 +1,13 @@
-// Conclusions from the data: the state of the cluster, and what needs attention.
+// The state of the cluster, and what needs attention. sottod decides what is a problem.
 // A level is "ok", "info", "warning", "critical" or "unknown".
 
 import {compareText, duration, nameList, plural, sentence, shellWord} from "./format.js";
+import * as older from "./older-daemons.js";
 import {href} from "./router.js";
-import {currentLocks, isLiving, members, nodes, now, outage, part, partError, reachSummary}
-  from "./store.js";
+import {isLiving, members, nodes, now, outage, part, partError, reachSummary} from "./store.js";
 
 const RANKS = {critical: 0, warning: 1, unknown: 2, info: 3, ok: 4};
-const NOTE_LEVELS = {red: "critical", yellow: "warning", note: "info"};
+export const NOTE_LEVELS = {red: "critical", yellow: "warning", note: "info"};
 const HEALTH_LEVELS = {healthy: "ok", warning: "warning", critical: "critical"};
 // The parts that the verdict depends on: their subject, their view and their command.
 const VERDICT_PARTS = {
@@ -18,10 +18,9 @@ const VERDICT_PARTS = {
   certificates: ["the certificates", "keys", "sotto certs"],
   reach: ["the reachability test", "network", "sotto reach"],
 };
-const LOCK_FAILURES = {
-  no_majority: ["LOCK_NO_MAJORITY", "No majority of the voters is available to this node."],
-  needs_reset: ["LOCK_RESET_NEEDED", "The voters must be reset."],
-};
+// The view that shows more about a finding, by its layer.
+const LAYER_VIEWS = {network: "network", issuer: "keys", certificate: "keys", keys: "keys",
+  locks: "locks", services: "services"};
 const VOTER_LEVELS = {voting: "ok", waiting: "info", changing: "info", resetting: "warning"};
 const TOGETHER_MS = 30000;
 const EXPIRY_LEVELS = {ok: "ok", soon: "warning", expired: "critical"};
@@ -112,6 +111,9 @@ function membershipVerdict(status) {
   const reaches = `${status.node} sees ${alive.length} of ${plural(total, "member")} as alive.`;
   const verdict = (level, title, detail) =>
     ({level, title, detail, lost, isSplit: level === "critical"});
+  if (findings()?.some(({code}) => code === "KEY_SPLIT")) {
+    return verdict(status.health === "critical" ? "critical" : "warning", "Split by keys", reaches);
+  }
   if (isPartitioned()) {
     return verdict("critical", "Partitioned", "Running members cannot reach each other.");
   }
@@ -137,7 +139,9 @@ export function clusterVerdict() {
   }
   if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
   const verdict = membershipVerdict(status);
-  const [worst] = clusterProblems();
+  const problems = findings()?.map(problemOf) ?? older.clusterProblems();
+  const [worst] = [...problems, ...pathProblems(), ...readProblems()]
+    .filter((problem) => problem.level !== "info").sort(byLevel);
   if (worst && byLevel(worst, verdict) < 0) {
     return {...verdict, level: worst.level, detail: `${verdict.detail} ${worst.title}.`,
       title: verdict.level === "ok" ? "Needs attention" : verdict.title};
@@ -146,7 +150,7 @@ export function clusterVerdict() {
   return {...verdict, detail: `${verdict.detail} The network paths are not tested yet.`};
 }
 
-function memberProblems(state, level) {
+export function memberProblems(state, level) {
   const list = inState(state);
   if (list.length > 2) {
     return [{level, title: `${plural(list.length, "member")} are ${state}`,
@@ -160,34 +164,26 @@ function memberProblems(state, level) {
     command: `sotto members show ${shellWord(member.name)}`}));
 }
 
-export function unmetRequirements() {
-  const keys = part("keys");
-  const problem = (level) => ({code, message}) => ({level, code, title: code, link: href("keys"),
-    detail: sentence(message), command: `sotto explain ${shellWord(code)}`});
-  return [...(keys?.security?.unmet ?? []).map(problem("critical")),
-    ...[keys?.blocked].filter(Boolean).map(problem("warning"))];
+const findings = () => part("status")?.findings;
+
+function problemOf({code, level, text, members: names, subject, layer, cause, remedy, command}) {
+  const view = (code !== "MEMBER_DEAD" && LAYER_VIEWS[layer]) || "members";
+  const item = {members: names.length === 1 && names[0], services: subject}[view];
+  return {code, layer, cause, command, view, level: NOTE_LEVELS[level], title: sentence(text),
+    link: href(view, item || ""), key: `${code} ${text}`,
+    detail: code + (cause ? `, follows from ${cause}` : "") + (remedy ? `. ${remedy}:` : "")};
 }
+
+const problemsIn = (view) => findings()?.map(problemOf)
+  .filter((problem) => problem.view === view && problem.level !== "info");
+export const keyProblems = () => problemsIn("keys") ?? older.keyProblems();
+export const lockProblems = () => problemsIn("locks") ?? older.lockProblems();
 
 export const voterLevel = (voter) => VOTER_LEVELS[voter.state] ?? "critical";
 
 // A cut-off node reports "no_majority" even if its cluster has never used locks.
 export const usesLocks = ({state, voters = []}) =>
   state !== "no_voters" && (state !== "no_majority" || voters.length > 0);
-
-export function lockProblems() {
-  const {state, voters = []} = currentLocks() ?? {};
-  if (!usesLocks({state, voters})) return [];
-  const problem = (level, title, code, detail) =>
-    [{level, title, code, detail, link: href("locks"), command: `sotto explain ${code}`}];
-  if (LOCK_FAILURES[state]) {
-    return problem("critical", "No lock can be acquired", ...LOCK_FAILURES[state]);
-  }
-  const down = namesOf(voters.filter((voter) => voterLevel(voter) === "critical"));
-  if (!down.length) return [];
-  return problem("warning",
-    down.length > 1 ? `Lock voters ${nameList(down)} are down` : `Lock voter ${down[0]} is down`,
-    "LOCK_VOTER_DOWN", "The other voters still form a majority.");
-}
 
 // A failed request can hide a problem, so it is a problem itself. An outage has its own banner.
 function readProblems() {
@@ -198,7 +194,7 @@ function readProblems() {
       detail: sentence(partError(name).message), link: href(view), command}));
 }
 
-function serviceProblem({name, level, label, served, instances}) {
+export function serviceProblem({name, level, label, served, instances}) {
   return {level, title: `Service ${name} is ${label}`,
     detail: `${served} of ${plural(instances.length, "instance")} served.`,
     link: href("services", name), command: `sotto services ${shellWord(name)}`};
@@ -211,32 +207,18 @@ function unservedNotes() {
       title: `Service ${service.name} has no healthy instances`}));
 }
 
-// The problems of the cluster other than dead and suspect members, the worst first.
-function clusterProblems() {
-  const problems = (services() ?? []).filter((service) => service.failed).map(serviceProblem);
+// The result of the reachability test, unless a finding already gives the reason.
+function pathProblems() {
   const reach = reachSummary();
-  if (reach?.findings && !partError("reach")) {
-    problems.push({level: "warning", link: href("network"), command: "sotto reach",
-      title: `Faults on ${plural(reach.tcp + reach.nothing, "network path")}`,
-      detail: reach.data.findings[0].text});
-  }
-  const first = nextExpiry();
-  if (first && first.level !== "ok") {
-    problems.push({level: first.level, link: href("keys"), command: "sotto certs",
-      title: `The certificate of ${first.name} ` +
-        (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
-  }
-  return [...problems, ...lockProblems(), ...unmetRequirements(), ...readProblems()].sort(byLevel);
+  if (!reach?.findings || partError("reach") || problemsIn("network")?.length) return [];
+  return [{level: "warning", link: href("network"), command: "sotto reach",
+    title: `Faults on ${plural(reach.tcp + reach.nothing, "network path")}`,
+    detail: reach.data.findings[0].text}];
 }
 
-// Everything that needs attention, the worst first: {level, title, detail, link, command}.
+// Everything that needs attention, causes first: {level, title, detail, link, command}.
 export function attention() {
-  const status = part("status");
-  const cluster = clusterProblems();
-  const notes = (status?.notes ?? [])
-    .filter((note) => !cluster.some((problem) => problem.code === note.code))
-    .map((note) => ({level: NOTE_LEVELS[note.level], title: `${note.code} on ${status.node}`,
-      detail: sentence(note.text), command: `sotto explain ${shellWord(note.code)}`}));
-  return [...memberProblems("dead", "critical"), ...memberProblems("suspect", "warning"),
-    ...cluster, ...unservedNotes(), ...notes].sort(byLevel);
+  const extra = [...memberProblems("suspect", "warning"), ...pathProblems(), ...readProblems(),
+    ...unservedNotes()];
+  return findings() ? [...findings().map(problemOf), ...extra] : older.attention(extra);
 }

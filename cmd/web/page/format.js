@@ -10,7 +10,8 @@ export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 
 export const words = (identifier) => identifier.replaceAll("_", " ");
 export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 // A message of the daemon can start with a member's name, which must keep its case.
-export const sentence = (text) => text.replace(/^(a|an|cannot|no|some|the|this) /, capitalize);
+export const sentence = (text) =>
+  text.replace(/^(a|an|cannot|inbound|locks|no|reported|service|some|the|this) /, capitalize);
 export const rounded = (number) => count(Number(number.toPrecision(3)));
 
 export function duration(seconds) {

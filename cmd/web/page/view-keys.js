@@ -1,6 +1,6 @@
 // The cluster key and its rotation, certificates, issuers and evictions.
 
-import {byLevel, unmetRequirements} from "./assess.js";
+import {byLevel, keyProblems} from "./assess.js";
 import {h} from "./dom.js";
 import {NONE, count, date, dateTime, duration, nameList, plural, sentence, words}
   from "./format.js";
@@ -19,17 +19,24 @@ const uses = (member, key) =>
 // A member with its own database reports its keys only on request, and sotto-web may not ask it.
 const isUnreported = (member) => member.living && member.held === null && !member.held_id;
 
+// A member that answers this node's probes can decrypt them, so it has the active key.
+function withImpliedKeys(keys) {
+  if (keys.next || !keys.active) return keys;
+  const {id} = keys.active;
+  return {...keys, members: keys.members.map((member) => (isUnreported(member) &&
+    member.state === "alive" ? {...member, held_id: id, sealing_id: id} : member))};
+}
+
 export function rotationState(keys) {
-  if (keys.security?.unmet.length) return {level: "critical", text: "Action required"};
-  if (keys.blocked) return {level: "warning", text: "Rotation is blocked"};
+  const levelOf = (one) => keyProblems().find((problem) => problem.code === one?.code)?.level;
+  const [unmet] = keys.security?.unmet ?? [];
+  if (unmet) return {level: levelOf(unmet) ?? "warning", text: "Action required"};
+  if (levelOf(keys.blocked)) return {level: levelOf(keys.blocked), text: "Rotation is blocked"};
   if (keys.next) return {level: "info", text: "Rotation in progress"};
-  const reported = keys.members.filter((member) => member.living && !isUnreported(member));
-  const unreported = keys.members.filter(isUnreported).length;
-  if (unreported && keys.active && reported.every((member) => uses(member, keys.active))) {
-    return {level: "unknown", text: `No report from ${plural(unreported, "member")}`};
-  }
-  if (!keys.key_agreed) return {level: "info", text: "Not confirmed by all"};
-  return {level: "ok", text: "Used by all live members"};
+  const isAgreed = keys.key_agreed || (keys.active &&
+    withImpliedKeys(keys).members.every((member) => !member.living || uses(member, keys.active)));
+  return isAgreed ? {level: "ok", text: "Used by all live members"} :
+    {level: "info", text: "Not confirmed by all"};
 }
 
 function progressOf(member, keys) {
@@ -141,14 +148,14 @@ function historyCard() {
 
 export function keysView() {
   const keys = part("keys");
-  const unmet = unmetRequirements().map((problem) => ({...problem, link: null}));
+  const unmet = keyProblems().map((problem) => ({...problem, link: null}));
   const exposed = keys?.security?.exposed ?? [];
   const evictions = fetchEvents("evictions", {type: "security", severity: "warning", limit: 6});
   return page({title: "Keys and certificates", cli: "sotto keys status"},
     outdated("keys"),
     keys && keyTiles(keys),
-    unmet.length > 0 && card({id: "unmet", title: "Unfinished"}, problemList(unmet)),
-    keys ? rotationCard(keys) : card({id: "keys"}, missing("keys", "keys")),
+    unmet.length > 0 && card({id: "unmet", title: "Problems"}, problemList(unmet)),
+    keys ? rotationCard(withImpliedKeys(keys)) : card({id: "keys"}, missing("keys", "keys")),
     certificatesCard(),
     columns(historyCard(), card({id: "evictions", title: "Evictions"},
       exposed.length > 0 &&

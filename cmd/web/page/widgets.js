@@ -102,8 +102,8 @@ export function meter(done, total) {
 
 export function problemList(problems, limit = 12) {
   return h("ul.problems", {},
-    problems.slice(0, limit).map(({level, title, detail, link, command: cli}) =>
-      h("li", {key: `${link} ${cli ?? title}`}, levelIcon(level),
+    problems.slice(0, limit).map(({level, title, detail, link, command: cli, key}) =>
+      h("li", {key: key ?? `${link} ${cli ?? title}`}, levelIcon(level),
         h("div.text", {}, h(link ? "a.name" : "strong", {href: link}, title),
           detail && h("p", {}, detail)),
         cli && command(cli))),

@@ -594,7 +594,8 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
     parts->context.reporter().Refuse(
         *status, is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
   } else if (IsRefusal(*status)) {
-    parts->context.reporter().Refuse(*status, target.text);
+    const bool is_member = ErrorCode(*status) == codes::kKeyMismatch;
+    parts->context.reporter().Refuse(*status, is_member ? talk->peer().name : target.text);
   }
   co_return nullptr;
 }

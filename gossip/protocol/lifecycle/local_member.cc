@@ -15,6 +15,9 @@ namespace {
 constexpr size_t kDirectRefutationsMax = 3;
 // Members asked to pass a refutation to an accuser that this node cannot reach.
 constexpr size_t kRefutationRelays = 3;
+// One fault, such as a database outage, can give all members a finding at once. Their announcements
+// are spread out, so that the cluster has about 20 a second.
+constexpr Duration kFindingSpreadPerMember = Duration::Millis(50);
 
 bool ShareAddress(const std::vector<Endpoint>& a, const std::vector<Endpoint>& b) {
   return std::ranges::find_first_of(a, b) != a.end();
@@ -98,6 +101,8 @@ void LocalMember::SignAlive(BroadcastClass broadcast_class) {
   sign_pending_ = true;
   StatementDraft draft{StatementKind::kAlive, self_.name(), self_.incarnation, self_.identity.tags};
   draft.capabilities = self_.identity.capabilities;
+  draft.findings = findings_;
+  findings_due_.reset();
   ctx_.actions.push_back(SignStatement{std::move(draft)});
 }
 
@@ -183,6 +188,11 @@ bool LocalMember::ReduceTags(const Statement& alive) {
     fitting_tags_ = tags;
     return false;
   }
+  if (!alive.alive->findings.empty()) {
+    findings_.clear();  // the tags matter more
+    SignAlive(sign_class_);
+    return true;
+  }
   if (tags.empty()) return false;
   // If longer addresses are the cause, the previous tags do not fit either.
   const bool keeps_none = tags == fitting_tags_;
@@ -211,8 +221,17 @@ bool LocalMember::HasPendingTags() const {
   return !sign_pending_ && self_.alive && self_.alive->alive->tags != self_.identity.tags;
 }
 
-void LocalMember::AnnouncePendingTags() {
-  if (boot_wanted_ == 0 && HasPendingTags() && !health_.SeemsUnreachable()) {
+void LocalMember::SetFindings(std::vector<std::string> findings) {
+  if (findings == findings_) return;
+  findings_ = std::move(findings);
+  if (findings_due_) return;
+  const auto place = static_cast<int64_t>(ctx_.sync_rng.Below(members_.living().size() + 1));
+  findings_due_ = ctx_.now + kFindingSpreadPerMember * place;
+}
+
+void LocalMember::AnnouncePendingChanges() {
+  const bool is_due = HasPendingTags() || (findings_due_ && *findings_due_ <= ctx_.now);
+  if (boot_wanted_ == 0 && is_due && !health_.SeemsUnreachable()) {
     RaiseIncarnation(BroadcastClass::kUpdate);
   }
 }

@@ -54,8 +54,9 @@ class LocalMember {
 
   // ---- changes
   void SetTags(std::vector<Tag> tags);
-  // Announces tags that were set while no traffic arrived.
-  void AnnouncePendingTags();
+  void SetFindings(std::vector<std::string> findings);
+  // Announces tags that were set while no traffic arrived, and findings that are due.
+  void AnnouncePendingChanges();
   void SetAddresses(std::vector<Endpoint> addresses);
   void SetBootId(const BootId& boot_id);
   // Fills in the fields that differ for this node.
@@ -107,6 +108,8 @@ class LocalMember {
   std::vector<Tag> fitting_tags_;  // of the last Alive that fit a packet
   uint32_t boot_wanted_ = 0;       // being persisted; 0 if none is
   int boot_attempts_ = 0;
+  std::vector<std::string> findings_;
+  std::optional<Instant> findings_due_;  // set while the last Alive has other findings
 
   // Name conflicts.
   std::optional<BootId> outranked_;    // the process whose boot number this node has overtaken

@@ -122,7 +122,9 @@ TEST(Doctor, ShowsEveryWarningOfTheNode) {
   const RunResult result = RunSotto(
       {"--target", dir.File("s"), "--config", dir.File("none.toml"), "doctor", "--only", "sottod"});
   EXPECT_EQ(result.exit, 1);
-  EXPECT_TRUE(Has(result.out, "ISOLATED: a; STATE_UNWRITABLE: b")) << result.out;
+  EXPECT_TRUE(
+      Has(result.out, "ISOLATED: a\n  do  sotto explain ISOLATED\n  and STATE_UNWRITABLE: b"))
+      << result.out;
 }
 
 TEST(Doctor, SkipsChecksThatTheUserMayNotRun) {

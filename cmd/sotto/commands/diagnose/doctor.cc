@@ -14,6 +14,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <optional>
 #include <ostream>
 #include <random>
 #include <string>
@@ -25,6 +26,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/diagnose/segment_probe.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/ping_timeout.h"
@@ -60,7 +62,9 @@ enum class Level { kOk, kWarning, kFailure, kSkipped };
 struct Finding {
   Level level = Level::kOk;
   std::string text, fix;
-  std::string error_code;  // set if the check's request failed
+  std::string error_code;  // of the error that the check met, if any
+  // Further problems. The table gives each its own line, and JSON appends them to `text`.
+  std::vector<api::Finding> more{};
 };
 
 struct TcpPath {
@@ -109,10 +113,20 @@ class Doctor {
             {"key", [this] { return LookAtKey(); }},
             {"certificates", [this] { return LookAtCertificates(); }},
             {"database", [this] { return LookAtDatabase(); }},
-            {"clock", [] { return LookAtClock(); }}};
+            {"clock", [this] { return LookAtClock(); }}};
+  }
+
+  // Whether the sottod check has shown a finding with this code.
+  bool HasShown(const std::string& code) const {
+    return std::ranges::count(shown_, code, &api::Finding::code) > 0;
   }
 
  private:
+  const absl::StatusOr<api::Response<api::Status>>& DaemonStatus() {
+    if (!status_) status_ = client_.Call(api::kGetStatus);
+    return *status_;
+  }
+
   Finding LookAtConfig() {
     const std::string path = context_.ConfigPath();
     if (access(path.c_str(), R_OK) != 0) {
@@ -127,40 +141,27 @@ class Doctor {
       return {Level::kOk, path + " is valid", {}};
     return {worst[0].level == FindingLevel::kError ? Level::kFailure : Level::kWarning,
             worst[0].where + ": " + worst[0].message,
-            worst[0].fix.empty() ? "sotto config check" : worst[0].fix};
+            worst[0].fix.empty() ? "sotto config check" : worst[0].fix, worst[0].code};
   }
 
+  // Only this node's own health can fail the check.
   Finding LookAtDaemon() {
-    const auto status = client_.Call(api::kGetStatus);
-    if (!status.ok()) return FailureOf(status.status());
-    const auto& data = status->data;
-    const uint64_t alive = data.members.alive;
-    std::vector<std::string> dead;
-    if (const auto members = client_.Call(api::kGetMembers); members.ok()) {
-      for (const api::Member& member : members->data) {
-        if (member.state == "dead") dead.push_back(member.name);
-      }
+    if (!DaemonStatus().ok()) return FailureOf(DaemonStatus().status());
+    const api::Status& data = DaemonStatus()->data;
+    std::vector<api::Member> members;
+    if (!data.findings) {
+      if (const auto listed = client_.Call(api::kGetMembers); listed.ok()) members = listed->data;
     }
-    const std::string& health = data.health;
-    Finding finding{Level::kOk, health + ", " + Plural(alive, "member") + " alive", {}};
-    if (!dead.empty()) {
-      finding = {Level::kWarning,
-                 finding.text + ", " + std::to_string(dead.size()) + " dead: " + JoinWords(dead),
-                 "Check the host of each dead member. For details: sotto members show " +
-                     ShellQuote(dead.front())};
+    shown_ = api::FindingsIn(data, members);
+    std::erase_if(
+        shown_, [](const api::Finding& one) { return one.level == "note" && one.command.empty(); });
+    if (shown_.empty()) {
+      return {Level::kOk, data.health + ", " + Plural(data.members.alive, "member") + " alive", {}};
     }
-    std::string problems;
-    for (const api::Note& note : data.notes) {
-      if (note.level == "note") continue;
-      if (problems.empty()) {  // the worst comes first
-        finding = {note.level == "red" ? Level::kFailure : Level::kWarning, "",
-                   "sotto explain " + note.code};
-      }
-      problems += (problems.empty() ? "" : "; ") + note.code + ": " + note.text;
-    }
-    if (problems.empty()) return finding;
-    finding.text = problems + (dead.empty() ? "" : " (dead: " + JoinWords(dead) + ")");
-    return finding;
+    return {.level = data.health == "critical" ? Level::kFailure : Level::kWarning,
+            .text = FindingLine(shown_.front()),
+            .fix = RemedyLine(shown_.front()),
+            .more = {shown_.begin() + 1, shown_.end()}};
   }
 
   // Checks UDP and TCP reachability between members, in both directions.
@@ -395,32 +396,47 @@ class Doctor {
   }
 
   Finding LookAtDatabase() {
-    const auto status = client_.Call(api::kGetStatus);
+    const auto& status = DaemonStatus();
     if (!status.ok()) return FailureOf(status.status());
     const api::StoreStatus& store = status->data.store;
     const std::string& url = store.url;
+    for (const api::Note& note : status->data.notes) {
+      const bool is_full = note.code == codes::kDbFull ||
+                           (note.code == codes::kDiskFull && url.starts_with("sqlite"));
+      if (store.ok && is_full) {
+        return {Level::kWarning, note.code + ": " + note.text, "sotto explain " + note.code,
+                note.code};
+      }
+    }
     if (store.ok) {
       return {
           Level::kOk, url + ", read in " + HumanDuration(store.read_ms.value_or(0) / 1'000), {}};
     }
     const std::string& code = store.code;
-    return {Level::kFailure, code + ": " + store.message, "sotto explain " + code};
+    return {Level::kFailure, code + ": " + store.message, "sotto explain " + code, code};
   }
 
-  static Finding LookAtClock() {
+  Finding LookAtClock() {
+    for (const api::Finding& one :
+         api::FindingsIn(DaemonStatus().ok() ? DaemonStatus()->data : api::Status())) {
+      if (one.local && one.layer == "clock")
+        return {Level::kWarning, FindingLine(one), RemedyLine(one), one.code};
+    }
     timex time{};
     const int state = adjtimex(&time);
     if (state != TIME_ERROR && (time.status & STA_UNSYNC) == 0) {
       return {Level::kOk, "this host's clock is synchronized", {}};
     }
     return {Level::kWarning,
-            "this host's clock is not synchronized (NTP is off); a drift of days breaks "
-            "certificate validation",
+            "this host's clock is not synchronized (NTP is off); a drift of 35 s can run a "
+            "scheduled job twice",
             "Enable time synchronization, for example with: timedatectl set-ntp true"};
   }
 
   const Context& context_;
   const ApiClient client_;
+  std::optional<absl::StatusOr<api::Response<api::Status>>> status_;
+  std::vector<api::Finding> shown_;
 };
 
 // A daemon that cannot be asked is one failure. The remaining checks that need it are skipped.
@@ -440,6 +456,31 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   return finding;
 }
 
+// The table shows each problem once, although several checks can meet it.
+ListView DoctorView(const Doctor& doctor, const json::array& rows, std::vector<Finding> results) {
+  for (Finding& result : results) {
+    if (!doctor.HasShown(result.error_code)) continue;
+    result = {result.level, "see " + result.error_code + " in the sottod check", {}};
+  }
+  ListView view;
+  for (const char* key : {"level", "check"}) {
+    view.fields.push_back({.name = absl::AsciiStrToUpper(key), .text = JsonCells(rows, key)});
+  }
+  view.fields.push_back({.name = "TEXT",
+                         .text = [results](size_t row) { return results[row].text; },
+                         .raw = JsonCells(rows, "text")});
+  view.notes = [results](size_t row) {
+    std::vector<std::string> lines;
+    if (!results[row].fix.empty()) lines.push_back("do  " + results[row].fix);
+    for (const api::Finding& one : results[row].more) {
+      lines.push_back("and " + FindingLine(one));
+      if (!one.command.empty()) lines.push_back("do  " + RemedyLine(one));
+    }
+    return lines;
+  };
+  return view;
+}
+
 int Examine(Context& context, const std::string& only) {
   const auto client = context.Client();
   // Without a readable configuration, the daemon's socket is unknown.
@@ -455,6 +496,7 @@ int Examine(Context& context, const std::string& only) {
                }}};
   }
   json::array rows;
+  std::vector<Finding> results;
   size_t failures = 0;
   size_t warnings = 0;
   bool is_daemon_lost = false;
@@ -464,13 +506,15 @@ int Examine(Context& context, const std::string& only) {
         ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
       continue;
     }
-    const Finding finding = RunDoctorCheck(check, &is_daemon_lost);
+    const Finding& finding = results.emplace_back(RunDoctorCheck(check, &is_daemon_lost));
+    std::string text = finding.text;
+    for (const api::Finding& one : finding.more) text += "; " + FindingLine(one);
     failures += finding.level == Level::kFailure;
     warnings += finding.level == Level::kWarning;
     rows.push_back(
         {{"level", WordOf(finding.level)},
          {"check", check.name},
-         {"text", finding.text},
+         {"text", text},
          {"fix", finding.fix.empty() ? json::value(nullptr) : json::value(finding.fix)}});
   }
   if (rows.empty()) {
@@ -479,14 +523,7 @@ int Examine(Context& context, const std::string& only) {
                    "unknown check \"" + only + "\"; the checks are " + std::string(kNames)));
   }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
-  ListView view;
-  for (const char* key : {"level", "check", "text"}) {
-    view.fields.push_back({.name = absl::AsciiStrToUpper(key), .text = JsonCells(rows, key)});
-  }
-  view.notes = [&rows](size_t row) {
-    const std::string fix = PlainOf(rows[row].at("fix"));
-    return fix.empty() ? std::vector<std::string>() : std::vector<std::string>{"do  " + fix};
-  };
+  ListView view = DoctorView(doctor, rows, std::move(results));
   view.footer = {Plural(rows.size(), "check") + ": " + Plural(failures, "failure") + ", " +
                  Plural(warnings, "warning") + ", " + HumanDuration(took.count())};
   const int printed = PrintList(context, LocalEnvelope("sotto.doctor/1", rows), view);

@@ -1,10 +1,14 @@
 // sotto status: one screen about this node. Exit code 1 where its health is critical.
+#include <algorithm>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -19,13 +23,16 @@ std::string ClockOf(const std::string& utc) {
 
 std::string HealthText(const api::Status& data) {
   std::string health = absl::AsciiStrToUpper(data.health);
-  const auto& notes = data.notes;
-  if (notes.empty()) return health;
-  // The worst comes first, and is why it is not healthy.
-  if (notes.front().level != "note") {
-    health += " " + notes.front().code;
-  }
-  return health + ", " + Plural(notes.size(), "note");
+  const std::vector<api::Finding> findings = api::FindingsIn(data);
+  if (findings.empty()) return health;
+  const auto own = std::ranges::find_if(
+      findings, [](const api::Finding& one) { return one.local && one.level != "note"; });
+  if (own != findings.end())
+    return health + " " + own->code + ", " + Plural(findings.size(), "finding");
+  const auto problems = std::ranges::count_if(
+      findings, [](const api::Finding& one) { return one.level != "note" && one.cause.empty(); });
+  if (problems == 0) return health + ", " + Plural(findings.size(), "note");
+  return health + ", but the cluster has " + Plural(static_cast<size_t>(problems), "problem");
 }
 
 const char* ColorOf(const std::string& health) {
@@ -130,8 +137,9 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   const uint64_t pid = data.pid;
   line("sottod",
        data.version + ", pid " + std::to_string(pid) + ", up " + HumanDuration(data.up_s));
-  for (const api::Note& note : data.notes) {
-    out << Escape(note.level + " " + note.code + ": " + note.text) << '\n';
+  for (const api::Finding& finding : api::FindingsIn(data)) {
+    out << Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding)) << '\n';
+    if (!finding.command.empty()) out << "  do  " << Escape(RemedyLine(finding)) << '\n';
   }
   const auto& refusals = data.refusals;
   if (refusals.empty()) return;

@@ -1,0 +1,137 @@
+#include "cmd/agent/diagnostics/cluster_health.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/hosts/member_list.h"
+#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/lease/vip_candidate.pb.h"
+#include "gossip/base/error_codes.h"
+
+namespace sotto {
+namespace {
+
+// The subject of a report is the member that signed it, so no member can report about another.
+void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes) {
+  std::map<std::string, std::set<std::string>> by_code;
+  for (const MemberInfo* member : ListedMembers(status)) {
+    if (member->state == MemberState::kDead && IsShown(*member, status.now, status.show_dead, {})) {
+      by_code[codes::kMemberDead].insert(member->name);
+    }
+    if (member->is_self || !IsLiving(member->state)) continue;
+    for (const std::string& code : member->claims->findings) {
+      if (FindingKindOf(code).scope == FindingKind::kShared) by_code[code].insert(member->name);
+    }
+  }
+  if (const size_t failed = status.failed_voters.size(); 2 * failed < status.voters.size()) {
+    if (failed > 0) notes.push_back(DeclaredNote(codes::kLockVoterDown, status.failed_voters));
+  } else if (failed > 0) {
+    by_code[codes::kLockNoMajority].insert(status.node);
+  }
+  for (const auto& [code, names] : by_code) {
+    notes.push_back(DeclaredNote(code, {names.begin(), names.end()}));
+  }
+}
+
+void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& notes) {
+  if (std::ranges::any_of(status.view->members, MayCompeteUnreported)) return;
+  std::map<std::string, std::vector<std::string>> candidates;
+  std::set<std::string> held;
+  for (const StateDocument* document : status.cluster_state->Documents()) {
+    if (!document->visible && document->member_state != MemberState::kDead) continue;
+    for (const auto& [key, value] : SelectStateKeys(*document->entries, kVipKeyPrefix)) {
+      const std::string lock = key.substr(kVipKeyPrefix.size());
+      renders::VipCandidate candidate;
+      if (!candidate.ParseFromString(value)) continue;
+      candidates[lock].push_back(document->member);
+      if (document->visible && candidate.state() == renders::VipCandidate::HOLDER)
+        held.insert(lock);
+    }
+  }
+  for (const auto& [lock, names] : candidates) {
+    if (held.contains(lock)) continue;
+    notes.push_back({codes::kVipNoHolder, NoteLevel::kYellow,
+                     absl::StrCat("no host holds the addresses of ", lock, " (configured on ",
+                                  NameList(names), ")"),
+                     names, lock});
+  }
+}
+
+void AddFailingServices(const AgentStatus& status, std::vector<HealthNote>& notes) {
+  struct Tally {
+    size_t instances = 0, served = 0;
+    std::set<std::string> failing;
+    std::set<std::string> reasons;
+  };
+  const auto instances = status.cluster_state->Instances("", InstanceFilter::kAll);
+  if (!instances.ok()) return;
+  std::map<std::string, Tally> services;
+  for (const ServiceInstance& one : *instances) {
+    const bool is_dead = one.member_state == MemberState::kDead;
+    if (!is_dead && !IsLiving(one.member_state)) continue;
+    Tally& tally = services[one.service.name];
+    ++tally.instances;
+    tally.served += one.served;
+    if (one.served || one.service.status == ServiceStatus::kDraining ||
+        one.service.reason == ServiceReason::kStarting) {
+      continue;
+    }
+    tally.failing.insert(one.member);
+    if (!is_dead && one.service.reason == ServiceReason::kNone) continue;
+    tally.reasons.emplace(is_dead ? "member dead" : ToString(one.service.reason));
+  }
+  for (const auto& [name, tally] : services) {
+    if (tally.failing.empty()) continue;
+    const std::vector<std::string> names(tally.failing.begin(), tally.failing.end());
+    const std::string reasons =
+        tally.reasons.empty() ? "" : " (" + absl::StrJoin(tally.reasons, ", ") + ")";
+    notes.push_back({codes::kServiceFailing, NoteLevel::kYellow,
+                     absl::StrCat("service ", name, " fails on ", NameList(names), reasons,
+                                  "; instances served: ", tally.served, " of ", tally.instances),
+                     names, name});
+  }
+}
+
+bool IsSpareVoter(const AgentStatus& status, const MemberInfo& member) {
+  return member.state == MemberState::kAlive && member.owner != nullptr &&
+         (member.claims->capabilities & kCapabilityLeases) != 0 &&
+         status.view->rules.RuleOf(member.owner->group) == nullptr &&
+         !status.ephemeral.contains(member.name) &&
+         std::ranges::count(status.voters, member.name) == 0 &&
+         std::ranges::none_of(member.claims->findings, [](const std::string& code) {
+           return (FindingKindOf(code).causes & FindingKindOf(codes::kLockVoterDown).follows) != 0;
+         });
+}
+
+}  // namespace
+
+std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
+  std::vector<HealthNote> notes;
+  if (status.view->standing.left) return notes;
+  AddMemberReports(status, notes);
+  if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
+  if (status.cluster_state->ready()) AddUnheldAddresses(status, notes);
+  AddFailingServices(status, notes);
+  return notes;
+}
+
+std::vector<std::string> ProposeVoters(const AgentStatus& status) {
+  std::vector<std::string> names = status.voters;
+  for (const std::string& failed : status.failed_voters) std::erase(names, failed);
+  for (const MemberInfo& member : status.view->members) {
+    if (names.size() < status.voters.size() && IsSpareVoter(status, member))
+      names.push_back(member.name);
+  }
+  if (names.size() < status.voters.size() || status.failed_voters.empty()) return {};
+  std::ranges::sort(names);
+  return names;
+}
+
+}  // namespace sotto

@@ -1,0 +1,134 @@
+#include "cmd/agent/diagnostics/finding_list.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_join.h"
+#include "cmd/agent/diagnostics/cluster_health.h"
+#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "gossip/base/error_codes.h"
+
+namespace sotto {
+namespace {
+
+using FindingList = std::vector<HealthFinding>;
+
+bool Concerns(const HealthNote& note, const std::string& member) {
+  return std::ranges::binary_search(note.members, member);
+}
+
+// A note needs no action, unless its kind is always a note.
+bool IsActionable(const HealthNote& note) { return note.level >= FindingKindOf(note.code).level; }
+
+HealthFinding OwnFinding(const HealthNote& note, const std::string& node) {
+  HealthFinding finding{note};
+  finding.is_local = true;
+  // A broken link's note names the far end, but the finding belongs to the host that reports it.
+  const bool is_about_self = note.members.empty() || note.code == codes::kMemberUnreachable;
+  if (is_about_self && FindingKindOf(note.code).scope != FindingKind::kCluster)
+    finding.members = {node};
+  std::ranges::sort(finding.members);
+  return finding;
+}
+
+void MergeClusterNote(HealthNote note, const std::string& node, FindingList& list) {
+  const auto own = std::ranges::find_if(list, [&](const HealthFinding& one) {
+    return one.code == note.code && one.subject == note.subject && IsActionable(one);
+  });
+  std::ranges::sort(note.members);
+  if (own == list.end()) return list.push_back({std::move(note)});
+  std::erase_if(note.members, [&](const std::string& name) { return Concerns(*own, name); });
+  if (FindingKindOf(note.code).scope == FindingKind::kShared && Concerns(*own, node) &&
+      !note.members.empty()) {
+    own->text += " (also on " + NameList(note.members) + ")";
+  }
+  own->members.insert(own->members.end(), note.members.begin(), note.members.end());
+  std::ranges::sort(own->members);
+}
+
+// This node has one note for all its failing services. The findings for each service replace it.
+void SplitOwnServices(const std::string& node, FindingList& list) {
+  const auto own =
+      std::ranges::find(list, std::string(codes::kServiceFailing), &HealthFinding::code);
+  if (own == list.end() || !own->is_local) return;
+  bool is_replaced = false;
+  for (HealthFinding& one : list) {
+    if (one.code == own->code && Concerns(one, node)) one.is_local = is_replaced = true;
+  }
+  if (is_replaced) list.erase(own);
+}
+
+bool Explains(const HealthFinding& cause, const HealthFinding& effect) {
+  const int link = FindingKindOf(cause.code).causes & FindingKindOf(effect.code).follows;
+  if (link == 0 || cause.code == effect.code || !IsActionable(cause)) return false;
+  if ((link & FindingKind::kNoRenewal) != 0) return true;
+  // These faults of this node distort what it sees of other hosts.
+  constexpr int kDistorting = FindingKind::kRejected | FindingKind::kCutOff | FindingKind::kNoLocks;
+  if (cause.is_local && (link & kDistorting) != 0 &&
+      (effect.is_local || cause.level == NoteLevel::kRed))
+    return true;
+  return !effect.members.empty() && std::ranges::includes(cause.members, effect.members);
+}
+
+const HealthFinding& RootCauseOf(const HealthFinding& finding, const FindingList& list) {
+  constexpr int kChainMax = 8;
+  const HealthFinding* root = &finding;
+  for (int step = 0; step < kChainMax && FindingKindOf(root->code).follows != 0; ++step) {
+    const auto cause =
+        std::ranges::find_if(list, [&](const HealthFinding& one) { return Explains(one, *root); });
+    if (cause == list.end()) break;
+    root = &*cause;
+  }
+  return *root;
+}
+
+void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
+  const FindingKind& kind = FindingKindOf(finding.code);
+  // Forgetting a dead voter does not replace it, so this consequence needs its own remedy.
+  const bool is_lost_voter = finding.code == codes::kLockVoterDown &&
+                             (finding.cause.empty() || finding.cause == codes::kMemberDead);
+  if (!is_lost_voter && (!finding.cause.empty() || !IsActionable(finding))) return;
+  const std::vector<std::string> voters =
+      is_lost_voter ? ProposeVoters(status) : std::vector<std::string>();
+  if (!voters.empty()) {
+    finding.remedy = "Repair the voter, or replace it";
+    finding.command = "sotto lock voters set " + absl::StrJoin(voters, " ");
+  } else if (kind.remedy != nullptr) {
+    finding.remedy = FillFindingText(kind.remedy, finding);
+    finding.command = FillFindingText(kind.command, finding);
+  } else if (finding.is_local) {
+    finding.remedy = "For causes and fixes";
+    finding.command = "sotto explain " + finding.code;
+  } else {
+    finding.remedy = FillFindingText("For details, run this on $1", finding);
+    finding.command = "sotto status";
+  }
+}
+
+}  // namespace
+
+FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote>& own) {
+  FindingList list;
+  for (const HealthNote& note : own) list.push_back(OwnFinding(note, status.node));
+  for (HealthNote& note : DiagnoseCluster(status))
+    MergeClusterNote(std::move(note), status.node, list);
+  SplitOwnServices(status.node, list);
+  std::ranges::stable_sort(list, {},
+                           [](const HealthFinding& one) { return FindingRank(one.code); });
+  FindingList causes = list;
+  std::erase_if(causes,
+                [](const HealthFinding& one) { return FindingKindOf(one.code).causes == 0; });
+  for (HealthFinding& finding : list) {
+    const HealthFinding& root = RootCauseOf(finding, causes);
+    if (root.code != finding.code) finding.cause = root.code;
+    finding.layer = FindingKindOf(finding.code).layer;
+    AddRemedy(status, finding);
+  }
+  std::ranges::stable_sort(list, {}, [](const HealthFinding& one) {
+    return std::pair(!IsActionable(one), !one.cause.empty());
+  });
+  return list;
+}
+
+}  // namespace sotto

@@ -1,0 +1,138 @@
+// Tests the list of findings, and what a node logs and announces of it.
+#include "cmd/agent/diagnostics/finding_list.h"
+
+#include <gmock/gmock.h>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/diagnostics/finding_reporter.h"
+#include "cmd/agent/diagnostics/member_health.h"
+
+namespace sotto {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using Words = std::vector<std::string>;
+
+// This node is n0, of n0 to n9.
+class FindingListTest : public ::testing::Test {
+ protected:
+  FindingListTest() {
+    for (size_t i = 0; i < 10; ++i) {
+      view_->members.push_back({.name = "n" + std::to_string(i),
+                                .owner = std::make_shared<Statement>(),
+                                .is_self = i == 0});
+      Reports(i, {});
+    }
+    status_.node = "n0";
+    status_.view = view_;
+  }
+  void Reports(size_t member, const Words& findings) {
+    view_->members[member].claims = std::make_shared<AliveClaims>(
+        AliveClaims{.capabilities = kCapabilityLeases, .findings = findings});
+  }
+  void Warn(const std::string& code) {
+    status_.lasting_notes.push_back({code, NoteLevel::kYellow, "text"});
+  }
+  std::vector<HealthFinding> List() const { return ListFindings(status_, DiagnoseAgent(status_)); }
+  Words Lines() const {
+    Words lines;
+    for (const HealthFinding& one : List())
+      lines.push_back(one.code + (one.cause.empty() ? "" : " from " + one.cause));
+    return lines;
+  }
+
+  const std::shared_ptr<NodeView> view_ = std::make_shared<NodeView>();
+  AgentStatus status_;
+};
+
+TEST_F(FindingListTest, ManyMembersWithOneProblemMakeOneLine) {
+  for (size_t i = 1; i < 10; ++i) Reports(i, {"DISK_FULL"});
+  EXPECT_THAT(DiagnoseAgent(status_), IsEmpty());
+  Warn("DISK_FULL");
+  ASSERT_THAT(Lines(), ElementsAre("DISK_FULL"));
+  EXPECT_EQ(List()[0].members.size(), 10u);
+}
+
+TEST_F(FindingListTest, AMemberReportsOnlyAboutItself) {
+  Reports(1, {"MEMBER_DEAD", "NO_ISSUER", "ISOLATED", "OF_A_LATER_RELEASE"});
+  ASSERT_THAT(Lines(), ElementsAre("OF_A_LATER_RELEASE"));
+  EXPECT_THAT(List()[0].members, ElementsAre("n1"));
+}
+
+TEST_F(FindingListTest, CausesComeFirstAndExplainOnlyTheirOwnHost) {
+  Warn("CERT_EXPIRES_SOON");
+  Warn("DB_FULL");
+  Reports(1, {"DISK_FULL", "CLOCK_SKEW"});
+  EXPECT_THAT(Lines(), ElementsAre("CLOCK_SKEW", "DISK_FULL", "DB_FULL", "CERT_EXPIRES_SOON"));
+  Warn("DISK_FULL");
+  EXPECT_EQ(Lines().back(), "DB_FULL from DISK_FULL");
+}
+
+TEST_F(FindingListTest, TheNewVoterListKeepsHealthyVotersAndAddsASuitableOne) {
+  status_.voters = {"n0", "n1", "n2"};
+  status_.failed_voters = {"n2"};
+  view_->members[2].state = MemberState::kDead;
+  Reports(3, {"DISK_FULL"});
+  status_.ephemeral = {"n4"};
+  EXPECT_EQ(List().back().command, "sotto lock voters set n0 n1 n5");
+  view_->members.resize(5);
+  EXPECT_EQ(List().back().command, "sotto lock voters");
+}
+
+TEST_F(FindingListTest, AnIsolatedNodeDoesNotAdviseToForgetTheOthers) {
+  view_->members[1].state = MemberState::kDead;
+  view_->standing.isolated = true;
+  ASSERT_THAT(Lines(), ElementsAre("ISOLATED", "MEMBER_DEAD from ISOLATED"));
+  EXPECT_EQ(List()[1].command, "");
+}
+
+TEST_F(FindingListTest, OneHostWithAnOldKeyLeavesTheOthersHealthy) {
+  view_->members[1].state = MemberState::kDead;
+  status_.refusals = {{.code = "KEY_MISMATCH", .peer = "n1", .peer_key = KeyId{7}}};
+  status_.former_keys = {KeyId{7}};
+  EXPECT_THAT(List().at(0).text, HasSubstr("reaches n1, but has a newer"));
+  EXPECT_EQ(DiagnoseAgent(status_).at(0).level, NoteLevel::kNote);
+  view_->members[1].state = MemberState::kAlive;
+  EXPECT_THAT(Lines(), ElementsAre("PEERS_REFUSED"));
+}
+
+TEST_F(FindingListTest, ASplitExplainsTheWarningsOfARestoredMajority) {
+  status_.refusals = {{.code = "KEY_MISMATCH", .peer = "issuer"}};
+  Warn("NO_ISSUER");
+  EXPECT_EQ(DiagnoseAgent(status_).at(0).code, "KEY_SPLIT");
+  EXPECT_EQ(Lines().at(1), "NO_ISSUER from KEY_SPLIT");
+}
+
+TEST_F(FindingListTest, LogsEachFindingAndAnnouncesOnlyLastingOwnCauses) {
+  Words log;
+  std::vector<Words> sent;
+  FindingReporter reporter(
+      "n0",
+      [&](const LogRecord& record) { log.push_back(record.event + " " + record.fields[0].second); },
+      [&](const Words& findings) {
+        sent.push_back(findings);
+        return true;
+      });
+  const auto update = [&](int at_s) {
+    reporter.Update(Instant() + Duration::Seconds(at_s), List());
+  };
+  Warn("DISK_FULL");
+  update(0);
+  EXPECT_THAT(sent, IsEmpty());
+  Warn("DB_FULL");
+  update(5);
+  update(10);
+  status_.lasting_notes.clear();
+  update(15);
+  EXPECT_THAT(sent, ElementsAre(Words{"DISK_FULL"}, Words{}));
+  EXPECT_THAT(log, ElementsAre("finding_started DISK_FULL", "finding_started DB_FULL",
+                               "finding_ended DB_FULL", "finding_ended DISK_FULL"));
+}
+
+}  // namespace
+}  // namespace sotto
