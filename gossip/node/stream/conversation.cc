@@ -21,6 +21,7 @@
 #include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 
@@ -47,6 +48,13 @@ constexpr Duration kFirstSyncCertificateTurn = Duration::Millis(4);
 // The parts of a table, and the tombstones behind it, that may come while certificates are awaited.
 constexpr size_t kAsideMax = 8;
 
+// The limit for connecting, or for the handshake. It allows for two retransmissions.
+std::chrono::seconds DialWait(const SessionParts& parts, const StreamTarget& target,
+                              std::chrono::seconds floor) {
+  const Duration round_trip = parts.context.protocol().RoundTripTo(target.expected_name);
+  return std::chrono::seconds(ReplyWait(floor, round_trip, kNewStreamTrips).seconds());
+}
+
 // Connects to the first endpoint that answers.
 awaitable<absl::StatusOr<tcp::socket>> Connect(SessionPartsRef parts, StreamTarget target) {
   absl::Status last = CodedError(absl::StatusCode::kUnavailable, codes::kDialNoAddress,
@@ -56,12 +64,14 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(SessionPartsRef parts, StreamTarg
   for (const StreamTarget::Route& route : target.routes) {
     // Shared with the timer's handler, which may still be queued when this coroutine has gone on.
     struct Attempt {
-      explicit Attempt(asio::any_io_executor e) : socket(e), timer(e, kConnectTimeout) {}
+      Attempt(asio::any_io_executor e, std::chrono::seconds timeout)
+          : socket(e), timer(e, timeout) {}
       tcp::socket socket;
       asio::steady_timer timer;
       bool late = false;
     };
-    const auto attempt = std::make_shared<Attempt>(parts->context.executor());
+    const auto attempt = std::make_shared<Attempt>(parts->context.executor(),
+                                                   DialWait(*parts, target, kConnectTimeout));
     error_code ec;
     OpenUninherited(attempt->socket, route.to.protocol(), ec);
     if (!ec) attempt->socket.bind(route.from, ec);
@@ -581,7 +591,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   }
   const auto channel = DialedChannel(*parts, *std::move(socket), target);
   auto talk = std::make_shared<Conversation>(parts, channel, false);
-  *status = co_await talk->Open(target.handshake_timeout);
+  *status = co_await talk->Open(DialWait(*parts, target, target.handshake_timeout));
   if (status->ok()) co_return talk;
   channel->Close();
   // The next connection to this address has small segments, so it cannot end here again.
@@ -604,7 +614,8 @@ awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
   absl::StatusOr<tcp::socket> socket = co_await Connect(parts, target);
   if (!socket.ok()) co_return;
   const auto channel = DialedChannel(*parts, *std::move(socket), target);
-  const absl::Status handshake = co_await channel->Handshake(target.handshake_timeout);
+  const absl::Status handshake =
+      co_await channel->Handshake(DialWait(*parts, target, target.handshake_timeout));
   if (handshake.ok()) {
     // In TLS 1.3, the server's verdict arrives after the client has finished its handshake.
     const absl::StatusOr<std::string> preamble = co_await channel->ReadPreamble();
