@@ -72,6 +72,8 @@ class Site(Cluster):
         for name in self.names[1:]:
             self.join(name, self.invite("gw-1"))
         self.wait_for_members()
+        for name in self.names[:2]:
+            self.host(name).environment["SOTTO_CONFIG"] = self.config(name)
         self.run("gw-1", "ca", "export", "--recovery", "FILE")
         self.run("gw-1", "lock", "voters", "set", "gw-2", "gw-3", "gw-4")
         self.port = free_port()
@@ -232,10 +234,11 @@ class Incidents(unittest.TestCase):
     def play(self, site, incident):
         def expect_log(event):
             wait_for(f"{incident.name}: {event} is logged", lambda: re.search(
-                rf"{event}\W+code\W+{incident.code}", site.log(incident.host)[log_start:]),
-                details=lambda: site.log(incident.host)[log_start:])
+                rf"{event}\W+code\W+{incident.code}", site.log(logger)[log_start:]))
 
-        log_start = len(site.log(incident.host))
+        # A rejoin restarts the affected host, so that host cannot log the end.
+        logger = OBSERVER if incident.code == "KEY_SPLIT" else incident.host
+        log_start = len(site.log(logger))
         incident.cause(site)
         for name in (incident.host, OBSERVER):
             self.check_host(site, incident, name)

@@ -210,7 +210,7 @@ class PageTest(unittest.TestCase):
         self.page.expect("#suspicions", "Declared dead", "reported suspect")
         self.page.expect("#instances", "web member dead")
         self.page.go("locks")
-        self.page.expect("main", "Lock voter gw-3 is down", "2 of 3 voting", "gw-3 unreachable")
+        self.page.expect("main", "LOCK_VOTER_DOWN", "2 of 3 voting", "gw-3 unreachable")
 
     def test_5_a_node_restart_duplicates_no_event(self):
         def told():
