@@ -119,6 +119,7 @@ check_simulation() {
   local flags=(--config=opt --force_pic --build_tests_only --test_timeout=1800)
   local -x SIM_SEED=$seed
   SIM_SEEDS=50 tests "simulation, from seed $seed" 3600 "${flags[@]}" //tests/sim/...
+  tests "findings on 1,000 members" 1800 "${flags[@]}" //tests/sim:findings_test
   step "member state, 2,000 seeds" 1800 bash -o pipefail -c \
     "tools/sim --scenario=state_chaos --seed=$seed --seeds=2000 | sed '/^ok /d'"
   SIM_SEEDS=2000 tests "the agent, 2,000 seeds" 1800 "${flags[@]}" //tests/sim/agent:seeds_test

@@ -251,6 +251,7 @@ struct HealthCase {
   std::function<void(DaemonSnapshot&)> change;
   std::string code;
   std::string health;
+  std::string consequence{};  // the code of a second note
 };
 
 class Health : public testing::TestWithParam<HealthCase> {};
@@ -260,8 +261,9 @@ TEST_P(Health, OneCauseGivesItsNoteAndLevel) {
   DaemonSnapshot s = MakeSnapshot();
   GetParam().change(s);
   const std::vector<HealthNote> notes = FindHealthNotes(s);
-  ASSERT_EQ(notes.size(), 1u);
+  ASSERT_EQ(notes.size(), GetParam().consequence.empty() ? 1u : 2u);
   EXPECT_EQ(notes[0].code, GetParam().code);
+  EXPECT_EQ(notes.size() > 1 ? notes[1].code : "", GetParam().consequence);
   EXPECT_FALSE(notes[0].text.empty());
   EXPECT_EQ(OverallHealth(notes), GetParam().health);
 }
@@ -353,7 +355,7 @@ const HealthCase kHealthCases[] = {
        });
        s.refusals = {{s.unix_ms - 1000, "KEY_MISMATCH", "10.0.0.9:1", "no"}};
      },
-     "PEERS_REFUSED", "warning"},
+     "KEY_SPLIT", "warning", "PEERS_REFUSED"},
     {"RevokedAtOneOfMany",
      [](auto& s) {
        s.refusals = {{s.unix_ms - 1000, "TLS_REFUSED_REVOKED", "gw-2", "no"}};
