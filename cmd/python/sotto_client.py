@@ -441,7 +441,7 @@ class Subscription(Iterator[TopicItem], contextlib.AbstractContextManager["Subsc
             self._pid, self._reader, self._trying_since = os.getpid(), threading.Lock(), math.inf
             self._items.clear()
             self._connection.close()
-            self._is_streaming = self._has_streamed
+            self._is_streaming, self._due = self._has_streamed, 0.0
         return self._items.popleft() if self._items and not self._is_closed else None
 
     def _poll(self) -> TopicItem | None:

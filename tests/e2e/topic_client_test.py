@@ -210,6 +210,18 @@ class ScriptedDaemon(unittest.TestCase):
             self.assertEqual(items.read(LIMIT_S).reason, "disconnected")
             self.assertRaises(TimeoutError, items.read, 0.2)
 
+    def test_a_child_connects_while_its_parent_still_awaits_the_response(self):
+        with Client(self.path).subscribe("t") as items:
+            self.assertRaises(TimeoutError, items.read, 0)
+            self.enterContext(self.listener.accept()[0])
+            child = multiprocessing.get_context("fork").Process(
+                target=self.assertRaises, args=(TimeoutError, items.read, 0))
+            child.start()
+            child.join(LIMIT_S)
+            self.assertEqual(child.exitcode, 0)
+            self.listener.setblocking(False)
+            self.listener.accept()[0].close()
+
     def test_the_waits_at_exit_do_not_add_up_while_sottod_hangs(self):
         program = ("import sys, sotto_client\nfor _ in range(100):\n"
                    "  sotto_client.Client(sys.argv[1]).publisher(patience=1).publish('x', 't')")
