@@ -341,7 +341,8 @@ class Node {
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Says goodbye and waits until it was heard, or `timeout` passed (DEADLINE_EXCEEDED: it was still
   // sent). The node stays up, silent. Begun only: OK.
-  // It first flushes the topics, for half of `timeout` and at most 2 s, if it can wait.
+  // If it can wait, it first flushes the topics for up to 2 s, or longer for far subscribers. That
+  // takes at most half of `timeout`.
   absl::Status Leave(std::chrono::milliseconds timeout);
   // For Agent: while it is set, topics and SendEvent fail with EVICTED.
   void SetEvicted(bool is_evicted);

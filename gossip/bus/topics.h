@@ -41,6 +41,7 @@ struct TopicItem {
     kGap,
     // Comes once, when every reachable member knows of the subscription, or after a second. A
     // message that is published earlier may be replaced by a gap (GapReason::kLateSubscription).
+    // Far members get more than a second.
     // It comes again if the members accept an evicted node again.
     kReady,
   };
@@ -105,13 +106,14 @@ class Topics {
   // Queues all of the messages or none, and never waits. OK does not mean that they have arrived.
   //   RESOURCE_EXHAUSTED MESSAGES_EXHAUSTED: 8 MiB are queued for a subscribing member; see
   //     WhenRoom(). A member that acknowledges nothing for 500 ms stops counting, and gets a gap.
+  //     A far member gets more time.
   //   INVALID_ARGUMENT TOPIC_INVALID, MESSAGE_TOO_LARGE (see the limits in topic.h)
   //   FAILED_PRECONDITION NODE_NOT_READY: Leave() was called. CANCELLED: the node has stopped.
   //   UNAVAILABLE EVICTED, NAME_CONFLICT
   virtual absl::Status PublishBatch(std::string_view topic,
                                     std::span<const std::string_view> payloads) = 0;
   // The same for one message. It waits up to `timeout` for room. The first call after a start also
-  // waits up to a second of that for the members' subscriptions.
+  // waits up to a second of that for the members' subscriptions, or longer for far members.
   virtual absl::Status Publish(std::string_view topic, std::string_view payload,
                                std::chrono::milliseconds timeout) = 0;
   // Runs `callback` once, as a callback of the node, when the topic has room, which may be now.
