@@ -70,6 +70,9 @@ class RevocableConnection : public SqlConnection {
   absl::Status Rollback(SqlTime deadline) override {
     return IsOpen() ? inner_->Rollback(deadline) : closed_;
   }
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    return IsOpen() ? inner_->IsReadOnly(deadline) : closed_;
+  }
   absl::Status Listen(std::string_view channel, SqlTime deadline) override {
     return IsOpen() ? inner_->Listen(channel, deadline) : closed_;
   }
@@ -204,7 +207,8 @@ SqlTransaction::Options Database::OptionsFor(SqlMode mode, SqlTime deadline, boo
   return {.mode = mode,
           .where = display_url(),
           .deadline = deadline,
-          .round_trip = connection_->CanBatch() && !is_deadline_strict_ ? &round_trip_ : nullptr,
+          .round_trip =
+              dialect() != SqlDialect::kSqlite && !is_deadline_strict_ ? &round_trip_ : nullptr,
           .may_have_committed = previous.may_have_committed,
           // A retry keeps its snapshot, so busy rows cannot starve it.
           .may_commit_early = is_read && previous.status.ok(),

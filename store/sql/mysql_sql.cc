@@ -16,9 +16,11 @@
 #include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
@@ -46,8 +48,7 @@ constexpr int kStepsToGiveUp = 1000;
 constexpr char kSession[] =
     "SET SESSION sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION', autocommit = 1, "
     "completion_type = 0";
-constexpr char kMysqlCommit[] = "COMMIT; SET SESSION wait_timeout = DEFAULT";
-constexpr char kMysqlRollback[] = "ROLLBACK; SET SESSION wait_timeout = DEFAULT";
+constexpr char kResetWaitTimeout[] = "SET SESSION wait_timeout = DEFAULT";
 constexpr char kAuthPlugins[] =
     "mysql_native_password,client_ed25519,caching_sha2_password,sha256_password";
 
@@ -375,26 +376,39 @@ class MysqlConnection : public SqlConnection {
     return std::move(reply.results.front());
   }
 
-  bool CanBatch() const override { return true; }
+  // A proxy may reject a query of several statements, or answer only the first. Its handshake does
+  // not reliably say so. This fails only if the connection is lost.
+  absl::Status ProbeBatches(SqlTime deadline) {
+    const SqlReply reply = Query(absl::StrCat(kResetWaitTimeout, "; SELECT 1"), false, deadline);
+    can_batch_ = reply.status.ok() && reply.results.size() == 2;
+    return is_lost_ ? reply.status : absl::OkStatus();
+  }
+
+  bool CanBatch() const override { return can_batch_; }
   SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline) override {
     std::vector<std::string> opening;
     if (batch.begin) opening = Opening(*batch.begin, deadline);
-    const std::string sql = internal::BatchText(dialect(), opening, batch, kMysqlCommit);
+    const std::string sql =
+        internal::BatchText(dialect(), opening, batch, absl::StrCat("COMMIT; ", kResetWaitTimeout));
     const bool has_values = std::ranges::any_of(
         batch.statements, [](const SqlStatement& one) { return !one.params().empty(); });
     return internal::TrimReply(Query(sql, has_values, deadline), opening.size(),
                                batch.statements.size(), where_);
   }
 
-  absl::Status Begin(SqlMode mode, SqlTime deadline) override {
-    return RunBatch({.begin = mode}, deadline).status;
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    return internal::AskReadOnly(*this, deadline);
   }
 
-  absl::Status Commit(SqlTime deadline) override { return End(kMysqlCommit, deadline); }
+  absl::Status Begin(SqlMode mode, SqlTime deadline) override {
+    return QueryAll(Opening(mode, deadline), deadline).status;
+  }
+
+  absl::Status Commit(SqlTime deadline) override { return End("COMMIT", deadline); }
 
   absl::Status Rollback(SqlTime deadline) override {
     if (is_lost_) return absl::OkStatus();  // the server does it
-    return End(kMysqlRollback, deadline);
+    return End("ROLLBACK", deadline);
   }
 
  private:
@@ -408,8 +422,20 @@ class MysqlConnection : public SqlConnection {
             mode == SqlMode::kRead ? "START TRANSACTION READ ONLY" : "START TRANSACTION"};
   }
 
+  // For statements without values. Returns the results up to the first error.
+  SqlReply QueryAll(const std::vector<std::string>& statements, SqlTime deadline) {
+    if (can_batch_) return Query(absl::StrJoin(statements, "; "), false, deadline);
+    std::vector<SqlResult> results;
+    for (const std::string& sql : statements) {
+      SqlReply reply = Query(sql, false, deadline);
+      if (!reply.status.ok()) return {std::move(results), reply.status};
+      results.push_back(std::move(reply.results.front()));
+    }
+    return {std::move(results), absl::OkStatus()};
+  }
+
   absl::Status End(const std::string& sql, SqlTime deadline) {
-    const SqlReply reply = Query(sql, false, deadline);
+    const SqlReply reply = QueryAll({sql, kResetWaitTimeout}, deadline);
     // If only the SET fails, the server closes the idle connection. The next call reconnects.
     return reply.results.empty() ? reply.status : absl::OkStatus();
   }
@@ -511,6 +537,7 @@ class MysqlConnection : public SqlConnection {
   const std::string where_;
   MysqlHandle handle_;
   bool is_mariadb_ = false;
+  bool can_batch_ = false;
   bool logs_statements_ = false;
   bool is_lost_ = false;
 };
@@ -529,7 +556,7 @@ class MysqlDriver : public SqlDriver {
         [this](const ServerPlace& place, std::string_view attrs,
                SqlTime until) -> absl::StatusOr<std::unique_ptr<SqlConnection>> {
           HandshakeDeadline handshake(url_, until);
-          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, handshake));
+          SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectAndProbe(place, handshake));
           if (attrs == "any") return connection;
           SOTTO_RETURN_IF_ERROR(CheckWritable(*connection, handshake.get()));
           return connection;
@@ -539,8 +566,19 @@ class MysqlDriver : public SqlDriver {
   size_t AvoidLastServer() override { return servers_.AvoidLast(); }
 
  private:
-  absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectTo(const ServerPlace& place,
-                                                           HandshakeDeadline& handshake) const {
+  absl::StatusOr<std::unique_ptr<SqlConnection>> ConnectAndProbe(
+      const ServerPlace& place, HandshakeDeadline& handshake) const {
+    SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectTo(place, handshake));
+    const absl::Status probed = connection->ProbeBatches(handshake.get());
+    // A proxy may also refuse by closing the connection. The new one sends single statements.
+    if (ErrorCode(probed) == codes::kDbConnectionLost) return ConnectTo(place, handshake);
+    SOTTO_RETURN_IF_ERROR(probed);
+    handshake.OnProgress();
+    return std::unique_ptr<SqlConnection>(std::move(connection));
+  }
+
+  absl::StatusOr<std::unique_ptr<MysqlConnection>> ConnectTo(const ServerPlace& place,
+                                                             HandshakeDeadline& handshake) const {
     const SqlTime& deadline = handshake.get();
     MysqlHandle handle(lib_);
     SetOptions(handle.get());

@@ -293,6 +293,10 @@ class PostgresConnection : public SqlConnection {
                                where_);
   }
 
+  absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
+    return internal::AskReadOnly(*this, deadline);
+  }
+
   absl::Status Begin(SqlMode mode, SqlTime deadline) override {
     return RunBatch({.begin = mode}, deadline).status;
   }

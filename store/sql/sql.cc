@@ -5,9 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
-#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {
@@ -89,13 +87,6 @@ std::vector<SqlParam> SqlStatement::params() const {
     if (const auto* text = std::get_if<std::string>(&values_[i])) out[i] = std::string_view(*text);
   }
   return out;
-}
-
-absl::StatusOr<bool> SqlConnection::IsReadOnly(SqlTime deadline) {
-  if (dialect() == SqlDialect::kSqlite) return false;
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                         Run(internal::ReadOnlyQuery(dialect()).sql(), {}, deadline));
-  return internal::SaysReadOnly(result);
 }
 
 SqlReply SqlConnection::RunBatch(const SqlBatch&, SqlTime) {

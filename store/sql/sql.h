@@ -156,9 +156,9 @@ class SqlConnection {
   virtual absl::Status Rollback(SqlTime deadline) = 0;
 
   // Whether the server is a standby or is set to read-only, even if this user could still write.
-  virtual absl::StatusOr<bool> IsReadOnly(SqlTime deadline);
+  virtual absl::StatusOr<bool> IsReadOnly(SqlTime /*deadline*/) { return false; }
 
-  // True for a server. RunBatch may be called only then.
+  // Whether the server accepts several statements in one query. RunBatch may be called only then.
   virtual bool CanBatch() const { return false; }
   virtual SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline);
 

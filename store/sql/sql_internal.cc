@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "gossip/base/check.h"
+#include "gossip/base/status_macros.h"
 #include "store/files/secret_text.h"
 
 namespace sotto::internal {
@@ -49,6 +50,12 @@ bool SaysReadOnly(const SqlResult& result) {
     return number != nullptr && *number != 0;
   };
   return is_on(0) || is_on(1);
+}
+
+absl::StatusOr<bool> AskReadOnly(SqlConnection& connection, SqlTime deadline) {
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                         connection.Run(ReadOnlyQuery(connection.dialect()).sql(), {}, deadline));
+  return SaysReadOnly(result);
 }
 
 std::string WithLiterals(SqlDialect dialect, std::string_view sql,

@@ -76,6 +76,7 @@ inline std::string FirstLine(std::string_view text) {
 // Asks whether a server is a standby or is set to read-only, even if this user could still write.
 SqlStatement ReadOnlyQuery(SqlDialect dialect);
 bool SaysReadOnly(const SqlResult& result);
+absl::StatusOr<bool> AskReadOnly(SqlConnection& connection, SqlTime deadline);
 
 // The statement with its values as literals. No byte of a text can end its literal.
 std::string WithLiterals(SqlDialect dialect, std::string_view sql,

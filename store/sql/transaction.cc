@@ -138,19 +138,27 @@ absl::Status SqlTransaction::CheckBegin(const SqlReply& reply) {
 
 // A server that is demoted during a transaction may still commit it.
 absl::Status SqlTransaction::CheckStillWritable() {
-  const SqlReply reply = Send({internal::ReadOnlyQuery(dialect())}, /*may_commit=*/false);
+  const auto ask = [this]() -> absl::StatusOr<bool> {
+    if (!can_batch()) return connection_.IsReadOnly(deadline());
+    const SqlReply reply = Send({internal::ReadOnlyQuery(dialect())}, /*may_commit=*/false);
+    SOTTO_RETURN_IF_ERROR(reply.status);
+    return internal::SaysReadOnly(reply.results.front());
+  };
+  const absl::StatusOr<bool> is_read_only = ask();
   SOTTO_RETURN_IF_ERROR(failure_);
   // PostgreSQL rejects the query in an aborted transaction. Commit reports that case.
-  if (!reply.status.ok()) return connection_.IsUsable() ? absl::OkStatus() : reply.status;
-  return internal::SaysReadOnly(reply.results.front()) ? internal::DbReadOnly(where())
-                                                       : absl::OkStatus();
+  if (!is_read_only.ok()) return connection_.IsUsable() ? absl::OkStatus() : is_read_only.status();
+  return *is_read_only ? internal::DbReadOnly(where()) : absl::OkStatus();
 }
 
 absl::Status SqlTransaction::Execute(const std::function<absl::Status(SqlTransaction&)>& body) {
   if (!can_batch()) {
     state_ = State::kOpen;
     SOTTO_RETURN_IF_ERROR(connection_.Begin(options_.mode, deadline()));
-    return body(*this);
+    SOTTO_ASSIGN_OR_RETURN(is_server_read_only_, connection_.IsReadOnly(deadline()));
+    if (is_server_read_only_ && !options_.accepts_read_only) return internal::DbReadOnly(where());
+    SOTTO_RETURN_IF_ERROR(body(*this));
+    return options_.mode == SqlMode::kRead ? absl::OkStatus() : CheckStillWritable();
   }
   const absl::Status status = body(*this);
   SOTTO_RETURN_IF_ERROR(failure_);

@@ -364,6 +364,24 @@ TEST(ServerConformance, KeyStepsTakeFewRoundTrips) {
   EXPECT_EQ(trips(table.Activate({}, {2, {}, 0, "test"})), 8);
 }
 
+TEST(ServerConformance, KeysChangeThroughAProxyThatRefusesBatches) {
+  if (!IsMysql()) GTEST_SKIP() << "only MySQL makes batches optional";
+  for (const auto how : {SqlRelay::Refusal::kError, SqlRelay::Refusal::kClose}) {
+    SqlRelay relay(Server().port());
+    relay.RefuseBatches(how);
+    const std::string url = UrlAt(relay.port(), NewStoreWithKey());
+    KeyTable table(OpenDatabase(url, Within(seconds(20))).value(), "edge");
+    SOTTO_ASSERT_OK(table.Prepare({}, {.actor = "test"}));
+    SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
+    relay.TakeRoundTrips();
+    const auto rows = table.Read();
+    SOTTO_ASSERT_OK(rows);
+    ASSERT_NE(rows->active(), nullptr);
+    EXPECT_EQ(rows->active()->generation, 2u);
+    EXPECT_GT(relay.TakeRoundTrips(), 1);
+  }
+}
+
 TEST(ServerConformance, AReadOfSeveralRoundTripsSeesOneState) {
   const std::string database = NewStore();
   const auto session = Store().Session(database);

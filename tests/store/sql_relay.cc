@@ -5,7 +5,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -38,6 +40,18 @@ bool SendAll(int fd, std::string_view bytes) {
 bool HasCommit(std::string_view bytes) {
   if (bytes.ends_with('\0')) bytes.remove_suffix(1);
   return bytes.ends_with("COMMIT") || bytes.find("COMMIT;") != bytes.npos;
+}
+
+// Returns false if the connection is to be closed. A MySQL query follows a header of four bytes
+// and the command 3.
+bool FilterBatch(SqlRelay::Refusal how, std::span<char> packet) {
+  if (how == SqlRelay::Refusal::kNone || packet.size() < 5 || packet[3] != 0 || packet[4] != 3) {
+    return true;
+  }
+  const auto separator = std::find(packet.begin() + 5, packet.end(), ';');
+  if (separator == packet.end()) return true;
+  *separator = ')';  // the server reports a syntax error
+  return how == SqlRelay::Refusal::kError;
 }
 
 }  // namespace
@@ -102,7 +116,8 @@ void SqlRelay::Serve(int client) {
         is_open = false;
         break;
       }
-      is_open = got > 0 && SendAll(side == 0 ? server : client, bytes);
+      is_open = got > 0 && FilterBatch(refusal_, {space.data(), bytes.size()}) &&
+                SendAll(side == 0 ? server : client, bytes);
     }
   }
   close(client);

@@ -34,6 +34,9 @@ class SqlRelay {
   void MuteAtTlsHandshake() { mutes_at_tls_ = true; }
   // Holds each request back, as a far server would.
   void Delay(std::chrono::milliseconds time) { delay_ = time; }
+  // Acts as a MySQL proxy that refuses a query of several statements.
+  enum class Refusal : uint8_t { kNone, kError, kClose };
+  void RefuseBatches(Refusal how) { refusal_ = how; }
   // The requests since the last call. A request is all that a client sends between two replies.
   int TakeRoundTrips() { return round_trips_.exchange(0); }
 
@@ -47,6 +50,7 @@ class SqlRelay {
   std::atomic<bool> is_stopping_{false}, is_mute_{false}, mutes_at_tls_{false};
   std::atomic<int> commits_to_lose_{0}, lost_{0}, round_trips_{0};
   std::atomic<std::chrono::milliseconds> delay_{std::chrono::milliseconds(0)};
+  std::atomic<Refusal> refusal_{Refusal::kNone};
   std::mutex mutex_;  // guards threads_
   std::vector<std::thread> threads_;
   std::thread acceptor_;
