@@ -378,6 +378,11 @@ void AgentAdmin::ApplyKeks(const AgentConfig& next, const KekRingRef& ring) {
 
 void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }
 
+std::chrono::milliseconds AgentAdmin::DatabaseRoundTrip() const {
+  if (parts_.database == nullptr) return {};
+  return std::chrono::floor<std::chrono::milliseconds>(parts_.database->round_trip());
+}
+
 void AgentAdmin::StopDiscovery(bool remove) {
   if (parts_.discovery != nullptr) parts_.discovery->Stop(remove);
 }

@@ -7,6 +7,7 @@
 #ifndef SOTTO_CMD_AGENT_AGENT_ADMIN_H_
 #define SOTTO_CMD_AGENT_AGENT_ADMIN_H_
 
+#include <chrono>
 #include <functional>
 #include <string>
 #include <vector>
@@ -91,6 +92,8 @@ class AgentAdmin final : public ClusterAdmin {
   void PrepareRestart();
   // `remove`: also delete this node's address from the database.
   void StopDiscovery(bool remove);
+  // Zero without a database server.
+  std::chrono::milliseconds DatabaseRoundTrip() const;
 
  private:
   AgentParts& parts_;

@@ -72,6 +72,10 @@ constexpr std::chrono::seconds kTickInterval{5};
 constexpr std::chrono::seconds kAnswerGrace{1};
 // For the end, once the goodbye is said: programs get 2 s to end.
 constexpr std::chrono::seconds kEndLimit{5};
+// A far database adds to that limit: the running steps finish, and the node deletes its address.
+// The sum stays below the 20 s that `sotto` waits for a stop.
+constexpr int kEndDatabaseTrips = 20;
+constexpr std::chrono::milliseconds kEndDatabaseTimeMax{12'000};
 // Ends the process in order and without a goodbye: the others see a restart, not one who left.
 constexpr int kRestartSignal = SIGUSR1;
 
@@ -523,7 +527,8 @@ DaemonExit Daemon::Run() {
 
   const DaemonExit exit = restart_->is_prepared() ? kExitTryAgain : kExitOk;
   if (!restart_->is_prepared()) NotifyStopping();
-  guard_->Arm(kEndLimit, exit);
+  const auto database_time = agent_->admin().DatabaseRoundTrip() * kEndDatabaseTrips;
+  guard_->Arm(kEndLimit + std::min(database_time, kEndDatabaseTimeMax), exit);
   // From here on a second SIGTERM ends the process by itself, and the others mean nothing.
   error_code ignored;
   signals_.clear(ignored);
