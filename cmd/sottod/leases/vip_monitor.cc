@@ -9,6 +9,7 @@
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/lease/vip_candidate.pb.h"
 #include "cmd/sottod/leases/lease_routes.h"
+#include "cmd/sottod/leases/local_subnet.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
@@ -63,6 +64,13 @@ bool MayMemberHold(const NodeView& view, const std::string& name, const std::str
   return rule == nullptr || rule->Allows(Permission::kLock, lock);
 }
 
+// Two sites may hold the same address on purpose, as for anycast.
+bool SharesSubnet(const NodeView& view, const std::string& name) {
+  const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
+  return member != view.members.end() &&
+         (member->is_self || std::ranges::any_of(member->claims->addresses, IsInLocalSubnet));
+}
+
 // A lock keeps its addresses while it has a holder or a standby, so also during a takeover. If two
 // locks already have holders, the lower name keeps them. Returns "" if there is no conflict.
 std::string FindAddressConflict(Node& node, const api::VipReport& report) {
@@ -80,6 +88,7 @@ std::string FindAddressConflict(Node& node, const api::VipReport& report) {
       const auto shared = std::find_first_of(report.addresses.begin(), report.addresses.end(),
                                              other.addresses().begin(), other.addresses().end());
       if (!goes_first || shared == report.addresses.end()) continue;
+      if (!SharesSubnet(*node.View(), document->member)) continue;
       // A limited host must not be able to stop a lock that its rule does not name.
       if (!MayMemberHold(*node.View(), document->member, report.lock)) continue;
       return absl::StrCat(document->member, " uses ", Escape(*shared), " under the lock ",
