@@ -19,7 +19,7 @@ namespace {
 constexpr double kVoterSurveyTimeoutS = 5;
 constexpr double kVotersSettleWithinS = 20;  // a holder with the longest TTL renews every 12 s
 constexpr int kVoterSurveyPauseMs = 500;
-constexpr Duration kLockRequestFadesWithin = Duration::Seconds(3);
+constexpr Duration kLockRequestFadesWithin = Duration::Seconds(5);  // also that of a far host
 
 VoterSurvey AwaitSettledVoters(Context& context, const std::function<VoterSurvey()>& ask) {
   const double limit_s = std::min(context.TimeoutOr(kVotersSettleWithinS), kVotersSettleWithinS);

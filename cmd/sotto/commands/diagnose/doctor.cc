@@ -53,7 +53,7 @@ constexpr size_t kReversePingsMax = 3;
 // Each blocked path costs a ping timeout, so the ports check stops after this many.
 constexpr size_t kBlockedPathsMax = 4;
 // Long enough for three retransmissions, so that ordinary packet loss is not a black hole.
-constexpr std::chrono::seconds kSegmentTimeout{2};
+constexpr double kSegmentTimeoutS = 2;
 
 enum class TcpPing { kAnswered, kBlocked, kUnknown };
 
@@ -263,7 +263,10 @@ class Doctor {
       if (member.self || member.state == "left" || member.addresses.empty()) continue;
       const absl::StatusOr<Endpoint> address = ParseEndpoint(member.addresses[0]);
       if (!address.ok() || probes.size() == kTcpPingsMax) continue;
-      probes.emplace_back(&member, std::async(ProbeFullSegments, *address, kSegmentTimeout));
+      const std::chrono::duration<double> timeout(PingTimeoutS(kSegmentTimeoutS, member.rtt_s));
+      probes.emplace_back(&member,
+                          std::async(ProbeFullSegments, *address,
+                                     std::chrono::ceil<std::chrono::milliseconds>(timeout)));
     }
     size_t reached = 0;
     std::vector<std::string> lost, unconfirmed, untested;
