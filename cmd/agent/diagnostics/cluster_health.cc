@@ -14,9 +14,25 @@
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/lease/vip_candidate.pb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/wire/lease_codec.h"
 
 namespace sotto {
 namespace {
+
+// A limited host must not be able to claim that the cluster's locks have stopped.
+bool MayReportFinding(const NodeView& view, const MemberInfo& member, const std::string& code) {
+  const FindingKind& kind = FindingKindOf(code);
+  if (kind.scope != FindingKind::kShared) return false;
+  return (kind.causes & FindingKind::kNoLocks) == 0 ||
+         (member.owner != nullptr && view.rules.RuleOf(member.owner->group) == nullptr);
+}
+
+// The lease driver also knows of voters that run but cannot vote.
+bool HasStoppedLocksNote(const AgentStatus& status) {
+  return std::ranges::any_of(status.lasting_notes, [](const HealthNote& note) {
+    return (FindingKindOf(note.code).causes & FindingKind::kNoLocks) != 0;
+  });
+}
 
 // The subject of a report is the member that signed it, so no member can report about another.
 void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes) {
@@ -27,11 +43,12 @@ void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes)
     }
     if (member->is_self || !IsLiving(member->state)) continue;
     for (const std::string& code : member->claims->findings) {
-      if (FindingKindOf(code).scope == FindingKind::kShared) by_code[code].insert(member->name);
+      if (MayReportFinding(*status.view, *member, code)) by_code[code].insert(member->name);
     }
   }
   if (const size_t failed = status.failed_voters.size(); 2 * failed < status.voters.size()) {
-    if (failed > 0) notes.push_back(DeclaredNote(codes::kLockVoterDown, status.failed_voters));
+    if (failed > 0 && !HasStoppedLocksNote(status))
+      notes.push_back(DeclaredNote(codes::kLockVoterDown, status.failed_voters));
   } else if (failed > 0) {
     by_code[codes::kLockNoMajority].insert(status.node);
   }
@@ -49,7 +66,7 @@ void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& note
     for (const auto& [key, value] : SelectStateKeys(*document->entries, kVipKeyPrefix)) {
       const std::string lock = key.substr(kVipKeyPrefix.size());
       renders::VipCandidate candidate;
-      if (!candidate.ParseFromString(value)) continue;
+      if (!lease::IsValidLeaseName(lock) || !candidate.ParseFromString(value)) continue;
       candidates[lock].push_back(document->member);
       if (document->visible && candidate.state() == renders::VipCandidate::HOLDER)
         held.insert(lock);

@@ -64,6 +64,36 @@ TEST_F(FindingListTest, AMemberReportsOnlyAboutItself) {
   EXPECT_THAT(List()[0].members, ElementsAre("n1"));
 }
 
+TEST_F(FindingListTest, ALimitedHostCannotClaimThatLocksHaveStopped) {
+  Reports(1, {"LOCK_NO_MAJORITY", "DISK_FULL"});
+  EXPECT_THAT(Lines(), ElementsAre("DISK_FULL", "LOCK_NO_MAJORITY"));
+  const auto owner = std::make_shared<Statement>();
+  owner->group.name = "edge";
+  view_->members[1].owner = owner;
+  view_->rules.Set("edge", GroupRule());
+  EXPECT_THAT(Lines(), ElementsAre("DISK_FULL"));
+}
+
+TEST_F(FindingListTest, AnAddressWithoutAHolderNeedsAValidLockName) {
+  for (MemberInfo& member : view_->members) member.claims = std::make_shared<AliveClaims>();
+  StateDocument document;
+  document.member = "n1";
+  document.visible = true;
+  document.entries = std::make_shared<const StateEntries>(
+      StateEntries{{"_sotto/vip/", ""}, {"_sotto/vip/a://b", ""}, {"_sotto/vip/front", ""}});
+  status_.cluster_state = ClusterState().With({{"n1", document}}, /*ready=*/true);
+  ASSERT_THAT(Lines(), ElementsAre("VIP_NO_HOLDER"));
+  EXPECT_EQ(List()[0].subject, "front");
+}
+
+TEST_F(FindingListTest, DoesNotSayThatLocksWorkAfterTheyHaveStopped) {
+  status_.voters = {"n0", "n1", "n2"};
+  status_.failed_voters = {"n2"};
+  EXPECT_THAT(Lines(), ElementsAre("LOCK_VOTER_DOWN"));
+  Warn("LOCK_NO_MAJORITY");
+  EXPECT_THAT(Lines(), ElementsAre("LOCK_NO_MAJORITY"));
+}
+
 TEST_F(FindingListTest, CausesComeFirstAndExplainOnlyTheirOwnHost) {
   Warn("CERT_EXPIRES_SOON");
   Warn("DB_FULL");
