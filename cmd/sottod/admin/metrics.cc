@@ -117,8 +117,11 @@ void AddClusterFindings(const std::vector<HealthFinding>& findings, Families& ou
   std::set<std::tuple<std::string, std::string>> added;
   for (const HealthFinding& one : findings) {
     const std::string level(ToString(std::max(one.level, worst[one.code])));
+    // The alerts need this node's own problems, however many the other members have.
+    const bool is_own_problem = one.is_local && one.level != NoteLevel::kNote;
     for (const std::string& subject : SubjectLabels(one)) {
-      if (added.size() == kFindingSeriesMax || !added.emplace(one.code, subject).second) continue;
+      if (added.size() >= kFindingSeriesMax && !is_own_problem) break;
+      if (!added.emplace(one.code, subject).second) continue;
       out.Add({{"code", one.code}, {"subject", subject}, {"level", level}, {"cause", one.cause}},
               1);
     }

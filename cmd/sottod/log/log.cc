@@ -60,7 +60,12 @@ bool IsStateChange(const LogRecord& record) {
 
 // Not by peer, because a sender with many addresses could then fill the disk.
 Limit LimitOf(const LogRecord& record) {
-  if (IsStateChange(record)) return {record.event, DaemonLog::kCodedLinesMax};
+  if (IsStateChange(record)) {
+    // By scope, so that other members' findings cannot hide this node's own.
+    const std::string* scope = FindField(record, "scope");
+    return {scope == nullptr ? record.event : absl::StrCat(record.event, " ", *scope),
+            DaemonLog::kCodedLinesMax};
+  }
   const std::string* reason = ReasonOf(record);
   if (reason != nullptr && record.level >= LogLevel::kWarn) {
     return {absl::StrCat(record.event, " ", *reason), 1};

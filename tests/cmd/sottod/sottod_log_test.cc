@@ -190,6 +190,15 @@ TEST_F(LogTest, ASecondPartitionIsLoggedBeforeItsRecovery) {
   EXPECT_EQ(Lines().back(), "<6>info health_changed health=healthy");
 }
 
+TEST_F(LogTest, OtherMembersFindingsCannotHideThisNodesOwn) {
+  const auto log = OpenLog(LogShape::kJournal);
+  for (uint64_t i = 0; i < DaemonLog::kCodedLinesMax; ++i) {
+    log->Write({LogLevel::kInfo, "finding_started", {{"scope", "cluster"}}});
+  }
+  log->Write({LogLevel::kInfo, "finding_started", {{"scope", "node"}}});
+  EXPECT_EQ(Lines().back(), "<6>info finding_started scope=node");
+}
+
 TEST_F(LogTest, RecordsWithoutAReasonAreNeverHeldBack) {
   const auto log = OpenLog(LogShape::kText);
   for (int i = 0; i < 5; ++i) log->Write({LogLevel::kInfo, "member_joined", {{"member", "gw-2"}}});

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <memory>
 #include <set>
 #include <string>
 
@@ -37,6 +38,22 @@ TEST(Metrics, EverySeriesExistsFromTheStart) {
         "sotto_sql_up 1"}) {
     EXPECT_THAT(text, HasSubstr("\n" + std::string(line) + "\n"));
   }
+}
+
+TEST(Metrics, ManyClusterFindingsDoNotHideThisNodesProblem) {
+  DaemonSnapshot s = MakeSnapshot();
+  StateEntries unheld;
+  for (int i = 100; i < 400; ++i) unheld["_sotto/vip/v" + std::to_string(i)] = "";
+  StateDocument document;
+  document.member = "gw-2";
+  document.visible = true;
+  document.entries = std::make_shared<const StateEntries>(unheld);
+  s.cluster_state = ClusterState().With({{"gw-2", document}}, /*ready=*/true);
+  s.lasting_notes.push_back({"NODE_UNRESPONSIVE", NoteLevel::kRed, "text"});
+  const std::string text = MetricsText(s);
+  EXPECT_THAT(text, HasSubstr("subject=\"v100\""));
+  EXPECT_THAT(text, Not(HasSubstr("subject=\"v399\"")));
+  EXPECT_THAT(text, HasSubstr("\nsotto_cluster_finding{code=\"NODE_UNRESPONSIVE\""));
 }
 
 TEST(Metrics, ACandidateKeepsItsLockVisible) {
