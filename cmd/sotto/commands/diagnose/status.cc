@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
@@ -25,10 +26,15 @@ std::string HealthText(const api::Status& data) {
   std::string health = absl::AsciiStrToUpper(data.health);
   const std::vector<api::Finding> findings = api::FindingsIn(data);
   if (findings.empty()) return health;
-  const auto own = std::ranges::find_if(
-      findings, [](const api::Finding& one) { return one.local && one.level != "note"; });
-  if (own != findings.end())
-    return health + " " + own->code + ", " + Plural(findings.size(), "finding");
+  // The list is sorted by layer, so an unrelated warning can come before a critical finding.
+  for (const char* level : {"red", "yellow"}) {
+    const auto own = std::ranges::find_if(
+        findings, [level](const api::Finding& one) { return one.local && one.level == level; });
+    if (own == findings.end()) continue;
+    const bool names_cause = own->level == "red" && !own->cause.empty();
+    return absl::StrCat(health, " ", names_cause ? own->cause : own->code, ", ",
+                        Plural(findings.size(), "finding"));
+  }
   const auto problems = std::ranges::count_if(
       findings, [](const api::Finding& one) { return one.level != "note" && one.cause.empty(); });
   if (problems == 0) return health + ", " + Plural(findings.size(), "note");
