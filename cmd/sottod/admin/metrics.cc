@@ -11,7 +11,6 @@
 #include <tuple>
 #include <utility>
 
-#include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/sottod/admin/health.h"
 #include "gossip/base/error_codes.h"
@@ -97,17 +96,20 @@ void AddFindings(const std::vector<HealthNote>& notes, const std::vector<Unmet>&
 }
 
 // Alerts group by these, so all nodes must give the same subjects for one incident.
-std::vector<std::string> SubjectLabels(const HealthFinding& finding) {
+std::vector<std::string> SubjectLabels(const HealthFinding& finding, const std::string& node) {
   constexpr size_t kNamedMembersMax = 5;
   if (!finding.subject.empty()) return {finding.subject};
   // Each side of a split names the other.
   if (finding.members.empty() || finding.code == codes::kKeySplit) return {"the cluster"};
-  if (finding.members.size() > kNamedMembersMax) return {"many members"};
-  if (finding.code == codes::kMemberDead) return finding.members;
-  return {absl::StrJoin(finding.members, ", ")};
+  if (finding.members.size() <= kNamedMembersMax) return finding.members;
+  // This node's own series must not depend on the other hosts, because an alert times it.
+  if (finding.is_local && std::ranges::count(finding.members, node) > 0)
+    return {node, std::string("many members")};
+  return {"many members"};
 }
 
-void AddClusterFindings(const std::vector<HealthFinding>& findings, Families& out) {
+void AddClusterFindings(const std::vector<HealthFinding>& findings, const std::string& node,
+                        Families& out) {
   constexpr size_t kFindingSeriesMax = 200;
   out.Gauge("sotto_cluster_finding", "1 for each finding of sotto status, on any member");
   // Only a cause raises an alert, so it takes the level of its worst consequence.
@@ -119,7 +121,7 @@ void AddClusterFindings(const std::vector<HealthFinding>& findings, Families& ou
     const std::string level(ToString(std::max(one.level, worst[one.code])));
     // The alerts need this node's own problems, however many the other members have.
     const bool is_own_problem = one.is_local && one.level != NoteLevel::kNote;
-    for (const std::string& subject : SubjectLabels(one)) {
+    for (const std::string& subject : SubjectLabels(one, node)) {
       if (added.size() >= kFindingSeriesMax && !is_own_problem) break;
       if (!added.emplace(one.code, subject).second) continue;
       out.Add({{"code", one.code}, {"subject", subject}, {"level", level}, {"cause", one.cause}},
@@ -146,7 +148,7 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
     out.Add({{"level", std::string(ToString(level))}}, findings[static_cast<size_t>(level)]);
   }
   AddFindings(notes, s.unmet, out);
-  AddClusterFindings(ListFindings(s, notes), out);
+  AddClusterFindings(ListFindings(s, notes), s.node, out);
   out.Gauge("sotto_local_health_score",
             "Local health score, from 0 (healthy) to 8 (this node is slow or is losing packets)")
       .Add({}, standing.health_score);

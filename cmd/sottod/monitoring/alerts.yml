@@ -10,7 +10,7 @@ groups:
       # Each finding that is a cause on at least one node.
       - record: cluster:finding:causes
         expr: >-
-          max by (cluster, exported_cluster, code, subject, level) (sotto_cluster_finding{cause=""}
+          max by (job, cluster, exported_cluster, code, subject, level) (sotto_cluster_finding{cause=""}
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
 
       # A cut-off node sees running members as dead, and a member with a critical alert needs no second.
@@ -25,8 +25,55 @@ groups:
 
       - record: cluster:service:down
         expr: >-
-          min by (cluster, exported_cluster, service) (label_replace(sotto_served_instances, "service", "$1", "exported_service", "(.+)")
+          min by (job, cluster, exported_cluster, service) (label_replace(sotto_served_instances, "service", "$1", "exported_service", "(.+)")
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) == 0
+
+      # Maps a host's name to its `instance`, unless two targets have that name.
+      - record: cluster:member:targets
+        expr: >-
+          max by (job, instance, cluster, exported_cluster, subject)
+          (label_replace(last_over_time(sotto_node_info{node!=""}[10m]), "subject", "$1", "node", "(.*)"))
+      - record: cluster:member:instance
+        expr: >-
+          cluster:member:targets and ignoring (instance) count without (instance) (cluster:member:targets) == 1
+      - record: cluster:finding:located
+        expr: >-
+          cluster:finding:causes
+          * on (job, cluster, exported_cluster, subject) group_left (instance) cluster:member:instance
+          or ignoring (instance) cluster:finding:causes
+
+      # SottoWarnings and SottoDatabaseDown time each host separately, and then merge the hosts into
+      # one alert. `for` alone cannot do that, because its timer restarts when a label changes.
+      - record: cluster:problem:active
+        labels: {kind: warning}
+        expr: >-
+          (cluster:finding:causes{level="yellow", code!~"MEMBER_DEAD|LOCK_NO_MAJORITY|LOCK_RESET_NEEDED|VIP_NO_HOLDER|DB_.*",
+          code!~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"}
+          unless on (cluster, exported_cluster, code, subject) (cluster:finding:causes{level="red"}
+          or label_replace(label_join(cluster:service:down, "subject", "", "service"), "code", "SERVICE_FAILING", "", "")))
+          or (sotto_health_findings{level="yellow"} > 0 unless on (job, instance) sotto_cluster_finding)
+      - record: cluster:problem:active
+        labels: {kind: database}
+        expr: >-
+          max without (code, level) (cluster:finding:causes{code=~"DB_.*", level!="note"})
+          or (sotto_sql_up == 0 unless on (job, instance) sotto_cluster_finding)
+      - record: cluster:problem:since
+        expr: (cluster:problem:since and cluster:problem:active) or cluster:problem:active * 0 + time()
+      # The alerts wait one more minute, for hosts that noticed the same incident a little later.
+      - record: cluster:problem:lasting
+        expr: >-
+          time() - cluster:problem:since{kind="warning"} >= 29 * 60
+          or time() - cluster:problem:since{kind="database"} >= 9 * 60
+      - record: cluster:problem:merged
+        expr: >-
+          label_replace(count without (subject) (cluster:problem:lasting{subject!="", code!="SERVICE_FAILING"}) > 1,
+          "subject", "several members", "", "")
+          or ignoring (subject) cluster:problem:lasting
+      - record: cluster:problem:located
+        expr: >-
+          cluster:problem:merged{code!="SERVICE_FAILING"}
+          * on (job, cluster, exported_cluster, subject) group_left (instance) cluster:member:instance
+          or ignoring (instance) cluster:problem:merged
 
       - alert: SottoNotScraped
         expr: >-
@@ -73,7 +120,8 @@ groups:
 
       - alert: SottoUnhealthy
         expr: >-
-          cluster:finding:causes{level="red"}
+          cluster:finding:located{level="red", subject="many members"}
+          or ignoring (subject, instance) cluster:finding:located{level="red"}
           or (sotto_health_findings{level="red"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 1m
         labels: {severity: critical}
@@ -83,22 +131,22 @@ groups:
 
       - alert: SottoWarnings
         expr: >-
-          ((cluster:finding:causes{level="yellow", code!~"MEMBER_DEAD|LOCK_NO_MAJORITY|LOCK_RESET_NEEDED|VIP_NO_HOLDER|DB_.*",
-          code!~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"}
-          or on (cluster, exported_cluster, code, subject) cluster:finding:causes{code="CLOCK_SKEW"})
-          unless on (cluster, exported_cluster, code, subject) (cluster:finding:causes{level="red"}
-          or label_replace(label_join(cluster:service:down, "subject", "", "service"), "code", "SERVICE_FAILING", "", "")))
-          or (sotto_health_findings{level="yellow"} > 0 unless on (job, instance) sotto_cluster_finding)
-        for: 30m
+          max without (kind) (cluster:problem:located{kind="warning"})
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.subject }}{{ $labels.code }} on {{ . }}{{ else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}"
+          summary: >-
+            {{ if eq $labels.subject "several members" }}{{ $labels.code }} on
+            {{ range $i, $one := printf "topk(5, cluster:problem:lasting{kind='warning', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q})"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
+            }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ if gt $value 5.0 }} and others{{ end }}{{
+            else if $labels.subject }}{{ $labels.code }} on {{ $labels.subject }}{{
+            else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}
           description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoKeyExposed
         expr: >-
-          max by (cluster, exported_cluster, code, subject)
-          (cluster:finding:causes{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"})
+          cluster:finding:causes{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"}
           or (sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
           unless on (job, instance) sotto_cluster_finding)
         for: 5m
@@ -109,7 +157,7 @@ groups:
 
       - alert: SottoKeyChangeBlocked
         expr: >-
-          max by (cluster, exported_cluster, code, member) (sotto_unmet_blocked_by
+          max by (job, cluster, exported_cluster, code, member) (sotto_unmet_blocked_by
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 5m
         labels: {severity: warning}
@@ -156,12 +204,16 @@ groups:
 
       - alert: SottoDatabaseDown
         expr: >-
-          max by (cluster, exported_cluster, subject) (cluster:finding:causes{code=~"DB_.*", level!="note"})
-          or (sotto_sql_up == 0 unless on (job, instance) sotto_cluster_finding)
-        for: 10m
+          max without (kind) (cluster:problem:located{kind="database"})
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ or $labels.subject $labels.instance }} cannot use the database"
+          summary: >-
+            {{ if eq $labels.subject "several members"
+            }}{{ range $i, $one := printf "topk(5, cluster:problem:lasting{kind='database', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q})"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
+            }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ if gt $value 5.0 }} and others{{ end }}{{
+            else }}{{ or $labels.subject $labels.instance }}{{ end }} cannot use the database
           description: "The cluster keeps working with its current keys, but key rotation is paused."
 
       # A cut-off node has its own alert, so it counts only if no scraped node can get a lock.
@@ -212,7 +264,7 @@ groups:
 
       - alert: SottoServiceGone
         expr: >-
-          max by (cluster, exported_cluster, service, exported_service) ((sotto_served_instances offset 1h unless sotto_served_instances)
+          max by (job, cluster, exported_cluster, service, exported_service) ((sotto_served_instances offset 1h unless sotto_served_instances)
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
         for: 2m
         labels: {severity: warning}

@@ -182,7 +182,7 @@ tests:
       - eval_time: 6m
         alertname: SottoKeyChangeBlocked
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge, code: KEY_NOT_DESTROYED, member: c}
+          - exp_labels: {severity: warning, job: sotto, cluster: edge, code: KEY_NOT_DESTROYED, member: c}
             exp_annotations:
               summary: "c blocks a key change or an eviction (KEY_NOT_DESTROYED)"
               description: "Run `sotto status` to see the command that helps."
@@ -244,7 +244,7 @@ tests:
       - eval_time: 5m
         alertname: SottoServiceDown
         exp_alerts:
-          - exp_labels: {severity: critical, cluster: edge, service: web}
+          - exp_labels: {severity: critical, job: sotto, cluster: edge, service: web}
             exp_annotations:
               summary: "Service web has no served instance"
               description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
@@ -261,7 +261,7 @@ tests:
       - eval_time: 65m
         alertname: SottoServiceGone
         exp_alerts:
-          - exp_labels: {severity: warning, service: web}
+          - exp_labels: {severity: warning, job: sotto, service: web}
             exp_annotations:
               summary: "Service web has no instance any more"
               description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."
@@ -314,7 +314,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="SottoUnhealthy", subject="b"}', value: 1}
 
-  - name: five incidents raise five alerts, whether one node sees them or all
+  - name: four incidents raise four alerts, and a note raises none
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
@@ -322,8 +322,8 @@ tests:
       - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CLOCK_SKEW", subject="a", level="note"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a, b", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="a, b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="b", level="yellow"}', values: "1x40"}
       - {series: 'sotto_sql_up{job="sotto", instance="a"}', values: "0x40"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="VIP_NO_HOLDER", subject="front", level="yellow"}', values: "1x40"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="VIP_NO_HOLDER", subject="front", level="yellow"}', values: "1x40"}
@@ -336,8 +336,7 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="SottoWarnings", subject="b"}', value: 1}
-          - {labels: '{alertname="SottoWarnings", subject="a"}', value: 1}
-          - {labels: '{alertname="SottoDatabaseDown", subject="a, b"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", subject="several members"}', value: 1}
           - {labels: '{alertname="SottoLockHasNoHolder", lock="front"}', value: 1}
           - {labels: '{alertname="SottoServiceDown", service="web"}', value: 1}
 
@@ -371,3 +370,72 @@ tests:
             exp_annotations:
               summary: "Locks have stopped in cluster edge"
               description: "No majority of the voters is available. Run `sotto lock voters` to see which ones have failed."
+
+  - name: a flapping host neither alerts nor delays another host's alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a:7951", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b:7951", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="b", level="yellow"}', values: "1x5 stale 1x5 stale 1x5 stale 1x5 stale 1x5 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="b", level="yellow"}', values: "1x5 stale 1x5 stale 1x5 stale 1x5 stale 1x5 stale"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="SottoDatabaseDown", subject="a", job="sotto", instance="a:7951"}', value: 1}
+      - expr: count by (alertname, subject, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{alertname="SottoDatabaseDown", subject="a", job="sotto", instance="a:7951"}', value: 1}
+      - expr: count by (alertname, subject, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SottoDatabaseDown", subject="a", job="sotto", instance="a:7951"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="a", job="sotto", instance="a:7951"}', value: 1}
+
+  - name: only a subject that is one scraped host has an instance
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a:7951", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b:7951", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="twin:7951", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="MINORITY", subject="a", level="red"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="NAME_CONFLICT", subject="b", level="red"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="SERVICE_FAILING", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x40"}
+    promql_expr_test:
+      - expr: count by (alertname, subject, job, instance) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", subject="a", job="sotto", instance="a:7951"}', value: 1}
+          - {labels: '{alertname="SottoUnhealthy", subject="b", job="sotto"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="a", job="sotto"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="web", job="sotto"}', value: 1}
+
+  - name: hosts with the same lasting problem share an alert that names them
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a:7951", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b:7951", cluster="edge", node="b"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="b", level="yellow"}', values: "_ 1x39"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SottoDatabaseDown, exp_alerts: []}
+      - eval_time: 11m
+        alertname: SottoDatabaseDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "a, b cannot use the database"
+              description: "The cluster keeps working with its current keys, but key rotation is paused."
+      - eval_time: 30m
+        alertname: SottoWarnings
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: several members, code: DISK_FULL, level: yellow}
+            exp_annotations:
+              summary: "DISK_FULL on a, b"
+              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
