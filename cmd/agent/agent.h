@@ -132,12 +132,12 @@ class Agent {
   // Announces a graceful leave, as Node::Leave. The next start joins the cluster again.
   absl::Status Leave(std::chrono::milliseconds timeout);
 
-  // The same calls with a guard. They first wait up to a second for the lock voters.
+  // The same calls with a guard. They first wait up to 3 s for the lock voters.
   absl::StatusOr<std::string> Invite(const InviteParams& params, CostGuard& guard);
   absl::StatusOr<EvictOutcome> Evict(const std::string& name, std::chrono::milliseconds timeout,
                                      CostGuard& guard);
   absl::Status Leave(std::chrono::milliseconds timeout, CostGuard& guard);
-  // Call it before Leases::SetVoters. It changes nothing, and can also wait a second.
+  // Call it before Leases::SetVoters. It changes nothing, and can also wait 3 s.
   absl::Status CheckVoters(const VoterChange& change, CostGuard& guard);
 
   // For sottod, which checks its configuration and certificates itself. Not a stable interface.

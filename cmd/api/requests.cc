@@ -56,7 +56,8 @@ SOTTO_MESSAGE(LeaveRequest, "", SOTTO_FIELD(timeout_s, kOmitIfEmpty | kAboveMini
 
 SOTTO_MESSAGE(CostRequest, "", SOTTO_FIELD(evict, kOmitIfEmpty, kName),
               SOTTO_FIELD(leave, kOmitIfEmpty), SOTTO_FIELD(voters, kOmitIfEmpty),
-              SOTTO_FIELD(group, kOmitIfEmpty, kName), SOTTO_FIELD(allow, kOmitIfEmpty));
+              SOTTO_FIELD(group, kOmitIfEmpty, kName), SOTTO_FIELD(allow, kOmitIfEmpty),
+              SOTTO_FIELD(skip_voters, kOmitIfEmpty));
 
 SOTTO_MESSAGE(JoinRequest, "",
               SOTTO_FIELD(contacts, 0,

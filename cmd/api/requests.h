@@ -75,6 +75,7 @@ struct CostRequest {
   std::string voters{};  // separated by commas
   std::string group{};
   std::string allow{};
+  bool skip_voters = false;
   static const Type& Describe();
 };
 

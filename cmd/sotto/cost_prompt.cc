@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ostream>
 
+#include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/escape.h"
 
@@ -14,15 +15,24 @@ bool ConfirmOnTerminal(Context& context, std::string_view question) {
 }
 
 void CostPrompt::OmitVoterWarnings() {
+  omits_voters_ = true;
   shown_codes_.emplace(codes::kLockNoMajority);
   shown_codes_.emplace(codes::kLockVoterDown);
 }
 
-bool CostPrompt::Preview(ApiClient client, const api::CostRequest& change) {
-  constexpr double kPreviewTimeoutS = 3;
-  client.set_timeout_s(std::min(client.timeout_s(), kPreviewTimeoutS));
+bool CostPrompt::Preview(ApiClient client, api::CostRequest change) {
+  constexpr double kPreviewTimeoutS = 5;  // sottod waits up to 3 s for the voters
+  change.skip_voters = omits_voters_;
+  client.set_timeout_s(std::min(context_.TimeoutOr(kPreviewTimeoutS), kPreviewTimeoutS));
   const auto response = client.Call(api::kGetCost, change);
-  if (!response.ok()) return false;
+  if (!response.ok()) {
+    // An older daemon has no preview. The request itself reports any other error.
+    const std::string code = ErrorCode(response.status());
+    if (code != codes::kDaemonTimeout && code != codes::kApiBusy) return false;
+    context_.err() << "warning: the effects of this change were not checked, because sottod did "
+                      "not answer in time.\n";
+    return true;
+  }
   Print(response->data);
   return !response->data.empty();
 }

@@ -1,7 +1,7 @@
 // Shows what the daemon says a command costs, and asks on a terminal. A script only gets warnings.
 //
 // Threads: one; calls block. Ownership: it borrows the context. Errors: none. A daemon that is too
-// old or too busy to answer does not stop the command.
+// old or too busy to answer does not stop the command. A busy one causes a warning.
 #ifndef SOTTO_CMD_SOTTO_COST_PROMPT_H_
 #define SOTTO_CMD_SOTTO_COST_PROMPT_H_
 
@@ -24,7 +24,7 @@ class CostPrompt {
   // For a command that calls CheckVoterLoss, which has its own warnings.
   void OmitVoterWarnings();
   // Prints the warnings for a change that is not made yet. Returns whether there are any.
-  bool Preview(ApiClient client, const api::CostRequest& change);
+  bool Preview(ApiClient client, api::CostRequest change);
   // Previews the change. Returns false if it has a cost, and the user declines.
   bool Confirm(const ApiClient& client, const api::CostRequest& change, std::string_view question);
   // Prints the warnings of a response, except those that the preview has shown.
@@ -33,6 +33,7 @@ class CostPrompt {
  private:
   Context& context_;
   std::set<std::string> shown_codes_;
+  bool omits_voters_ = false;
 };
 
 }  // namespace sotto::cli

@@ -17,6 +17,7 @@
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
+#include "gossip/protocol/reply_wait.h"
 
 namespace sotto {
 namespace {
@@ -63,13 +64,20 @@ bool HasOnlyItself(const AgentParts& parts) {
 }
 
 // It also fetches the voter list for a node that has just joined. Empty if the voters are slow.
-lease::Result SurveyLeases(LeaseDriver& leases) {
+std::optional<lease::Result> SurveyLeases(LeaseDriver& leases) {
   const auto answer = std::make_shared<std::promise<lease::Result>>();
   auto listing = answer->get_future();
   leases.ListLeases(
       [answer](const absl::Status&, const lease::Result& result) { answer->set_value(result); });
-  if (listing.wait_for(std::chrono::seconds(1)) == std::future_status::ready) return listing.get();
-  return {};
+  const std::chrono::nanoseconds longest_listing = ReplyWait({}, kRoundTripMax);
+  if (listing.wait_for(longest_listing) == std::future_status::ready) return listing.get();
+  return std::nullopt;
+}
+
+HealthNote UncheckedLocksWarning() {
+  return {codes::kStateNotReady, NoteLevel::kYellow,
+          "the effect on locks was not checked, because the voters did not answer in time. See "
+          "`sotto lock voters`."};
 }
 
 // The services or locks that a rule takes from hosts.
@@ -120,13 +128,16 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
     }
   }
   LeaseDriver& leases = parts.leases->driver();
-  const lease::Result held = leases.health().list.exists() ? SurveyLeases(leases) : lease::Result();
+  const std::optional<lease::Result> survey =
+      leases.health().list.exists() ? SurveyLeases(leases) : lease::Result();
+  const lease::Result held = survey.value_or(lease::Result());
   for (const lease::HeldLease& one : held.leases) {
     if (hosts.contains(one.member) && !rule->Allows(Permission::kLock, one.name)) {
       locks.Add(one.name, one.member);
     }
   }
   CostWarnings warnings;
+  if (!survey) warnings.push_back(UncheckedLocksWarning());
   if (!services.names.empty()) {
     warnings.push_back(services.ToWarning(codes::kServiceNotPublished,
                                           subject + " withdraws the service", replaces));
@@ -147,7 +158,8 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
     warnings.insert(warnings.end(), more.begin(), more.end());
   };
   const auto add_removal = [&](const std::string& name, VoterLoss loss) {
-    add(CostOfVoterRemoval({name, parts.leases->VoterStatesFor(name, /*ask=*/true)}, loss));
+    if (!change.skip_voters)
+      add(CostOfVoterRemoval({name, parts.leases->VoterStatesFor(name, /*ask=*/true)}, loss));
     add(CostOfLosingCaKey(parts, name));
   };
   if (!change.evict.empty() && change.evict != self)
@@ -156,7 +168,11 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
   if (change.delete_ca_key) add(CostOfLosingCaKey(parts, self));
   if (!change.voters.empty()) {
     lease::VoterList list = leases.health().list;
-    if (!list.exists()) list = SurveyLeases(leases).list;
+    if (!list.exists()) {
+      const std::optional<lease::Result> survey = SurveyLeases(leases);
+      if (!survey) warnings.push_back(UncheckedLocksWarning());
+      list = survey.value_or(lease::Result()).list;
+    }
     add(CostOfVoterList(list.Names(), change.voters));
   }
   if (!change.group.empty() && !change.allow.empty()) {

@@ -2,7 +2,7 @@
 // and locks that a group rule withdraws. The admin API, the CLI and the library all use it.
 // The result is this node's view at one moment, and reserves nothing.
 //
-// Threads: any but the node's own. CostOf waits up to a second for the voters.
+// Threads: any but the node's own. CostOf waits up to 3 s for the voters, for each change.
 // Ownership: plain values. Errors: CONFIRMATION_NEEDED.
 #ifndef SOTTO_CMD_AGENT_COST_REQUEST_COST_H_
 #define SOTTO_CMD_AGENT_COST_REQUEST_COST_H_
@@ -24,7 +24,8 @@ struct PlannedChange {
   bool delete_ca_key = false;  // this node's
   std::vector<std::string> voters{};
   std::string group{};
-  std::string allow{};  // the new rule of `group`
+  std::string allow{};       // the new rule of `group`
+  bool skip_voters = false;  // for `evict` and `leave`: the caller has checked the voters
 };
 
 // A warning is red if the change stops running work, and yellow otherwise.

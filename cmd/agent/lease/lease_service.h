@@ -63,7 +63,7 @@ class LeaseService {
   LeaseDriver& driver() { return *driver_; }
   std::vector<HealthNote> Notes() const;
   // Each voter's state as in VoterStateOf, or nothing unless `member` is a voter. With `ask`, it
-  // blocks for up to a second to get fresh answers.
+  // blocks for up to 3 s to get fresh answers.
   std::map<std::string, std::string> VoterStatesFor(const std::string& member, bool ask);
   // Empty unless this host is a voter. A lock that has been free for a day is left out.
   LockStatisticsByName Statistics() const;

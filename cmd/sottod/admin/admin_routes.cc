@@ -105,7 +105,8 @@ Answer GetCost(const Call& call, const api::CostRequest& request) {
                              .leave = request.leave,
                              .voters = voters,
                              .group = request.group,
-                             .allow = request.allow};
+                             .allow = request.allow,
+                             .skip_voters = request.skip_voters};
   return Respond(api::kGetCost, CurrentObserver(call.backend),
                  ToApiWarnings(call.backend.cluster().Cost(change)));
 }

@@ -320,7 +320,7 @@ TEST(Commands, AskOnATerminalUnlessToldNotTo) {
   EXPECT_TRUE(Has(no.err, "[y/N] refused NOT_CONFIRMED: cancelled; nothing was changed")) << no.err;
   ASSERT_EQ(daemon.requests().size(), 2) << "only the checks";
   EXPECT_EQ(daemon.requests()[0].line, "GET /v1/leases");
-  EXPECT_EQ(daemon.requests()[1].line, "GET /v1/cost?leave=1");
+  EXPECT_EQ(daemon.requests()[1].line, "GET /v1/cost?leave=1&skip_voters=1");
   terminal.in = "y\n";
   EXPECT_EQ(RunSotto({"--target", dir.File("s"), "leave"}, terminal).exit, 0);
   terminal.in = "";
