@@ -233,6 +233,7 @@ struct Refusal {
   std::string peer;  // address, or name where it is known
   std::string message;
   std::optional<KeyId> peer_key = std::nullopt;  // for KEY_MISMATCH: the key that the peer uses
+  std::string peer_name = {};  // for KEY_MISMATCH, if `peer` is the address that was dialed
 };
 
 // First of all, and after a slow consumer lost `missed` items: everything as it is.

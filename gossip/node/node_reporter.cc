@@ -12,7 +12,7 @@ void NodeReporter::Log(LogLevel level, std::string event, LogFields fields) cons
   if (log_) log_(LogRecord{level, std::move(event), std::move(fields)});
 }
 
-void NodeReporter::Refuse(const absl::Status& status, std::string peer) {
+void NodeReporter::Refuse(const absl::Status& status, std::string peer, std::string peer_name) {
   const std::string code = ErrorCode(status);
   if (refusal_counts_.size() < kRefusalCodesMax || refusal_counts_.count(code) > 0) {
     ++refusal_counts_[code];
@@ -21,6 +21,7 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer) {
   refusal.unix_ms = UnixMillis();
   refusal.code = code;
   refusal.peer = std::move(peer);
+  refusal.peer_name = std::move(peer_name);
   refusal.message = std::string(status.message());
   refusal.peer_key = ParseKeyId(DetailOf(status, ErrorDetail::kPeerKey));
   refusals_.push_back(std::move(refusal));

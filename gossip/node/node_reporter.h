@@ -30,7 +30,7 @@ class NodeReporter {
 
   void Log(LogLevel level, std::string event, LogFields fields) const;
   // Counts the refusal under its error code, and adds it to the recent ones.
-  void Refuse(const absl::Status& status, std::string peer);
+  void Refuse(const absl::Status& status, std::string peer, std::string peer_name = "");
 
   // The counters that the parts increment.
   NodeStats& stats() { return stats_; }

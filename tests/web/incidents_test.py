@@ -74,7 +74,9 @@ class Site(Cluster):
         self.wait_for_members()
         for name in self.names[:2]:
             self.host(name).environment["SOTTO_CONFIG"] = self.config(name)
-        self.run("gw-1", "ca", "export", "--recovery", "FILE")
+        self.run("gw-1", "ca", "export", "--recovery", f"{self.folder}/exported")
+        cluster = self.data("gw-1", "status")["cluster"]
+        os.replace(f"{self.folder}/exported", f"{self.folder}/{cluster}.recovery")
         self.run("gw-1", "lock", "voters", "set", "gw-2", "gw-3", "gw-4")
         self.port = free_port()
         pathlib.Path(self.folder, "web.toml").write_text(
@@ -95,12 +97,16 @@ class Site(Cluster):
                     for one in self.problems(name)]
         wait_for("no host has a finding", lambda: not remaining(), details=remaining)
 
+    def remedy(self, name, code):
+        """Returns the arguments of the sotto command that a host prints for a finding."""
+        return wait_for(f"a remedy for {code}", lambda: re.search(
+            rf" {code}\w*: .*\n  do  .*: sotto (.*)",
+            self.attempt(name, "status").stdout))[1].split()
+
     def paste(self, *codes):
         """Runs the remedies that the observer prints for these findings."""
         for code in codes:
-            printed = wait_for(f"a remedy for {code}", lambda: re.search(
-                rf" {code}: .*\n  do  .*: sotto (.*)", self.attempt(OBSERVER, "status").stdout))
-            self.run(OBSERVER, *printed[1].split())
+            self.run(OBSERVER, *self.remedy(OBSERVER, code))
 
     def shift_clock(self, name, seconds):
         with open(f"{self.folder}/{name}.time", "r+b") as file:
@@ -149,8 +155,10 @@ class Site(Cluster):
             self.start(name)
 
     def rejoin_restored_hosts(self):
-        for name in self.names[2:]:
-            token = self.invite("gw-1", name)
+        remedies = {name: self.remedy(name, "KEY_SPLIT") for name in self.names[2:]}
+        assert self.remedy(OBSERVER, "KEY_SPLIT") in remedies.values(), remedies
+        for name, words in remedies.items():
+            token = re.search(r"sotto1-\w+", self.run("gw-1", *words))[0]
             self.stop(name)
             self.join(name, token)
 
@@ -195,6 +203,8 @@ INCIDENTS = [
     Incident("issuer lost", "clocks", "NO_ISSUER", "the cluster", "gw-5", False,
              Site.lose_issuer, lambda site: site.paste("NO_ISSUER")),
 ]
+# These remedies only show more about the fault. The values match their output.
+DIAGNOSES = {"DB_": "DB_", "SERVICE_FAILING": "web.*failing", "ADVERTISE_UNREACHED": "gw-5"}
 
 
 class Incidents(unittest.TestCase):
@@ -249,6 +259,9 @@ class Incidents(unittest.TestCase):
         if incident.code == "DISK_FULL":
             status = site.data(incident.host, "status")
             self.assertEqual((status["health"], status["ready"]), ("warning", True))
+        if expected := DIAGNOSES.get(incident.code):
+            pasted = site.attempt(incident.host, *site.remedy(OBSERVER, incident.code))
+            self.assertRegex(pasted.stdout, expected, pasted.stderr)
         incident.repair(site)
         site.wait_until_clear()
         expect_log("finding_ended")

@@ -593,6 +593,14 @@ class LiveUpdatesTest(unittest.TestCase):
         page.expect("#attention", "Notes", "SYSTEMS_SHARED", HOSTILE)
         page.expect("#health", "Healthy")
 
+    def test_an_expiry_that_no_finding_reports_is_shown(self):
+        def prepare(node):
+            node.responses["/v1/status"]["findings"] = []
+            end = node.responses["/v1/members"][1]["certificate_not_after"] = utc(10.5 * DAY_S)
+            node.responses["/v1/certs/members"][1].update(not_after=end, expiry="soon")
+        self.start(prepare)
+        self.open().expect("#attention", "The certificate of gw-2 expires in")
+
     def test_the_matrix_hides_old_results_of_a_dead_member(self):
         self.start(lambda node: node.responses["/v1/members"][1].update(state="dead"))
         self.open("network").expect(".matrix tr", "gw-1 ✕ ● ● ●", "gw-2 ? ? ? ?")

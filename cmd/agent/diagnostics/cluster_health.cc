@@ -74,10 +74,10 @@ void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& note
   }
   for (const auto& [lock, names] : candidates) {
     if (held.contains(lock)) continue;
-    notes.push_back({codes::kVipNoHolder, NoteLevel::kYellow,
-                     absl::StrCat("no host holds the addresses of ", lock, " (configured on ",
-                                  NameList(names), ")"),
-                     names, lock});
+    notes.push_back(DetectedNote(codes::kVipNoHolder,
+                                 absl::StrCat("no host holds the addresses of ", lock,
+                                              " (configured on ", NameList(names), ")"),
+                                 names, lock));
   }
 }
 
@@ -109,10 +109,11 @@ void AddFailingServices(const AgentStatus& status, std::vector<HealthNote>& note
     const std::vector<std::string> names(tally.failing.begin(), tally.failing.end());
     const std::string reasons =
         tally.reasons.empty() ? "" : " (" + absl::StrJoin(tally.reasons, ", ") + ")";
-    notes.push_back({codes::kServiceFailing, NoteLevel::kYellow,
+    notes.push_back(
+        DetectedNote(codes::kServiceFailing,
                      absl::StrCat("service ", name, " fails on ", NameList(names), reasons,
                                   "; instances served: ", tally.served, " of ", tally.instances),
-                     names, name});
+                     names, name));
   }
 }
 

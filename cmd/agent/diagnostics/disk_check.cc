@@ -6,6 +6,7 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/diagnostics/finding_kinds.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/pending_writes.h"
@@ -59,16 +60,18 @@ void DiskCheck::AddNotes(std::vector<HealthNote>* notes) const {
   const absl::Status result = LastResult();
   if (const auto path = PendingWrite::FindOlderThan(
           PendingWrite::Clock::now() - std::chrono::seconds(10), directory_)) {
-    notes->push_back({codes::kStateUnwritable, NoteLevel::kYellow,
-                      "a write of " + *path +
-                          " has not finished within 10 s. Check the disk and the kernel log"});
+    notes->push_back(
+        DetectedNote(codes::kStateUnwritable,
+                     "a write of " + *path +
+                         " has not finished within 10 s. Check the disk and the kernel log"));
   } else if (ErrorCode(result) == codes::kDiskFull) {
     notes->push_back(
-        {codes::kDiskFull, NoteLevel::kYellow,
-         "the disk of " + directory_ + " is full, so this node cannot save its state"});
+        DetectedNote(codes::kDiskFull,
+                     "the disk of " + directory_ + " is full, so this node cannot save its state"));
   } else if (!result.ok()) {
-    notes->push_back({codes::kStateUnwritable, NoteLevel::kYellow,
-                      absl::StrCat("this node cannot save its state: ", result.message())});
+    notes->push_back(
+        DetectedNote(codes::kStateUnwritable,
+                     absl::StrCat("this node cannot save its state: ", result.message())));
   }
 }
 

@@ -13,6 +13,9 @@ namespace finding_kinds {
 using enum FindingKind::Scope;
 using enum FindingKind::Effect;
 
+constexpr char kRestoreIssuer[] =
+    "Start an issuer. If all are lost, copy the recovery file to a member, and run this beside it";
+
 // In the order in which findings are shown. The first row that matches a code applies.
 constexpr FindingKind kAll[] = {
     {.code = codes::kClockSkew,
@@ -51,14 +54,15 @@ constexpr FindingKind kAll[] = {
     {.code = codes::kNameConflict,
      .layer = "network",
      .scope = kPrivate,
-     .causes = kRejected | kCutOff},
+     .causes = kRejected | kCutOff,
+     .level = NoteLevel::kRed},
     {.code = codes::kKeySplit,
      .layer = "network",
      .scope = kCluster,
      .causes = kRejected | kCutOff | kHostDown,
      .remedy = "Rejoin each host that has the old key with `sotto join TOKEN`. Create its token on "
                "an issuer that has the current key",
-     .command = "sotto invite NAME"},
+     .command = "sotto invite $1"},
     {.code = codes::kLockedOut, .layer = "network", .scope = kPrivate, .follows = kRejected},
     {.code = codes::kSendsRefused,
      .layer = "network",
@@ -78,12 +82,14 @@ constexpr FindingKind kAll[] = {
      .layer = "network",
      .scope = kPrivate,
      .causes = kCutOff,
-     .follows = kRejected},
+     .follows = kRejected,
+     .level = NoteLevel::kRed},
     {.code = codes::kMinority,
      .layer = "network",
-     .scope = kCluster,
+     .scope = kPrivate,
      .causes = kCutOff,
-     .follows = kRejected},
+     .follows = kRejected,
+     .level = NoteLevel::kRed},
     {.code = codes::kContactsUnreached, .layer = "network", .scope = kPrivate, .follows = kCutOff},
     {.code = codes::kMemberDead,
      .layer = "network",
@@ -92,7 +98,8 @@ constexpr FindingKind kAll[] = {
      .follows = kCutOff | kHostDown,
      .sentence = "$0 stopped answering",
      .remedy = "Start sottod on $0, or repair the network. If a host is gone for good",
-     .command = "sotto forget $1"},
+     .command = "sotto forget $1",
+     .needs_unlimited_host = true},
     {.code = codes::kMemberUnreachable,
      .layer = "network",
      .follows = kCutOff,
@@ -123,24 +130,27 @@ constexpr FindingKind kAll[] = {
      .layer = "database",
      .follows = kNoDatabase | kNoWrites,
      .sentence = "peer discovery fails on $0"},
-    {.code = "STORE_*", .layer = "database", .scope = kCluster},
+    {.code = codes::kStoreExposed, .layer = "database", .scope = kCluster},
+    {.code = "STORE_*", .layer = "database", .scope = kPrivate},
     {.code = codes::kNoIssuer,
      .layer = "issuer",
      .scope = kCluster,
      .causes = kNoRenewal,
      .follows = kCutOff,
-     .remedy = "Start an issuer. If all issuers are lost, use the recovery file on a member",
-     .command = "sotto issuer add --recovery FILE"},
+     .remedy = kRestoreIssuer,
+     .command = "sotto issuer add --recovery $3.recovery",
+     .needs_unlimited_host = true},
     {.code = codes::kIssuerAbsent,
      .layer = "issuer",
      .scope = kCluster,
      .causes = kNoRenewal,
      .follows = kCutOff,
-     .remedy = "Start an issuer. If all issuers are lost, use the recovery file on a member",
-     .command = "sotto issuer add --recovery FILE"},
+     .remedy = kRestoreIssuer,
+     .command = "sotto issuer add --recovery $3.recovery",
+     .needs_unlimited_host = true},
     {.code = codes::kEvictedIssuer, .layer = "issuer", .scope = kCluster},
     {.code = codes::kIssuerPending, .layer = "issuer", .scope = kCluster},
-    {.code = "CA_*", .layer = "issuer", .scope = kCluster},
+    {.code = "CA_*", .layer = "issuer", .scope = kPrivate},
     {.code = codes::kCertExpired,
      .layer = "certificate",
      .scope = kPrivate,
@@ -157,7 +167,11 @@ constexpr FindingKind kAll[] = {
     {.code = "CRL_*",
      .layer = "certificate",
      .sentence = "a revocation list on $0 must be replaced"},
-    {.code = codes::kKeyTrouble, .layer = "keys", .scope = kPrivate, .follows = kRejected},
+    {.code = codes::kKeyTrouble,
+     .layer = "keys",
+     .scope = kPrivate,
+     .follows = kRejected,
+     .level = NoteLevel::kRed},
     {.code = codes::kKeyFromCache,
      .layer = "keys",
      .follows = kNoDatabase,
@@ -217,7 +231,7 @@ constexpr FindingKind kAll[] = {
      .layer = "services",
      .follows = kCutOff,
      .sentence = "$0 cannot fetch the other members' state"},
-    {.code = "GROUP_*", .layer = "daemon", .scope = kCluster},
+    {.code = "GROUP_*", .layer = "daemon", .scope = kPrivate},
     {.code = codes::kHandlerTrouble, .layer = "daemon", .sentence = "a handler fails on $0"},
     {.code = codes::kReloadFailed,
      .layer = "daemon",
@@ -247,9 +261,18 @@ int FindingRank(std::string_view code) {
   return static_cast<int>(&FindingKindOf(code) - finding_kinds::kAll);
 }
 
-std::string FillFindingText(const char* pattern, const HealthNote& note) {
-  if (note.members.empty()) return absl::Substitute(pattern, "this node", "NAME", note.code);
-  return absl::Substitute(pattern, NameList(note.members), note.members.front(), note.code);
+std::string FillFindingText(const char* pattern, const HealthNote& note,
+                            const std::string& cluster) {
+  if (note.members.empty())
+    return absl::Substitute(pattern, "this node", "NAME", note.code, cluster);
+  return absl::Substitute(pattern, NameList(note.members), note.members.front(), note.code,
+                          cluster);
+}
+
+HealthNote DetectedNote(std::string_view code, std::string text, std::vector<std::string> members,
+                        std::string subject) {
+  return {std::string(code), FindingKindOf(code).level, std::move(text), std::move(members),
+          std::move(subject)};
 }
 
 HealthNote DeclaredNote(const std::string& code, std::vector<std::string> members) {

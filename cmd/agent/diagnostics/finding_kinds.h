@@ -36,12 +36,14 @@ struct FindingKind {
   Scope scope = kShared;
   int causes = 0;
   int follows = 0;
-  // The level and sentence for other hosts. The part that detects a finding here gives its own.
+  // The sentence is for other hosts. The detector words its own, and may vary the level.
   // In the three texts, $0 is the members, $1 the first of them, and $2 the code.
+  // In the command, $3 is the cluster's name.
   NoteLevel level = NoteLevel::kYellow;
   const char* sentence = "reported by $0";
   const char* remedy = nullptr;  // null: refer to `sotto explain`, or to the affected host
   const char* command = "";
+  bool needs_unlimited_host = false;  // a host in a limited group may not run the command
 };
 
 // An unknown code gets a general kind.
@@ -49,9 +51,13 @@ const FindingKind& FindingKindOf(std::string_view code);
 // Lower layers have lower ranks.
 int FindingRank(std::string_view code);
 
+// Fills in the level of the code's kind.
+HealthNote DetectedNote(std::string_view code, std::string text,
+                        std::vector<std::string> members = {}, std::string subject = "");
 // Fills in the sentence of the code's kind.
 HealthNote DeclaredNote(const std::string& code, std::vector<std::string> members);
-std::string FillFindingText(const char* pattern, const HealthNote& note);
+std::string FillFindingText(const char* pattern, const HealthNote& note,
+                            const std::string& cluster = "");
 
 }  // namespace sotto
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/cluster_health.h"
 #include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/diagnostics/member_health.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -83,6 +84,15 @@ const HealthFinding& RootCauseOf(const HealthFinding& finding, const FindingList
   return *root;
 }
 
+// A split names the other side, but its command is for a host with the old key.
+HealthNote CommandTargetOf(const AgentStatus& status, HealthNote note) {
+  if (note.code != codes::kKeySplit) return note;
+  std::erase_if(note.members,
+                [&](const std::string& name) { return !UsesFormerKey(status, name); });
+  if (note.members.empty()) note.members = {status.node};
+  return note;
+}
+
 void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
   const FindingKind& kind = FindingKindOf(finding.code);
   // Forgetting a dead voter does not replace it, so this consequence needs its own remedy.
@@ -96,7 +106,8 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     finding.command = "sotto lock voters set " + absl::StrJoin(voters, " ");
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding);
-    finding.command = FillFindingText(kind.command, finding);
+    finding.command =
+        FillFindingText(kind.command, CommandTargetOf(status, finding), status.cluster);
   } else if (finding.is_local) {
     finding.remedy = "For causes and fixes";
     finding.command = "sotto explain " + finding.code;
@@ -104,6 +115,9 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     finding.remedy = FillFindingText("For details, run this on $1", finding);
     finding.command = "sotto status";
   }
+  const bool is_limited = status.view->rules.RuleOf(status.view->group) != nullptr;
+  if (is_limited && (kind.needs_unlimited_host || !voters.empty()))
+    finding.remedy += " (on a host that is not in a limited group)";
 }
 
 }  // namespace

@@ -39,6 +39,10 @@ void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text,
   notes.push_back({std::string(code), level, std::move(text), std::move(members)});
 }
 
+void Add(Notes& notes, std::string_view code, std::string text) {
+  notes.push_back(DetectedNote(code, std::move(text)));
+}
+
 bool HasNote(const Notes& notes, std::string_view code) {
   return std::ranges::count(notes, code, &HealthNote::code) > 0;
 }
@@ -51,45 +55,45 @@ std::string RejoinAdvice(const std::string& node) {
 void AddStanding(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.left) {
-    Add(notes, NoteLevel::kYellow, codes::kLeft,
+    Add(notes, codes::kLeft,
         "this node has left the cluster and no longer sends or receives gossip");
     return;
   }
   if (standing.name_conflict) {
-    Add(notes, NoteLevel::kRed, codes::kNameConflict,
+    Add(notes, codes::kNameConflict,
         absl::StrCat(
             "another process is using the node name ", s.node,
             ", so this node has stopped gossiping. Stop one of the two, or change node.name"));
   }
   if (standing.isolated) {
-    Add(notes, NoteLevel::kRed, codes::kIsolated,
+    Add(notes, codes::kIsolated,
         "this node is isolated: no member has replied to it for two probe rounds. Check the "
         "network and the firewall");
   } else if (standing.minority) {
-    Add(notes, NoteLevel::kRed, codes::kMinority,
+    Add(notes, codes::kMinority,
         "this node sees fewer than half of the known members as alive. It may be on the smaller "
         "side of a network partition");
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
-    Add(notes, NoteLevel::kYellow, codes::kNotAnnounced,
+    Add(notes, codes::kNotAnnounced,
         absl::StrFormat(
             "this node started %.0f s ago and has not announced itself to the cluster yet",
             s.up_s));
   }
   if (standing.health_score >= kHealthScoreNote) {
-    Add(notes, NoteLevel::kYellow, codes::kSlowNode,
+    Add(notes, codes::kSlowNode,
         absl::StrCat(
             "this node is running slowly or losing packets (local health score ",
             standing.health_score,
             " of 8, where 0 is best), so it waits longer before it declares members dead"));
   }
   if (standing.sends_refused > 0) {
-    Add(notes, NoteLevel::kYellow, codes::kSendsRefused,
+    Add(notes, codes::kSendsRefused,
         absl::StrCat("this host's kernel refuses to send UDP packets to ", standing.sends_refused,
                      " member(s). Check the local firewall and the routes"));
   }
   if (s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
-    Add(notes, NoteLevel::kRed, codes::kKeyTrouble,
+    Add(notes, codes::kKeyTrouble,
         absl::StrFormat("this node could not decrypt packets from known members %.0f s ago: they "
                         "use a different cluster key. Compare the keys with `sotto keys status`",
                         *s.key_trouble_s_ago));
@@ -118,7 +122,7 @@ void AddClockSkew(const NodeView& view, Notes& notes) {
   if (view.clock_skew_s == 0) return;
   constexpr int64_t kSecondsPerDay = 86'400;
   const int64_t skew_s = std::abs(view.clock_skew_s);
-  Add(notes, NoteLevel::kNote, codes::kClockSkew,
+  Add(notes, codes::kClockSkew,
       absl::StrCat("this host's clock is ",
                    skew_s < 2 * kSecondsPerDay ? absl::StrCat(skew_s, " s")
                                                : absl::StrCat(skew_s / kSecondsPerDay, " days"),
@@ -374,13 +378,27 @@ void AddViews(const AgentStatus& s, Notes& notes) {
   }
 }
 
+const std::string& RefusedMemberOf(const Refusal& refusal) {
+  return refusal.peer_name.empty() ? refusal.peer : refusal.peer_name;
+}
+
 }  // namespace
+
+bool UsesFormerKey(const AgentStatus& status, const std::string& member) {
+  std::optional<KeyId> latest;
+  for (const Refusal& refusal : status.refusals) {
+    if (refusal.code == codes::kKeyMismatch && RefusedMemberOf(refusal) == member)
+      latest = refusal.peer_key;
+  }
+  return latest && status.former_keys.contains(*latest);
+}
 
 std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
   std::map<std::string, const Refusal*> latest;
   for (const Refusal& refusal : status.refusals) {
     const bool is_recent = status.unix_ms - refusal.unix_ms <= kRecentRefusalMs;
-    if (refusal.code == codes::kKeyMismatch && is_recent) latest[refusal.peer] = &refusal;
+    if (refusal.code == codes::kKeyMismatch && is_recent)
+      latest[RefusedMemberOf(refusal)] = &refusal;
   }
   if (latest.empty()) return std::nullopt;
   // A member that died long after the mismatch had been repaired in between.
@@ -393,11 +411,11 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
       latest.erase(found);
   }
   if (latest.empty()) return std::nullopt;
-  HealthNote note{codes::kKeySplit, NoteLevel::kYellow, ""};
+  HealthNote note = DetectedNote(codes::kKeySplit, "");
   bool has_newer_key = true;
   for (const auto& [name, refusal] : latest) {
     note.members.push_back(name);
-    has_newer_key &= refusal->peer_key && status.former_keys.contains(*refusal->peer_key);
+    has_newer_key &= UsesFormerKey(status, name);
   }
   note.text = absl::StrCat(
       "the cluster is split by keys: this node reaches ", NameList(note.members), ", but has ",

@@ -5,6 +5,7 @@
 #define SOTTO_CMD_AGENT_DIAGNOSTICS_MEMBER_HEALTH_H_
 
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "cmd/agent/agent_status.h"
@@ -19,6 +20,8 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status,
 
 // KEY_SPLIT, if hosts that seem down answer over TLS with another cluster key.
 std::optional<HealthNote> FindKeySplit(const AgentStatus& status);
+// Whether the member's latest key mismatch showed a key that this node has replaced.
+bool UsesFormerKey(const AgentStatus& status, const std::string& member);
 
 // Whether the node has seen another member since it started. That member may be gone.
 bool HasMetOthers(const NodeView& view);

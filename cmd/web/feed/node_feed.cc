@@ -68,7 +68,7 @@ const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
       {"members", api::TargetOf(api::kGetMembers, {.all = true}), 5, 5, Lane::kFast, 0},
       {"services", api::TargetOf(api::kGetServices, {.all = true}), 2, 30, Lane::kFast, 0, 2},
       {"leases", api::TargetOf(api::kGetLeases), 2, 0, Lane::kLeases, {}, 2},
-      {"vips", api::TargetOf(api::kGetVips, {.all = true}), 2, 0, Lane::kFast, {}, 4},
+      {"vips", api::TargetOf(api::kGetVips, {.all = true}), 2, 0, Lane::kFast, {}, 5},
       {"keys", api::TargetOf(api::kGetKeyStatus), 5, 10, Lane::kSlow, 2},
       {"key_history", api::TargetOf(api::kGetKeyHistory, {.limit = 20}), 10, 0, Lane::kSlow, {}},
       {"certificates", api::TargetOf(api::kGetMemberCerts), 30, 60, Lane::kSlow, 5},

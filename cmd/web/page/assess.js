@@ -88,8 +88,9 @@ export function expiryLevel(name, end) {
 }
 
 // The most urgent certificate of a live member: the worst level, then the earliest expiry.
-export function nextExpiry() {
+export function nextExpiry(ignored = new Set()) {
   const [first] = members().filter((member) => isLiving(member) && member.certificate_not_after)
+    .filter((member) => !ignored.has(member.name))
     .map(({name, certificate_not_after: end}) => ({name, end, level: expiryLevel(name, end)}))
     .sort((a, b) => byLevel(a, b) || Date.parse(a.end) - Date.parse(b.end));
   if (!first) return null;
@@ -139,7 +140,7 @@ export function clusterVerdict() {
   }
   if (!status || !part("members")) return {level: "unknown", title: "Connecting…", detail: ""};
   const verdict = membershipVerdict(status);
-  const problems = findings()?.map(problemOf) ?? older.clusterProblems();
+  const problems = listedProblems() ?? older.clusterProblems();
   const [worst] = [...problems, ...pathProblems(), ...readProblems()]
     .filter((problem) => problem.level !== "info").sort(byLevel);
   if (worst && byLevel(worst, verdict) < 0) {
@@ -174,6 +175,7 @@ function problemOf({code, level, text, members: names, subject, layer, cause, re
     detail: code + (cause ? `, follows from ${cause}` : "") + (remedy ? `. ${remedy}:` : "")};
 }
 
+const listedProblems = () => findings()?.map(problemOf).concat(older.expiryProblems(findings()));
 const problemsIn = (view) => findings()?.map(problemOf)
   .filter((problem) => problem.view === view && problem.level !== "info");
 export const keyProblems = () => problemsIn("keys") ?? older.keyProblems();
@@ -220,5 +222,5 @@ function pathProblems() {
 export function attention() {
   const extra = [...memberProblems("suspect", "warning"), ...pathProblems(), ...readProblems(),
     ...unservedNotes()];
-  return findings() ? [...findings().map(problemOf), ...extra] : older.attention(extra);
+  return findings() ? [...listedProblems(), ...extra] : older.attention(extra);
 }

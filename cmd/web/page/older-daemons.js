@@ -6,6 +6,7 @@ import {nameList, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
 import {currentLocks, part} from "./store.js";
 
+const EXPIRY_CODES = ["CERT_EXPIRES_SOON", "CERT_EXPIRED", "RENEWAL_OVERDUE"];
 const LOCK_FAILURES = {
   no_majority: ["LOCK_NO_MAJORITY", "No majority of the voters is available to this node."],
   needs_reset: ["LOCK_RESET_NEEDED", "The voters must be reset."],
@@ -38,15 +39,22 @@ export function lockProblems() {
     "LOCK_VOTER_DOWN", "The other voters still form a majority.");
 }
 
+// An older member does not report its own certificate, even to a newer node.
+export function expiryProblems(findings = []) {
+  // A missing issuer explains every member's expiry.
+  if (findings.some(({code, cause}) => code === "CERT_EXPIRES_SOON" && cause)) return [];
+  const reported = findings.filter(({code}) => EXPIRY_CODES.includes(code))
+    .flatMap((finding) => finding.members);
+  const first = nextExpiry(new Set(reported));
+  if (!first || first.level === "ok") return [];
+  return [{level: first.level, link: href("keys"), command: "sotto certs",
+    title: `The certificate of ${first.name} ` +
+      (first.level === "critical" ? "has expired" : `expires in ${first.text}`)}];
+}
+
 export function clusterProblems() {
   const problems = (services() ?? []).filter((service) => service.failed).map(serviceProblem);
-  const first = nextExpiry();
-  if (first && first.level !== "ok") {
-    problems.push({level: first.level, link: href("keys"), command: "sotto certs",
-      title: `The certificate of ${first.name} ` +
-        (first.level === "critical" ? "has expired" : `expires in ${first.text}`)});
-  }
-  return [...problems, ...lockProblems(), ...keyProblems()];
+  return [...problems, ...expiryProblems(), ...lockProblems(), ...keyProblems()];
 }
 
 export function attention(extra) {

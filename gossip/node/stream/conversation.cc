@@ -605,7 +605,7 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
         *status, is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
   } else if (IsRefusal(*status)) {
     const bool is_member = ErrorCode(*status) == codes::kKeyMismatch;
-    parts->context.reporter().Refuse(*status, is_member ? talk->peer().name : target.text);
+    parts->context.reporter().Refuse(*status, target.text, is_member ? talk->peer().name : "");
   }
   co_return nullptr;
 }

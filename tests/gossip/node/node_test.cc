@@ -147,6 +147,9 @@ TEST_F(NodeTest, ACertificateWithoutTheKeyIsRefusedByName) {
     }
     return false;
   }));
+  ASSERT_TRUE(Eventually([&] { return !b->Refusals().empty(); }));
+  EXPECT_EQ(b->Refusals().front().peer, Address(*a));
+  EXPECT_EQ(b->Refusals().front().peer_name, "a");
   EXPECT_EQ(1u, a->View()->members.size());
   EXPECT_EQ(0u, a->Stats().frames_sent + a->Stats().hellos_sent);
 }

@@ -19,8 +19,10 @@
 
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/api/client/older_daemons.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/diagnose/redact.h"
 #include "cmd/sotto/commands/diagnose/tarball.h"
 #include "cmd/sotto/commands/local_files.h"
@@ -146,8 +148,8 @@ std::string SummaryText(const api::Response<api::Status>& status, const json::ar
   for (const auto& [state, count] : counts.get_object()) {
     if (count.get_uint64() > 0) text += PlainOf(count) + " " + std::string(state) + "\n";
   }
-  for (const api::Note& note : data.notes) {
-    text += note.level + " " + note.code + ": " + note.text + "\n";
+  for (const api::Finding& finding : api::FindingsIn(data)) {
+    text += (finding.local ? finding.level : "cluster") + " " + FindingLine(finding) + "\n";
   }
   text += "\nFiles:\n";
   for (const json::value& file : files) text += "  " + PlainOf(file.at("file")) + "\n";

@@ -123,9 +123,11 @@ TEST_F(FindingListTest, AnIsolatedNodeDoesNotAdviseToForgetTheOthers) {
 
 TEST_F(FindingListTest, OneHostWithAnOldKeyLeavesTheOthersHealthy) {
   view_->members[1].state = MemberState::kDead;
-  status_.refusals = {{.code = "KEY_MISMATCH", .peer = "n1", .peer_key = KeyId{7}}};
+  status_.refusals = {
+      {.code = "KEY_MISMATCH", .peer = "10.0.0.1:7950", .peer_key = KeyId{7}, .peer_name = "n1"}};
   status_.former_keys = {KeyId{7}};
   EXPECT_THAT(List().at(0).text, HasSubstr("reaches n1, but has a newer"));
+  EXPECT_EQ(List().at(0).command, "sotto invite n1");
   EXPECT_EQ(DiagnoseAgent(status_).at(0).level, NoteLevel::kNote);
   view_->members[1].state = MemberState::kAlive;
   EXPECT_THAT(Lines(), ElementsAre("PEERS_REFUSED"));
@@ -136,6 +138,24 @@ TEST_F(FindingListTest, ASplitExplainsTheWarningsOfARestoredMajority) {
   Warn("NO_ISSUER");
   EXPECT_EQ(DiagnoseAgent(status_).at(0).code, "KEY_SPLIT");
   EXPECT_EQ(Lines().at(1), "NO_ISSUER from KEY_SPLIT");
+  EXPECT_EQ(List().at(0).command, "sotto invite n0");
+}
+
+TEST_F(FindingListTest, ALimitedHostIsToldWhereToRunARemedy) {
+  status_.cluster = "edge";
+  Warn("NO_ISSUER");
+  EXPECT_EQ(List().at(0).command, "sotto issuer add --recovery edge.recovery");
+  EXPECT_THAT(List().at(0).remedy, ::testing::Not(HasSubstr("limited group")));
+  view_->group.name = "web";
+  view_->rules.Set("web", GroupRule());
+  EXPECT_THAT(List().at(0).remedy, HasSubstr("not in a limited group"));
+}
+
+TEST_F(FindingListTest, AProblemOfThisHostNamesIt) {
+  view_->standing.minority = true;
+  Warn("STORE_OTHER_CLUSTER");
+  ASSERT_THAT(Lines(), ElementsAre("MINORITY", "STORE_OTHER_CLUSTER"));
+  for (const HealthFinding& one : List()) EXPECT_THAT(one.members, ElementsAre("n0"));
 }
 
 TEST_F(FindingListTest, LogsEachFindingAndAnnouncesOnlyLastingOwnCauses) {
