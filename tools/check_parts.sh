@@ -71,7 +71,6 @@ check_packaging() {
     step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
   tests "the packages and the Helm chart" 1800 --config=manual //tests/package:deb_test \
     //tests/container:chart_test
-  tests "the interactive demo" 1800 --config=manual //tests/e2e:demo_menu_test
 }
 
 check_packages() {
@@ -81,6 +80,7 @@ check_packages() {
   tests "earlier releases and DNS resolvers" 7200 --config=manual //tests/e2e:released_test \
     //tests/discovery:resolvers_test
   tests "incidents on real daemons" 1800 --config=manual //tests/web:incidents_test
+  tests "the interactive demo" 1800 --config=manual //tests/e2e:demo_menu_test
 }
 
 check_previous() {

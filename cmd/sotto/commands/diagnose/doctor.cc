@@ -308,7 +308,8 @@ class Doctor {
     }
     return {Level::kFailure,
             "small TCP packets reach " + JoinWords(lost) +
-                ", but full-size packets are lost (an MTU black hole). Joins and syncs can hang",
+                ", but full-size packets are lost (an MTU black hole). sotto then uses small "
+                "packets, but older members and other programs can hang",
             "Lower the MTU of this host's interface to that of the path, or allow the ICMP "
             "messages \"fragmentation needed\" and \"packet too big\""};
   }
