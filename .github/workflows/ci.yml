@@ -58,7 +58,7 @@ jobs:
       matrix:
         part: [asan, tsan, fuzz, simulation, leases, includes, optimised, packages, autoscaling,
                portable, kubernetes, embedding, toolchains, debian13, consul, robustness,
-               databases, soak, previous, mutations]
+               databases, sites, soak, previous, mutations]
     steps:
       - *install-git
       - *checkout
