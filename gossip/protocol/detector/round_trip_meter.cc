@@ -12,7 +12,7 @@ namespace sotto {
 namespace {
 
 // A shorter round trip, or a smaller change, hardly affects any wait.
-constexpr Duration kNegligibleTrip = Duration::Millis(50);
+constexpr Duration kNegligibleTrip = Duration::Millis(100);
 constexpr Duration kPingRemembered = kRoundTripMax * 3;
 constexpr size_t kPingsPerSweep = 8;
 // The upper bits of a meter's nonce. Older releases see an ordinary ping.
@@ -50,6 +50,7 @@ void RoundTripMeter::OnPing(MemberEntry& from, uint64_t nonce) {
 
 // A TCP proxy makes a member look near, so TCP lowers only an estimate that has no other source.
 void RoundTripMeter::OnStream(MemberEntry* member, Duration measured) {
+  has_far_stream_ = has_far_stream_ || measured > kNegligibleTrip;
   if (!member) return members_.NoteContactRoundTrip(measured);
   RoundTrip& known = member->round_trip;
   if (member->rtt && measured <= known.estimate) return;
@@ -71,8 +72,25 @@ void RoundTripMeter::Record(MemberEntry& member, Duration measured) {
   if (IsOtherDistance(before.estimate, measured)) Measure(member);
 }
 
+// Busy hosts also reply late, and sweeps of a large cluster would make them busier. Only the
+// kernel's measurement shows that the network is the cause.
+bool RoundTripMeter::MaySweep() const {
+  return has_far_stream_ || members_.living().size() <= kSuccessorsMeasured;
+}
+
+// Many waits follow the farthest member, so an estimate from a busy moment must not last.
+void RoundTripMeter::RecheckFarthest(Duration after) {
+  for (MemberEntry* member : members_.living()) {
+    if (member->round_trip.estimate != members_.LongestRoundTrip()) continue;
+    if (member->round_trip.pinged < ctx_.now - after) Measure(*member);
+    return;
+  }
+}
+
 void RoundTripMeter::Sweep() {
   const bool has_far_member = members_.LongestRoundTrip() > kNegligibleTrip;
+  if (has_far_member) RecheckFarthest(MaySweep() ? kPingRemembered * 2 : kRoundTripMax);
+  if (!MaySweep()) return;
   if (!has_far_member && !has_distance_changed_ && ctx_.now >= next_sweep_) return;
   const std::vector<MemberEntry*> others = members_.living().size() > kCheckersMax
                                                ? members_.RingSuccessors(kSuccessorsMeasured)
@@ -96,8 +114,8 @@ void RoundTripMeter::Sweep() {
 
 void RoundTripMeter::Measure(MemberEntry& member) {
   if (!ctx_.self.IsParticipating() || !member.IsLiving()) return;
-  const uint64_t nonce =
-      kMeterMark << kMeterMarkShift | ctx_.nonce_rng.Next() >> (64 - kMeterMarkShift);
+  uint64_t nonce = ctx_.nonce_rng.Next();
+  if (MaySweep()) nonce = kMeterMark << kMeterMarkShift | nonce >> (64 - kMeterMarkShift);
   Track(member, nonce);
   gossip_.Send(member, {{Ping{nonce}}, {}});
 }

@@ -43,12 +43,15 @@ class RoundTripMeter {
   };
 
   void Record(MemberEntry& member, Duration measured);
+  bool MaySweep() const;
+  void RecheckFarthest(Duration after);
   void Measure(MemberEntry& member);
 
   ProtocolContext& ctx_;
   Membership& members_;
   Disseminator& gossip_;
   std::map<uint64_t, TimedPing> pings_;  // by nonce
+  bool has_far_stream_ = false;          // the kernel has measured a far member
   bool has_distance_changed_ = false;
   Instant outdated_before_ = RoundTrip::kNeverPinged;
   Instant next_sweep_;
