@@ -137,6 +137,8 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
   }
   const absl::StatusOr<CredentialsRef> ca = OwnCa();
   if (!ca.ok() || !IsNewest(**ca, *env_.Trust())) return absl::OkStatus();
+  // Another issuer may retire the old CA first. This one must still wait for the confirmations.
+  is_retiring_ = true;
 
   SOTTO_ASSIGN_OR_RETURN(const std::vector<std::string> keyless, CarryIssuers(**ca, hosts));
   SOTTO_RETURN_IF_ERROR(SignAgain(**ca));
@@ -167,7 +169,6 @@ absl::Status CaRotator::Continue(const CaHosts& hosts) {
   if (env_.Trust()->record().Digest() != trust->record().Digest()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, SignRetirement(**ca, *trust));
   SOTTO_RETURN_IF_ERROR(env_.MergeRecord(lines));
-  is_retiring_ = true;
   return Spread().status();
 }
 
