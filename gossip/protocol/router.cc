@@ -331,6 +331,7 @@ void ProtocolRouter::OnStreamAck(uint64_t nonce) {
 void ProtocolRouter::OnStreamDigests(const Source& from, const Ack& ack, bool is_complete) {
   MemberEntry* member = members.FindLiving(from.name);
   if (!member || !member->Runs(from.boot_id)) return;
+  member->answered = ctx.now;
   detector.prober().links().OnStreamAck(*member);
   health.NoteStreamAck();
   if (!health.hearing().ReliesOnStreams()) return;

@@ -64,6 +64,23 @@ TEST_P(StandingTest, TheSmallerSideSaysSoWithinTenSeconds) {
   }
 }
 
+TEST(Majority, IncludesAMemberWithoutUdp) {
+  for (uint64_t seed = 1; seed <= 5; ++seed) {
+    World world({.scenario = "standing_test", .seed = seed, .nodes = 5});
+    world.StartAll();
+    ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(15), "start"));
+    for (uint32_t other = 0; other < world.size(); ++other) {
+      world.network().Set(other, 2, {.drops_datagrams = true});
+      world.network().Set(2, other, {.drops_datagrams = true});
+    }
+    world.RunFor(Duration::Seconds(30));
+    world.Crash(3);
+    world.Crash(4);
+    const auto is_minority = [&] { return world.core(0).standing().minority; };
+    EXPECT_FALSE(world.RunUntil(is_minority, Duration::Seconds(60))) << seed;
+  }
+}
+
 // A node that hears the others and is heard by none is asked by all: it is not silent around it. Of
 // two, each has declared the other dead before.
 class MuteTest : public ::testing::TestWithParam<uint32_t> {};

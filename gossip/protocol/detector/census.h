@@ -28,6 +28,7 @@ class Census {
   explicit Census(Instant now) : after_(now) {}
 
   bool IsOpen() const { return !asked_.empty(); }
+  bool IsInSecondRound() const { return round_ == 1; }
   bool MayBegin(Instant now) const { return !IsOpen() && now >= after_; }
   // `asked` has the member numbers of a sample of the `living` other live members. The last
   // `ephemeral` of `asked` do not count toward the majority, and are not among `living`.

@@ -57,10 +57,18 @@ void MinorityDetector::HurryCensus() {
 // sent traffic is skipped, but only after some reply has shown that this node's packets arrive.
 void MinorityDetector::PingSample() {
   const bool is_answered = hearing_.answered() >= census_.began();
+  std::vector<const MemberEntry*> silent;
   for (const uint32_t number : census_.asked()) {
     MemberEntry* member = members_.FindLiving(number);
     if (!member || (is_answered && member->heard >= census_.began())) continue;
     gossip_.Send(*member, {{Ping{census_.nonce()}}, {}});
+    if (!member->suspicion) silent.push_back(member);
+  }
+  // In a small cluster, one member without UDP can decide the majority.
+  if (is_answered && census_.IsInSecondRound() && silent.size() <= Census::kStreams) {
+    for (const MemberEntry* member : silent) {
+      ctx_.actions.push_back(SendStreamPing{member->alive, ctx_.nonce_rng.Next()});
+    }
   }
   if (census_.TakeStreams(is_answered)) PingSampleByStream();
   ctx_.Arm(TimerKind::kCensus,
@@ -96,7 +104,7 @@ void MinorityDetector::OnTimer() {
   const std::vector<uint32_t>& asked = census_.asked();
   const auto is_heard = [this](const uint32_t number) {
     const MemberEntry* member = members_.Find(number);
-    return member && member->heard >= census_.began();
+    return member && std::max(member->heard, member->answered) >= census_.began();
   };
   const auto heard = std::ranges::count_if(asked, is_heard);
   const auto ephemeral =
