@@ -16,9 +16,9 @@ constexpr size_t kLookAheadMembers = 16;
 // Probe intervals between two look-aheads. It limits their traffic under packet loss or overload.
 constexpr int kLookAheadIntervals = 5;
 constexpr int kRepeatsPerTimeout = 8;
-// A relayed ping crosses two links. An accepted stream still needs TLS, the preamble and the ping.
+// A relayed ping crosses two links. An accepted stream has completed one of its round trips.
 constexpr int kRelayedTrips = 2;
-constexpr int kAcceptedStreamTrips = 3;
+constexpr int kAcceptedStreamTrips = kNewStreamTrips - 1;
 
 // A repeated ping has its own nonce, because its ack measures no round trip. Applying this function
 // again gives the probe's nonce.
