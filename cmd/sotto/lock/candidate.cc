@@ -147,7 +147,10 @@ absl::Status LockCandidate::Attempt(const Terms& terms, Duration left) {
       flags_.name, InSeconds(std::max(flags_.ttl(), terms.shortest_ttl)), InSeconds(wait)};
   if (priority_ > 0) request.priority = static_cast<uint64_t>(priority_);
   Duration timeout = wait + std::clamp(left, kWaitPerCall, flags_.ttl() / 2) + kCallTimeout;
-  if (terms.confirms_holder) timeout = std::max(timeout, std::min(left, wait) + kSlowGrantTime);
+  // The last attempt must also outlast the retries after a split vote between far rivals.
+  if (terms.confirms_holder || left <= kWaitPerCall) {
+    timeout = std::max(timeout, std::min(left, wait) + kSlowGrantTime);
+  }
   SOTTO_RETURN_IF_ERROR(Ask(api::kPostLeaseAcquire, request, timeout));
   absl::Status status = CheckEligible(terms);  // it may have changed during the wait
   if (status.ok() && BootNow() >= deadline_ - terms.needed) {

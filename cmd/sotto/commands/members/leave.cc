@@ -28,7 +28,7 @@ int RunLeave(Context& context, bool may_stop_locks) {
     return context.Fail(context.NotConfirmed());
   }
   const double deadline = context.TimeoutOr(10);
-  client->set_timeout_s(deadline);
+  client->set_timeout_s(context.TimeoutOr(30));  // a far database takes longer than the members
   auto envelope = client->Call(api::kPostLeave, {.timeout_s = std::min(deadline * 0.8, 60.0)});
   if (!envelope.ok()) return context.Fail(envelope.status());
   cost.Print(envelope->data.warnings);
