@@ -2,6 +2,7 @@
 
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from local_cluster import call_api, skip_without_root
 from side_by_side import load_tests  # noqa: F401
@@ -63,6 +64,18 @@ class SitesTest(unittest.TestCase):
         self.assertRegex(listing, r"job +n2 ")
         for name in cluster.names:
             self.assertEqual(cluster.run(name, "lock", "voters").split().count("voting"), 3)
+
+    def test_far_rivals_learn_that_the_lock_is_held(self):
+        cluster = self.place("abc", FAR)
+        cluster.form(with_tokens=True)
+        cluster.run("n1", "lock", "voters", "set", *cluster.names)
+        for name in cluster.names:
+            cluster.run(name, "lock", name, "--wait", f"{LIMIT_S}s", "--", "true")
+        rivals = [cluster.cli(name, "lock", "job", "--no-wait", "--", "sleep", "12")
+                  for name in cluster.names]
+        with ThreadPoolExecutor() as pool:
+            errors = [done.stderr for done in pool.map(cluster.execute, rivals) if done.returncode]
+        self.assertEqual(["LOCK_HELD" in error for error in errors], [True, True], errors)
 
     def test_a_burst_arrives_whole(self):
         self.place("ab", FAR).form(with_tokens=True)
