@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <iterator>
+#include <utility>
 #include <vector>
 
 #include "gossip/protocol/probe_times.h"
@@ -15,9 +16,11 @@ namespace {
 constexpr Duration kNegligibleTrip = Duration::Millis(100);
 constexpr Duration kPingRemembered = kRoundTripMax * 3;
 constexpr size_t kPingsPerSweep = 8;
-// The upper bits of a meter's nonce. Older releases see an ordinary ping.
-constexpr int kMeterMarkShift = 48;
-constexpr uint64_t kMeterMark = 0x7274;
+// The upper bits of a meter's nonce. They are so many that a random nonce practically never
+// matches. Older releases see an ordinary ping.
+constexpr int kMeterMarkShift = 24;
+constexpr uint64_t kMeterMark = 0x72'7474'7274;
+constexpr uint64_t kFarStreamMark = kMeterMark + 1;  // a kernel has measured a far member
 
 bool IsOtherDistance(Duration a, Duration b) {
   const auto [low, high] = std::minmax(a, b);
@@ -44,13 +47,17 @@ void RoundTripMeter::OnAck(MemberEntry& from, uint64_t nonce) {
 
 // Two meters must not ping each other forever, so a recent ping is enough.
 void RoundTripMeter::OnPing(MemberEntry& from, uint64_t nonce) {
-  const bool is_recent = from.round_trip.pinged > ctx_.now - kPingRemembered;
-  if (nonce >> kMeterMarkShift == kMeterMark && !is_recent) Measure(from);
+  const uint64_t mark = nonce >> kMeterMarkShift;
+  if (mark != kMeterMark && mark != kFarStreamMark) return;
+  if (mark == kFarStreamMark && !std::exchange(has_far_stream_, true)) has_distance_changed_ = true;
+  if (from.round_trip.pinged <= ctx_.now - kPingRemembered) Measure(from);
 }
 
 // A TCP proxy makes a member look near, so TCP lowers only an estimate that has no other source.
 void RoundTripMeter::OnStream(MemberEntry* member, Duration measured) {
-  has_far_stream_ = has_far_stream_ || measured > kNegligibleTrip;
+  if (measured > kNegligibleTrip && !std::exchange(has_far_stream_, true)) {
+    has_distance_changed_ = true;
+  }
   if (!member) return members_.NoteContactRoundTrip(measured);
   RoundTrip& known = member->round_trip;
   if (member->rtt && measured <= known.estimate) return;
@@ -64,7 +71,7 @@ void RoundTripMeter::OnStream(MemberEntry* member, Duration measured) {
 void RoundTripMeter::Record(MemberEntry& member, Duration measured) {
   if (!ctx_.options.quick_checks) return;
   const RoundTrip before = member.round_trip;
-  measured = std::min(measured, kRoundTripMax);
+  measured = std::min(measured, MaySweep() ? kRoundTripMax : kNegligibleTrip);
   const Duration estimate = std::min(before.last.value_or(measured), measured);
   member.round_trip.last = measured;
   members_.SetRoundTrip(member, estimate);
@@ -72,7 +79,7 @@ void RoundTripMeter::Record(MemberEntry& member, Duration measured) {
   if (IsOtherDistance(before.estimate, measured)) Measure(member);
 }
 
-// Busy hosts also reply late, and sweeps of a large cluster would make them busier. Only the
+// Busy hosts also reply late, and more pings would make a large cluster busier. There, only a
 // kernel's measurement shows that the network is the cause.
 bool RoundTripMeter::MaySweep() const {
   return has_far_stream_ || members_.living().size() <= kSuccessorsMeasured;
@@ -115,7 +122,8 @@ void RoundTripMeter::Sweep() {
 void RoundTripMeter::Measure(MemberEntry& member) {
   if (!ctx_.self.IsParticipating() || !member.IsLiving()) return;
   uint64_t nonce = ctx_.nonce_rng.Next();
-  if (MaySweep()) nonce = kMeterMark << kMeterMarkShift | nonce >> (64 - kMeterMarkShift);
+  const uint64_t mark = has_far_stream_ ? kFarStreamMark : kMeterMark;
+  if (MaySweep()) nonce = mark << kMeterMarkShift | nonce >> (64 - kMeterMarkShift);
   Track(member, nonce);
   gossip_.Send(member, {{Ping{nonce}}, {}});
 }
