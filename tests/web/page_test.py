@@ -223,7 +223,8 @@ class PageTest(unittest.TestCase):
         self.page.expect("#banner", "No updates")
         self.page.expect("#health", "Unknown")
         self.cluster.start("gw-1")
-        self.page.expect("#observer", "node healthy")
+        # The voter gw-3 is dead, so gw-1 is healthy only until it notices that.
+        wait_for("the page gets updates", lambda: "Unknown" not in self.page.text("#health"))
         self.cluster.sotto("event", "again", "v8")
         self.page.expect("#events", "again v8")
         self.assertEqual(told(), 1)
