@@ -65,7 +65,7 @@ class AgentAdmin final : public ClusterAdmin {
   void AddNodeFindings(AgentStatus* status) const;
   std::vector<HealthFinding> Findings() const;
   // As FindingReporter::Update. With AgentHost::io, the host must call it there every few seconds,
-  // because the host has notes of its own.
+  // because the host also has local notes.
   void ReportFindings(const std::vector<HealthFinding>& findings);
   // Do not call this from an event callback.
   std::vector<std::string> Flapping() const;

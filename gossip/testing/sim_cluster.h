@@ -120,7 +120,7 @@ class SimCluster {
   void Heal();
   // Of all datagrams from now on, 0 to 100.
   void SetLoss(int percent);
-  // The distance between two nodes from now on. Every link also has up to 2 ms of its own.
+  // The distance between two nodes from now on. Every link adds up to 2 ms.
   void SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds round_trip);
 
   // ---- time -------------------------------------------------------------------------------------

@@ -112,7 +112,7 @@ void FarMembersWithBrokenPaths(World& world) {
   world.ExpectAgreement(world.HealBound(), "broken paths");
 }
 
-// The mean time in which node 0 declares the lost hosts of its own site dead.
+// The mean time in which node 0 declares the lost hosts in its site dead.
 Duration DetectNearHosts(World& world) {
   constexpr uint32_t kLosses = 12;
   Duration total;

@@ -169,7 +169,7 @@ class Incident(NamedTuple):
     code: str
     subject: str
     host: str  # the affected host, or a survivor
-    is_observer_healthy: bool | None  # None: it can have a consequence of its own
+    is_observer_healthy: bool | None  # None: the incident may affect the observer
     cause: Callable[[Site], object]
     repair: Callable[[Site], object]
 
