@@ -1,5 +1,5 @@
 // What a node asks of whoever renews its certificate: an issuer goes round, asks each member whose
-// is due for its request, and brings what it has signed (docs/internals/decisions/0020-renewal.md).
+// is due for its request, and brings what it has signed (docs/internals/decisions/0029-issuers.md).
 #ifndef SOTTO_GOSSIP_CERTIFICATE_COURIER_H_
 #define SOTTO_GOSSIP_CERTIFICATE_COURIER_H_
 
