@@ -26,11 +26,14 @@ int64_t ClockSampler::Sample::SkewS(Now now) const {
 }
 
 bool ClockSampler::NeedsSample(Now now, const std::string& member) const {
+  if (samples_.empty() || now.steady - samples_.back().at.steady >= kClockSampleInterval)
+    return true;
+  // This runs for every ping. A step of this host's clock shows in any one sample.
+  if (is_settled_ && samples_.back().SkewS(now) == 0) return false;
   const auto differs = [now](const Sample& sample) { return sample.SkewS(now) != 0; };
   const auto known = std::ranges::find(samples_, member, &Sample::member);
   if (known == samples_.end() ? samples_.size() < kClockSamplesMax : differs(*known)) return true;
-  return 2 * std::ranges::count_if(samples_, differs) > std::ssize(samples_) ||
-         now.steady - samples_.back().at.steady >= kClockSampleInterval;
+  return 2 * std::ranges::count_if(samples_, differs) > std::ssize(samples_);
 }
 
 uint32_t ClockSampler::ClockFor(Now now, const std::string& to, const Packet& packet) {
@@ -51,6 +54,9 @@ void ClockSampler::Learn(Now now, const std::string& from, const Packet& packet,
   }
   if (samples_.size() == kClockSamplesMax) samples_.erase(samples_.begin());
   samples_.push_back({from, now, clock});
+  is_settled_ =
+      samples_.size() == kClockSamplesMax &&
+      std::ranges::all_of(samples_, [now](const Sample& one) { return one.SkewS(now) == 0; });
 }
 
 int64_t ClockSampler::SkewS(Now now, const std::vector<MemberInfo>& members) const {

@@ -44,6 +44,7 @@ class ClockSampler {
 
   std::vector<Sample> samples_;  // the oldest first
   std::string asked_by_;
+  bool is_settled_ = false;  // there are enough samples, and all agreed with this host
 };
 
 }  // namespace sotto

@@ -55,6 +55,13 @@ TEST_F(ClockSamplerTest, OnlyTheHostWithTheWrongClockReportsIt) {
   EXPECT_EQ(Run({5000, 5000, 5000}, 0), Offsets(3));
 }
 
+TEST_F(ClockSamplerTest, AStepIsNoticedAfterAllSamplesAgreed) {
+  Offsets offsets(9);
+  Run(offsets, 10);
+  offsets[4] = 300;
+  EXPECT_EQ(Run(offsets, 10), offsets);
+}
+
 TEST_F(ClockSamplerTest, BothOfTwoHostsReportIt) { EXPECT_EQ(Run({0, 60}, 2), (Offsets{-60, 60})); }
 
 TEST_F(ClockSamplerTest, ClocksThatAgreeAreRarelySent) {
