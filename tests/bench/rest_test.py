@@ -7,10 +7,12 @@ Each limit is at least one seventh above the count that was measured when the li
 counts came from an unoptimised build.
 """
 
+import itertools
 import json
 import os
 import re
 import signal
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -25,11 +27,12 @@ MEASURED_S = 10
 WINDOW_S = 5
 SETTLE_S = 2
 WINDOWS_MAX = 40
+IDLE_WINDOWS = 3
 
 CALLS_PER_DATAGRAM = 3.9
 ALLOCATIONS_PER_DATAGRAM = 31
 BYTES_PER_NODE_S = 145
-INSTRUCTIONS_PER_NODE_S = 300_000  # GCC 12 without optimisation gives 220,000 to 250,000
+INSTRUCTIONS_PER_NODE_S = 300_000  # GCC 12 without optimisation gives 235,000 to 265,000
 
 
 class Bench:
@@ -63,7 +66,7 @@ def callgrind(bench, command):
 
 
 def instructions_per_second(bench, dump):
-    """Measures one window, or returns None if it had TLS. `dump` is callgrind's next file."""
+    """Measures one window, or returns None after a stall. `dump` is callgrind's next file."""
     time.sleep(SETTLE_S)  # the previous command has stalled the process
     callgrind(bench, "--zero")
     began = time.monotonic()
@@ -72,7 +75,7 @@ def instructions_per_second(bench, dump):
     lasted = time.monotonic() - began
     with open(dump, encoding="utf-8") as file:
         profile = file.read()
-    if re.search(r"^c?fn=\(\d+\) SSL_", profile, re.M):
+    if re.search(r"^c?fn=\(\d+\) (SSL_|sotto::Prober::On(Pause|ProbeTimeout)\()", profile, re.M):
         return None
     return int(re.search(r"^totals: (\d+)", profile, re.M).group(1)) / lasted
 
@@ -110,7 +113,7 @@ class Rest(unittest.TestCase):
 
     def test_instructions(self):
         # Under valgrind on a busy machine, probes time out and are repeated over TLS. One handshake
-        # costs as much as 2.5 s of the whole idle cluster. So only a window without one counts.
+        # costs as much as 2.5 s of the whole idle cluster. So only windows without a stall count.
         with tempfile.TemporaryDirectory() as folder:
             valgrind = ("valgrind", "--tool=callgrind", "--instr-atstart=no",
                         f"--callgrind-out-file={folder}/out")
@@ -118,9 +121,9 @@ class Rest(unittest.TestCase):
                 callgrind(bench, "--instr=on")
                 windows = (instructions_per_second(bench, f"{folder}/out.{number}")
                            for number in range(1, WINDOWS_MAX + 1))
-                rate = next((rate for rate in windows if rate is not None), None)
-        self.assertIsNotNone(rate, f"each of {WINDOWS_MAX} windows had a TLS handshake")
-        self.at_most(rate / bench.nodes, INSTRUCTIONS_PER_NODE_S,
+                rates = list(itertools.islice(filter(None, windows), IDLE_WINDOWS))
+        self.assertTrue(rates, f"the process stalled in each of {WINDOWS_MAX} windows")
+        self.at_most(statistics.median(rates) / bench.nodes, INSTRUCTIONS_PER_NODE_S,
                      "instructions of a node in a second")
 
 
