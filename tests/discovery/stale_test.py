@@ -10,8 +10,9 @@ import unittest
 from web_traffic import WebServer
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import temporary_directory  # noqa: E402
-from service_cluster import ServiceCluster, get  # noqa: E402
+from local_cluster import BUILT, GOSSIP_PORT, skip_without_root, temporary_directory  # noqa: E402
+from service_cluster import HTTP_PORT, HostCluster, ServiceCluster, get  # noqa: E402
+from site_network import Link, SiteNetwork  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 
@@ -89,6 +90,35 @@ class StaleInstances(unittest.TestCase):
         self.assertRegex(self.note(), "web on n3.* web on n4$")
         cluster.run(0, "forget", "n4", "--yes")
         self.expect("n2")
+
+
+class RestartDuringAPartition(unittest.TestCase):
+    def test_dns_keeps_answering_while_the_state_arrives(self):
+        skip_without_root()
+        network = self.enterContext(SiteNetwork("abb"))
+        folder = self.enterContext(temporary_directory())
+        cluster = self.enterContext(HostCluster(folder, BUILT, network, 0))
+        cluster.form()
+        server = network.call_at(1, lambda: WebServer("n2", network.ip(1)))
+        self.addCleanup(server.close)
+        cluster.run(1, "services", "add", "web", str(server.port))
+        cluster.wait_for_addresses("web", [1])
+        for other in 1, 2:
+            network.block_port(other, 0, GOSSIP_PORT)
+        network.apply()
+        wait_for("n1 is alone", lambda: "2 dead" in cluster.attempt(0, "members").stdout)
+        cluster.stop_for_restart(0)
+        cluster.launch(0)
+        cluster.wait_for_addresses("web", [1], [0])
+
+        def has_the_state():
+            self.assertEqual(cluster.resolve(0, "web"), {network.ip(1)})
+            metrics = network.call_at(0, lambda: get(f"http://{network.ip(0)}:{HTTP_PORT}/metrics"))
+            return "sotto_state_ready 1" in metrics[1].splitlines()
+
+        network.set_all_links(Link(round_trip_ms=400))  # the state follows the members that late
+        network.heal()
+        wait_for("n1 has the members' state", has_the_state, interval_s=0.02)
 
 
 if __name__ == "__main__":

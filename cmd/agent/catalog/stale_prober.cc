@@ -173,8 +173,11 @@ void StaleProber::Update(Instant now) {
   StaleSet stale = Probe(policy_.Select(input), awaits_contact);
   stale.is_cut_off = input.is_cut_off;
   // A node announces itself after it has tried its contacts.
-  stale.is_served_early = was_alone_ && is_alone_ && view_->standing.announced &&
-                          !state_->ready() && !stale.accepting.empty();
+  const bool may_begin_early =
+      was_alone_ && is_alone_ && view_->standing.announced && !stale.accepting.empty();
+  // The answers must not stop between the first contact and the arrival of the members' state.
+  stale.is_served_early =
+      !state_->ready() && (may_begin_early || node_.State()->stale()->is_served_early);
   for (const StoredInstance& stored : restored_) {
     const ServiceInstance& one = stored.instance;
     if (stale.is_cut_off || IsListedDead(one.member, now) || AcceptsProbes(stale, one)) {
