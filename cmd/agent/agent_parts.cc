@@ -142,6 +142,9 @@ void MakeAdmissions(AgentParts& parts) {
     for (auto* part : {&census.live, &census.dead, &census.left}) names.merge(*part);
     return names;
   };
+  options.is_member_rule_pending = [&parts] {
+    return parts.member_rule && parts.member_rule->is_pending();
+  };
   parts.admissions =
       std::make_unique<Admissions>(parts.env, parts.tokens.get(), std::move(options));
 }

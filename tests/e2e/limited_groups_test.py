@@ -207,7 +207,7 @@ class LeaveAndReturn(Fixture):
 
 class MemberSecret(Fixture):
     def test_the_option_sets_the_rule_when_its_value_changes(self):
-        addresses = dict(zip("aw", loopback_addresses(2)))
+        addresses = dict(zip("awx", loopback_addresses(3)))
         member = {"SOTTO_MEMBER_SECRET": secrets.token_hex(32), "SOTTO_ISSUERS": addresses["a"]}
         issuer = {**member, "SOTTO_ISSUER_SECRET": secrets.token_hex(32)}
 
@@ -232,6 +232,12 @@ class MemberSecret(Fixture):
         restart_issuer("unlimited")
         self.expect_rule(None)
         self.expect("w has an event", lambda: "lifted the limit" in self.cluster.run("w", "events"))
+
+        self.cluster.kill("w")  # the issuer then waits for it before it applies a new value
+        restart_issuer(RULE)
+        start("x", member)
+        self.expect("x runs", lambda: self.cluster.attempt("x", "members").returncode == 0)
+        self.assertIn("service:", self.cluster.run("a", "invite", "--rules"))
 
 
 if __name__ == "__main__":

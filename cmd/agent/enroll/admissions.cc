@@ -330,6 +330,10 @@ absl::StatusOr<Admissions::Applicant> Admissions::CheckRequest(const invite::Joi
                          invitations_.Inspect(request.secret(), applicant.guest, env_.UnixS()));
   applicant.preshared = PresharedRoleOf(env_.Trust()->record(), applicant.grant.mark.token);
   SOTTO_RETURN_IF_ERROR(CheckSynced(applicant));
+  if (applicant.preshared == JoinRole::kMember && options_.is_member_rule_pending &&
+      options_.is_member_rule_pending()) {
+    return Refused(codes::kJoinBusy, "the issuer has not applied the members' new rule yet");
+  }
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, OpenIssuer());
   if (!request.previous_key_proof().empty()) {
     applicant.previous_key = PublicKeyOf(request.previous_key_proof(), session).value_or("");

@@ -41,6 +41,8 @@ class Admissions final : public JoinHandler {
     std::function<void(const std::string& name, const Certificate&)> on_admitted = nullptr;
     // The hosts that the roster counts, including those that have not started yet. May be null.
     std::function<std::set<std::string>()> known_hosts = nullptr;
+    // MemberRuleOption::is_pending. May be null.
+    std::function<bool()> is_member_rule_pending = nullptr;
   };
   Admissions(AgentEnv* env, TokenDesk* desk, Options options)
       : env_(*env), desk_(*desk), options_(std::move(options)) {}

@@ -78,6 +78,8 @@ bool MemberRuleOption::IsDue() {
 
 bool MemberRuleOption::Step() {
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
+  is_pending_ =
+      issuer.ok() && !is_decided_ && !value_.empty() && HasChanged(env_.Trust()->record());
   if (!issuer.ok()) return false;
   const bool is_alone = std::ranges::none_of(env_.View()->members, [](const MemberInfo& member) {
     return !member.is_self && IsLiving(member.state);
@@ -85,6 +87,7 @@ bool MemberRuleOption::Step() {
   if (is_alone && knew_hosts_ && env_.Now() - started_ < kNewerRecordWait) return true;
   absl::Status status = is_decided_ ? absl::OkStatus() : Apply();
   is_decided_ = status.ok();
+  is_pending_ = false;
   if (is_decided_) Store(*issuer).IgnoreError();  // IsDue stays true
   const MutexLock lock(mutex_);
   problem_ = std::move(status);

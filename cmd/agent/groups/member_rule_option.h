@@ -2,11 +2,12 @@
 //
 // Each issuer stores its last value in the cluster record. A restart, a new issuer and the later
 // issuers of a rollout therefore keep a rule that a command has set.
-// Threads: AddNotes is safe. Ownership: the environment and the roster are borrowed.
+// Threads: the const methods are safe. Ownership: the environment and the roster are borrowed.
 // Errors: health reports a change that failed, and the next step tries again.
 #ifndef SOTTO_CMD_AGENT_GROUPS_MEMBER_RULE_OPTION_H_
 #define SOTTO_CMD_AGENT_GROUPS_MEMBER_RULE_OPTION_H_
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -37,6 +38,8 @@ class MemberRuleOption final : public Reconciler {
   bool IsDue() override;
   bool Step() override;
   void AddNotes(std::vector<HealthNote>* notes) const;
+  // Whether a changed value waits for a member, which may have a newer record.
+  bool is_pending() const { return is_pending_; }
 
  private:
   bool HasChanged(const ClusterRecord& record) const;
@@ -55,6 +58,7 @@ class MemberRuleOption final : public Reconciler {
   bool is_decided_ = false;
   bool was_applied_ = false;
 
+  std::atomic<bool> is_pending_ = false;
   mutable Mutex mutex_;
   absl::Status problem_ ABSL_GUARDED_BY(mutex_);
 };
