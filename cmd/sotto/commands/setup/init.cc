@@ -256,7 +256,8 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
-  if (IsServerStore(checked.config)) {
+  if (IsServerStore(checked.config) && checked.config.store.when_down == "cached" &&
+      checked.config.encryption.kek.empty()) {
     context.Note(
         "To restart while the database is down, a node needs a key cache. Configure a KEK, or set "
         "store.when_down = \"cached-plain\".");
