@@ -98,6 +98,20 @@ void EstimatesFollowTheLinks(World& world) {
   }
 }
 
+// Above 17 members, late acks count only after a TCP connection has measured a far member.
+void LargeClusterBecomesFar(World& world) {
+  if (!StartSettled(world)) return;
+  FormSites(world, 2, kFarTrip);
+  world.RunFor(Duration::Seconds(4) * world.size());
+  const WorldCounters before = world.counters();
+  world.RunFor(Duration::Seconds(30));
+  world.Expect(world.counters().stream_pings == before.stream_pings, "no probe times out");
+  for (uint32_t node = 1; node < world.size(); node += 2) {
+    world.Expect(world.core(node).RoundTripTo(world.name(0)) >= kFarTrip * 9 / 10,
+                 world.name(node) + " knows the distance");
+  }
+}
+
 void FarMembersWithBrokenPaths(World& world) {
   FormSites(world, 2, kFarTrip);
   if (!StartSettled(world)) return;
@@ -151,6 +165,7 @@ const std::vector<Scenario>& DistanceScenarios() {
       {"far_changing", "on changing delays, only crashed members die", 6, 3, ChangingDelays},
       {"far_estimates", "estimates follow the links, and ignore a stall", 6, 2,
        EstimatesFollowTheLinks},
+      {"far_large", "a large cluster adapts to a new delay", 20, 1, LargeClusterBecomesFar},
       {"far_broken", "far relays and TCP keep a member alive", 4, 4, FarMembersWithBrokenPaths},
       {"far_and_near", "far members do not delay the detection of a near one", 5, 3,
        NearHostBesideFarOnes},

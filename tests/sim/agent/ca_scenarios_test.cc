@@ -85,6 +85,30 @@ TEST(CaSim, TheStatusNeverListsARetiredCa) {
   }
 }
 
+TEST(CaSim, ARotationEndsOnlyWhenNoHostTrustsTheOldCa) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    int trusting = -1;
+    CaCluster cluster(seed, 4, 3);
+    cluster.delay_max_ms = 300;
+    cluster.loss_percent = 10;  // any issuer may then be the first to retire the old CA
+    SimNode* node = cluster.NodeOf("gw-0");
+    const std::string old_ca = CaFingerprint(*NewestCa(*node->Trust()));
+    cluster.RotateCa(cluster.hosts[0]);
+    node->Spawn(20, [&] {
+      while (FindCa(*node->Trust(), old_ca) != nullptr ||
+             node->agent().ca->Status().phase != CaPhase::kStable) {
+        if (!node->Sleep(std::chrono::milliseconds(20))) return;
+      }
+      trusting = 0;
+      for (const auto& [name, other] : cluster.Running()) {
+        trusting += FindCa(*other->Trust(), old_ca) != nullptr ? 1 : 0;
+      }
+    });
+    for (int i = 0; i < 40 && trusting < 0; ++i) cluster.Wait(5'000);
+    EXPECT_EQ(trusting, 0) << seed;
+  }
+}
+
 TEST(CaSim, HealthSaysThatNoRunningIssuerHasTheNewKey) {
   CaCluster cluster(1, 3, 2);
   cluster.hosts[1].side = 1;
