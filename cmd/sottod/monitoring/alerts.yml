@@ -7,13 +7,18 @@
 groups:
   - name: sotto
     rules:
-      # Each finding that is a cause on at least one node.
-      - record: cluster:finding:causes
+      # Each finding that is a cause, by target. The value is 2 if the target is its subject.
+      - record: target:finding:causes
         expr: >-
-          max by (job, cluster, exported_cluster, code, subject, level) (sotto_cluster_finding{cause=""}
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
+          (2 * sotto_cluster_finding{cause=""}
+          and on (job, instance, subject) label_replace(sotto_node_info, "subject", "$1", "node", "(.*)")
+          or sotto_cluster_finding{cause=""})
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
+      - record: cluster:finding:causes
+        expr: group by (job, cluster, exported_cluster, code, subject, level) (target:finding:causes)
 
       # A cut-off node sees running members as dead, and a member with a critical alert needs no second.
+      # A node names at most five dead members. Beyond that, the targets that are down supply the names.
       - record: cluster:member:dead
         expr: >-
           max by (cluster, exported_cluster, subject) (cluster:finding:causes{code="MEMBER_DEAD"}
@@ -22,38 +27,43 @@ groups:
           or max by (cluster, exported_cluster, subject) (sotto_cluster_finding{code="MEMBER_DEAD", subject!="many members"}
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
           unless on (cluster, exported_cluster, subject) label_replace(sotto_node_info, "subject", "$1", "node", "(.*)"))
+          or max by (cluster, exported_cluster, subject)
+          (label_replace(last_over_time(sotto_node_info[1d]), "subject", "$1", "node", "(.*)") and on (job, instance) up == 0
+          and on (cluster, exported_cluster) sotto_cluster_finding{code="MEMBER_DEAD", subject="many members"}
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
 
-      - record: cluster:service:down
+      # Dead members share an alert, and so do members with the same critical finding. It stays merged
+      # until the last one recovers, so that a flapping member cannot keep restarting its timer.
+      - record: cluster:outage:active
+        labels: {incident_kind: dead}
+        expr: cluster:member:dead{subject!="many members"} or ignoring (subject) cluster:member:dead
+      - record: cluster:outage:active
+        labels: {incident_kind: unhealthy}
+        expr: cluster:finding:causes{level="red"}
+      - record: cluster:outage:merged
         expr: >-
-          min by (job, cluster, exported_cluster, service) (label_replace(sotto_served_instances, "service", "$1", "exported_service", "(.+)")
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) == 0
+          label_replace(count without (subject) (cluster:outage:active) > 1
+          or count without (subject) (cluster:outage:active) and ignoring (subject) cluster:outage:merged{subject="several members"},
+          "subject", "several members", "", "")
+          or ignoring (subject) cluster:outage:active
 
-      # Maps a host's name to its `instance`, unless two targets have that name.
-      - record: cluster:member:targets
+      - record: target:service:down
         expr: >-
-          max by (job, instance, cluster, exported_cluster, subject)
-          (label_replace(last_over_time(sotto_node_info{node!=""}[10m]), "subject", "$1", "node", "(.*)"))
-      - record: cluster:member:instance
-        expr: >-
-          cluster:member:targets and ignoring (instance) count without (instance) (cluster:member:targets) == 1
-      - record: cluster:finding:located
-        expr: >-
-          cluster:finding:causes
-          * on (job, cluster, exported_cluster, subject) group_left (instance) cluster:member:instance
-          or ignoring (instance) cluster:finding:causes
+          label_replace(label_join(sotto_served_instances == 0, "subject", "", "service"), "subject", "$1", "exported_service", "(.+)")
+          + on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
 
       # SottoWarnings and SottoDatabaseDown time each host separately, and then merge the hosts into
       # one alert. `for` alone cannot do that, because its timer restarts when a label changes.
       - record: cluster:problem:active
-        labels: {kind: warning}
+        labels: {incident_kind: warning}
         expr: >-
           (cluster:finding:causes{level="yellow", code!~"MEMBER_DEAD|LOCK_NO_MAJORITY|LOCK_RESET_NEEDED|VIP_NO_HOLDER|DB_.*",
           code!~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"}
           unless on (cluster, exported_cluster, code, subject) (cluster:finding:causes{level="red"}
-          or label_replace(label_join(cluster:service:down, "subject", "", "service"), "code", "SERVICE_FAILING", "", "")))
+          or label_replace(target:service:down, "code", "SERVICE_FAILING", "", "")))
           or (sotto_health_findings{level="yellow"} > 0 unless on (job, instance) sotto_cluster_finding)
       - record: cluster:problem:active
-        labels: {kind: database}
+        labels: {incident_kind: database}
         expr: >-
           max without (code, level) (cluster:finding:causes{code=~"DB_.*", level!="note"})
           or (sotto_sql_up == 0 unless on (job, instance) sotto_cluster_finding)
@@ -62,18 +72,59 @@ groups:
       # The alerts wait one more minute, for hosts that noticed the same incident a little later.
       - record: cluster:problem:lasting
         expr: >-
-          time() - cluster:problem:since{kind="warning"} >= 29 * 60
-          or time() - cluster:problem:since{kind="database"} >= 9 * 60
+          time() - cluster:problem:since{incident_kind="warning"} >= 29 * 60
+          or time() - cluster:problem:since{incident_kind="database"} >= 9 * 60
       - record: cluster:problem:merged
         expr: >-
           label_replace(count without (subject) (cluster:problem:lasting{subject!="", code!="SERVICE_FAILING"}) > 1,
           "subject", "several members", "", "")
           or ignoring (subject) cluster:problem:lasting
-      - record: cluster:problem:located
+
+      # The targets that report each incident, with all their labels.
+      - record: target:incident:reports
+        labels: {incident_kind: unhealthy}
+        expr: target:finding:causes{level="red"}
+      - record: target:incident:reports
+        labels: {incident_kind: warning}
         expr: >-
-          cluster:problem:merged{code!="SERVICE_FAILING"}
-          * on (job, cluster, exported_cluster, subject) group_left (instance) cluster:member:instance
-          or ignoring (instance) cluster:problem:merged
+          target:finding:causes{level="yellow"}
+          and on (job, cluster, exported_cluster, code, subject) cluster:problem:lasting{incident_kind="warning"}
+      - record: target:incident:reports
+        labels: {incident_kind: database}
+        expr: >-
+          max without (code, level) (target:finding:causes{code=~"DB_.*", level!="note"})
+          and on (job, cluster, exported_cluster, subject) cluster:problem:lasting{incident_kind="database"}
+      - record: target:incident:reports
+        labels: {incident_kind: exposed}
+        expr: target:finding:causes{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"}
+      - record: target:incident:reports
+        labels: {incident_kind: blocked}
+        expr: >-
+          label_join(sotto_unmet_blocked_by > 0, "subject", "", "member")
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
+      - record: target:incident:reports
+        labels: {incident_kind: service_down}
+        expr: target:service:down
+      - record: target:incident:reports
+        labels: {incident_kind: service_gone}
+        expr: >-
+          label_replace(label_join(0 * (sotto_served_instances offset 1h unless sotto_served_instances),
+          "subject", "", "service"), "subject", "$1", "exported_service", "(.+)")
+          + on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
+      - record: target:incident:merged
+        expr: >-
+          label_replace(max without (subject) (target:incident:reports), "subject", "several members", "", "")
+          and on (job, cluster, exported_cluster, incident_kind, code, subject) (cluster:outage:merged or cluster:problem:merged)
+          or ignoring (subject) target:incident:reports
+      # An alert takes the labels of one target. An affected host comes first (2), then the previous
+      # choice even while it is down (+ 0.5), and then the longest-running node (+ at most 0.1).
+      - record: target:incident:chosen
+        expr: >-
+          topk by (job, cluster, exported_cluster, incident_kind, code, subject) (1,
+          (floor(target:incident:chosen) + 0.5
+          and on (job, cluster, exported_cluster, incident_kind, code, subject) target:incident:merged)
+          or target:incident:merged + on (job, instance) group_left () 1e8 / (1e9 + sotto_start_time_seconds)
+          or target:incident:merged)
 
       - alert: SottoNotScraped
         expr: >-
@@ -88,15 +139,20 @@ groups:
 
       - alert: SottoMemberDead
         expr: >-
-          cluster:member:dead
+          max without (incident_kind) (cluster:outage:merged{incident_kind="dead"})
           or on (cluster, exported_cluster) max by (cluster, exported_cluster)
           ((sotto_members{state="dead"} unless on (job, instance) sotto_cluster_finding)
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ with $labels.subject }}lost {{ . }}{{ else }}{{ $value }} dead member(s){{ end }}"
-          description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
+          summary: >-
+            Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ if $labels.subject }}lost
+            {{ $all := printf "cluster:outage:active{incident_kind='dead', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
+            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
+            else if eq $i 5 }} and others{{ end }}{{ end }}{{ else }}{{ $value }} dead member(s){{ end }}
+          description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
       - alert: SottoMembersMissing
         expr: >-
@@ -120,33 +176,39 @@ groups:
 
       - alert: SottoUnhealthy
         expr: >-
-          cluster:finding:located{level="red", subject="many members"}
-          or ignoring (subject, instance) cluster:finding:located{level="red"}
+          group without (incident_kind) (target:incident:chosen{incident_kind="unhealthy"})
           or (sotto_health_findings{level="red"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ with $labels.subject }}{{ $labels.code }} on {{ . }}{{ else }}{{ $labels.instance }} reports critical health{{ end }}"
+          summary: >-
+            {{ if $labels.subject }}{{ $labels.code }} on
+            {{ $all := printf "cluster:outage:active{incident_kind='unhealthy', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
+            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
+            else if eq $i 5 }} and others{{ end }}{{ end }}{{ else }}{{ $labels.instance }} reports critical health{{ end }}
           description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoWarnings
         expr: >-
-          max without (kind) (cluster:problem:located{kind="warning"})
+          group without (incident_kind) (target:incident:chosen{incident_kind="warning"}
+          or cluster:problem:lasting{incident_kind="warning", subject=""})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ if eq $labels.subject "several members" }}{{ $labels.code }} on
-            {{ range $i, $one := printf "topk(5, cluster:problem:lasting{kind='warning', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q})"
+            {{ $all := printf "cluster:problem:lasting{incident_kind='warning', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
             $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ if gt $value 5.0 }} and others{{ end }}{{
+            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
+            else if eq $i 5 }} and others{{ end }}{{ end }}{{
             else if $labels.subject }}{{ $labels.code }} on {{ $labels.subject }}{{
             else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}
           description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoKeyExposed
         expr: >-
-          cluster:finding:causes{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER", level!="note"}
+          group without (incident_kind) (target:incident:chosen{incident_kind="exposed"})
           or (sotto_health_finding{code=~"KEY_EXPOSED|KEY_NOT_DESTROYED|STORE_EXPOSED|EVICTED_ISSUER"} > 0
           unless on (job, instance) sotto_cluster_finding)
         for: 5m
@@ -157,8 +219,7 @@ groups:
 
       - alert: SottoKeyChangeBlocked
         expr: >-
-          max by (job, cluster, exported_cluster, code, member) (sotto_unmet_blocked_by
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
+          group without (incident_kind, subject) (target:incident:chosen{incident_kind="blocked"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -204,15 +265,17 @@ groups:
 
       - alert: SottoDatabaseDown
         expr: >-
-          max without (kind) (cluster:problem:located{kind="database"})
+          group without (incident_kind) (target:incident:chosen{incident_kind="database"}
+          or cluster:problem:lasting{incident_kind="database", subject=""})
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ if eq $labels.subject "several members"
-            }}{{ range $i, $one := printf "topk(5, cluster:problem:lasting{kind='database', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q})"
+            }}{{ $all := printf "cluster:problem:lasting{incident_kind='database', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
             $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ if gt $value 5.0 }} and others{{ end }}{{
+            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
+            else if eq $i 5 }} and others{{ end }}{{ end }}{{
             else }}{{ or $labels.subject $labels.instance }}{{ end }} cannot use the database
           description: "The cluster keeps working with its current keys, but key rotation is paused."
 
@@ -255,17 +318,16 @@ groups:
 
       - alert: SottoServiceDown
         expr: >-
-          cluster:service:down
+          0 * group without (incident_kind, subject) (target:incident:chosen{incident_kind="service_down"})
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Service {{ $labels.service }} has no served instance"
+          summary: "Service {{ or $labels.exported_service $labels.service }} has no served instance"
           description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
 
       - alert: SottoServiceGone
         expr: >-
-          max by (job, cluster, exported_cluster, service, exported_service) ((sotto_served_instances offset 1h unless sotto_served_instances)
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
+          group without (incident_kind, subject) (target:incident:chosen{incident_kind="service_gone"})
         for: 2m
         labels: {severity: warning}
         annotations:

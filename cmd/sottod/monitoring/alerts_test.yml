@@ -60,7 +60,7 @@ tests:
           - exp_labels: {severity: warning, cluster: edge}
             exp_annotations:
               summary: "Cluster edge has 1 dead member(s)"
-              description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
   - name: one node of three stays alone, and only its own cluster says so
     interval: 1m
@@ -182,7 +182,7 @@ tests:
       - eval_time: 6m
         alertname: SottoKeyChangeBlocked
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, cluster: edge, code: KEY_NOT_DESTROYED, member: c}
+          - exp_labels: {severity: warning, job: sotto, instance: a, cluster: edge, code: KEY_NOT_DESTROYED, member: c}
             exp_annotations:
               summary: "c blocks a key change or an eviction (KEY_NOT_DESTROYED)"
               description: "Run `sotto status` to see the command that helps."
@@ -206,7 +206,7 @@ tests:
           - exp_labels: {severity: warning, cluster: prod, exported_cluster: core}
             exp_annotations:
               summary: "Cluster core has 1 dead member(s)"
-              description: "Run `sotto members` to list the dead members. Remove a permanently lost member with `sotto forget NAME`."
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
   - name: an address loses its holder, and a job's lock starts to expire
     interval: 1m
@@ -244,7 +244,7 @@ tests:
       - eval_time: 5m
         alertname: SottoServiceDown
         exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, cluster: edge, service: web}
+          - exp_labels: {severity: critical, job: sotto, instance: a, cluster: edge, service: web}
             exp_annotations:
               summary: "Service web has no served instance"
               description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
@@ -261,7 +261,7 @@ tests:
       - eval_time: 65m
         alertname: SottoServiceGone
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, service: web}
+          - exp_labels: {severity: warning, job: sotto, instance: a, service: web}
             exp_annotations:
               summary: "Service web has no instance any more"
               description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."
@@ -395,7 +395,7 @@ tests:
           - {labels: '{alertname="SottoDatabaseDown", subject="a", job="sotto", instance="a:7951"}', value: 1}
           - {labels: '{alertname="SottoWarnings", subject="a", job="sotto", instance="a:7951"}', value: 1}
 
-  - name: only a subject that is one scraped host has an instance
+  - name: duplicate names and services get the instance that reports them
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a:7951", cluster="edge", node="a"}', values: "1x40"}
@@ -410,9 +410,9 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="SottoUnhealthy", subject="a", job="sotto", instance="a:7951"}', value: 1}
-          - {labels: '{alertname="SottoUnhealthy", subject="b", job="sotto"}', value: 1}
-          - {labels: '{alertname="SottoWarnings", subject="a", job="sotto"}', value: 1}
-          - {labels: '{alertname="SottoWarnings", subject="web", job="sotto"}', value: 1}
+          - {labels: '{alertname="SottoUnhealthy", subject="b", job="sotto", instance="a:7951"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="a", job="sotto", instance="a:7951"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", subject="web", job="sotto", instance="a:7951"}', value: 1}
 
   - name: hosts with the same lasting problem share an alert that names them
     interval: 1m
@@ -428,14 +428,126 @@ tests:
       - eval_time: 11m
         alertname: SottoDatabaseDown
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: several members}
+          - exp_labels: {severity: warning, job: sotto, instance: "a:7951", cluster: edge, subject: several members}
             exp_annotations:
               summary: "a, b cannot use the database"
               description: "The cluster keeps working with its current keys, but key rotation is paused."
       - eval_time: 30m
         alertname: SottoWarnings
         exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, cluster: edge, subject: several members, code: DISK_FULL, level: yellow}
+          - exp_labels: {severity: warning, job: sotto, instance: "a:7951", cluster: edge, subject: several members, code: DISK_FULL, level: yellow}
             exp_annotations:
               summary: "DISK_FULL on a, b"
+              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
+
+  - name: an alert keeps one target's labels while that target restarts
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x40"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="a", team="team-a"}', values: "2000x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="DISK_FULL", subject="a", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="KEY_EXPOSED", subject="the cluster", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x40"}
+      - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", team="team-a", code="KEY_EXPOSED", member="c"}', values: "1x40"}
+      - {series: 'sotto_served_instances{job="sotto", instance="a", team="team-a", service="sotto", exported_service="web"}', values: "0x40"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1x32 stale 1x6"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="b", team="team-b"}', values: "1000x32 stale 3000x6"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DISK_FULL", subject="a", level="yellow"}', values: "1x32 stale 1x6"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="KEY_EXPOSED", subject="the cluster", level="yellow"}', values: "1x32 stale 1x6"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x32 stale 1x6"}
+      - {series: 'sotto_unmet_blocked_by{job="sotto", instance="b", team="team-b", code="KEY_EXPOSED", member="c"}', values: "1x32 stale 1x6"}
+      - {series: 'sotto_served_instances{job="sotto", instance="b", team="team-b", service="sotto", exported_service="web"}', values: "0x32 stale 0x6"}
+    promql_expr_test:
+      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
+        eval_time: 33m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="a", team="team-a"}', value: 1}
+          - {labels: '{alertname="SottoKeyExposed", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoKeyChangeBlocked", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoServiceDown", instance="b", team="team-b"}', value: 1}
+      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="a", team="team-a"}', value: 1}
+          - {labels: '{alertname="SottoKeyExposed", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoKeyChangeBlocked", instance="b", team="team-b"}', value: 1}
+          - {labels: '{alertname="SottoServiceDown", instance="b", team="team-b"}', value: 1}
+      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples: []
+
+  - name: dead members share an alert, although one of them flaps
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x70"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "_ 1 stale 1 stale 1"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "Cluster edge has lost b, c"
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+
+  - name: the lost targets of a large partition share an alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="many members", level="yellow"}', values: "_ 1x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="b", team="team-b"}', values: "1 0x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", team="team-c", cluster="edge", node="c"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="c", team="team-c"}', values: "1 0x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="d", team="team-d", cluster="edge", node="d"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="d", team="team-d"}', values: "1 0x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="e", team="team-e", cluster="edge", node="e"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="e", team="team-e"}', values: "1 0x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="f", team="team-f", cluster="edge", node="f"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="f", team="team-f"}', values: "1 0x9"}
+      - {series: 'sotto_node_info{job="sotto", instance="g", team="team-g", cluster="edge", node="g"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="g", team="team-g"}', values: "1 0x9"}
+    promql_expr_test:
+      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="SottoMemberDead"}', value: 1}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "Cluster edge has lost b, c, d, e, f and others"
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+
+  - name: a partition with both sides scraped raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1x70"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="b", team="team-b"}', values: "2000x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x70"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="MINORITY", subject="b", level="red"}', values: "1x70"}
+      - {series: 'sotto_health_findings{job="sotto", instance="b", team="team-b", level="red"}', values: "1x70"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", team="team-c", cluster="edge", node="c"}', values: "1x70"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="c", team="team-c"}', values: "1000x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "1x70"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="c", team="team-c", code="MINORITY", subject="c", level="red"}', values: "1x70"}
+      - {series: 'sotto_health_findings{job="sotto", instance="c", team="team-c", level="red"}', values: "1x70"}
+    promql_expr_test:
+      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", instance="c", team="team-c"}', value: 1}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: SottoUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: critical, job: sotto, instance: c, team: team-c, cluster: edge, code: MINORITY, level: red, subject: several members}
+            exp_annotations:
+              summary: "MINORITY on b, c"
               description: "Run `sotto status` on an affected host to see the problem and how to fix it."
