@@ -9,6 +9,7 @@
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/enroll/enrollment.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/hosts/member_list.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -95,7 +96,7 @@ bool Agent::MayActOn(const Event& event) {
 
 std::vector<HealthNote> Agent::Problems() const {
   if (const absl::Status status = parts_->fork.Check(); !status.ok()) {
-    return {{codes::kNodeNotReady, NoteLevel::kRed, std::string(status.message())}};
+    return {findings::kNodeNotReady.Note(status.message())};
   }
   const std::lock_guard lock(parts_->stop_mutex);
   if (parts_->is_stopping) return {};

@@ -18,6 +18,7 @@
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
+#include "cmd/agent/findings/database.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/limited_groups.h"
@@ -50,15 +51,8 @@ std::string MarkOfSigner(const Certificate& certificate,
 }
 
 HealthNote DiscoveryNote(const absl::Status& status) {
-  std::string text =
-      absl::StrCat("peer discovery through the database is failing: ", Describe(status));
-  if (ErrorCode(status) == codes::kDbPermission) {
-    text += "; grant the database user SELECT, INSERT, UPDATE and DELETE on ClusterDiscovery";
-  } else if (ErrorCode(status) == codes::kDbReadOnly) {
-    text += "; make the server writable, or add the primary to store.url";
-  }
-  if (IsNotAllowed(status)) text += ". To run without discovery, set discovery.enabled = false";
-  return {codes::kDiscoveryFailed, NoteLevel::kYellow, std::move(text)};
+  return findings::kDiscoveryFailed.Note(
+      Describe(status), findings::DiscoveryAdvice(ErrorCode(status), IsNotAllowed(status)));
 }
 
 // Discovery's findings are skipped while the database is down.

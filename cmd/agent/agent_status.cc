@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/network.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -21,9 +21,7 @@ std::optional<HealthNote> FindLockout(const AgentStatus& status,
            !is_peer_behind;
   });
   if (found == status.refusals.end()) return std::nullopt;
-  return HealthNote{codes::kLockedOut, NoteLevel::kYellow,
-                    absl::StrCat("this node reaches no majority, and ", found->peer,
-                                 " uses another cluster key. It must rejoin the cluster")};
+  return findings::kLockedOut.Note(found->peer);
 }
 
 }  // namespace sotto

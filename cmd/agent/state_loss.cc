@@ -1,6 +1,7 @@
 #include "cmd/agent/state_loss.h"
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/host.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
@@ -71,10 +72,9 @@ bool RecoverableFile::Step() {
 void RecoverableFile::AddNotes(std::vector<HealthNote>* notes) const {
   const std::string copy = directory_.CorruptPathOf(file_);
   if (!stuck_.ok()) {
-    notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow, std::string(stuck_.message())});
+    notes->push_back(findings::kStateFileUnreadable.Note(stuck_.message()));
   } else if (has_copy_) {
-    notes->push_back({codes::kStateFileDamaged, NoteLevel::kYellow,
-                      absl::StrCat(LossText(directory_, file_), ". Then delete ", copy)});
+    notes->push_back(findings::kStateFileDamaged.Note(LossText(directory_, file_), copy));
   }
 }
 

@@ -30,6 +30,7 @@
 #include "cmd/agent/agent_admin.h"
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/events/event_feed.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/groups/member_rule_option.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/http/host_names.h"
@@ -283,7 +284,7 @@ absl::Status Daemon::Start(bool secrets_locked, bool accept_rollback) {
     // The kernel keeps the path of a bound socket in memory, so this does not wait for a disk.
     for (const auto& [path, code] : extra_sockets_) {
       if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;
-      notes->push_back({code, NoteLevel::kYellow, path + " was deleted; restart sottod"});
+      notes->push_back(findings::kSocketDeleted.WithCode(code).Note(path));
     }
   };
   hooks.before_reload = [this] { RestoreSocketGroups(); };
@@ -303,7 +304,7 @@ std::shared_ptr<AdminSocket> Daemon::OpenExtraSocket(const std::string& path,
                                                      const char* code) {
   if (path.empty()) return nullptr;
   const auto note = [&](const std::string& text) {
-    socket_notes_.push_back({code, NoteLevel::kYellow, absl::StrCat(setting, ": ", text)});
+    socket_notes_.push_back(findings::kSocketUnusable.WithCode(code).Note(setting, text));
   };
   // A directory can be opened to only one group.
   const Config::Admin& admin = loaded_.config.admin;
@@ -312,9 +313,8 @@ std::shared_ptr<AdminSocket> Daemon::OpenExtraSocket(const std::string& path,
   };
   const bool shares_with_admin = shares_with(admin.socket, admin.group);
   if (shares_with_admin || shares_with(admin.view_socket, admin.view_group)) {
-    note(absl::StrCat("it is in the same directory as ",
-                      shares_with_admin ? "admin.socket" : "admin.view_socket",
-                      ", which is for a different group; put it in a separate directory"));
+    socket_notes_.push_back(findings::kSocketSharesDirectory.WithCode(code).Note(
+        setting, shares_with_admin ? "admin.socket" : "admin.view_socket"));
     return nullptr;
   }
   auto socket = AdminSocket::Open(path, group);
@@ -453,12 +453,11 @@ void Daemon::RetryConsul() {
 // `status` is OK if the only obstacle is that this host does not have the address.
 void Daemon::LogNotStarted(const std::string& section, const std::string& bind,
                            const absl::Status& status) {
-  const std::string error = status.ok()
-                                ? section + ".bind: this host does not have the address " + bind
-                                : std::string(status.message());
   // A missing address is only a note, because a standby lacks its virtual address by design.
-  const HealthNote note{status.ok() ? codes::kAddressNotLocal : ErrorCode(status),
-                        status.ok() ? NoteLevel::kNote : NoteLevel::kYellow, error};
+  const HealthNote note =
+      status.ok() ? findings::kAddressNotLocal.Note(section, bind)
+                  : findings::kBindFailed.WithCode(ErrorCode(status)).Note(status.message());
+  const std::string& error = note.text;
   const std::lock_guard lock(bind_errors_mutex_);
   if (std::exchange(bind_errors_[section], note).text == error) return;
   const std::string advice = ". sottod keeps trying; correct " + section + ".bind if it is wrong";
@@ -480,13 +479,11 @@ void Daemon::AddBindNotes(std::vector<HealthNote>* notes) {
 std::vector<HealthNote> Daemon::StartNotes(const std::string& group_note, bool secrets_locked) {
   std::vector<HealthNote> notes = CheckAdvertised(loaded_.config, *agent_->node().View());
   if (!group_note.empty()) {
-    notes.push_back({codes::kAdminGroupShutOut, NoteLevel::kYellow, group_note});
+    notes.push_back(findings::kAdminGroupShutOut.Note(group_note));
   }
   notes.insert(notes.end(), socket_notes_.begin(), socket_notes_.end());
   if (!secrets_locked) {
-    notes.push_back({codes::kNoSecureHeap, NoteLevel::kNote,
-                     "sottod could not lock the memory that holds keys, so keys may be written to "
-                     "swap. Raise the memlock limit (LimitMEMLOCK in the systemd unit)"});
+    notes.push_back(findings::kNoSecureHeap.Note());
   }
   for (const HealthNote& note : notes) {
     log_->Write({LogLevel::kWarn, "start_note", {{"code", note.code}, {"message", note.text}}});

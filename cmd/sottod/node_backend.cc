@@ -10,6 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/agent/findings/daemon.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/apps/users.h"
@@ -37,9 +39,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
   state.vips->AddNotes(out->vips, &out->lasting_notes);
   out->state_access = state.access();
   if (out->up_s < kReadyTimeoutS || state.node->State()->ready()) return;
-  out->lasting_notes.push_back({codes::kStateNotReady, NoteLevel::kYellow,
-                                "this node has not fetched the other members' state, so it cannot "
-                                "serve state or service queries"});
+  out->lasting_notes.push_back(findings::kStateNotReady.Note());
 }
 
 }  // namespace
@@ -83,11 +83,7 @@ DaemonSnapshot NodeBackend::Look() const {
     out.lasting_notes.push_back(std::move(note));
   }
   if (const uint64_t lost = log_->lost(); lost > 0) {
-    out.lasting_notes.push_back(
-        {codes::kLogLinesLost, NoteLevel::kYellow,
-         absl::StrCat(
-             lost,
-             " log lines were dropped because the log reader was too slow or the disk was full")});
+    out.lasting_notes.push_back(findings::kLogLinesLost.Note(lost));
   }
   if (hooks_.add_notes) hooks_.add_notes(&out.lasting_notes);
   AddServiceFacts(state_, &out);
@@ -98,16 +94,10 @@ DaemonSnapshot NodeBackend::Look() const {
   out.show_left = admin_.config().gossip.protocol.show_left;
   std::lock_guard lock(mutex_);
   if (!reload_refusal_.empty()) {
-    out.lasting_notes.push_back(
-        {codes::kReloadFailed, NoteLevel::kYellow,
-         absl::StrCat(
-             "the last reload was rejected, so the previous configuration is still in use: ",
-             reload_refusal_)});
+    out.lasting_notes.push_back(findings::kReloadFailed.Note(reload_refusal_));
   }
   if (!pending_restart_.empty()) {
-    out.lasting_notes.push_back(
-        {codes::kRestartNeeded, NoteLevel::kYellow,
-         absl::StrCat("restart sottod to apply these changed settings: ", pending_restart_)});
+    out.lasting_notes.push_back(findings::kRestartNeeded.Note(pending_restart_));
   }
   return out;
 }
@@ -115,8 +105,7 @@ DaemonSnapshot NodeBackend::Look() const {
 DaemonSnapshot NodeBackend::Snapshot() const {
   DaemonSnapshot out = Look();
   if (!node_.IsResponsive(kNodePatience)) {
-    out.lasting_notes.push_back(
-        {codes::kNodeUnresponsive, NoteLevel::kRed, "the protocol loop has not responded for 2 s"});
+    out.lasting_notes.push_back(findings::kNodeUnresponsive.Note());
     std::lock_guard lock(mutex_);
     out.stats = last_stats_;
     out.topics = last_topics_;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/network.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
@@ -32,15 +32,9 @@ std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& vi
                   [](const Endpoint& endpoint) { return !IsLoopback(endpoint); });
   for (const Endpoint& endpoint : view.advertised) {
     if (IsWildcard(endpoint) || IsUnroutable(endpoint)) {
-      notes.push_back({codes::kBadAdvertise, NoteLevel::kRed,
-                       absl::StrCat("the advertised address ", ToString(endpoint),
-                                    " does not identify a single host, so other members cannot "
-                                    "reach this node. Set gossip.advertise")});
+      notes.push_back(findings::kAdvertisesNoHost.Note(ToString(endpoint)));
     } else if (IsLoopback(endpoint) && (has_outside_contact || has_outside_listener)) {
-      notes.push_back({codes::kBadAdvertise, NoteLevel::kYellow,
-                       absl::StrCat("the advertised address ", ToString(endpoint),
-                                    " is a loopback address, so other hosts cannot reach this "
-                                    "node. Set gossip.advertise")});
+      notes.push_back(findings::kAdvertisesLoopback.Note(ToString(endpoint)));
     }
   }
   return notes;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/sottod/stored_tags.pb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/wire/statement_codec.h"
@@ -88,9 +89,7 @@ void StoredTags::AddNotes(std::vector<HealthNote>* notes) {
   if (file_.IsDue()) file_.Step();
   file_.AddNotes(notes);
   if (!is_too_large_) return;
-  notes->push_back({codes::kTagsInvalid, NoteLevel::kYellow,
-                    "the stored tags are not in use, because they and node.tags exceed 512 bytes. "
-                    "Shorten node.tags, and run `sotto reload`"});
+  notes->push_back(findings::kTagsInvalid.Note());
 }
 
 bool StoredTags::Parse(const std::string& body) {

@@ -106,15 +106,14 @@ class ValidityChecker {
     // One that another authority has issued is renewed there, and stays what it is.
     const bool is_root = item.subject == item.issuer;
     const std::string renew =
-        is_node   ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir DIR")
-        : is_root ? "sotto certs ca create --cluster NAME --dir NEW"
+        is_node   ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir ./")
+        : is_root ? "sotto ca rotate"
                   : absl::StrCat("have it renewed by its issuer, ", item.issuer);
     const std::string then =
         is_node
             ? ". To renew it manually, run this where the CA key is, install both files and reload"
         : is_root
-            ? ". Replace the CA with `sotto ca rotate` on a host that has the CA key, or manually "
-              "(docs/certificates.md)"
+            ? ". Replace the CA manually (docs/certificates.md), or on a host that has the CA key"
             : "";
     const std::string rejoin =
         is_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
@@ -166,12 +165,13 @@ class ValidityChecker {
     if (expiry == Expiry::kExpired) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
-                       ". It still revokes the certificates on it. Renew it"),
-          "sotto certs revoke --dir DIR");
+                       ". It still revokes the certificates on it. Renew it in the CA directory"),
+          "sotto certs revoke --dir ./");
     } else if (expiry == Expiry::kSoon) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpiresSoon,
-          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s)),
-          "sotto certs revoke --dir DIR");
+          absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s),
+                       ". Renew it in the CA directory"),
+          "sotto certs revoke --dir ./");
     }
   }
 

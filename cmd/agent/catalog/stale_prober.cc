@@ -9,10 +9,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/agent/keys/unmet.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
-#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -87,12 +87,8 @@ void AddStaleNote(const ClusterState& state, std::vector<HealthNote>* notes) {
     members.insert(one.member);
   }
   if (names.empty()) return;
-  notes->push_back({codes::kServiceStale,
-                    NoteLevel::kNote,
-                    "this node serves stale instances of unreachable members, because their ports "
-                    "accept connections: " +
-                        NameList({names.begin(), names.end()}),
-                    {members.begin(), members.end()}});
+  notes->push_back(findings::kServiceStale.NoteAbout({members.begin(), members.end()},
+                                                     NameList({names.begin(), names.end()})));
 }
 
 StaleProber::StaleProber(Node* node, const Roster* roster, Options options)

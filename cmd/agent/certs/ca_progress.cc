@@ -4,48 +4,35 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
+#include "absl/strings/substitute.h"
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/keys/unmet.h"
 #include "crypto/pki/ca_rotation.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
 namespace {
 
-constexpr size_t kPendingNamesMax = 5;
-
 struct Advice {
   CaStep step;
-  const char* text;  // HOSTS and NAME are replaced
+  const char* text;
 };
 
 constexpr Advice kAdvice[] = {
-    {CaStep::kRenewing,
-     "No new certificate yet: HOSTS. If this lasts, run sotto doctor there and check that an "
-     "issuer with the new CA's key is up"},
-    {CaStep::kStoring, "Not yet stored by: HOSTS. If this lasts, run sotto doctor there"},
-    {CaStep::kNeedsKey,
-     "No new CA key yet: HOSTS. If this lasts, run sotto issuer add NAME on another issuer"},
-    {CaStep::kEarlierRelease, "Running an earlier release: HOSTS. Upgrade sotto there"},
-    {CaStep::kDown,
-     "Down: HOSTS. Start each host, or run sotto ca rotate --yes-lock-out NAME on an issuer"},
-    {CaStep::kMustRejoin,
-     "Not rejoined: HOSTS. Run sotto invite NAME here and sotto join TOKEN --new-ca there. For a "
-     "stolen host, run sotto evict with its name"},
+    {CaStep::kRenewing, findings::kAdviceForRenewing},
+    {CaStep::kStoring, findings::kAdviceForStoring},
+    {CaStep::kNeedsKey, findings::kAdviceForNeedsKey},
+    {CaStep::kEarlierRelease, findings::kAdviceForEarlierRelease},
+    {CaStep::kDown, findings::kAdviceForDown},
+    {CaStep::kMustRejoin, findings::kAdviceForMustRejoin},
 };
 
 std::string AdviceFor(const CaStatus& status) {
   std::string text;
   for (const Advice& advice : kAdvice) {
-    std::vector<std::string> names = HostsAt(status, advice.step);
+    const std::vector<std::string> names = HostsAt(status, advice.step);
     if (names.empty()) continue;
-    const size_t more = names.size() - std::min(names.size(), kPendingNamesMax);
-    names.resize(names.size() - more);
-    const std::string hosts =
-        absl::StrJoin(names, ", ") + (more > 0 ? absl::StrCat(" and ", more, " more") : "");
-    const bool is_one = names.size() == 1 && advice.step != CaStep::kMustRejoin;
-    absl::StrAppend(&text, ". ",
-                    absl::StrReplaceAll(advice.text, {{"HOSTS", hosts},
-                                                      {"NAME", is_one ? names.front() : "NAME"}}));
+    absl::StrAppend(&text, ". ", absl::Substitute(advice.text, NameList(names), names.front()));
   }
   return text;
 }
@@ -81,27 +68,22 @@ std::vector<std::string> HostsAt(const CaStatus& status, CaStep step) {
 std::vector<HealthNote> CaNotes(const CaStatus& status) {
   std::vector<HealthNote> notes;
   if (!status.problem.ok()) {
-    notes.push_back({codes::kCaRotationFailed,
-                     status.phase == CaPhase::kResetting ? NoteLevel::kRed : NoteLevel::kYellow,
-                     absl::StrCat("this host cannot continue to replace the CA, and keeps trying: ",
-                                  Describe(status.problem))});
+    const auto& finding = status.phase == CaPhase::kResetting ? findings::kCaResetFailed
+                                                              : findings::kCaRotationFailed;
+    notes.push_back(finding.Note(Describe(status.problem)));
   }
   if (status.phase == CaPhase::kRotating) {
     const std::string advice = AdviceFor(status);
-    notes.push_back({codes::kCaRotationPending, NoteLevel::kYellow,
-                     "the CA is being replaced, and the old CA is still trusted" +
-                         (advice.empty() ? ". Run sotto ca status on an issuer" : advice)});
+    notes.push_back(
+        findings::kCaRotating.Note(advice.empty() ? findings::kAdviceForRotation : advice));
   } else if (status.phase == CaPhase::kRetiring) {
-    notes.push_back({codes::kCaRotationPending, NoteLevel::kYellow,
-                     "the old CA is retired on this host. Not yet stored by: " +
-                         absl::StrJoin(HostsAt(status, CaStep::kStoring), ", ") +
-                         ". If this lasts, run sotto doctor there"});
+    notes.push_back(
+        findings::kCaRetiring.Note(absl::StrJoin(HostsAt(status, CaStep::kStoring), ", ")));
   } else if (status.phase == CaPhase::kRejoining) {
     CaStatus rejoining = status;
     std::erase_if(rejoining.hosts,
                   [](const CaStatus::Host& host) { return host.step != CaStep::kMustRejoin; });
-    notes.push_back({codes::kCaRejoinPending, NoteLevel::kYellow,
-                     "some hosts still trust the compromised CA" + AdviceFor(rejoining)});
+    notes.push_back(findings::kCaRejoinPending.Note(AdviceFor(rejoining)));
   }
   return notes;
 }

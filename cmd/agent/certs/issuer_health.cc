@@ -4,11 +4,11 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/keys/unmet.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
-#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -18,14 +18,15 @@ constexpr int64_t kDayS = 86'400;
 constexpr int64_t kLearnMembersS = 10;
 // After a member appears, the time for an issuer to renew its certificate.
 constexpr int64_t kFirstRenewalS = 20;
-constexpr size_t kNamesMax = 5;
-
-constexpr char kRecoveryAdvice[] =
-    "run `sotto issuer add --recovery FILE` on a member, with a recovery file from `sotto init` or "
-    "`sotto ca export`";
 
 // The state of the best issuer, ordered from worst to best.
 enum class Presence : uint8_t { kNeverHadOne, kGone, kUnknown, kDown, kLive };
+
+Presence PresenceOf(const IssuerFacts& facts, const IssuerEntry& issuer) {
+  if (const MemberFacts* member = FindMember(facts, issuer))
+    return member->is_live() ? Presence::kLive : Presence::kDown;
+  return facts.members.contains(issuer.name) ? Presence::kGone : Presence::kUnknown;
+}
 
 Presence PresenceOf(const IssuerFacts& facts) {
   if (facts.has_ca_key) return Presence::kLive;
@@ -33,11 +34,7 @@ Presence PresenceOf(const IssuerFacts& facts) {
   if (IssuerEntries(record).empty()) return Presence::kNeverHadOne;
   Presence best = Presence::kGone;
   for (const IssuerEntry& issuer : Issuers(record)) {
-    if (const MemberFacts* member = FindMember(facts, issuer)) {
-      best = std::max(best, member->is_live() ? Presence::kLive : Presence::kDown);
-    } else if (!facts.members.contains(issuer.name)) {
-      best = std::max(best, Presence::kUnknown);
-    }
+    best = std::max(best, PresenceOf(facts, issuer));
   }
   return best;
 }
@@ -46,23 +43,13 @@ Presence PresenceOf(const IssuerFacts& facts) {
 bool IsNewKeyUnavailable(const IssuerFacts& facts, const std::string& ca) {
   if (facts.up_s < kLearnMembersS) return false;
   if (!IsRotatingCa(*facts.trust) || CaKeyId(*NewestCa(*facts.trust)) != ca) return false;
-  return std::ranges::none_of(Issuers(facts.trust->record()), [&](const IssuerEntry& issuer) {
-    const MemberFacts* member = FindMember(facts, issuer);
-    return issuer.ca == ca && member != nullptr && member->is_live();
-  });
-}
-
-std::string ListOf(std::vector<std::string> names) {
-  const size_t count = names.size();
-  if (count <= kNamesMax) return absl::StrJoin(names, ", ");
-  names.resize(kNamesMax);
-  return absl::StrCat(absl::StrJoin(names, ", "), " and ", count - kNamesMax, " more");
+  return FindOtherIssuers(facts, "").live.empty();
 }
 
 std::string IssuerNames(const IssuerFacts& facts) {
   std::set<std::string> names;
   for (const IssuerEntry& issuer : Issuers(facts.trust->record())) names.insert(issuer.name);
-  return ListOf({names.begin(), names.end()});
+  return NameList({names.begin(), names.end()});
 }
 
 void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthNote>* out) {
@@ -71,22 +58,15 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
   const std::string names = IssuerNames(facts);
   if (presence == Presence::kGone ||
       (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
-    out->push_back({codes::kNoIssuer, NoteLevel::kYellow,
-                    absl::StrCat("no member has the CA key, so nobody can renew certificates, "
-                                 "invite hosts or evict members. ",
-                                 names.empty() ? "To restore an issuer, "
-                                               : "Start the missing issuer (" + names + "), or ",
-                                 kRecoveryAdvice)});
+    const std::string advice = findings::RecoveryAdvice(facts.cluster);
+    out->push_back(names.empty() ? findings::kNoIssuer.Note(advice)
+                                 : findings::kIssuerMissing.Note(names, advice));
     return;
   }
   const int64_t absent_s = facts.now_unix_s - facts.contact.last_seen_unix_s;
   if (!knows_members || absent_s < kIssuerPatienceS) return;
-  out->push_back(
-      {codes::kIssuerAbsent, NoteLevel::kYellow,
-       absl::StrCat("no issuer (a host with the CA key) has been reachable for more than ",
-                    kIssuerPatienceS / kDayS,
-                    " days, so certificates are not being renewed. Start the issuer (", names,
-                    "), or ", kRecoveryAdvice)});
+  out->push_back(findings::kIssuerAbsent.Note(kIssuerPatienceS / kDayS, names,
+                                              findings::RecoveryAdvice(facts.cluster)));
 }
 
 // A certificate that expires with its CA cannot be renewed; the CA's own warning covers that.
@@ -108,14 +88,14 @@ void AddOverdue(const IssuerFacts& facts, Presence presence, std::vector<HealthN
     has_earlier_release = has_earlier_release || member.is_earlier_release;
   }
   if (names.empty()) return;
-  std::string text = absl::StrCat("certificate renewal is overdue for ", ListOf(names), ". ");
   if (presence != Presence::kLive) {
-    absl::StrAppend(&text, "No issuer is known to be running. Start one, or ", kRecoveryAdvice);
+    out->push_back(findings::kOverdueWithoutIssuer.NoteAbout(
+        names, NameList(names), findings::RecoveryAdvice(facts.cluster)));
   } else {
-    absl::StrAppend(&text, "Check the clock and `sotto status` there and on an issuer",
-                    has_earlier_release ? ". Upgrade members that run an earlier release" : "");
+    const auto& finding =
+        has_earlier_release ? findings::kOverdueOnEarlierRelease : findings::kRenewalOverdue;
+    out->push_back(finding.NoteAbout(names, NameList(names)));
   }
-  out->push_back({codes::kRenewalOverdue, NoteLevel::kYellow, text, names});
 }
 
 }  // namespace
@@ -126,6 +106,18 @@ const MemberFacts* FindMember(const IssuerFacts& facts, const IssuerEntry& issue
   const MemberFacts& member = found->second;
   const bool is_other = member.certificate && AdmittedMs(*member.certificate) != issuer.admitted_ms;
   return is_other || member.state == MemberState::kForgotten ? nullptr : &member;
+}
+
+OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& except) {
+  const std::string newest_ca = CaKeyId(*NewestCa(*facts.trust));
+  OtherIssuers others;
+  for (const IssuerEntry& issuer : Issuers(facts.trust->record())) {
+    if (issuer.name == except || issuer.ca != newest_ca) continue;
+    const Presence presence = PresenceOf(facts, issuer);
+    if (presence == Presence::kGone) continue;
+    (presence == Presence::kLive ? others.live : others.down).push_back(issuer.name);
+  }
+  return others;
 }
 
 IssuerContact NextContact(const IssuerFacts& facts) {
@@ -176,27 +168,16 @@ std::vector<HealthNote> FindIssuerWarnings(const IssuerFacts& given) {
   const ClusterRecord& record = facts.trust->record();
   std::vector<HealthNote> out;
   if (const std::vector<std::string> names = EvictedIssuers(record); !names.empty()) {
-    out.push_back(
-        {codes::kEvictedIssuer, NoteLevel::kYellow,
-         absl::StrCat(
-             "an evicted or replaced host may still have the CA key (", ListOf(names),
-             "). Its copy can still sign certificates that this cluster accepts. Run `sotto ca "
-             "rotate`, or `sotto ca rotate --compromised` if someone else may have its disk"),
-         names});
+    out.push_back(findings::kEvictedIssuer.NoteAbout(names, NameList(names)));
   }
   const Presence presence = PresenceOf(facts);
   AddAbsence(facts, presence, &out);
   AddOverdue(facts, presence, &out);
   for (const IssuerEntry& issuer : PendingIssuers(record)) {
     if (FindMember(facts, issuer) == nullptr) continue;
-    out.push_back({codes::kIssuerPending,
-                   NoteLevel::kYellow,
-                   absl::StrCat(issuer.name,
-                                issuer.state == IssuerState::kSent
-                                    ? " has not confirmed that it has the CA key. "
-                                    : " has not received the CA key yet. ",
-                                ExplainPending(facts, issuer)),
-                   {issuer.name}});
+    const auto& finding = issuer.state == IssuerState::kSent ? findings::kCaKeyUnconfirmed
+                                                             : findings::kCaKeyNotReceived;
+    out.push_back(finding.NoteAbout({issuer.name}, issuer.name, ExplainPending(facts, issuer)));
   }
   return out;
 }

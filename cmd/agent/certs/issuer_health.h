@@ -39,10 +39,17 @@ struct IssuerFacts {
   std::map<std::string, std::string> transfer_errors;  // by receiver, from this node's attempts
   int64_t up_s = 0;
   int64_t now_unix_s = 0;
+  std::string cluster{};
 };
 
 // The member that `issuer` names. Null: it is unknown or forgotten, or another host has its name.
 const MemberFacts* FindMember(const IssuerFacts& facts, const IssuerEntry& issuer);
+
+// The issuers that are listed with the newest CA's key, apart from the host `except`.
+struct OtherIssuers {
+  std::vector<std::string> live, down;
+};
+OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& except);
 
 // The contact to store now. With a live issuer it changes four times a day.
 IssuerContact NextContact(const IssuerFacts& facts);

@@ -11,6 +11,8 @@
 #include "cmd/agent/certs/renewal_rules.h"
 #include "cmd/agent/certs/staged_ca.h"
 #include "cmd/agent/events/change_report.h"
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/findings/host.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
@@ -87,6 +89,7 @@ IssuerFacts IssuerService::Facts() const {
     facts.members[name] = {member->state, certificate, (now - member->since).millis() / 1'000,
                            RunsEarlierRelease(*member)};
   }
+  facts.cluster = context_.cluster;
   facts.was_renewed = keeper_.UsesRenewed();
   facts.up_s = (now - started_).millis() / 1'000;
   const MutexLock lock(mutex_);
@@ -375,36 +378,24 @@ void IssuerService::MarkIssuers(std::vector<MemberCertificate>* members) const {
 }
 
 void IssuerService::AddNotes(std::vector<HealthNote>* notes) const {
-  const auto warn = [notes](std::string code, std::string text) {
-    notes->push_back({std::move(code), NoteLevel::kYellow, std::move(text)});
-  };
   for (HealthNote& note : FindIssuerWarnings(Facts())) notes->push_back(std::move(note));
   if (const absl::Status problem = keeper_.Problem(); !problem.ok()) {
-    warn(codes::kRenewalFailed, MessageOf(problem));
+    notes->push_back(findings::kRenewalUnusable.Note(MessageOf(problem)));
   }
   const MutexLock lock(mutex_);
   if (!round_.blocked_by.empty()) {
-    warn(codes::kRenewalBlocked,
-         absl::StrCat("no certificate is renewed under the new CA until every live member trusts "
-                      "it. Waiting for ",
-                      round_.blocked_by,
-                      ". Check that this host reaches it over TCP. If you changed the CA files by "
-                      "hand, add the new CA to sync.tls.ca there and reload"));
+    notes->push_back(findings::kRenewalBlocked.Note(round_.blocked_by));
   }
   if (const absl::Status& failure = renewal_problem_.ok() ? round_.failure : renewal_problem_;
       !failure.ok()) {
-    warn(codes::kRenewalFailed,
-         absl::StrCat("this node could not sign a certificate, and will retry: ",
-                      MessageOf(failure)));
+    notes->push_back(findings::kSigningFailed.Note(MessageOf(failure)));
   }
   if (!key_problem_.ok()) {
-    warn(codes::kIssuerUnusable,
-         absl::StrCat("this node cannot use its CA key: ", MessageOf(key_problem_),
-                      ". Run `sotto issuer add ", context_.name,
-                      "` on another host that has the CA key, or `sotto issuer add --replace "
-                      "--recovery FILE` here"));
+    notes->push_back(
+        findings::kIssuerUnusable.Note(MessageOf(key_problem_), context_.name, context_.cluster));
   }
-  if (!write_problem_.ok()) warn(codes::kStateUnwritable, MessageOf(write_problem_));
+  if (!write_problem_.ok())
+    notes->push_back(findings::kIssuerStateUnwritable.Note(MessageOf(write_problem_)));
 }
 
 }  // namespace sotto

@@ -48,7 +48,8 @@ class IssuerService final : public Reconciler {
   // As of the last step. The key may be unusable.
   bool has_ca_key_file() const { return has_ca_key_file_; }
 
-  // The next three wait for the node's strand.
+  // The next four wait for the node's strand.
+  IssuerFacts Facts() const;
   void AddNotes(std::vector<HealthNote>* notes) const;
   // Sets `ca_key` of each.
   void MarkIssuers(std::vector<MemberCertificate>* members) const;
@@ -63,7 +64,6 @@ class IssuerService final : public Reconciler {
 
  private:
   absl::Status CheckMayRemove(bool allow_last);
-  IssuerFacts Facts() const;
   // Only for NextContact. It lists just the issuers, and reads no certificate.
   IssuerFacts ContactFacts() const;
   bool NeedsMaintenance() const;

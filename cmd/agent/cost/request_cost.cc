@@ -9,11 +9,12 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_parts.h"
+#include "cmd/agent/certs/issuer_health.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/certs/staged_ca.h"
 #include "cmd/agent/cost/voter_cost.h"
+#include "cmd/agent/findings/costs.h"
 #include "cmd/agent/keys/unmet.h"
-#include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
@@ -31,27 +32,15 @@ CostWarnings CostOfLosingCaKey(const AgentParts& parts, const std::string& name)
   const bool has_staged_key = StagedCa(config.node.state_dir, CaChange::kPlanned).Exists() ||
                               StagedCa(config.node.state_dir, CaChange::kCompromised).Exists();
   if (!is_self && has_staged_key) return {};
-  const TrustStoreRef trust = parts.env->Trust();
-  const std::shared_ptr<const NodeView> view = parts.env->View();
-  const std::string newest_ca = CaKeyId(*NewestCa(*trust));
-  bool is_issuer = is_self && parts.issuers->has_ca_key_file();
-  std::vector<std::string> down;
-  for (const IssuerEntry& issuer : Issuers(trust->record())) {
-    is_issuer |= issuer.name == name;
-    if (issuer.name == name || issuer.ca != newest_ca) continue;
-    const auto member = std::ranges::find(view->members, issuer.name, &MemberInfo::name);
-    if (member != view->members.end() && IsLiving(member->state)) return {};
-    down.push_back(issuer.name);
-  }
+  const bool is_issuer =
+      (is_self && parts.issuers->has_ca_key_file()) ||
+      std::ranges::count(Issuers(parts.env->Trust()->record()), name, &IssuerEntry::name) > 0;
   if (!is_issuer) return {};
-  return {
-      {codes::kNoIssuer,
-       NoteLevel::kYellow,
-       absl::StrCat(name, " is the last issuer with the current CA key",
-                    down.empty() ? "" : ", apart from hosts that are down (" + NameList(down) + ")",
-                    ". Without an issuer, no host can join and no certificate is renewed. Add one "
-                    "with `sotto issuer add`, or make sure that you have the recovery file."),
-       {name}}};
+  const auto [live, down] = FindOtherIssuers(parts.issuers->Facts(), name);
+  if (!live.empty()) return {};
+  return {findings::kLosesLastIssuer.NoteAbout(
+      {name}, name,
+      down.empty() ? "" : ", apart from hosts that are down (" + NameList(down) + ")")};
 }
 
 bool HasOnlyItself(const AgentParts& parts) {
@@ -74,12 +63,6 @@ std::optional<lease::Result> SurveyLeases(LeaseDriver& leases) {
   return std::nullopt;
 }
 
-HealthNote UncheckedLocksWarning() {
-  return {codes::kStateNotReady, NoteLevel::kYellow,
-          "the effect on locks was not checked, because the voters did not answer in time. See "
-          "`sotto lock voters`."};
-}
-
 // The services or locks that a rule takes from hosts.
 struct WithdrawnUses {
   std::set<std::string> names, hosts;
@@ -88,14 +71,11 @@ struct WithdrawnUses {
     names.insert(name);
     hosts.insert(host);
   }
-  HealthNote ToWarning(const char* code, const std::string& before,
-                       const std::string& after) const {
+  HealthNote ToWarning(const FindingCase<5>& finding, const std::string& group,
+                       const std::string& replaces) const {
     const std::vector<std::string> members(hosts.begin(), hosts.end());
-    return {
-        code, NoteLevel::kRed,
-        absl::StrCat(before, names.size() == 1 ? " " : "s ", NameList({names.begin(), names.end()}),
-                     " from ", NameList(members), after),
-        members};
+    return finding.NoteAbout(members, group, names.size() == 1 ? "" : "s",
+                             NameList({names.begin(), names.end()}), NameList(members), replaces);
   }
 };
 
@@ -110,15 +90,11 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
   for (const auto& [name, certificate] : parts.env->MemberCertificates()) {
     if (MemberGroupOf(*certificate).name == group) hosts.insert(name);
   }
-  const std::string subject = "the new rule of group " + group;
   const std::string replaces = former.empty() ? ". The group had no limit."
                                               : ". It replaces the whole rule \"" + former + "\".";
   const auto served = parts.node->State()->Instances("");
   if (!served.ok()) {
-    return {{codes::kStateNotReady, NoteLevel::kYellow,
-             subject +
-                 " was not checked, because this node has not fetched the cluster's services yet" +
-                 replaces}};
+    return {findings::kRuleNotChecked.Note(group, replaces)};
   }
   if (hosts.empty()) return {};
   WithdrawnUses services, locks;
@@ -137,13 +113,12 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
     }
   }
   CostWarnings warnings;
-  if (!survey) warnings.push_back(UncheckedLocksWarning());
+  if (!survey) warnings.push_back(findings::kLocksNotChecked.Note());
   if (!services.names.empty()) {
-    warnings.push_back(services.ToWarning(codes::kServiceNotPublished,
-                                          subject + " withdraws the service", replaces));
+    warnings.push_back(services.ToWarning(findings::kRuleWithdrawsServices, group, replaces));
   }
   if (!locks.names.empty()) {
-    warnings.push_back(locks.ToWarning(codes::kLockLost, subject + " takes the lock", replaces));
+    warnings.push_back(locks.ToWarning(findings::kRuleTakesLocks, group, replaces));
   }
   return warnings;
 }
@@ -170,7 +145,7 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
     lease::VoterList list = leases.health().list;
     if (!list.exists()) {
       const std::optional<lease::Result> survey = SurveyLeases(leases);
-      if (!survey) warnings.push_back(UncheckedLocksWarning());
+      if (!survey) warnings.push_back(findings::kLocksNotChecked.Note());
       list = survey.value_or(lease::Result()).list;
     }
     add(CostOfVoterList(list.Names(), change.voters));

@@ -1,8 +1,8 @@
 #include "cmd/agent/cost/voter_cost.h"
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/costs.h"
 #include "cmd/agent/keys/unmet.h"
-#include "gossip/base/error_codes.h"
 
 namespace sotto {
 namespace {
@@ -55,32 +55,20 @@ std::string DescribeRemainingVoters(const VoterRemoval& removal) {
 
 std::vector<HealthNote> CostOfVoterRemoval(const VoterRemoval& removal, VoterLoss loss) {
   if (!removal.states.contains(removal.member) || removal.is_last_member) return {};
-  const std::string subject = removal.member + " is a lock voter. ";
   if (DestroysVoterMajority(removal, loss)) {
-    return {
-        {codes::kLockNoMajority,
-         NoteLevel::kRed,
-         subject +
-             "The voters have no majority without it, so all locks and virtual IP addresses stop.",
-         {removal.member}}};
+    return {findings::kLosesVoterMajority.NoteAbout({removal.member}, removal.member)};
   }
-  return {{codes::kLockVoterDown,
-           NoteLevel::kYellow,
-           subject + DescribeRemainingVoters(removal),
-           {removal.member}}};
+  return {findings::kLosesVoter.NoteAbout({removal.member}, removal.member,
+                                          DescribeRemainingVoters(removal))};
 }
 
 std::vector<HealthNote> CostOfVoterList(const std::vector<std::string>& current,
                                         const std::vector<std::string>& next) {
   // The lease driver rejects an even number of voters.
   if (next.size() % 2 == 0 || next.size() >= current.size()) return {};
-  return {
-      {codes::kLockVoterDown, NoteLevel::kYellow,
-       absl::StrCat("the new voter list (", NameList(next), ") tolerates ",
-                    ToleratedFailures(next.size() / 2), ". It replaces the whole list (",
-                    NameList(current), "), which tolerates ", ToleratedFailures(current.size() / 2),
-                    ". Name ", current.size(), " voters to keep that tolerance."),
-       next}};
+  return {findings::kShortensVoterList.NoteAbout(
+      next, NameList(next), ToleratedFailures(next.size() / 2), NameList(current),
+      ToleratedFailures(current.size() / 2), current.size())};
 }
 
 }  // namespace sotto

@@ -6,15 +6,14 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/diagnostics/finding_kinds.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/finding_kinds.h"
+#include "cmd/agent/findings/locks.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/agent/hosts/member_list.h"
-#include "cmd/agent/hosts/member_release.h"
-#include "cmd/agent/lease/vip_candidate.pb.h"
+#include "cmd/agent/lease/vip_survey.h"
 #include "gossip/base/error_codes.h"
-#include "gossip/wire/lease_codec.h"
 
 namespace sotto {
 namespace {
@@ -48,7 +47,8 @@ void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes)
   }
   if (const size_t failed = status.failed_voters.size(); 2 * failed < status.voters.size()) {
     if (failed > 0 && !HasStoppedLocksNote(status))
-      notes.push_back(DeclaredNote(codes::kLockVoterDown, status.failed_voters));
+      notes.push_back(findings::kLockVoterDown.NoteAbout(
+          status.failed_voters, NameList(status.failed_voters) + " cannot vote"));
   } else if (failed > 0) {
     by_code[codes::kLockNoMajority].insert(status.node);
   }
@@ -58,26 +58,11 @@ void AddMemberReports(const AgentStatus& status, std::vector<HealthNote>& notes)
 }
 
 void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& notes) {
-  if (std::ranges::any_of(status.view->members, MayCompeteUnreported)) return;
-  std::map<std::string, std::vector<std::string>> candidates;
-  std::set<std::string> held;
-  for (const StateDocument* document : status.cluster_state->Documents()) {
-    if (!document->visible && document->member_state != MemberState::kDead) continue;
-    for (const auto& [key, value] : SelectStateKeys(*document->entries, kVipKeyPrefix)) {
-      const std::string lock = key.substr(kVipKeyPrefix.size());
-      renders::VipCandidate candidate;
-      if (!lease::IsValidLeaseName(lock) || !candidate.ParseFromString(value)) continue;
-      candidates[lock].push_back(document->member);
-      if (document->visible && candidate.state() == renders::VipCandidate::HOLDER)
-        held.insert(lock);
-    }
-  }
-  for (const auto& [lock, names] : candidates) {
-    if (held.contains(lock)) continue;
-    notes.push_back(DetectedNote(codes::kVipNoHolder,
-                                 absl::StrCat("no host holds the addresses of ", lock,
-                                              " (configured on ", NameList(names), ")"),
-                                 names, lock));
+  if (!AreVipReportsComplete(*status.cluster_state, *status.view)) return;
+  for (const auto& [lock, vip] : SurveyVips(*status.cluster_state, {.with_dead = true})) {
+    if (!vip.holder.empty()) continue;
+    notes.push_back(findings::kVipNoHolder.WithSubject(lock).NoteAbout(vip.members, lock,
+                                                                       NameList(vip.members)));
   }
 }
 
@@ -109,11 +94,8 @@ void AddFailingServices(const AgentStatus& status, std::vector<HealthNote>& note
     const std::vector<std::string> names(tally.failing.begin(), tally.failing.end());
     const std::string reasons =
         tally.reasons.empty() ? "" : " (" + absl::StrJoin(tally.reasons, ", ") + ")";
-    notes.push_back(
-        DetectedNote(codes::kServiceFailing,
-                     absl::StrCat("service ", name, " fails on ", NameList(names), reasons,
-                                  "; instances served: ", tally.served, " of ", tally.instances),
-                     names, name));
+    notes.push_back(findings::kServiceFailing.WithSubject(name).NoteAbout(
+        names, name, NameList(names), reasons, tally.served, tally.instances));
   }
 }
 
@@ -135,7 +117,7 @@ std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
   if (status.view->standing.left) return notes;
   AddMemberReports(status, notes);
   if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
-  if (status.cluster_state->ready()) AddUnheldAddresses(status, notes);
+  AddUnheldAddresses(status, notes);
   AddFailingServices(status, notes);
   return notes;
 }

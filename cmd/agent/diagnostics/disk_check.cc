@@ -6,7 +6,7 @@
 #include <chrono>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/findings/host.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/pending_writes.h"
@@ -60,18 +60,11 @@ void DiskCheck::AddNotes(std::vector<HealthNote>* notes) const {
   const absl::Status result = LastResult();
   if (const auto path = PendingWrite::FindOlderThan(
           PendingWrite::Clock::now() - std::chrono::seconds(10), directory_)) {
-    notes->push_back(
-        DetectedNote(codes::kStateUnwritable,
-                     "a write of " + *path +
-                         " has not finished within 10 s. Check the disk and the kernel log"));
+    notes->push_back(findings::kWriteHangs.Note(*path));
   } else if (ErrorCode(result) == codes::kDiskFull) {
-    notes->push_back(
-        DetectedNote(codes::kDiskFull,
-                     "the disk of " + directory_ + " is full, so this node cannot save its state"));
+    notes->push_back(findings::kDiskFull.Note(directory_));
   } else if (!result.ok()) {
-    notes->push_back(
-        DetectedNote(codes::kStateUnwritable,
-                     absl::StrCat("this node cannot save its state: ", result.message())));
+    notes->push_back(findings::kStateUnwritable.Note(result.message()));
   }
 }
 

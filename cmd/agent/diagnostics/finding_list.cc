@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/cluster_health.h"
-#include "cmd/agent/diagnostics/finding_kinds.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/finding_kinds.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -105,7 +105,7 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     finding.remedy = "Repair the voter, or replace it";
     finding.command = "sotto lock voters set " + absl::StrJoin(voters, " ");
   } else if (kind.remedy != nullptr) {
-    finding.remedy = FillFindingText(kind.remedy, finding);
+    finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =
         FillFindingText(kind.command, CommandTargetOf(status, finding), status.cluster);
   } else if (finding.is_local) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/findings/finding_kinds.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/statement.h"
 

@@ -1,6 +1,7 @@
 #include "cmd/agent/diagnostics/member_health.h"
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <map>
 #include <string>
@@ -8,9 +9,14 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/diagnostics/finding_kinds.h"
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/findings/daemon.h"
+#include "cmd/agent/findings/database.h"
+#include "cmd/agent/findings/finding_kinds.h"
+#include "cmd/agent/findings/host.h"
+#include "cmd/agent/findings/keys.h"
+#include "cmd/agent/findings/network.h"
 #include "cmd/agent/hosts/member_list.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
@@ -34,69 +40,35 @@ constexpr int kHealthScoreNote = 4;
 
 using Notes = std::vector<HealthNote>;
 
-void Add(Notes& notes, NoteLevel level, std::string_view code, std::string text,
-         std::vector<std::string> members = {}) {
-  notes.push_back({std::string(code), level, std::move(text), std::move(members)});
-}
-
-void Add(Notes& notes, std::string_view code, std::string text) {
-  notes.push_back(DetectedNote(code, std::move(text)));
-}
-
 bool HasNote(const Notes& notes, std::string_view code) {
   return std::ranges::count(notes, code, &HealthNote::code) > 0;
-}
-
-std::string RejoinAdvice(const std::string& node) {
-  return absl::StrCat(". If this host is locked out, run `sotto invite ", node,
-                      "` on an issuer and `sotto join TOKEN` here");
 }
 
 void AddStanding(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.left) {
-    Add(notes, codes::kLeft,
-        "this node has left the cluster and no longer sends or receives gossip");
+    notes.push_back(findings::kLeft.Note());
     return;
   }
   if (standing.name_conflict) {
-    Add(notes, codes::kNameConflict,
-        absl::StrCat(
-            "another process is using the node name ", s.node,
-            ", so this node has stopped gossiping. Stop one of the two, or change node.name"));
+    notes.push_back(findings::kNameConflict.Note(s.node));
   }
   if (standing.isolated) {
-    Add(notes, codes::kIsolated,
-        "this node is isolated: no member has replied to it for two probe rounds. Check the "
-        "network and the firewall");
+    notes.push_back(findings::kIsolated.Note());
   } else if (standing.minority) {
-    Add(notes, codes::kMinority,
-        "this node sees fewer than half of the known members as alive. It may be on the smaller "
-        "side of a network partition");
+    notes.push_back(findings::kMinority.Note());
   }
   if (!standing.announced && !standing.name_conflict && s.up_s > kAnnounceS) {
-    Add(notes, codes::kNotAnnounced,
-        absl::StrFormat(
-            "this node started %.0f s ago and has not announced itself to the cluster yet",
-            s.up_s));
+    notes.push_back(findings::kNotAnnounced.Note(std::lround(s.up_s)));
   }
   if (standing.health_score >= kHealthScoreNote) {
-    Add(notes, codes::kSlowNode,
-        absl::StrCat(
-            "this node is running slowly or losing packets (local health score ",
-            standing.health_score,
-            " of 8, where 0 is best), so it waits longer before it declares members dead"));
+    notes.push_back(findings::kSlowNode.Note(standing.health_score));
   }
   if (standing.sends_refused > 0) {
-    Add(notes, codes::kSendsRefused,
-        absl::StrCat("this host's kernel refuses to send UDP packets to ", standing.sends_refused,
-                     " member(s). Check the local firewall and the routes"));
+    notes.push_back(findings::kSendsRefused.Note(standing.sends_refused));
   }
   if (s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
-    Add(notes, codes::kKeyTrouble,
-        absl::StrFormat("this node could not decrypt packets from known members %.0f s ago: they "
-                        "use a different cluster key. Compare the keys with `sotto keys status`",
-                        *s.key_trouble_s_ago));
+    notes.push_back(findings::kKeyTrouble.Note(std::lround(*s.key_trouble_s_ago)));
   }
 }
 
@@ -114,7 +86,7 @@ void AddKeySplit(const AgentStatus& s, Notes& notes) {
   });
   std::optional<HealthNote> split = is_affected ? FindKeySplit(s) : std::nullopt;
   if (!split) return;
-  if (cut_off != notes.end()) cut_off->text = "this node reaches no majority of the known members";
+  if (cut_off != notes.end()) *cut_off = findings::kCutOffByKeys.WithCode(cut_off->code).Note();
   notes.push_back(*std::move(split));
 }
 
@@ -122,11 +94,10 @@ void AddClockSkew(const NodeView& view, Notes& notes) {
   if (view.clock_skew_s == 0) return;
   constexpr int64_t kSecondsPerDay = 86'400;
   const int64_t skew_s = std::abs(view.clock_skew_s);
-  Add(notes, codes::kClockSkew,
-      absl::StrCat("this host's clock is ",
-                   skew_s < 2 * kSecondsPerDay ? absl::StrCat(skew_s, " s")
-                                               : absl::StrCat(skew_s / kSecondsPerDay, " days"),
-                   view.clock_skew_s > 0 ? " ahead of" : " behind", " the other members' clocks"));
+  notes.push_back(findings::kClockSkew.Note(skew_s < 2 * kSecondsPerDay
+                                                ? absl::StrCat(skew_s, " s")
+                                                : absl::StrCat(skew_s / kSecondsPerDay, " days"),
+                                            view.clock_skew_s > 0 ? " ahead of" : " behind"));
 }
 
 std::string AdvertisedOf(const NodeView& view) {
@@ -149,32 +120,20 @@ void AddInbound(const AgentStatus& s, Notes& notes) {
   if (HasNote(notes, codes::kAdvertiseUnreached)) return;
   const std::string address = AdvertisedOf(*s.view);
   if (standing.inbound == Inbound::kNothing) {
-    Add(notes, NoteLevel::kRed, codes::kAdvertiseUnreached,
-        absl::StrCat(
-            "no member can reach this node at its advertised address ", address,
-            ", over UDP or TCP. Outbound traffic works, but the other members consider this node "
-            "dead. Open the port in the firewall, or set gossip.advertise to a reachable address"));
+    notes.push_back(findings::kNoInboundTraffic.Note(address));
   } else if (standing.inbound == Inbound::kStreamsOnly) {
-    Add(notes, NoteLevel::kYellow, codes::kAdvertiseUnreached,
-        absl::StrCat("no UDP packets from other members arrive at this node's advertised address ",
-                     address, ", although TCP connections do. Allow inbound UDP on that port"));
+    notes.push_back(findings::kNoInboundUdp.Note(address));
   } else if (!standing.doubted_by.empty()) {
-    Add(notes, NoteLevel::kYellow, codes::kAdvertiseUnreached,
-        absl::StrCat(absl::StrJoin(standing.doubted_by, ", "),
-                     " often cannot reach this node at its advertised address ", address,
-                     ", over UDP or TCP. Outbound traffic works. Check for a firewall or NAT that "
-                     "blocks new inbound traffic"));
+    notes.push_back(
+        findings::kInboundUnreliable.Note(absl::StrJoin(standing.doubted_by, ", "), address));
   }
 }
 
 void AddBrokenLinks(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.relayed.empty() || standing.isolated || standing.left) return;
-  Add(notes, NoteLevel::kYellow, codes::kMemberUnreachable,
-      absl::StrCat("this node cannot reach ", absl::StrJoin(standing.relayed, ", "),
-                   " over UDP or TCP, although other members can. Services there stay listed, but "
-                   "may be unreachable from this host. Check the routes and firewalls in between"),
-      standing.relayed);
+  notes.push_back(
+      findings::kLinkBroken.NoteAbout(standing.relayed, absl::StrJoin(standing.relayed, ", ")));
 }
 
 std::string WhyOf(const ContactInfo& contact) {
@@ -210,14 +169,7 @@ void AddContacts(const AgentStatus& s, Notes& notes) {
   }
   if (silent.empty()) return;
   const std::string list = absl::StrJoin(silent, ", ");
-  Add(notes, NoteLevel::kYellow, codes::kContactsUnreached,
-      is_alone ? absl::StrCat(
-                     "this node is alone: it has not reached any of its seed addresses yet: ", list,
-                     ". It keeps retrying. If those nodes are running, check the addresses and "
-                     "that firewalls allow UDP and TCP")
-               : absl::StrCat("this node has not reached any of its seed addresses: ", list,
-                              ". Other members have joined this node, but the nodes at those "
-                              "addresses may form a separate cluster. Check gossip.join"));
+  notes.push_back((is_alone ? findings::kAloneWithoutSeeds : findings::kSeedsUnreached).Note(list));
 }
 
 // As long as that is no fault yet. `sotto wait --healthy` goes by it.
@@ -226,9 +178,7 @@ void AddAwaited(const AgentStatus& s, Notes& notes) {
   const bool is_told = HasNote(notes, codes::kContactsUnreached);
   if (is_told || view.standing.left || view.standing.name_conflict) return;
   if (HasMetOthers(view) || !HasContacts(view)) return;
-  Add(notes, NoteLevel::kNote, codes::kContactsUnreached,
-      "this node has not reached another member since it started; it keeps retrying its seed "
-      "addresses");
+  notes.push_back(findings::kSeedsAwaited.Note());
 }
 
 void AddFlapping(const AgentStatus& s, Notes& notes) {
@@ -238,23 +188,16 @@ void AddFlapping(const AgentStatus& s, Notes& notes) {
       if (member.name != name || member.claims->addresses.empty()) continue;
       address = ToString(member.claims->addresses.front());
     }
-    Add(notes, NoteLevel::kNote, codes::kMemberFlaps,
-        absl::StrCat(name, " is flapping between dead and alive. It advertises ", address,
-                     ". Run `sotto status` on ", name,
-                     " to see whether other members can reach that address"),
-        {name});
+    notes.push_back(findings::kMemberFlaps.NoteAbout({name}, name, address));
   }
 }
 
 void AddTopicPrefixes(const NodeView& view, Notes& notes) {
   const std::vector<std::string>& names = view.too_old_for_prefixes;
   if (names.empty()) return;
-  Add(notes, NoteLevel::kYellow, codes::kVersionMismatch,
-      absl::StrCat(
-          "prefix subscriptions on this node get no messages from ", names.front(),
-          names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : "",
-          ". A sender needs sotto 0.4.0 or later. Upgrade, or subscribe to each topic by name"),
-      names);
+  notes.push_back(findings::kPrefixesUnsupported.NoteAbout(
+      names, names.front(),
+      names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : ""));
 }
 
 void AddTopicDelivery(const NodeView& view, Notes& notes) {
@@ -267,12 +210,8 @@ void AddTopicDelivery(const NodeView& view, Notes& notes) {
     }
   }
   if (names.empty()) return;
-  Add(notes, NoteLevel::kYellow, codes::kMemberUnreachable,
-      absl::StrCat("this node gets no answer over TCP from ", absl::StrJoin(names, ", "),
-                   ", so topic messages are delayed or dropped. Allow TCP on the gossip port, and "
-                   "test it with `sotto ping ",
-                   names.front(), "`"),
-      names);
+  notes.push_back(
+      findings::kTopicPeerUnreachable.NoteAbout(names, absl::StrJoin(names, ", "), names.front()));
 }
 
 void AddStore(const AgentStatus& s, Notes& notes) {
@@ -280,36 +219,29 @@ void AddStore(const AgentStatus& s, Notes& notes) {
   if (s.store.code == codes::kStoreExposed && HasNote(notes, codes::kStoreExposed)) return;
   if (s.store.code == codes::kEvicted) {
     if (HasNote(notes, codes::kEvicted)) return;
-    Add(notes, NoteLevel::kRed, s.store.code, s.store.message + RejoinAdvice(s.node));
+    notes.push_back(
+        findings::kEvictedInDatabase.Note(s.store.message, findings::RejoinAdvice(s.node)));
     return;
   }
   // A key row that cannot be used needs a person; a database that is away only keeps rotation off.
   const bool about_key = s.store.code.starts_with("KEY") || s.store.code.starts_with("KEK");
-  Add(notes, about_key ? NoteLevel::kRed : NoteLevel::kYellow, s.store.code,
-      absl::StrCat(s.store.message, "; this node keeps using the keys that it loaded earlier"));
-}
-
-NoteLevel LevelOf(ValidityLevel level) {
-  switch (level) {
-    case ValidityLevel::kNote:
-      return NoteLevel::kNote;
-    case ValidityLevel::kWarning:
-      return NoteLevel::kYellow;
-    case ValidityLevel::kBroken:
-      return NoteLevel::kRed;
-  }
-  return NoteLevel::kRed;
+  const auto& finding = about_key ? findings::kKeyRowUnusable : findings::kDatabaseFailed;
+  notes.push_back(finding.WithCode(s.store.code).Note(s.store.message));
 }
 
 void AddCertificates(const AgentStatus& s, Notes& notes) {
   std::vector<ValidityItem> items;
   for (const CertificateSummary& one : s.certificates) items.push_back(ToValidityItem(one));
   for (const ValidityFinding& found : JudgeValidity(items, s.node, s.unix_ms / 1000)) {
-    HealthNote note{found.code, LevelOf(found.level), absl::StrCat(found.text, ": ", found.fix)};
+    const auto& finding = found.level == ValidityLevel::kBroken ? findings::kValidityEnded
+                                                                : findings::kValidityWarning;
+    HealthNote note = finding.WithCode(found.code)
+                          .HarmlessIf(found.level == ValidityLevel::kNote)
+                          .Note(found.text, found.fix);
     if (found.kind == ValidityKind::kNode) {
       note.members = {s.node};
     } else if (found.level == ValidityLevel::kBroken) {
-      note.text += RejoinAdvice(s.node);
+      note.text += findings::RejoinAdvice(s.node);
     }
     notes.push_back(std::move(note));
   }
@@ -354,27 +286,20 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
       by_code.contains(codes::kKeyMismatch) || by_code.contains(codes::kTlsRefusedUnknownCa);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
-    Add(notes, NoteLevel::kRed, codes::kEvicted,
-        absl::StrCat(
-            "this node was evicted from the cluster: its certificate is revoked, according to ",
-            revoked->peer, RejoinAdvice(s.node)));
+    notes.push_back(findings::kEvictedByPeer.Note(revoked->peer, findings::RejoinAdvice(s.node)));
   }
-  Add(notes, is_alone && is_rejected ? NoteLevel::kYellow : NoteLevel::kNote, codes::kPeersRefused,
-      absl::StrCat("peer connections rejected in the last 10 minutes: ", counts,
-                   "; most recent peer: ", last->peer,
-                   MayNeedRejoin(s, notes) ? RejoinAdvice(s.node) : ""));
+  notes.push_back(
+      findings::kPeersRefused.HarmlessIf(!is_alone || !is_rejected)
+          .Note(counts, last->peer, MayNeedRejoin(s, notes) ? findings::RejoinAdvice(s.node) : ""));
 }
 
 void AddViews(const AgentStatus& s, Notes& notes) {
   const NodeView& view = *s.view;
   if (view.views_agree < view.views_known) {
-    Add(notes, NoteLevel::kNote, codes::kViewsDiffer,
-        absl::StrCat(view.views_agree, " of ", view.views_known,
-                     " recently active members have the same member list as this node"));
+    notes.push_back(findings::kViewsDiffer.Note(view.views_agree, view.views_known));
   }
   if (view.algorithm == AeadAlgorithm::kAes128Gcm) {
-    Add(notes, NoteLevel::kNote, codes::kKey128Bit,
-        "the cluster key is 128 bits long; `sotto keys rotate` replaces it with a 256-bit key");
+    notes.push_back(findings::kKey128Bit.Note());
   }
 }
 
@@ -411,17 +336,14 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
       latest.erase(found);
   }
   if (latest.empty()) return std::nullopt;
-  HealthNote note = DetectedNote(codes::kKeySplit, "");
+  std::vector<std::string> names;
   bool has_newer_key = true;
   for (const auto& [name, refusal] : latest) {
-    note.members.push_back(name);
+    names.push_back(name);
     has_newer_key &= UsesFormerKey(status, name);
   }
-  note.text = absl::StrCat(
-      "the cluster is split by keys: this node reaches ", NameList(note.members), ", but has ",
-      has_newer_key ? "a newer cluster key" : "another cluster key, which may be outdated",
-      ". A restore from an old backup or a missed rotation causes this");
-  return note;
+  return (has_newer_key ? findings::kSplitWithNewerKey : findings::kSplitWithOtherKey)
+      .NoteAbout(names, NameList(names));
 }
 
 bool HasMetOthers(const NodeView& view) {

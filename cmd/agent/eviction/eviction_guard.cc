@@ -7,6 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/findings/daemon.h"
+#include "cmd/agent/findings/host.h"
+#include "cmd/agent/findings/network.h"
 #include "cmd/agent/keys/key_context.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
@@ -121,8 +124,9 @@ void EvictionGuard::Update() {
     env_.Log({LogLevel::kInfo, "node_accepted_again", {}});
     return;
   }
-  env_.Log(
-      {LogLevel::kError, "node_evicted", {{"code", codes::kEvicted}, {"message", EvictedText()}}});
+  env_.Log({LogLevel::kError,
+            "node_evicted",
+            {{"code", codes::kEvicted}, {"message", EvictedNote().text}}});
   wake_();
 }
 
@@ -193,7 +197,7 @@ bool EvictionGuard::MayRunHandlers(const Event& event) {
   return !self_.is_evicted() && !(is_loss && self_.IsRejectedBy(event.member));
 }
 
-std::string EvictionGuard::EvictedText() const {
+HealthNote EvictionGuard::EvictedNote() const {
   std::vector<std::string> members = self_.RejectedBy();
   if (members.size() > kNamesShownMax) members.resize(kNamesShownMax);
   const std::string reason =
@@ -201,30 +205,20 @@ std::string EvictionGuard::EvictedText() const {
                                      StateDirectory(state_dir_).PathOf(StateFile::kRevoked))
                       : absl::StrCat("its certificate is rejected as revoked by ",
                                      absl::StrJoin(members, ", "));
-  return absl::StrCat("this node has been evicted (", reason,
-                      "). It admits no hosts and runs no failover handlers. To rejoin, run `sotto "
-                      "invite ",
-                      name_, "` on an issuer and `sotto join TOKEN` on this host");
+  return findings::kEvicted.Note(reason, name_);
 }
 
 std::vector<HealthNote> EvictionGuard::Notes() const {
   const MutexLock lock(mutex_);
   std::vector<HealthNote> notes;
-  if (self_.is_evicted()) notes.push_back({codes::kEvicted, NoteLevel::kRed, EvictedText()});
+  if (self_.is_evicted()) notes.push_back(EvictedNote());
   if (!store_status_.ok()) {
-    notes.push_back({codes::kStateUnwritable, NoteLevel::kYellow,
-                     absl::StrCat(name_, " cannot store whether it is evicted, and keeps trying: ",
-                                  store_status_.message())});
+    notes.push_back(findings::kEvictionNotStored.Note(name_, store_status_.message()));
   }
   if (ErrorCode(token_status_) == codes::kInvitationsCorrupt) {
-    notes.push_back(
-        {codes::kInvitationsCorrupt, NoteLevel::kYellow, std::string(token_status_.message())});
+    notes.push_back(findings::kInvitationsCorrupt.Note(token_status_.message()));
   } else if (!token_status_.ok()) {
-    notes.push_back(
-        {codes::kTokensNotRevoked, NoteLevel::kYellow,
-         absl::StrCat(name_, " cannot update its join tokens (", token_status_.message(),
-                      "). It keeps trying and admits no hosts until then. Check `df ", state_dir_,
-                      "` and the directory's permissions")});
+    notes.push_back(findings::kTokensNotRevoked.Note(name_, token_status_.message(), state_dir_));
   }
   return notes;
 }

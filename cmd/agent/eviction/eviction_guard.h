@@ -60,7 +60,7 @@ class EvictionGuard final : public Reconciler {
   std::vector<HealthNote> Notes() const;
 
  private:
-  std::string EvictedText() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  HealthNote EvictedNote() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status DatabaseRefusal() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ApplyToDatabase() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   std::string TextToStore() const;

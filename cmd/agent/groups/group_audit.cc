@@ -13,6 +13,7 @@
 #include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/replacement.h"
 #include "cmd/agent/events/change_report.h"
+#include "cmd/agent/findings/daemon.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -57,14 +58,13 @@ GroupAudit::Names MembersWithoutRule(const NodeView& view) {
 
 }  // namespace
 
-void NoteNotEnforced(const std::string& text, const std::vector<std::string>& members,
+void NoteNotEnforced(const FindingCase<1>& finding, const std::vector<std::string>& members,
                      std::vector<HealthNote>* notes) {
   if (members.empty()) return;
   const size_t shown = std::min(members.size(), kAuditNamesShownMax);
   std::string list = absl::StrJoin(std::span(members).first(shown), ", ");
   if (shown < members.size()) absl::StrAppend(&list, ", and ", members.size() - shown, " more");
-  notes->push_back(
-      {codes::kGroupRulesNotEnforced, NoteLevel::kYellow, text + ": " + list, members});
+  notes->push_back(finding.NoteAbout(members, list));
 }
 
 GroupAudit::GroupAudit(CertContext context, TokenDesk* tokens, std::function<Names()> lock_voters,
@@ -138,14 +138,11 @@ bool GroupAudit::Step() {
 }
 
 void GroupAudit::AddNotes(std::vector<HealthNote>* notes) const {
-  NoteNotEnforced("the rule of these members' limited group is missing, so they may use nothing",
-                  MembersWithoutRule(*env_.View()), notes);
-  NoteNotEnforced(
-      "the certificates of these limited members are not renewed yet, so a member without the "
-      "rule would not limit them",
-      UnmarkedMembers(env_, env_.UnixS() - kMarkWithinS), notes);
+  NoteNotEnforced(findings::kGroupRuleMissing, MembersWithoutRule(*env_.View()), notes);
+  NoteNotEnforced(findings::kGroupMarkMissing, UnmarkedMembers(env_, env_.UnixS() - kMarkWithinS),
+                  notes);
   const MutexLock lock(mutex_);
-  NoteNotEnforced("these members lost their limited group in a rejoin", unlimited_, notes);
+  NoteNotEnforced(findings::kGroupLostInRejoin, unlimited_, notes);
 }
 
 }  // namespace sotto

@@ -13,13 +13,14 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/certs/cert_context.h"
 #include "cmd/agent/enroll/token_desk.h"
+#include "cmd/agent/findings/finding_case.h"
 #include "cmd/agent/health_note.h"
 #include "gossip/base/mutex.h"
 
 namespace sotto {
 
 // Adds a GROUP_RULES_NOT_ENFORCED warning, unless `members` is empty.
-void NoteNotEnforced(const std::string& text, const std::vector<std::string>& members,
+void NoteNotEnforced(const FindingCase<1>& finding, const std::vector<std::string>& members,
                      std::vector<HealthNote>* notes);
 
 class GroupAudit final : public Reconciler {

@@ -14,6 +14,7 @@
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/groups/group_audit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -67,18 +68,11 @@ std::vector<HealthNote> GroupKeeper::FindPrivileged(const GroupRules& rules) con
   std::erase_if(voters, std::not_fn(is_limited));
   std::vector<HealthNote> notes;
   if (!issuers.empty()) {
-    notes.push_back(
-        {codes::kGroupHostPrivileged, NoteLevel::kYellow,
-         absl::StrCat("a limited group must not contain an issuer, but the CA key is on ",
-                      absl::StrJoin(issuers, ", ")),
-         Names(issuers.begin(), issuers.end())});
+    notes.push_back(findings::kLimitedIssuer.NoteAbout(Names(issuers.begin(), issuers.end()),
+                                                       absl::StrJoin(issuers, ", ")));
   }
   if (!voters.empty()) {
-    notes.push_back(
-        {codes::kGroupHostPrivileged, NoteLevel::kYellow,
-         absl::StrCat("a limited group must not contain a lock voter, but the voters include ",
-                      absl::StrJoin(voters, ", ")),
-         voters});
+    notes.push_back(findings::kLimitedVoter.NoteAbout(voters, absl::StrJoin(voters, ", ")));
   }
   return notes;
 }
@@ -178,9 +172,7 @@ void GroupKeeper::AddNotes(std::vector<HealthNote>* notes) const {
   if (std::ranges::all_of(GroupEntries(trust->record()), is_lifted)) return;
   for (HealthNote& note : FindPrivileged(GroupRulesOf(trust->record())))
     notes->push_back(std::move(note));
-  NoteNotEnforced(
-      "these members run an earlier release, which does not enforce the rules of limited groups",
-      MembersNotEnforcing(*env_.View()), notes);
+  NoteNotEnforced(findings::kGroupRulesUnsupported, MembersNotEnforcing(*env_.View()), notes);
 }
 
 }  // namespace sotto

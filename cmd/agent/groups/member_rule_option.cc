@@ -6,11 +6,11 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/invite.pb.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/enroll/replacement.h"
+#include "cmd/agent/findings/daemon.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -139,9 +139,7 @@ absl::Status MemberRuleOption::Store(const Issuer& issuer) {
 
 void MemberRuleOption::AddNotes(std::vector<HealthNote>* notes) const {
   if (const MutexLock lock(mutex_); !problem_.ok()) {
-    notes->push_back({codes::kGroupRulesNotEnforced, NoteLevel::kYellow,
-                      absl::StrCat("this issuer cannot apply ", kVariable,
-                                   ", and will retry: ", problem_.message())});
+    notes->push_back(findings::kMemberRuleNotApplied.Note(kVariable, problem_.message()));
     return;
   }
   const TrustStoreRef trust = env_.Trust();
@@ -149,18 +147,16 @@ void MemberRuleOption::AddNotes(std::vector<HealthNote>* notes) const {
   const std::map<std::string, StoredOption> options = StoredOptions(trust->record());
   const auto own = options.find(context_.name);
   if (own == options.end() || own->second.value() != value_ || rule.allow == value_) return;
-  const std::string text = absl::StrCat("the rule of group ", kPresharedMembersGroup, " is ",
-                                        rule.allow, ", but ", kVariable, " (members.allow) ");
   const auto had_rule = [&](const auto& one) {
     return one.second.fields.last_value() == rule.allow;
   };
   if (!value_.empty()) {
-    notes->push_back({codes::kConfigContradiction, NoteLevel::kNote,
-                      absl::StrCat(text, "is ", value_, ". Only a changed value applies")});
+    notes->push_back(
+        findings::kMemberRuleDiffers.Note(kPresharedMembersGroup, rule.allow, kVariable, value_));
   } else if (rule.allow != kUnlimited &&
              (rule.version <= kCountedRuleVersionMax || std::ranges::any_of(options, had_rule))) {
-    notes->push_back({codes::kConfigContradiction, NoteLevel::kNote,
-                      text + "was removed. To lift the rule, set the value to `unlimited`"});
+    notes->push_back(
+        findings::kMemberRuleRemoved.Note(kPresharedMembersGroup, rule.allow, kVariable));
   }
 }
 

@@ -5,8 +5,8 @@
 #include <span>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/findings/network.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "gossip/base/coded_error.h"
@@ -414,11 +414,7 @@ void KnownHosts::AddNotes(Duration show_dead, std::vector<HealthNote>* notes) co
     }
   }
   if (live.size() >= dead.size()) return;
-  notes->push_back(
-      {codes::kMinority, NoteLevel::kRed,
-       absl::StrCat(
-           "this node sees ", dead.size(), " of the ", live.size() + dead.size(),
-           " known members as dead. It may be on the smaller side of a network partition")});
+  notes->push_back(findings::kMinorityAfterRestart.Note(dead.size(), live.size() + dead.size()));
 }
 
 std::optional<MemberState> KnownHosts::DownState(const std::string& name) const {

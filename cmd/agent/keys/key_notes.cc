@@ -5,7 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/database.h"
+#include "cmd/agent/findings/keys.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
@@ -14,13 +15,9 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
                                  const NodeView& view, std::vector<Unmet>* unmet) {
   std::vector<HealthNote> notes;
   if (report.from_cache && ErrorCode(report.status) != codes::kStoreExposed) {
-    notes.push_back({codes::kKeyFromCache, NoteLevel::kYellow,
-                     "this node started with its cached keys and has not been able to "
-                     "read the database since"});
+    notes.push_back(findings::kKeyFromCache.Note());
   } else if (report.kek.empty() && context.keyring->policy().keks != nullptr) {
-    notes.push_back({codes::kKeyPlain, NoteLevel::kYellow,
-                     "the cluster key is stored unencrypted in the database, although "
-                     "this node has a key-encryption key"});
+    notes.push_back(findings::kKeyPlain.Note());
   }
   *unmet = report.unmet;
   const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
@@ -30,25 +27,26 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
     unmet->push_back(StateNotWritten(context.options.node, view.record_status));
   }
   for (const Unmet& one : *unmet) {
-    notes.push_back({one.code, NoteLevel::kYellow, one.message, one.members});
+    notes.push_back(
+        findings::kKeyWorkUnfinished.WithCode(one.code).NoteAbout(one.members, one.message));
   }
   const bool is_blocked_by_unmet =
       std::ranges::count(*unmet, ErrorCode(report.blocked), &Unmet::code) > 0;
   if (!report.blocked.ok() && !is_blocked_by_unmet) {
-    notes.push_back({ErrorCode(report.blocked),
-                     report.by_design ? NoteLevel::kNote : NoteLevel::kYellow,
-                     std::string(report.blocked.message())});
+    notes.push_back(findings::kKeyWorkUnfinished.WithCode(ErrorCode(report.blocked))
+                        .HarmlessIf(report.by_design)
+                        .Note(report.blocked.message()));
   }
   if (!report.remark.ok()) {
-    notes.push_back(
-        {ErrorCode(report.remark), NoteLevel::kYellow, std::string(report.remark.message())});
+    notes.push_back(findings::kKeyWorkUnfinished.WithCode(ErrorCode(report.remark))
+                        .Note(report.remark.message()));
   }
   const std::string row_error = report.status.ok() ? ErrorCode(report.own_row) : "";
   if (row_error == codes::kDbFull || row_error == codes::kDbReadOnly) {
     // A read-only database can be the operator's choice.
-    notes.push_back(
-        {row_error, row_error == codes::kDbFull ? NoteLevel::kYellow : NoteLevel::kNote,
-         absl::StrCat("this node cannot write to its database: ", report.own_row.message())});
+    notes.push_back(findings::kDatabaseUnwritable.WithCode(row_error)
+                        .HarmlessIf(row_error == codes::kDbReadOnly)
+                        .Note(report.own_row.message()));
   }
   notes.insert(notes.end(), report.row_notes.begin(), report.row_notes.end());
   return notes;

@@ -115,8 +115,8 @@ Unmet StateDamaged(const absl::Status& why, std::vector<std::string> down) {
       "destroy keys (",
       why.message(), "). It recovers them from the other members.");
   if (!down.empty()) {
-    absl::StrAppend(&text, " Start ", NameList(down),
-                    ", or run `sotto forget NAME` for a host that will not return.");
+    absl::StrAppend(&text, " Start ", NameList(down), ", or run `sotto forget ", down.front(),
+                    "` for a host that will not return.");
   }
   return {codes::kStateCorrupt, std::move(text), std::move(down)};
 }

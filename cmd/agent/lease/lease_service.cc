@@ -9,6 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/findings/locks.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "gossip/base/clock.h"
@@ -34,26 +35,20 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 }
 
 std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
-  const auto warn = [](const char* code, std::string text) {
-    return std::vector<HealthNote>{{code, NoteLevel::kYellow, std::move(text)}};
-  };
-  const std::string cannot = "this node cannot acquire a lock, because ";
   const std::string problems = DescribeVoterProblems(health.voters);
   const VotersState state = VotersStateOf(health.list, health.voters, health.is_list_lost);
   if (health.is_list_lost) {
-    return warn(codes::kLockResetNeeded, cannot + "no reachable member has the voter list");
+    return {findings::kVoterListLost.Note()};
   }
   if (state == VotersState::kNeedsReset) {
-    return warn(codes::kLockResetNeeded,
-                "no lock can be held until the voters are reset: " +
-                    (problems.empty() ? "two voter lists conflict" : problems));
+    return {
+        findings::kLockResetNeeded.Note(problems.empty() ? "two voter lists conflict" : problems)};
   }
   if (state == VotersState::kNoMajority && !problems.empty()) {
-    return warn(codes::kLockNoMajority,
-                cannot + "no majority of the voters is available: " + problems);
+    return {findings::kLockNoMajority.Note(problems)};
   }
   if (health.is_unconfirmed) {
-    return warn(codes::kLockNoMajority, cannot + "it has not reached a majority of the voters yet");
+    return {findings::kVotersNotReached.Note()};
   }
   size_t granting = 0;
   Duration wait;
@@ -65,20 +60,16 @@ std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health)
     }
   }
   if (wait > Duration() && granting < health.list.majority()) {
-    return warn(codes::kLockHeld, "the new voters grant no lock for another " +
-                                      std::to_string(wait.seconds() + 1) +
-                                      " s, until all earlier leases have expired");
+    return {findings::kNewVotersWait.Note(wait.seconds() + 1)};
   }
   if (problems.empty() || !health.is_involved) return {};
-  return warn(codes::kLockVoterDown, "locks still work, but " + problems);
+  return {findings::kLockVoterDown.Note(problems)};
 }
 
 HealthNote LockUsageNote(const lease::Usage& usage) {
   const std::string user = usage.user ? absl::StrCat("user ", *usage.user, " on ") : "";
-  return {codes::kLockLimit, NoteLevel::kYellow,
-          absl::StrCat(usage.held, " locks are held, ", usage.held_by_user, " of them by ", user,
-                       usage.member, ". The limit is ", lease::kApplicationNamesMax,
-                       " for applications and ", lease::kNamesMax, " in total")};
+  return findings::kLockLimit.Note(usage.held, usage.held_by_user, user, usage.member,
+                                   lease::kApplicationNamesMax, lease::kNamesMax);
 }
 
 }  // namespace
@@ -268,9 +259,7 @@ std::vector<HealthNote> LeaseService::Notes() const {
   if (census.is_self_ephemeral) census.ephemeral.insert(options_.name);
   // Only permanent members warn, because a cluster without any has no better list.
   if (lease::IsMajorityIn(health.list.Names(), census.ephemeral)) {
-    notes.push_back({codes::kLockVotersEphemeral,
-                     census.is_self_ephemeral ? NoteLevel::kNote : NoteLevel::kYellow,
-                     "most lock voters are ephemeral, so a scale-in can stop all locks"});
+    notes.push_back(findings::kLockVotersEphemeral.HarmlessIf(census.is_self_ephemeral).Note());
   }
   return notes;
 }

@@ -1,12 +1,14 @@
 // sotto reset: leaves the cluster and returns the host to its state before `init` or `join`.
 #include <unistd.h>
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <ostream>
 #include <string>
 
@@ -17,7 +19,6 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lifecycle/commands.h"
 #include "cmd/sotto/lifecycle/node_layout.h"
 #include "cmd/sotto/lifecycle/reset_plan.h"
@@ -72,21 +73,35 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
   return host;
 }
 
+// Whether this host has the only usable CA key. Empty if sottod does not answer.
+std::optional<bool> IsLastIssuer(const Host& host) {
+  if (host.daemon.pid == 0) return std::nullopt;
+  ApiClient client(host.config.admin.socket, 5);
+  auto others = client.Call(api::kGetMemberCerts);
+  if (!others.ok()) return std::nullopt;
+  std::erase_if(others->data, [&](const api::MemberCertificate& row) {
+    return row.member == host.config.node.name || (row.state != "alive" && row.state != "suspect");
+  });
+  // The agent does not warn when the only member leaves.
+  if (others->data.empty()) return true;
+  const auto cost =
+      client.Call(api::kGetCost, api::CostRequest{.leave = true, .skip_voters = true});
+  if (cost.ok())
+    return std::ranges::count(cost->data, std::string(codes::kNoIssuer), &api::Warning::code) > 0;
+  // Releases up to 0.4.0 cannot work out the cost.
+  return std::ranges::none_of(
+      others->data, [](const api::MemberCertificate& row) { return row.ca_key == "yes"; });
+}
+
 // Empty unless this host has the CA key and no other live member is known to have it.
 std::string IssuerWarning(const Host& host) {
   if (!FileExists(CaKeyPathIn(host.config.node.state_dir))) return "";
-  absl::StatusOr<api::Response<std::vector<api::MemberCertificate>>> certificates;
-  if (host.daemon.pid != 0)
-    certificates = ApiClient(host.config.admin.socket, 5).Call(api::kGetMemberCerts);
-  for (const api::MemberCertificate& row :
-       certificates.ok() ? certificates->data : std::vector<api::MemberCertificate>()) {
-    if (row.member != host.config.node.name && row.ca_key == "yes" && row.state == "alive") {
-      return "";
-    }
-  }
-  return std::string(certificates.ok() ? "This host is" : "This host may be") +
+  const std::optional<bool> is_last = IsLastIssuer(host);
+  if (!is_last.value_or(true)) return "";
+  return std::string(is_last.has_value() ? "This host is" : "This host may be") +
          " the last issuer, and the reset deletes its CA key. Without an issuer, no host can join "
-         "and no certificate is renewed. To keep the cluster, first run `sotto issuer add NAME`, "
+         "and no certificate is renewed. To keep the cluster, first make another member an issuer "
+         "with `sotto issuer add`, "
          "or make sure that you have the recovery file.";
 }
 
@@ -202,14 +217,7 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   if (!host->has_node) return Print(context, *host, {});
   const Config::Node& node = host->config.node;
   const std::string warning = IssuerWarning(*host);
-  if (!warning.empty()) {
-    context.err() << "warning: " << warning << '\n';
-  } else if (host->daemon.pid != 0 && FileExists(CaKeyPathIn(node.state_dir))) {
-    // During a CA rotation, the other issuers may have only the former key.
-    CostPrompt cost(context);
-    cost.OmitVoterWarnings();
-    cost.Preview(ApiClient(host->config.admin.socket, 2), {.leave = true});
-  }
+  if (!warning.empty()) context.err() << "warning: " << warning << '\n';
   if (IsStoredLockVoter(node.state_dir, node.name)) {
     const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
       return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);

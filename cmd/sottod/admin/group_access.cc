@@ -4,7 +4,7 @@
 #include <initializer_list>
 #include <string_view>
 
-#include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
@@ -89,9 +89,7 @@ void AddForbiddenServiceNotes(const NodeView& view, const ServiceRegistry& servi
     const absl::Status allowed =
         CheckGroupRule(view.rules, view.group, Permission::kService, service.config.name);
     if (allowed.ok()) continue;
-    notes->push_back(
-        {codes::kServiceNotPublished, NoteLevel::kYellow,
-         absl::StrCat("the members ignore the instance ", id, ": ", allowed.message())});
+    notes->push_back(findings::kServiceForbidden.Note(id, allowed.message()));
   }
 }
 

@@ -10,9 +10,10 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/daemon.h"
+#include "cmd/agent/findings/network.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
@@ -32,12 +33,10 @@ const HostView::Address* FindAddress(const std::vector<HostView::Address>& addre
 void AddHandlers(const DaemonSnapshot& s, Notes& notes) {
   for (const HandlerStats& handler : s.handlers) {
     if (!handler.last_error.empty()) {
-      notes.push_back({codes::kHandlerTrouble, NoteLevel::kYellow,
-                       absl::StrCat("the last run of a handler failed: ", handler.last_error)});
+      notes.push_back(findings::kHandlerFailed.Note(handler.last_error));
     } else if (handler.waiting > 0 && handler.dropped > 0) {
-      notes.push_back({codes::kHandlerTrouble, NoteLevel::kYellow,
-                       absl::StrCat(handler.program, " cannot keep up with its events: ",
-                                    handler.waiting, " queued, ", handler.dropped, " dropped")});
+      notes.push_back(
+          findings::kHandlerOverloaded.Note(handler.program, handler.waiting, handler.dropped));
     }
   }
 }
@@ -59,13 +58,9 @@ void AddDuplicateAddresses(const DaemonSnapshot& s, Notes& notes) {
   std::ranges::stable_sort(used, {}, address);
   const auto first = std::ranges::adjacent_find(used, {}, address);
   if (first == used.end()) return;
-  notes.push_back({codes::kAddressDuplicate,
-                   NoteLevel::kYellow,
-                   absl::StrCat(*first->second, " and ", *std::next(first)->second,
-                                " both advertise ", ToString(first->first),
-                                ". Give each node its own reachable address in gossip.advertise "
-                                "(SOTTO_ADVERTISE in a container)"),
-                   {*first->second, *std::next(first)->second}});
+  notes.push_back(findings::kAddressDuplicate.NoteAbout({*first->second, *std::next(first)->second},
+                                                        *first->second, *std::next(first)->second,
+                                                        ToString(first->first)));
 }
 
 // A node that has met another member stays ready, even if all others are gone. Otherwise one crash
@@ -118,12 +113,8 @@ std::vector<HealthNote> FindLostAddresses(const std::vector<Endpoint>& advertise
       others.push_back(ToString(Endpoint{address.ip.ip, endpoint.port}));
     }
     notes.push_back(
-        {codes::kAdvertiseUnreached, NoteLevel::kRed,
-         absl::StrCat("this node advertises ", ToString(endpoint), ", but interface ",
-                      had->interface, " no longer has that address. It now has ",
-                      others.empty() ? "no address" : absl::StrJoin(others, ", "),
-                      ". If gossip.bind or gossip.advertise contains the old address, correct it. "
-                      "Then restart sottod")});
+        findings::kAddressLost.Note(ToString(endpoint), had->interface,
+                                    others.empty() ? "no address" : absl::StrJoin(others, ", ")));
   }
   return notes;
 }

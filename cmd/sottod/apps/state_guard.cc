@@ -6,6 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/sottod/apps/users.h"
 #include "cmd/sottod/key_writers.pb.h"
 #include "gossip/base/coded_error.h"
@@ -128,15 +129,14 @@ void StateGuard::AddNotes(const std::map<std::string, AppUser>& instance_owners,
     for (const auto& entry : *entries) {
       if (owners.contains(entry.first)) shares[owners[entry.first]] += limit.cost(entry);
     }
-    HealthNote note{
-        codes::kStateTooLarge, NoteLevel::kNote,
-        absl::StrCat("this node's state has ", used, " of ", limit.total, " ", limit.unit)};
     const auto top = std::ranges::max_element(shares, {}, [](auto& use) { return use.second; });
-    if (top != shares.end()) {
-      absl::StrAppend(&note.text, "; ", DescribeAppUser(top->first), " has ", top->second);
-      if (top->first) note.level = NoteLevel::kYellow;
+    if (top == shares.end()) {
+      notes->push_back(findings::kStateNearlyFull.Note(used, limit.total, limit.unit));
+    } else {
+      notes->push_back(
+          findings::kStateFilledByUser.HarmlessIf(!top->first)
+              .Note(used, limit.total, limit.unit, DescribeAppUser(top->first), top->second));
     }
-    notes->push_back(std::move(note));
   }
 }
 

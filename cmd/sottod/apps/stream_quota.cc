@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/str_cat.h"
-#include "gossip/base/error_codes.h"
+#include "cmd/agent/findings/daemon.h"
 #include "gossip/protocol/nearly_full.h"
 
 namespace sotto {
@@ -26,15 +25,11 @@ void StreamQuota::AddNotes(std::vector<HealthNote>* notes) const {
   for (const auto& [uid, count] : open_) {
     total += count;
     if (!IsNearlyFull(count, kPerUserMax)) continue;
-    notes->push_back(
-        {codes::kApiBusy, NoteLevel::kNote,
-         absl::StrCat("user ", uid, " has opened ", count, " of its ", kPerUserMax, " streams")});
+    notes->push_back(findings::kUserStreamsNearLimit.Note(uid, count, kPerUserMax));
   }
   if (!IsNearlyFull(total, kTotalMax)) return;
   const auto top = std::ranges::max_element(open_, {}, [](const auto& use) { return use.second; });
-  notes->push_back({codes::kApiBusy, NoteLevel::kYellow,
-                    absl::StrCat("applications have opened ", total, " of ", kTotalMax,
-                                 " streams; user ", top->first, " has ", top->second)});
+  notes->push_back(findings::kStreamsNearLimit.Note(total, kTotalMax, top->first, top->second));
 }
 
 }  // namespace sotto

@@ -6,8 +6,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/findings/locks.h"
 #include "cmd/agent/lease/vip_candidate.pb.h"
+#include "cmd/agent/lease/vip_survey.h"
 #include "cmd/sottod/leases/lease_routes.h"
 #include "cmd/sottod/leases/local_subnet.h"
 #include "gossip/base/duration.h"
@@ -27,34 +28,16 @@ using renders::VipCandidate;
 // If several hosts restart together, another host's holder needs this node's vote for that long.
 constexpr Duration kShortestHandover = Duration::Seconds(1);
 constexpr int kHandoverTrips = 4;  // renew, release, query and acquire
-constexpr size_t kVipFaultsMax = 8;
-constexpr size_t kVipAddressesMax = 64;
-constexpr size_t kVipAddressBytesMax = 64;
 
-// The candidates of one lock can have different addresses. The holder's are those in use.
-void TakeVipAddresses(const VipCandidate& candidate, bool is_holder, api::VipStatus& status) {
-  if (candidate.addresses().empty() || (!is_holder && !status.addresses.empty())) return;
-  status.addresses.clear();
-  for (const std::string& address : candidate.addresses()) {
-    if (status.addresses.size() == kVipAddressesMax) break;
-    status.addresses.push_back(EscapeToAscii(address.substr(0, kVipAddressBytesMax)));
-  }
-}
-
-void AddVipCandidate(const std::string& member, const StateEntries& records, const std::string& key,
-                     api::VipStatus& status) {
-  const auto found = records.find(key);
-  VipCandidate candidate;
-  if (found == records.end() || !candidate.ParseFromString(found->second)) return;
-  if (candidate.state() == VipCandidate::HOLDER) {
-    // The records of two holders can overlap after a takeover. This node's own is added first.
-    if (status.holder.empty()) status.holder = member;
-  } else if (candidate.state() == VipCandidate::STANDBY) {
-    status.standbys.push_back(member);
-  } else if (status.faults.size() < kVipFaultsMax) {
-    status.faults.push_back(absl::StrCat(member, ": ", Escape(candidate.problem())));
-  }
-  TakeVipAddresses(candidate, status.holder == member, status);
+api::VipStatus ToVipStatus(const api::VipReport& report, const VipCandidates& candidates,
+                           bool is_complete) {
+  api::VipStatus status{report.lock, report.service};
+  status.holder = candidates.holder;
+  status.standbys = candidates.standbys;
+  status.faults = candidates.faults;
+  status.addresses = candidates.addresses;
+  status.complete = is_complete;
+  return status;
 }
 
 bool MayMemberHold(const NodeView& view, const std::string& name, const std::string& lock) {
@@ -139,25 +122,16 @@ std::vector<api::VipStatus> VipMonitor::List() {
 }
 
 std::vector<api::VipStatus> VipMonitor::ListAll() {
-  std::map<std::string, api::VipStatus> by_lock;
-  for (const api::VipStatus& vip : List()) by_lock[vip.lock] = vip;
+  std::map<std::string, std::string> services;
+  for (const api::VipStatus& vip : List()) services[vip.lock] = vip.service;
+  const StateEntries records = OwnRecords();
   const ClusterStateRef state = node_.State();
-  for (const StateDocument* document : state->Documents()) {
-    const bool is_dead = document->member_state == MemberState::kDead;
-    if (document->is_self || (!document->visible && !is_dead)) continue;
-    for (const auto& [key, record] : SelectStateKeys(*document->entries, kVipKeyPrefix)) {
-      const std::string lock = key.substr(kVipKeyPrefix.size());
-      VipCandidate candidate;
-      if (!lease::IsValidLeaseName(lock) || !candidate.ParseFromString(record)) continue;
-      api::VipStatus& vip = by_lock[lock];
-      if (vip.lock.empty()) vip = StatusOf({.lock = lock}, {});
-      if (!is_dead || vip.faults.size() >= kVipFaultsMax) continue;
-      vip.faults.push_back(document->member + ": the member is dead");
-      TakeVipAddresses(candidate, /*is_holder=*/false, vip);
-    }
-  }
+  const bool is_complete = AreVipReportsComplete(*state, *node_.View());
   std::vector<api::VipStatus> vips;
-  for (auto& [lock, vip] : by_lock) vips.push_back(std::move(vip));
+  for (const auto& [lock, candidates] :
+       SurveyVips(*state, {.with_dead = true, .self = leases_.name(), .own_records = &records})) {
+    vips.push_back(ToVipStatus({.lock = lock, .service = services[lock]}, candidates, is_complete));
+  }
   return vips;
 }
 
@@ -171,40 +145,28 @@ api::VipStatus VipMonitor::ObserveOthers(const api::VipReport& report) {
 
 api::VipStatus VipMonitor::StatusOf(const api::VipReport& report,
                                     const StateEntries& own_records) const {
-  api::VipStatus status{report.lock, report.service};
-  AddVipCandidate(leases_.name(), own_records, report.lock, status);
   const ClusterStateRef state = node_.State();
-  const std::string key = std::string(kVipKeyPrefix) + report.lock;
-  for (const StateDocument* document : state->Documents()) {
-    if (document->is_self || !document->visible) continue;
-    AddVipCandidate(document->member, *document->entries, key, status);
-  }
-  status.complete =
-      state->ready() && std::ranges::none_of(node_.View()->members, MayCompeteUnreported);
-  return status;
+  auto vips = SurveyVips(
+      *state, {.lock = report.lock, .self = leases_.name(), .own_records = &own_records});
+  return ToVipStatus(report, vips[report.lock], AreVipReportsComplete(*state, *node_.View()));
 }
 
 void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
                           std::vector<HealthNote>* notes) const {
   for (const api::VipStatus& vip : vips) {
     std::string causes = vip.faults.empty() ? "" : " (" + absl::StrJoin(vip.faults, "; ") + ")";
-    if (!vip.complete) causes += ". Some members have not reported; releases before 0.4.0 never do";
-    const NoteLevel level = vip.complete ? NoteLevel::kYellow : NoteLevel::kNote;
+    if (!vip.complete) causes += findings::kVipReportsMissing;
     if (vip.holder.empty()) {
-      notes->push_back({codes::kVipNoHolder,
-                        level,
-                        absl::StrCat("no host reports holding the addresses of ", vip.lock, causes),
-                        {},
-                        vip.lock});
+      notes->push_back(findings::kLocalVipNoHolder.HarmlessIf(!vip.complete)
+                           .WithSubject(vip.lock)
+                           .Note(vip.lock, causes));
     } else if (vip.standbys.empty()) {
       // A rollout waits for the first host to be healthy before it sets up the standby.
       const bool is_missed = reports_.HasHadStandby(vip.lock) && node_.View()->members.size() > 1;
-      notes->push_back(
-          {codes::kVipNoStandby, is_missed ? level : NoteLevel::kNote,
-           absl::StrCat("no host is ready to take over ", vip.lock, " from ", vip.holder, causes)});
+      notes->push_back(findings::kVipNoStandby.HarmlessIf(!is_missed || !vip.complete)
+                           .Note(vip.lock, vip.holder, causes));
     } else if (!vip.faults.empty()) {
-      notes->push_back({codes::kLockNotEligible, NoteLevel::kNote,
-                        absl::StrCat("some hosts cannot take over ", vip.lock, causes)});
+      notes->push_back(findings::kVipCandidatesFail.Note(vip.lock, causes));
     }
   }
 }

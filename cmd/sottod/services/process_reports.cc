@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/sottod/apps/users.h"
 #include "cmd/sottod/renders.pb.h"
 #include "gossip/base/coded_error.h"
@@ -105,12 +106,11 @@ void ProcessReports::AddNotes(Clock::time_point now, std::vector<HealthNote>* no
   for (const auto& [key, report] : reports_) {
     const bool is_overdue = report.expiry <= now;
     if (key.is_vip || (!is_overdue && report.problem.empty())) continue;
-    const std::string state = is_overdue
-                                  ? "is not updated: its `sotto render` " + report.OverdueCause()
-                                  : "is out of date: " + report.problem;
+    const auto& finding = is_overdue ? findings::kRenderOverdue : findings::kRenderOutdated;
+    const std::string cause = is_overdue ? report.OverdueCause() : report.problem;
     const std::string owner = key.user ? " (" + DescribeAppUser(key.user) + ")" : "";
-    notes->push_back({codes::kRenderHeld, key.user ? NoteLevel::kNote : NoteLevel::kYellow,
-                      Escape(absl::StrCat("the file ", key.name, " ", state, owner))});
+    notes->push_back(finding.HarmlessIf(key.user.has_value())
+                         .Note(Escape(key.name), Escape(cause), Escape(owner)));
   }
   Save(now);
 }

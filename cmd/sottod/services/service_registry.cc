@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/findings/host.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/sottod/apps/users.h"
 #include "gossip/base/coded_error.h"
@@ -100,16 +102,13 @@ ServiceSummary Summarize(const LocalServices& services, bool is_host_drained) {
   ServiceSummary summary{.failing = failing.size() + starting.size(), .draining = draining.size()};
   summary.passing = services.size() - summary.failing - summary.draining;
   for (const auto& [id, service] : services) summary.owners[id] = service.owner;
-  const auto note = [&summary](const char* code, NoteLevel level, const char* text,
-                               const std::vector<std::string>& ids) {
-    if (!ids.empty()) summary.notes.push_back({code, level, text + absl::StrJoin(ids, ", ")});
+  const auto note = [&summary](const FindingCase<1>& finding, const std::vector<std::string>& ids) {
+    if (!ids.empty()) summary.notes.push_back(finding.Note(absl::StrJoin(ids, ", ")));
   };
-  note(codes::kServiceFailing, NoteLevel::kYellow,
-       "services on this node fail their check: ", failing);
-  note(codes::kServiceStarting, NoteLevel::kNote,
-       "services on this node have not passed their check yet: ", starting);
+  note(findings::kLocalServiceFailing, failing);
+  note(findings::kLocalServiceStarting, starting);
   if (is_host_drained) draining.emplace_back("all new instances (until `undrain --all`)");
-  note(codes::kServiceDraining, NoteLevel::kNote, "services on this node are drained: ", draining);
+  note(findings::kLocalServiceDraining, draining);
   return summary;
 }
 
@@ -628,15 +627,10 @@ void ServiceRegistry::UpdateSummary() {
   summary.checks_passed = checks_passed_;
   summary.checks_failed = checks_failed_;
   for (const auto& [id, error] : unpublished_) {
-    summary.notes.push_back(
-        {codes::kServiceNotPublished, NoteLevel::kYellow,
-         absl::StrCat("the other members do not see the instance ", id, ": ", error.message())});
+    summary.notes.push_back(findings::kServiceNotPublished.Note(id, error.message()));
   }
   if (!save_status_.ok()) {
-    summary.notes.push_back(
-        {codes::kStateUnwritable, NoteLevel::kYellow,
-         absl::StrCat("the latest changes of this node's services are not stored: ",
-                      save_status_.message())});
+    summary.notes.push_back(findings::kServicesNotStored.Note(save_status_.message()));
   }
   const std::lock_guard lock(summary_mutex_);
   summary_ = std::move(summary);

@@ -2,8 +2,7 @@
 
 #include <string_view>
 
-#include "absl/strings/str_cat.h"
-#include "gossip/base/error_codes.h"
+#include "cmd/agent/findings/services.h"
 #include "gossip/protocol/action.h"
 
 namespace sotto {
@@ -42,10 +41,8 @@ void StateSyncWatch::AddNotes(Clock::time_point now, std::vector<HealthNote>* no
   if (!failures_ || now - failures_->last > kSyncFailureExpiry) return;
   const auto span = std::chrono::floor<std::chrono::seconds>(failures_->last - failures_->first);
   if (span < kSyncFailureSpan) return;
-  notes->push_back({codes::kStateSyncFailing, NoteLevel::kYellow,
-                    absl::StrCat("this node's state syncs have failed for ", span.count(),
-                                 " s, so state and services may be out of date. Check TCP to ",
-                                 failures_->peer, ". Last error: ", failures_->error)});
+  notes->push_back(
+      findings::kStateSyncFailing.Note(span.count(), failures_->peer, failures_->error));
 }
 
 }  // namespace sotto

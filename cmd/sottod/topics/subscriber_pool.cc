@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/api/topics/frames.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
@@ -202,9 +203,8 @@ std::shared_ptr<HttpStream> SubscriberPool::Add(std::unique_ptr<TopicSubscriptio
 void SubscriberPool::AddNotes(std::string_view socket, std::vector<HealthNote>* notes) const {
   const size_t open = size_;
   if (!IsNearlyFull(open, limit_)) return;
-  notes->push_back({codes::kTopicsExhausted, NoteLevel::kNote,
-                    absl::StrCat("the ", std::string(socket), " socket serves ", open, " of ",
-                                 limit_, " subscriptions", SubscriptionLimitHint(limit_))});
+  notes->push_back(findings::kTopicsExhausted.Note(std::string(socket), open, limit_,
+                                                   SubscriptionLimitHint(limit_)));
 }
 
 }  // namespace sotto

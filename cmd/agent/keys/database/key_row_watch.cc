@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/cleanup/cleanup.h"
+#include "cmd/agent/findings/keys.h"
 #include "cmd/agent/keys/database/cluster_identity.pb.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
@@ -96,27 +97,18 @@ std::vector<HealthNote> KeyRowWatch::Observe(const KeyRows& rows) {
   }
   // KEY_OF_TWO_CLUSTERS covers a cluster that still uses the key.
   if (is_reused_ && checked_key_ == active->id && rows.same_key.empty()) {
-    notes.push_back({codes::kKeyReused, NoteLevel::kNote,
-                     "an earlier cluster in this database had the active key, so its hosts may "
-                     "still know it. Run `sotto keys rotate`, then restart any other program that "
-                     "reads the row " +
-                         rows.row});
+    notes.push_back(findings::kKeyReused.Note(rows.row));
   }
   if (rows.row == kClusterKeyRow) return notes;
   // A missing row can mean that a data load is in progress.
   if (rows.row_status.ok() && rows.moved_to.empty()) CheckSharedRow(active->id).IgnoreError();
   const std::string shared(kClusterKeyRow);
-  notes.push_back({codes::kKeyRowIgnored, NoteLevel::kNote,
-                   "this cluster's key is in the Systems row " + rows.row + ". An UPDATE of " +
-                       shared + " does not rotate it"});
+  notes.push_back(findings::kKeyRowIgnored.Note(rows.row, shared));
   absl::Status change;
   if (report_change_at_ms_ && context_.env.SteadyMs() >= *report_change_at_ms_) {
-    const std::string text = "the Systems row " + shared +
-                             " has changed, but no cluster has taken the new value. To rotate this "
-                             "cluster's key, update the row " +
-                             rows.row + " or run `sotto keys rotate`";
-    notes.push_back({codes::kKeyChanged, NoteLevel::kNote, text});
-    change = CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyChanged, text);
+    notes.push_back(findings::kKeyChanged.Note(shared, rows.row));
+    change =
+        CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyChanged, notes.back().text);
   }
   change_log_.Report(context_.env, "key_row_ignored", change, LogLevel::kWarn);
   return notes;

@@ -104,11 +104,12 @@ absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSha
     if (!live.contains(name)) down.push_back(name);
   }
   if (down.empty()) return absl::OkStatus();
-  return Blocked(codes::kStoreNotShared,
-                 absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
-                              "hosts that are down and run an earlier release: ",
-                              absl::StrJoin(down, ", "),
-                              ". Start and upgrade them, or run `sotto forget NAME`"));
+  return Blocked(
+      codes::kStoreNotShared,
+      absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
+                   "hosts that are down and run an earlier release: ",
+                   absl::StrJoin(down, ", "), ". Start and upgrade them, or run `sotto forget ",
+                   down.front(), "`"));
 }
 
 }  // namespace

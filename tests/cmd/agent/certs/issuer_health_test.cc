@@ -153,6 +153,20 @@ TEST_F(IssuerHealthTest, AnAbsentIssuerWarnsWithinAWeekAlsoAfterAClockJump) {
   EXPECT_THAT(FindIssuerWarnings(facts_)[0].text, HasSubstr("gw-1, gw-2"));
 }
 
+TEST_F(IssuerHealthTest, TheCostCheckAndHealthAgreeOnWhoIsAnIssuer) {
+  facts_.cluster = kCluster;
+  ASSERT_TRUE(Announce(ca_.get()));
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").live, ElementsAre("gw-1"));
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-1").live, IsEmpty());
+  facts_.members["gw-1"].state = MemberState::kDead;
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").down, ElementsAre("gw-1"));
+  // A new host under the issuer's name does not have its key.
+  facts_.members["gw-1"] = {MemberState::kAlive, Admit("gw-1", 200), 3'600};
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").live, IsEmpty());
+  ASSERT_THAT(Codes(), ElementsAre("NO_ISSUER"));
+  EXPECT_THAT(FindIssuerWarnings(facts_)[0].text, HasSubstr("--recovery edge-prod.recovery`"));
+}
+
 TEST_F(IssuerHealthTest, AnEvictedIssuerWarnsUnlessItOnlyRejoinedWithItsKey) {
   Announce(ca_.get());
   Merge(*SignEviction(*ca_, kCluster, "gw-1", 150));

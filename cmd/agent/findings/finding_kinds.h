@@ -1,8 +1,8 @@
-// Declares each kind of finding: its layer, its subject, its causes, its sentence and its remedy.
+// The kinds of findings, by code. The headers of each layer in this directory declare them.
 //
 // Threads: constant data and pure functions. They cannot fail.
-#ifndef SOTTO_CMD_AGENT_DIAGNOSTICS_FINDING_KINDS_H_
-#define SOTTO_CMD_AGENT_DIAGNOSTICS_FINDING_KINDS_H_
+#ifndef SOTTO_CMD_AGENT_FINDINGS_FINDING_KINDS_H_
+#define SOTTO_CMD_AGENT_FINDINGS_FINDING_KINDS_H_
 
 #include <cstdint>
 #include <string>
@@ -36,9 +36,9 @@ struct FindingKind {
   Scope scope = kShared;
   int causes = 0;
   int follows = 0;
-  // The sentence is for other hosts. The detector words its own, and may vary the level.
+  // The sentence is for other hosts. The affected host shows one of the kind's cases.
   // In the three texts, $0 is the members, $1 the first of them, and $2 the code.
-  // In the command, $3 is the cluster's name.
+  // In the remedy and the command, $3 is the cluster's name.
   NoteLevel level = NoteLevel::kYellow;
   const char* sentence = "reported by $0";
   const char* remedy = nullptr;  // null: refer to `sotto explain`, or to the affected host
@@ -51,9 +51,6 @@ const FindingKind& FindingKindOf(std::string_view code);
 // Lower layers have lower ranks.
 int FindingRank(std::string_view code);
 
-// Fills in the level of the code's kind.
-HealthNote DetectedNote(std::string_view code, std::string text,
-                        std::vector<std::string> members = {}, std::string subject = "");
 // Fills in the sentence of the code's kind.
 HealthNote DeclaredNote(const std::string& code, std::vector<std::string> members);
 std::string FillFindingText(const char* pattern, const HealthNote& note,
@@ -61,4 +58,4 @@ std::string FillFindingText(const char* pattern, const HealthNote& note,
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_AGENT_DIAGNOSTICS_FINDING_KINDS_H_
+#endif  // SOTTO_CMD_AGENT_FINDINGS_FINDING_KINDS_H_

@@ -1,0 +1,47 @@
+// Declares the warnings before a harmful change. Constant data.
+#ifndef SOTTO_CMD_AGENT_FINDINGS_COSTS_H_
+#define SOTTO_CMD_AGENT_FINDINGS_COSTS_H_
+
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/findings/finding_case.h"
+#include "cmd/agent/findings/locks.h"
+#include "cmd/agent/findings/services.h"
+#include "gossip/base/error_codes.h"
+
+namespace sotto::findings {
+
+inline constexpr auto kRuleWithdrawsServices =
+    Case<5>(kServiceFamily, "the new rule of group $0 withdraws the service$1 $2 from $3$4")
+        .WithCode(codes::kServiceNotPublished)
+        .At(kRed);
+inline constexpr auto kRuleTakesLocks =
+    Case<5>(kLockFamily, "the new rule of group $0 takes the lock$1 $2 from $3$4")
+        .WithCode(codes::kLockLost)
+        .At(kRed);
+inline constexpr auto kLosesLastIssuer =
+    Case<2>(kNoIssuerKind,
+            "$0 is the last issuer with the current CA key$1. Without an issuer, no host can join "
+            "and no certificate is renewed. Add one with `sotto issuer add`, or make sure that you "
+            "have the recovery file.");
+inline constexpr auto kLocksNotChecked =
+    Case<0>(kStateNotReadyKind,
+            "the effect on locks was not checked, because the voters did not answer in time. See "
+            "`sotto lock voters`.");
+inline constexpr auto kRuleNotChecked =
+    Case<2>(kStateNotReadyKind,
+            "the new rule of group $0 was not checked, because this node has not fetched the "
+            "cluster's services yet$1");
+inline constexpr auto kLosesVoterMajority =
+    Case<1>(kLockNoMajorityKind,
+            "$0 is a lock voter. The voters have no majority without it, so all locks and virtual "
+            "IP addresses stop.")
+        .At(kRed);
+inline constexpr auto kLosesVoter = Case<2>(kLockVoterDownKind, "$0 is a lock voter. $1");
+inline constexpr auto kShortensVoterList =
+    Case<5>(kLockVoterDownKind,
+            "the new voter list ($0) tolerates $1. It replaces the whole list ($2), which "
+            "tolerates $3. Name $4 voters to keep that tolerance.");
+
+}  // namespace sotto::findings
+
+#endif  // SOTTO_CMD_AGENT_FINDINGS_COSTS_H_

@@ -1,0 +1,117 @@
+#include "cmd/agent/findings/finding_kinds.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/substitute.h"
+#include "cmd/agent/findings/certificates.h"
+#include "cmd/agent/findings/daemon.h"
+#include "cmd/agent/findings/database.h"
+#include "cmd/agent/findings/host.h"
+#include "cmd/agent/findings/keys.h"
+#include "cmd/agent/findings/locks.h"
+#include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/services.h"
+#include "cmd/agent/keys/unmet.h"
+
+namespace sotto {
+namespace findings {
+
+// In the order in which findings are shown. The first kind that matches a code applies.
+constexpr FindingKind kAll[] = {
+    kClockSkewKind,
+    kCertNotYetValidKind,
+    kDiskFullKind,
+    kStateUnwritableKind,
+    kStateCorruptKind,
+    kStateFileDamagedKind,
+    kEvictedKind,
+    kNameConflictKind,
+    kKeySplitKind,
+    kLockedOutKind,
+    kSendsRefusedKind,
+    kBadAdvertiseKind,
+    kAddressDuplicateKind,
+    kAdvertiseUnreachedKind,
+    kIsolatedKind,
+    kMinorityKind,
+    kContactsUnreachedKind,
+    kMemberDeadKind,
+    kMemberUnreachableKind,
+    kMemberFlapsKind,
+    kSlowNodeKind,
+    kNotAnnouncedKind,
+    kPeersRefusedKind,
+    kViewsDifferKind,
+    kDbFullKind,
+    kDbFamily,
+    kDiscoveryFailedKind,
+    kStoreExposedKind,
+    kStoreFamily,
+    kNoIssuerKind,
+    kIssuerAbsentKind,
+    kIssuerUnusableKind,
+    kEvictedIssuerKind,
+    kIssuerPendingKind,
+    kCaFamily,
+    kCertExpiredKind,
+    kCertExpiresSoonKind,
+    kRenewalOverdueKind,
+    kRenewalFamily,
+    kCrlFamily,
+    kKeyTroubleKind,
+    kKeyFromCacheKind,
+    kKeyExposedKind,
+    kKeyNotDestroyedKind,
+    kKeySpreadStalledKind,
+    kPeersNotReachedKind,
+    kSystemsSharedKind,
+    kKeyFamily,
+    kKekFamily,
+    kLockResetNeededKind,
+    kLockNoMajorityKind,
+    kLockVoterDownKind,
+    kLockFamily,
+    kVipNoHolderKind,
+    kVipNoStandbyKind,
+    kServiceFailingKind,
+    kServiceFamily,
+    kStateNotReadyKind,
+    kStateSyncFailingKind,
+    kGroupFamily,
+    kHandlerTroubleKind,
+    kReloadFailedKind,
+    kRestartNeededKind,
+    kLogLinesLostKind,
+    kGeneralKind,
+};
+
+}  // namespace findings
+
+const FindingKind& FindingKindOf(std::string_view code) {
+  return *std::ranges::find_if(findings::kAll, [code](const FindingKind& kind) {
+    return kind.code.ends_with('*') ? code.starts_with(kind.code.substr(0, kind.code.size() - 1))
+                                    : code == kind.code;
+  });
+}
+
+int FindingRank(std::string_view code) {
+  return static_cast<int>(&FindingKindOf(code) - findings::kAll);
+}
+
+std::string FillFindingText(const char* pattern, const HealthNote& note,
+                            const std::string& cluster) {
+  if (note.members.empty())
+    return absl::Substitute(pattern, "this node", "NAME", note.code, cluster);
+  return absl::Substitute(pattern, NameList(note.members), note.members.front(), note.code,
+                          cluster);
+}
+
+HealthNote DeclaredNote(const std::string& code, std::vector<std::string> members) {
+  const FindingKind& kind = FindingKindOf(code);
+  HealthNote note{code, kind.level, "", std::move(members)};
+  note.text = FillFindingText(kind.sentence, note);
+  return note;
+}
+
+}  // namespace sotto
