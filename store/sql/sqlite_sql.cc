@@ -85,6 +85,36 @@ absl::Status FromSqlite(int rc, const std::string& path, const char* detail) {
   }
 }
 
+// Before SQLite 3.51.3, a checkpoint that overlaps another connection's commit can corrupt the
+// database (the "WAL-reset bug"). The write lock prevents the overlap, but a checkpoint that gets
+// SQLITE_BUSY for this lock continues without it. Any other error ends the checkpoint.
+struct StrictLockMethods : sqlite3_io_methods {
+  explicit StrictLockMethods(const sqlite3_io_methods* methods)
+      : sqlite3_io_methods(*methods), original(methods) {
+    xShmLock = &Lock;
+  }
+
+  static int Lock(sqlite3_file* file, int offset, int count, int flags) {
+    constexpr int kWriteLockOffset = 0;  // fixed by the WAL file format
+    const auto* self = static_cast<const StrictLockMethods*>(file->pMethods);
+    const int rc = self->original->xShmLock(file, offset, count, flags);
+    return rc == SQLITE_BUSY && offset == kWriteLockOffset ? SQLITE_LOCKED : rc;
+  }
+
+  const sqlite3_io_methods* const original;
+};
+
+int TruncateLogUnderWriteLock(sqlite3* db) {
+  sqlite3_file* file = nullptr;
+  int rc = sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+  if (rc != SQLITE_OK) return rc;
+  const StrictLockMethods methods(file->pMethods);
+  file->pMethods = &methods;
+  rc = sqlite3_wal_checkpoint_v2(db, "main", SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
+  file->pMethods = methods.original;
+  return rc;
+}
+
 class SqliteConnection : public SqlConnection {
  public:
   SqliteConnection(const std::string& path, Handle db, FileId file)
@@ -97,6 +127,8 @@ class SqliteConnection : public SqlConnection {
     sqlite3_limit(db_.get(), SQLITE_LIMIT_LENGTH, kSqliteBytesMax);
     // The caller's loop waits, with jitter and one deadline for the whole call.
     sqlite3_busy_timeout(db_.get(), 0);
+    // Automatic checkpoints take no write lock. TruncateLog replaces them.
+    sqlite3_wal_autocheckpoint(db_.get(), 0);
     // A key must not be used before it would survive the loss of power. Schemas of a foreign file
     // may not call functions with effects.
     SOTTO_RETURN_IF_ERROR(Execute("PRAGMA synchronous = FULL"));
@@ -159,9 +191,7 @@ class SqliteConnection : public SqlConnection {
   void TruncateLog() {
     const int changes = sqlite3_total_changes(db_.get());
     if (changes == changes_at_truncation_) return;
-    const int rc =
-        sqlite3_wal_checkpoint_v2(db_.get(), nullptr, SQLITE_CHECKPOINT_TRUNCATE, nullptr, nullptr);
-    if (rc == SQLITE_OK) changes_at_truncation_ = changes;
+    if (TruncateLogUnderWriteLock(db_.get()) == SQLITE_OK) changes_at_truncation_ = changes;
   }
 
   static int IsLate(void* self) {

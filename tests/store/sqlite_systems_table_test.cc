@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
@@ -83,6 +84,26 @@ TEST(SqliteSystemsTable, LeavesNoReplacedValueInItsFiles) {
   reader.Run("COMMIT");
   EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("3")));
   EXPECT_FALSE(files_have("the second key"));
+}
+
+// Such a checkpoint can corrupt the database with SQLite before 3.51.3.
+TEST(SqliteSystemsTable, RunsNoCheckpointWhileAnotherConnectionWrites) {
+  const TempDir dir;
+  const auto table = OpenSystemsTable("sqlite:" + dir.File("s.db"), kCreate);
+  SOTTO_ASSERT_OK(table);
+  RawSqlite other(dir.File("s.db"));
+  other.Run("BEGIN; SELECT * FROM Systems");  // postpones the next checkpoint
+  SOTTO_ASSERT_OK((*table)->InsertIfAbsent("a", "1"));
+  other.Run("COMMIT; CREATE TABLE Large AS SELECT zeroblob(100000)");
+
+  other.Run("BEGIN IMMEDIATE");
+  EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("1")));
+  EXPECT_LT(std::filesystem::file_size(dir.File("s.db")), 100'000u);
+
+  other.Run("COMMIT");
+  EXPECT_THAT((*table)->Get("a"), IsOkAndHolds(Eq("1")));
+  EXPECT_GT(std::filesystem::file_size(dir.File("s.db")), 100'000u);
+  EXPECT_EQ(std::filesystem::file_size(dir.File("s.db-wal")), 0u);
 }
 
 TEST(SqliteSystemsTable, HasLimits) {
