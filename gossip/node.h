@@ -266,6 +266,7 @@ struct WatchOptions {
 struct PingResult {
   std::optional<Duration> udp;
   std::optional<Duration> tcp;  // over an open stream, after TLS
+  std::string tls_group{};      // the key exchange of that stream; empty if it gave no answer
 };
 // A query, by the hash of its statement: from Node::Query, and in ReceivedQuery::id.
 using QueryId = Hash256;

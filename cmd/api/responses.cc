@@ -134,7 +134,8 @@ SOTTO_MESSAGE(QueryReply, "reply", SOTTO_FIELD(from), SOTTO_FIELD(ack),
 SOTTO_MESSAGE(QuerySummary, "", SOTTO_FIELD(name), SOTTO_FIELD(expected), SOTTO_FIELD(acked),
               SOTTO_FIELD(answered), SOTTO_FIELD(silent), SOTTO_FIELD(timed_out));
 
-SOTTO_MESSAGE(Ping, "", SOTTO_FIELD(member), SOTTO_FIELD(udp_s), SOTTO_FIELD(tcp_s));
+SOTTO_MESSAGE(Ping, "", SOTTO_FIELD(member), SOTTO_FIELD(udp_s), SOTTO_FIELD(tcp_s),
+              SOTTO_FIELD(tls_group, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Rtt, "", SOTTO_FIELD(a), SOTTO_FIELD(b), SOTTO_FIELD(rtt_s, 0, {.minimum = 0}));
 

@@ -326,6 +326,7 @@ struct Ping {
   std::string member;
   std::optional<double> udp_s;
   std::optional<double> tcp_s;
+  std::string tls_group;
   static const Type& Describe();
 };
 

@@ -14,6 +14,7 @@
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/tls_handshake_internal.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/guest.h"
@@ -112,7 +113,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Accept(int fd, const
                          internal::PrivateKeyFromPem(host_key.key_pem));
   tls->context.reset(SSL_CTX_new(TLS_server_method()));
   SSL_CTX* context = tls->context.get();
-  if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1 ||
+  if (context == nullptr || !internal::ConfigureHandshake(context) ||
       SSL_CTX_set_num_tickets(context, 0) != 1 ||
       SSL_CTX_use_certificate(context, shown->native().x509.get()) != 1 ||
       SSL_CTX_use_PrivateKey(context, key.get()) != 1) {
@@ -137,7 +138,7 @@ absl::StatusOr<std::unique_ptr<GuestChannel>> GuestChannel::Connect(
   }
   tls->context.reset(SSL_CTX_new(TLS_client_method()));
   SSL_CTX* context = tls->context.get();
-  if (context == nullptr || SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) {
+  if (context == nullptr || !internal::ConfigureHandshake(context)) {
     return Cut("cannot set up TLS: " + internal::DrainOpenSslErrors());
   }
   // The key's fingerprint is checked below. The certificate's names, dates and issuer are ignored.

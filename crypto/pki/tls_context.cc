@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/tls_handshake_internal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -22,20 +23,8 @@ using internal::SslPtr;
 
 constexpr char kSuites[] =
     "TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256";
-constexpr std::string_view kGroups = "X25519:P-256";
-// For OpenSSL 3.5 and later. Each * sends a key share, so an older peer needs no extra round trip.
-constexpr std::string_view kHybridGroups = "*X25519MLKEM768/*X25519:P-256";
 // Refused by its length, before a chain is parsed: four leaves at their greatest.
 constexpr long kChainBytesMax = 4 * Certificate::kDerBytesMax;
-
-bool SetKeyExchangeGroups(SSL_CTX* context) {
-  for (const std::string_view list : {kHybridGroups, kGroups}) {
-    std::string groups(list);  // OpenSSL's macro casts away const
-    ERR_clear_error();
-    if (SSL_CTX_set1_groups_list(context, groups.data()) == 1) return true;
-  }
-  return false;
-}
 
 // What the verify callback needs; hangs at the SSL, and dies with it.
 struct Connection {
@@ -165,10 +154,9 @@ absl::StatusOr<SslCtxPtr> MakeContext() {
   if (!context) return SelfTestFailed("cannot create a TLS context");
   SSL_CTX* ctx = context.get();
   SSL_CTX_set_security_level(ctx, internal::kSecurityLevel);
-  // TLS 1.2 shows certificates, and so names, in clear.
-  if (SSL_CTX_set_min_proto_version(ctx, TLS1_3_VERSION) != 1 ||
+  if (!internal::ConfigureHandshake(ctx) ||
       SSL_CTX_set_max_proto_version(ctx, TLS1_3_VERSION) != 1 ||
-      SSL_CTX_set_ciphersuites(ctx, kSuites) != 1 || !SetKeyExchangeGroups(ctx)) {
+      SSL_CTX_set_ciphersuites(ctx, kSuites) != 1) {
     return SelfTestFailed("cannot set the TLS versions, cipher suites or groups");
   }
   SSL_CTX_set_options(ctx, SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION | SSL_OP_NO_RENEGOTIATION |
@@ -338,13 +326,17 @@ absl::Status TlsContext::CheckHandshake(SSL* ssl, const TlsPeer& peer) const {
   return absl::OkStatus();
 }
 
-std::string DescribeTls(SSL* ssl) {
-  const char* suite = SSL_get_cipher_name(ssl);
+std::string TlsGroup(SSL* ssl) {
   const int id = static_cast<int>(SSL_get_negotiated_group(ssl));
   // A hybrid group has no object id.
   const char* group = (id & TLSEXT_nid_unknown) != 0 ? SSL_group_to_name(ssl, id) : OBJ_nid2sn(id);
+  return group != nullptr ? group : "no group";
+}
+
+std::string DescribeTls(SSL* ssl) {
+  const char* suite = SSL_get_cipher_name(ssl);
   return absl::StrCat(SSL_get_version(ssl), " ", suite != nullptr ? suite : "no suite", " ",
-                      group != nullptr ? group : "no group");
+                      TlsGroup(ssl));
 }
 
 }  // namespace sotto

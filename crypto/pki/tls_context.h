@@ -64,6 +64,8 @@ class TlsContext {
 };
 using TlsContextRef = std::shared_ptr<const TlsContext>;
 
+// The key exchange group of a finished handshake, such as "X25519MLKEM768".
+std::string TlsGroup(SSL* ssl);
 // "TLSv1.3 TLS_AES_256_GCM_SHA384 X25519": version, suite, group.
 std::string DescribeTls(SSL* ssl);
 

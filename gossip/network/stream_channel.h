@@ -81,6 +81,7 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   const TlsPeer& peer() const { return peer_; }
   // "TLSv1.3 TLS_AES_256_GCM_SHA384 X25519", after the handshake.
   const std::string& tls_description() const { return tls_description_; }
+  std::string tls_group() { return TlsGroup(stream_.native_handle()); }  // after the handshake
   const boost::asio::ip::tcp::endpoint& remote() const { return remote_; }
   // Why the last frame was refused; kNone if none was.
   DropReason last_drop() const { return last_drop_; }

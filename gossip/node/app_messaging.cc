@@ -142,9 +142,10 @@ void AppMessaging::Ping(std::string_view member, std::chrono::milliseconds timeo
   }));
   ping->udp_nonce = context_.protocol().PingMember(SteadyNow(), member);
   if (const StatementRef alive = AliveOf(context_.protocol(), *info)) {
-    dialer_.Ping(*alive, [this, ping](std::optional<Duration> rtt) {
+    dialer_.Ping(*alive, [this, ping](std::optional<Duration> rtt, const std::string& tls_group) {
       ping->is_tcp_finished = true;
       ping->result.tcp = rtt;
+      ping->result.tls_group = tls_group;
       UpdatePing(ping, false);
     });
   } else {

@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/tls_fixture.h"
@@ -16,6 +17,16 @@ namespace sotto {
 namespace {
 
 // ---- the good ones ------------------------------------------------------------------------------
+
+// Appends the type of each handshake message that `ssl` sends.
+void RecordSentMessages(SSL* ssl, std::vector<int>* types) {
+  SSL_set_msg_callback(
+      ssl, [](int is_sent, int, int content, const void* message, size_t, SSL*, void* out) {
+        if (is_sent == 0 || content != SSL3_RT_HANDSHAKE) return;
+        static_cast<std::vector<int>*>(out)->push_back(*static_cast<const uint8_t*>(message));
+      });
+  SSL_set_msg_callback_arg(ssl, types);
+}
 
 TEST_F(TlsContextTest, TwoNodesOfOneCluster) {
   End client, server;
@@ -34,15 +45,20 @@ TEST_F(TlsContextTest, TwoNodesOfOneCluster) {
 
 TEST_F(TlsContextTest, EitherPeerMayLackPostQuantumKeyExchange) {
   for (const bool is_server_older : {false, true}) {
+    std::vector<int> sent;
     End client, server;
     Ours(*client_, false, &client);
     Ours(*server_, true, &server);
+    RecordSentMessages(client.ssl.get(), &sent);
     std::string groups = "X25519:P-256";
     ASSERT_EQ(SSL_set1_groups_list((is_server_older ? server : client).ssl.get(), groups.data()),
               1);
     Shake(&client, client_.get(), &server, server_.get());
     SOTTO_ASSERT_OK(client.first_read);
     EXPECT_EQ(DescribeTls(client.ssl.get()), "TLSv1.3 TLS_AES_256_GCM_SHA384 X25519");
+    // The client repeats no hello, and compresses no certificate.
+    EXPECT_EQ(sent, (std::vector{SSL3_MT_CLIENT_HELLO, SSL3_MT_CERTIFICATE,
+                                 SSL3_MT_CERTIFICATE_VERIFY, SSL3_MT_FINISHED}));
   }
 }
 

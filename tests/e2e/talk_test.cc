@@ -156,6 +156,7 @@ TEST_F(Talk, PingRoundTripAndEstimate) {
   ASSERT_TRUE(ping.ok()) << ping.status();
   EXPECT_GT(ping->at("data").at("udp_s").to_number<double>(), 0);
   EXPECT_GT(ping->at("data").at("tcp_s").to_number<double>(), 0);
+  EXPECT_TRUE(ping->at("data").at("tls_group").as_string().starts_with("X25519"));
   EXPECT_FALSE(lab_->Get(0, "/v1/ping/n9").ok());
   EXPECT_TRUE(Eventually([&] { return lab_->Get(0, "/v1/rtt?a=n2").ok(); }, Seconds(15)));
 }

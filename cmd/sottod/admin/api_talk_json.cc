@@ -28,6 +28,7 @@ std::string PingJson(const Observer& observer, std::string_view member, const Pi
   api::Ping out{.member = std::string(member)};
   if (outcome.udp) out.udp_s = Seconds(*outcome.udp);
   if (outcome.tcp) out.tcp_s = Seconds(*outcome.tcp);
+  out.tls_group = outcome.tls_group;
   return Respond(api::kGetPing, observer, out, out.udp_s && out.tcp_s);
 }
 

@@ -49,10 +49,11 @@ void Dialer::Perform(const SendStreamPing& action) {
                         context.IfRunning(report));
 }
 
-void Dialer::Ping(const Statement& alive, std::function<void(std::optional<Duration>)> done) {
+void Dialer::Ping(const Statement& alive,
+                  std::function<void(std::optional<Duration>, const std::string&)> done) {
   const auto report = [done = std::move(done)](const std::exception_ptr& error,
                                                const StreamPingResult& result) {
-    done(error ? std::nullopt : result.rtt);
+    done(error ? std::nullopt : result.rtt, result.tls_group);
   };
   boost::asio::co_spawn(sessions_.context.executor(),
                         RunStreamPing(sessions_.Hold(), TargetOf(alive), 1, nullptr),

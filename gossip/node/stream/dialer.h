@@ -33,7 +33,8 @@ class Dialer {
   // The failure detector's TCP probe.
   void Perform(const SendStreamPing& action);
   // The application's TCP ping.
-  void Ping(const Statement& alive, std::function<void(std::optional<Duration> rtt)> done);
+  void Ping(const Statement& alive,
+            std::function<void(std::optional<Duration> rtt, const std::string& tls_group)> done);
   // As Node::CheckRevocation.
   void CheckRevocation(const std::string& member, const std::vector<Endpoint>& addresses);
   // Adds the certificates to the cache.

@@ -242,7 +242,10 @@ awaitable<StreamPingResult> RunStreamPing(
   const Instant sent_at = SteadyNow();
   std::optional<StreamAck> ack;
   if (!talk->is_self()) ack = co_await AwaitAck(talk, nonce);
-  if (ack) result.rtt = SteadyNow() - sent_at;
+  if (ack) {
+    result.rtt = SteadyNow() - sent_at;
+    result.tls_group = talk->channel().tls_group();
+  }
   if (ack && on_ack) {
     on_ack(talk->peer(), *ack);
     co_await FetchRefutation(talk);

@@ -32,6 +32,7 @@ boost::asio::awaitable<SyncResult> RunSync(SessionPartsRef parts, StreamTarget t
 struct StreamPingResult {
   std::optional<Duration> rtt;  // nothing: no answer
   bool unsent = false;          // this machine did not even let the connection out
+  std::string tls_group;        // set with `rtt`
 };
 // A probe passes `on_ack`, which runs as soon as the ack arrives. If the member is suspect, the
 // same stream then fetches its refutation.

@@ -225,7 +225,7 @@ const char kMemberJson[] = R"json({"schema":"sotto.member/1","observer":"gw-1",
 
 const char kPingJson[] = R"json({"schema":"sotto.ping/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,
-  "data":{"member":"gw-2","udp_s":0.0004,"tcp_s":0.0012}})json";
+  "data":{"member":"gw-2","udp_s":0.0004,"tcp_s":0.0012,"tls_group":"X25519MLKEM768"}})json";
 
 const char kRttJson[] = R"json({"schema":"sotto.rtt/1","observer":"gw-1",
   "as_of":"2026-11-21T14:02:11.120Z","complete":true,

@@ -454,6 +454,7 @@ TEST_F(NodeMessageTest, PingsAreTimedByDatagramAndStream) {
   EXPECT_GT(both->udp->nanos(), 0);
   EXPECT_LT(both->udp->millis(), 5'000);
   EXPECT_GT(both->tcp->nanos(), 0);
+  EXPECT_TRUE(both->tls_group.starts_with("X25519")) << both->tls_group;
   EXPECT_EQ("MEMBER_UNKNOWN", ErrorCode(a_->Ping("nobody", seconds(1)).status()));
   EXPECT_EQ("MEMBER_IS_SELF", ErrorCode(a_->Ping("a", seconds(1)).status()));
   b_.reset();
@@ -461,6 +462,7 @@ TEST_F(NodeMessageTest, PingsAreTimedByDatagramAndStream) {
   ASSERT_TRUE(none.ok()) << Describe(none.status());
   EXPECT_FALSE(none->udp.has_value());
   EXPECT_FALSE(none->tcp.has_value());
+  EXPECT_EQ(none->tls_group, "");
 }
 
 TEST_F(NodeMessageTest, RoundTripsAreEstimatedFromCoordinates) {

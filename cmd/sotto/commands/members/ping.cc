@@ -70,8 +70,9 @@ class Series {
  public:
   void Add(const api::Response<api::Ping>& envelope) {
     const auto& data = envelope.data;
-    pings_.push_back(
-        json::object{{"udp_s", api::ToJson(data.udp_s)}, {"tcp_s", api::ToJson(data.tcp_s)}});
+    json::object ping{{"udp_s", api::ToJson(data.udp_s)}, {"tcp_s", api::ToJson(data.tcp_s)}};
+    if (!data.tls_group.empty()) ping["tls_group"] = data.tls_group;
+    pings_.push_back(std::move(ping));
     complete_ = complete_ && envelope.complete;
     observer_ = envelope.observer;
     as_of_ = envelope.as_of;
@@ -134,7 +135,9 @@ void PrintPing(Context& context, const PingFlags& flags, const api::Response<api
     case Format::kTable:
     case Format::kWide:
       context.out() << Escape(flags.name) << "  udp " << TripText(data.udp_s) << "  tcp "
-                    << TripText(data.tcp_s) << '\n';
+                    << TripText(data.tcp_s);
+      if (!data.tls_group.empty()) context.out() << "  tls " << Escape(data.tls_group);
+      context.out() << '\n';
       break;
   }
   context.out().flush();
@@ -208,10 +211,12 @@ int RunRtt(Context& context, const RttFlags& flags) {
 void AddPing(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<PingFlags>();
-  Verb verb = root.Sub("ping", "Measure the round-trip time to a member over UDP and TCP")
-                  .Details(
-                      "The exit status is 0 if every ping was answered, 3 if only some were, and 6 "
-                      "if none was.");
+  Verb verb =
+      root.Sub("ping", "Measure the round-trip time to a member over UDP and TCP")
+          .Details(
+              "The output includes the TLS key exchange group. X25519MLKEM768 is post-quantum. "
+              "The exit status is 0 if every ping was answered, 3 if only some were, and 6 "
+              "if none was.");
   verb.Word("MEMBER", &flags->name, true, "Name of the member")
       .Number("-c,--count", &flags->count, 1, 1'000'000, "N",
               "Number of pings to send (default: 1)")
