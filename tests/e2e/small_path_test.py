@@ -31,10 +31,10 @@ def two_hosts(addresses):
         yield cluster
 
 
-def drop_large_packets(direction=""):
+def drop_large_packets(direction="", mtu=1280):
     subprocess.run(["nft", "-f", "-"], text=True, check=True, input=(
         "table inet tunnel {\nchain input { type filter hook input priority 0;\n"
-        f"{direction} meta length > 1280 drop\n}}\n}}\n"))
+        f"{direction} meta length > {mtu} drop\n}}\n}}\n"))
 
 
 class SmallPaths(unittest.TestCase):

@@ -18,6 +18,7 @@ from pathlib import Path
 import portable_hosts
 import portable_image
 import portable_nodes
+import portable_tls
 import portable_vip
 from debian_host import Failure
 from debian_host import run
@@ -41,8 +42,9 @@ def check_paths(release: Release) -> None:
 def check_contents(release: Release) -> None:
     for pattern in ("sotto-*-chart.tgz", "compose.yaml", "sidecar.yaml"):
         release.file(pattern)
-    sbom = json.loads(Path(release.file("sotto-*-linux-amd64.cdx.json")).read_bytes())
+    sbom = json.loads(Path(release.file("sotto-*-linux-amd64.debian13.cdx.json")).read_bytes())
     openssl, = (one["version"] for one in sbom["components"] if one["name"] == "libssl-dev")
+    expect(f"the release has OpenSSL 3.5, not {openssl}", openssl.startswith("3.5."))
     expect("sotto version shows the OpenSSL of the SBOM",
            f"bundled OpenSSL {openssl}" in run(f"{release.work}/amd64/bin/sotto", "version"))
 
@@ -50,6 +52,7 @@ def check_contents(release: Release) -> None:
 STEPS = {"paths": check_paths,
          "contents": check_contents,
          "cluster": portable_nodes.check_cluster,
+         "tls": lambda release: portable_tls.check_groups(f"{release.work}/amd64/bin"),
          "databases": portable_nodes.check_databases,
          "hosts": portable_hosts.check_hosts,
          "vip": portable_vip.check_vip,

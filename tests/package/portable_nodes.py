@@ -132,13 +132,16 @@ def check_cluster(release: Release) -> None:
         host.run(f"{OLD_GLIBC}sotto-web --version")
         print("three more joined under glibc 2.34, and rotated", flush=True)
         if "arm64" in release.architectures:
-            cluster.rotate(cluster.add_platform(ARM64))
+            name = cluster.add_platform(ARM64)
+            cluster.rotate(name)
+            ping = cluster.data(name, "ping", "gw-1", "--timeout", "30s")
+            expect(f"arm64 uses the hybrid group: {ping}", ping["tls_group"] == "X25519MLKEM768")
             host.run(f"{ARM64}sotto-web --version")
             print("an arm64 node joined under qemu-user, and rotated", flush=True)
 
 
 def check_databases(release: Release) -> None:
-    """Debian 13's clients load OpenSSL 3.5 beside the OpenSSL 3.0 inside the programs."""
+    """Debian 13's clients load the host's OpenSSL beside the one inside the programs."""
     with DebianRoot("trixie", mounts={release.work: "/files"}) as host:
         host.write("usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
         host.apt("update")

@@ -1,7 +1,8 @@
 """The third-party code inside the portable programs: its link flags, versions and notices.
 
 Static linking changes only link flags, so the objects of an ordinary build are reused. The linker
-searches a directory first that holds nothing but archives.
+searches a directory first that holds nothing but archives. A release links Debian 13's OpenSSL 3.5,
+which is binary compatible with code that was compiled against the headers of 3.0.
 """
 
 import glob
@@ -14,7 +15,8 @@ import tempfile
 import urllib.parse
 from typing import Iterable, NamedTuple
 
-from package.machine import Machine, cache_directory, offered_versions, output, publish
+from package.machine import (Machine, cache_directory, offered_versions, output, publish,
+                             with_debian_13)
 from package.prefix import PrefixError
 
 _HERE = os.path.dirname(os.path.abspath(__file__))
@@ -24,7 +26,7 @@ _LICENCE_TEXTS = "/usr/share/common-licenses"
 
 class Component(NamedTuple):
     name: str
-    package: str  # of Debian 12
+    package: str  # of Debian
     archives: tuple[str, ...] = ()  # patterns of lib*.a; none for a header-only library
     licence: str = ""  # quote only this licence from a very long copyright file
 
@@ -42,19 +44,38 @@ LIBRARIES = (
     Component("SQLite", "libsqlite3-dev", ("sqlite3",)),
     Component("toml++", "libtomlplusplus-dev"),
 )
-IN_PROGRAMS = (*LIBRARIES, Component("libstdc++", "libstdc++-12-dev"))
-IN_IMAGE = (*IN_PROGRAMS, Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"),
-            Component("libmnl", "libmnl0"))
+_LIBSTDCXX = Component("libstdc++", "libstdc++-12-dev")
+IN_PROGRAMS = (*LIBRARIES, _LIBSTDCXX)
+_ONLY_IN_IMAGE = (Component("glibc", "libc6"), Component("libgcc", "libgcc-s1"),
+                  Component("libmnl", "libmnl0"))
+IN_IMAGE = (*IN_PROGRAMS, *_ONLY_IN_IMAGE)
+# Debian 13's libcrypto.a refers to these. Debian 12's does not.
+_OPENSSL_NEEDS = (Component("zlib", "zlib1g-dev", ("z",)),
+                  Component("Zstandard", "libzstd-dev", ("zstd",)))
 
 # Of the database clients, only headers are used. libc-bin has the image's locale.
 SYSROOT_PACKAGES = (*(library.package for library in LIBRARIES), "libpq-dev", "libmariadb-dev",
                     "libmnl-dev", "libmnl0", "libc6", "libc-bin", "libgcc-s1")
 
 
+def for_release(machine: Machine) -> Machine:
+    """Downloads Debian 13's OpenSSL. Without this step, programs get Debian 12's."""
+    return with_debian_13(machine, ["libssl-dev", *(one.package for one in _OPENSSL_NEEDS)])
+
+
+def _with_dependencies(machine: Machine, components: Iterable[Component]) -> list[Component]:
+    return [*components, *(_OPENSSL_NEEDS if machine.overlay else ())]
+
+
+def _debian_release(machine: Machine, component: Component) -> str:
+    return "13" if machine.is_from_debian_13(component.package) else "12"
+
+
 def _archives(machine: Machine) -> list[str]:
-    directory = glob.escape(f"{machine.root}/usr/lib/{machine.triplet}")
     found = [os.path.realpath(output(machine.compiler, "-print-file-name=libstdc++.a"))]
-    for library in LIBRARIES:
+    for library in _with_dependencies(machine, LIBRARIES):
+        root = machine.overlay if machine.is_from_debian_13(library.package) else machine.root
+        directory = glob.escape(f"{root}/usr/lib/{machine.triplet}")
         for pattern in library.archives:
             if not (paths := glob.glob(f"{directory}/lib{pattern}.a")):
                 raise PrefixError("PACKAGE_NO_ARCHIVE", f"lib{pattern}.a is not in {directory}",
@@ -72,8 +93,8 @@ def link_options(machine: Machine) -> list[str]:
         with open(path, "rb") as file:
             digest.update(hashlib.file_digest(file, "sha256").digest())
     versions = "".join(f"{one.name} {machine.version_of(_package(machine, one))}\n"
-                       for one in IN_PROGRAMS)
-    digest.update((machine.root + versions).encode())
+                       for one in _with_dependencies(machine, IN_PROGRAMS))
+    digest.update((machine.root + machine.overlay + versions).encode())
     directory = f"{cache_directory()}/link-{machine.architecture}-{digest.hexdigest()[:12]}"
     if not os.path.isdir(directory):
         partial = tempfile.mkdtemp(dir=cache_directory())
@@ -95,8 +116,9 @@ def bazel_flags(machine: Machine) -> list[str]:
     return [*machine.bazel_flags(), *(f"--linkopt={option}" for option in link_options(machine))]
 
 
-def _copyright(component: Component) -> str:
-    with open(f"/usr/share/doc/{component.package}/copyright", encoding="utf-8") as file:
+def _copyright(machine: Machine, component: Component) -> str:
+    root = machine.overlay if machine.is_from_debian_13(component.package) else ""
+    with open(f"{root}/usr/share/doc/{component.package}/copyright", encoding="utf-8") as file:
         text = file.read()
     if not component.licence:
         return text
@@ -106,20 +128,22 @@ def _copyright(component: Component) -> str:
 
 
 def _package(machine: Machine, component: Component) -> str:
-    if machine.root and component.package not in SYSROOT_PACKAGES:  # of the cross compiler
+    if machine.root and component == _LIBSTDCXX:  # of the cross compiler
         return f"{component.package}-{machine.architecture}-cross"
     return component.package
 
 
 def _title(machine: Machine, component: Component) -> str:
     package = _package(machine, component)
-    return f"{component.name} (Debian package {package} {machine.version_of(package)})"
+    return (f"{component.name} (Debian {_debian_release(machine, component)} package {package} "
+            f"{machine.version_of(package)})")
 
 
 def check_current(machines: Iterable[Machine]) -> None:
     """Raises PrefixError if Debian has a newer version of a bundled library."""
-    # A sysroot is downloaded for each release, so only this machine's packages can be old.
+    # Sysroots and overlays are downloaded for each release, so only installed packages can be old.
     used = {package: machine.version_of(package) for machine in machines for one in IN_IMAGE
+            if not machine.is_from_debian_13(one.package)
             if (package := _package(machine, one)) not in SYSROOT_PACKAGES or not machine.root}
     outdated = {name: version for name, version in sorted(offered_versions(used).items())
                 if subprocess.run(["dpkg", "--compare-versions", used[name], "lt", version],
@@ -141,20 +165,29 @@ def _source_properties(name: str, version: str) -> list[dict[str, str]]:
             for key, value in values.items() if value]
 
 
-def sbom(machine: Machine, release: str) -> bytes:
-    """A CycloneDX document. Scanners find Debian's advisories by the source package."""
+def sboms(machine: Machine, release: str) -> dict[str, bytes]:
+    """CycloneDX documents by file extension. Trivy takes only one distribution from a document."""
+    documents = {"cdx.json": _sbom(machine, release, "12")}
+    if machine.overlay:
+        documents["debian13.cdx.json"] = _sbom(machine, release, "13")
+    return documents
+
+
+def _sbom(machine: Machine, release: str, debian: str) -> bytes:
+    """Scanners find Debian's advisories by the source package."""
     components: list[dict[str, object]] = [
-        {"type": "operating-system", "name": "debian", "version": "12"}]
-    for one in IN_IMAGE:
+        {"type": "operating-system", "name": "debian", "version": debian}]
+    for one in _with_dependencies(machine, IN_IMAGE):
+        if _debian_release(machine, one) != debian:
+            continue
         package = _package(machine, one)
         version = machine.version_of(package)
-        source = output("dpkg-query", "--show", "--showformat=${source:Package}\n",
-                        one.package).split()[0]
+        source = machine.source_of(one.package)
         query = urllib.parse.urlencode(
-            {"arch": machine.architecture, "distro": "debian-12", "upstream": source})
+            {"arch": machine.architecture, "distro": f"debian-{debian}", "upstream": source})
         components.append({
             "type": "library", "name": package, "version": version,
-            "description": one.name if one in IN_PROGRAMS else f"{one.name} (only in the image)",
+            "description": f"{one.name} (only in the image)" if one in _ONLY_IN_IMAGE else one.name,
             "properties": _source_properties(source, version),
             "purl": f"pkg:deb/debian/{urllib.parse.quote(package)}@{urllib.parse.quote(version)}"
                     f"?{query}"})
@@ -166,15 +199,16 @@ def sbom(machine: Machine, release: str) -> bytes:
 
 def notices(machine: Machine, components: Iterable[Component]) -> bytes:
     """Each component's version and copyright file, then the licences that these refer to."""
-    sections = {_title(machine, one): _copyright(one) for one in components}
+    sections = {_title(machine, one): _copyright(machine, one)
+                for one in _with_dependencies(machine, components)}
     mentioned = re.findall(rf"{_LICENCE_TEXTS}/([\w.-]*\w)", "\n".join(sections.values()))
     for path in sorted({os.path.realpath(f"{_LICENCE_TEXTS}/{name}") for name in mentioned}):
         if os.path.isfile(path):
             with open(path, encoding="utf-8") as file:
                 sections[path] = file.read()
-    head = ("sotto contains the following software, unmodified from Debian 12.\n"
+    head = ("sotto contains the following software, unmodified from Debian.\n"
             "The source of each version is at https://snapshot.debian.org/.\n"
-            "To link sotto with another version, install it and run tools/package/release in\n"
+            "To link sotto with another version, install it and run tools/package/deb in\n"
             "sotto's source.\n")
     rule = "=" * 79
     return (head + "".join(f"\n{rule}\n{title}\n{rule}\n{text.strip()}\n"

@@ -6,6 +6,7 @@ import sys
 import tarfile
 import tempfile
 import unittest
+from pathlib import Path
 from unittest import mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -29,12 +30,16 @@ int main(void) {
 """
 
 
+def sbom_components(target, suffix="cdx.json"):
+    return json.loads(bundled.sboms(target, "1.0")[suffix])["components"]
+
+
 class Sbom(unittest.TestCase):
     # The package name of libstdc++ differs between Debian releases.
     @mock.patch.object(bundled, "IN_IMAGE", bundled.LIBRARIES)
     def test_trivy_finds_the_distribution_and_the_source_version(self):
         with mock.patch.object(machine.Machine, "version_of", return_value="1:3.0.2-1~deb12u2+b1"):
-            system, *libraries = json.loads(bundled.sbom(machine.native(), "1.0"))["components"]
+            system, *libraries = sbom_components(machine.native())
         self.assertEqual(system, {"type": "operating-system", "name": "debian", "version": "12"})
         openssl, = (one for one in libraries if one["name"] == "libssl-dev")
         self.assertEqual(
@@ -82,10 +87,47 @@ class Versions(unittest.TestCase):
         self.assertEqual(set(*offered.call_args.args), {one.package for one in bundled.IN_IMAGE})
 
     def test_the_sbom_has_every_library_with_its_source_package(self):
-        components = json.loads(bundled.sbom(machine.native(), "1.0"))["components"]
+        components = sbom_components(machine.native())
         urls = {one["name"]: one["purl"] for one in components if one["type"] == "library"}
         self.assertEqual(set(urls), {one.package for one in bundled.IN_IMAGE})
         self.assertRegex(urls["libssl-dev"], r"^pkg:deb/debian/libssl-dev@3.*&upstream=openssl$")
+
+
+@unittest.skipUnless(machine.is_debian_12(), "a release needs Debian 12")
+class Overlay(unittest.TestCase):
+    """Packages with empty archives replace those of Debian 13, so nothing is downloaded."""
+    PACKAGES = {"libssl-dev": ("ssl", "crypto"), "zlib1g-dev": ("z",), "libzstd-dev": ("zstd",)}
+
+    def setUp(self):
+        work = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(mock.patch.dict(os.environ, XDG_CACHE_HOME=work))
+        self.target = machine.native()._replace(overlay=f"{work}/overlay")
+        for name, archives in self.PACKAGES.items():
+            files = {f"usr/lib/{self.target.triplet}/lib{one}.a": "" for one in archives}
+            files[f"usr/share/doc/{name}/copyright"] = f"licence of {name}"
+            files["DEBIAN/control"] = f"Package: {name}\nSource: src-{name}\nVersion: 99-1\n"
+            for path, text in files.items():
+                Path(work, name, path).parent.mkdir(parents=True, exist_ok=True)
+                Path(work, name, path).write_text(text, encoding="ascii")
+            machine.output("dpkg-deb", "--nocheck", "-Znone", "--build", name, cwd=work)
+        machine.unpack([f"{work}/{name}.deb" for name in self.PACKAGES], self.target.overlay)
+
+    def test_the_linker_takes_its_archives(self):
+        directory = Path(bundled.link_options(self.target)[0].removeprefix("-L"))
+        self.assertEqual({path.name for path in directory.glob("*.a")
+                          if path.readlink().is_relative_to(self.target.overlay)},
+                         {"libssl.a", "libcrypto.a", "libz.a", "libzstd.a"})
+
+    def test_its_packages_have_their_own_sbom_and_notices(self):
+        system, *libraries = sbom_components(self.target, "debian13.cdx.json")
+        self.assertEqual(system["version"], "13")
+        others = {one["name"] for one in sbom_components(self.target)}
+        self.assertIn("libsqlite3-dev", others)
+        notices = bundled.notices(self.target, bundled.IN_PROGRAMS).decode()
+        for name, library in zip(self.PACKAGES, libraries, strict=True):
+            self.assertRegex(library["purl"], f"/{name}@99-1.*debian-13&upstream=src-{name}$")
+            self.assertNotIn(name, others)
+            self.assertRegex(notices, rf"Debian 13 package {name} 99-1\)\n=+\nlicence of {name}")
 
 
 @unittest.skipUnless(machine.is_debian_12(), "a release needs Debian 12")

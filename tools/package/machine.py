@@ -1,8 +1,8 @@
 """A machine that programs are built for: this one, or another architecture.
 
 Another architecture needs Debian's cross compiler and qemu-user. Its libraries are unpacked into a
-private sysroot in ~/.cache/sotto/release, so this machine's packages stay as they are. Deleting
-that directory is always safe.
+private sysroot in ~/.cache/sotto/release, so this machine's packages stay as they are. Packages of
+Debian 13 are unpacked there too. Deleting that directory is always safe.
 """
 
 import glob
@@ -19,6 +19,12 @@ from typing import Iterable, NamedTuple
 from package.prefix import PrefixError
 
 PROCESSORS = {"amd64": "x86_64", "arm64": "aarch64"}
+
+# The label of each repository, its suite for Debian 13, and its default address.
+_DEBIAN_13_SUITES = (("Debian", "trixie", "http://deb.debian.org/debian"),
+                     ("Debian-Security", "trixie-security",
+                      "http://deb.debian.org/debian-security"))
+_KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
 # -B: Bazel adds the directory of this machine's assembler and linker.
 # -fsigned-char: `char` is unsigned on arm64, and the tests run where it is signed.
@@ -68,6 +74,7 @@ def publish(partial: str, path: str) -> None:
 class Machine(NamedTuple):
     architecture: str  # Debian's name
     root: str = ""  # the sysroot; empty for this machine
+    overlay: str = ""  # unpacked packages of Debian 13, which take precedence when linking
 
     @property
     def triplet(self) -> str:
@@ -95,13 +102,28 @@ class Machine(NamedTuple):
                 "--symlink_prefix=/", "--define=sotto_icf=0", "--nostart_end_lib",
                 "--linkopt=-fuse-ld=bfd"]
 
+    def is_from_debian_13(self, package: str) -> bool:
+        return package in _unpacked_packages(self.overlay)
+
+    def _field_of(self, package: str, field: str) -> str:
+        """A package that was not unpacked comes from this machine, as the compiler does."""
+        for directory in (self.overlay, self.root):
+            if fields := _unpacked_packages(directory).get(package):
+                return fields[field]
+        return output("dpkg-query", "--show", f"--showformat=${{{field}}}\n", package).split()[0]
+
     def version_of(self, package: str) -> str:
-        """A package that the sysroot lacks comes from this machine, as the compiler does."""
-        if self.root:
-            with open(f"{self.root}/versions.json", encoding="utf-8") as file:
-                if version := json.load(file).get(package):
-                    return str(version)
-        return output("dpkg-query", "--show", "--showformat=${Version}\n", package).split()[0]
+        return self._field_of(package, "Version")
+
+    def source_of(self, package: str) -> str:
+        return self._field_of(package, "source:Package")
+
+
+def _unpacked_packages(directory: str) -> dict[str, dict[str, str]]:
+    if not directory:
+        return {}
+    with open(f"{directory}/packages.json", encoding="utf-8") as file:
+        return dict(json.load(file))
 
 
 def native() -> Machine:
@@ -109,7 +131,7 @@ def native() -> Machine:
 
 
 def is_debian_12() -> bool:
-    """Only the archives of Debian 12 work with glibc 2.34."""
+    """Only programs that are built on Debian 12 work with glibc 2.34."""
     try:
         with open("/etc/debian_version", encoding="utf-8") as file:
             return file.read().startswith("12.")
@@ -117,15 +139,32 @@ def is_debian_12() -> bool:
         return False
 
 
-def _updated_apt(architecture: str) -> tuple[list[str], str]:
+def _debian_13_sources() -> str:
+    """A sources.list that uses this machine's mirrors. A mirror holds every current release."""
+    targets = output("apt-get", "indextargets", "--format", "$(LABEL)|$(REPO_URI)",
+                     "Created-By: Packages")
+    mirrors = dict(line.rsplit("|", 1) for line in targets.splitlines())
+    return "".join(f"deb [signed-by={_KEYRING}] {mirrors.get(label, default)} {suite} main\n"
+                   for label, suite, default in _DEBIAN_13_SUITES)
+
+
+def _updated_apt(architecture: str, is_debian_13: bool = False) -> tuple[list[str], str]:
     """An apt-get command with private, current package lists, and its directory."""
-    state = f"{cache_directory()}/apt-{architecture}"
+    state = f"{cache_directory()}/apt-{architecture}{'-debian13' if is_debian_13 else ''}"
     os.makedirs(f"{state}/lists/partial", exist_ok=True)
     apt = ["apt-get", "-qq"]
     for option in (f"APT::Architecture={architecture}", f"APT::Architectures={architecture}",
                    f"Dir::State={state}", "Dir::State::status=/dev/null", f"Dir::Cache={state}",
                    "Acquire::Retries=3", "Acquire::Languages=none"):
         apt += ["-o", option]
+    if is_debian_13:
+        with open(f"{state}/sources.list", "w", encoding="utf-8") as file:
+            file.write(_debian_13_sources())
+        # This machine's pins are meant for its own release.
+        for option in (f"Dir::Etc::SourceList={state}/sources.list", "APT::Default-Release=",
+                       "Dir::Etc::SourceParts=/dev/null", "Dir::Etc::Preferences=/dev/null",
+                       "Dir::Etc::PreferencesParts=/dev/null"):
+            apt += ["-o", option]
     output(*apt, "update", "--error-on=any")
     return apt, state
 
@@ -140,30 +179,48 @@ def offered_versions(packages: Iterable[str]) -> dict[str, str]:
 
 def cross(architecture: str, packages: Iterable[str]) -> Machine:
     """A machine whose sysroot has the current versions of `packages`, without dependencies."""
-    apt, state = _updated_apt(architecture)
+    return Machine(architecture, _download(architecture, packages, is_debian_13=False))
+
+
+def with_debian_13(machine: Machine, packages: Iterable[str]) -> Machine:
+    """The same machine with Debian 13's current versions of `packages`, without dependencies."""
+    return machine._replace(overlay=_download(machine.architecture, packages, is_debian_13=True))
+
+
+def _download(architecture: str, packages: Iterable[str], is_debian_13: bool) -> str:
+    """Returns a directory in the cache with the unpacked packages."""
+    apt, state = _updated_apt(architecture, is_debian_13)
     download = [*apt, "download", *packages]
     # Each line has a URL, a file name, a size and a checksum. A new version gives a new path, and
     # Bazel then builds again.
     files = sorted(line.split(maxsplit=1)[1]
                    for line in output(*download, "--print-uris", cwd=state).splitlines())
     digest = hashlib.sha256(repr((files, _CROSS_COMPILER)).encode()).hexdigest()[:12]
-    machine = Machine(architecture, f"{cache_directory()}/sysroot-{architecture}-{digest}")
-    if not os.path.isdir(machine.root):
+    directory = f"{cache_directory()}/debian{13 if is_debian_13 else 12}-{architecture}-{digest}"
+    if not os.path.isdir(directory):
         with tempfile.TemporaryDirectory(dir=cache_directory()) as work:
             output(*download, cwd=work)
-            _unpack(glob.glob(f"{glob.escape(work)}/*.deb"), f"{work}/root", machine)
-            publish(f"{work}/root", machine.root)
-    return machine
+            unpack(glob.glob(f"{glob.escape(work)}/*.deb"), f"{work}/tree")
+            if not is_debian_13:
+                _write_cross_compiler(f"{work}/tree/gcc", Machine(architecture, directory))
+            publish(f"{work}/tree", directory)
+    return directory
 
 
-def _unpack(files: list[str], directory: str, machine: Machine) -> None:
-    versions = {}
+def unpack(files: Iterable[str], directory: str) -> None:
+    """Extracts Debian packages, and records their versions and source packages."""
+    packages = {}
     for path in files:
         output("dpkg-deb", "--extract", path, directory)
-        name, version = output("dpkg-deb", "--show", path).split()
-        versions[name.split(":")[0]] = version
-    with open(f"{directory}/versions.json", "w", encoding="utf-8") as file:
-        json.dump(versions, file)
-    with open(f"{directory}/gcc", "w", encoding="utf-8") as file:
+        name, version, source = output(
+            "dpkg-deb", "--showformat=${Package} ${Version} ${source:Package}", "--show",
+            path).split()
+        packages[name] = {"Version": version, "source:Package": source}
+    with open(f"{directory}/packages.json", "w", encoding="utf-8") as file:
+        json.dump(packages, file)
+
+
+def _write_cross_compiler(path: str, machine: Machine) -> None:
+    with open(path, "w", encoding="utf-8") as file:
         file.write(_CROSS_COMPILER.format(triplet=machine.triplet, root=shlex.quote(machine.root)))
-    os.chmod(f"{directory}/gcc", 0o755)
+    os.chmod(path, 0o755)

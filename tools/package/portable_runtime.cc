@@ -25,6 +25,14 @@ extern "C" uint32_t arc4random() noexcept {
   return value;
 }
 
+// Debian 13's OpenSSL calls strtol by its name in glibc 2.38. That version also accepts "0b".
+#if !__GLIBC_PREREQ(2, 38)
+// NOLINTNEXTLINE
+extern "C" long __isoc23_strtol(const char* text, char** end, int base) noexcept {
+  return std::strtol(text, end, base);
+}
+#endif
+
 // For `sotto version`. bundled.py defines the macro.
 #ifndef SOTTO_BUNDLED
 #define SOTTO_BUNDLED ""

@@ -68,7 +68,8 @@ def daemon(directory: str | None) -> tuple[str, str]:
     """The paths of sottod and sotto: from `directory`, or else built as in a release."""
     if directory is None:
         try:
-            flags = bundled.bazel_flags(machine.native()) if machine.is_debian_12() else []
+            flags = (bundled.bazel_flags(bundled.for_release(machine.native()))
+                     if machine.is_debian_12() else [])
         except prefix.PrefixError as error:
             raise common.Trouble(f"cannot link sottod statically: {error}") from None
         directory = _build(["//cmd/sottod", "//cmd/sotto"], flags)
