@@ -61,6 +61,7 @@ class CostTest(unittest.TestCase):
 
     def test_voters(self):
         self.join("bc")
+        self.assertFalse(reset_warns())
         self.expect_cost("evict=b")
         self.assertNotIn("warning", self.terminal("lock voters set a b c", "n", 0))
         self.join("d")  # it has to fetch the list
@@ -80,13 +81,21 @@ class CostTest(unittest.TestCase):
         self.assertEqual((warning["code"], warning["level"]), ("LOCK_NO_MAJORITY", "red"))
 
     def test_the_last_ca_key(self):
+        def reset_warns():
+            done = self.cluster.attempt("a", "reset", "--dir", str(self.cluster.home("a")))
+            self.assertIn("CONFIRMATION_NEEDED", done.stderr)
+            return "This host is the last issuer" in done.stderr
+
         self.expect_cost("leave=1")  # no cluster remains
+        self.assertTrue(reset_warns())
         self.join("b")
+        self.assertTrue(reset_warns())
         self.expect_cost("evict=a", "NO_ISSUER", node="b")
         self.assert_refused("leave", {}, "NO_ISSUER")
         self.assertRegex(self.terminal("leave", "n", 5), r"(?s)warning: a is the last.*\[y/N\]")
         self.script("issuer add b")
         self.expect_cost("leave=1")
+        self.assertFalse(reset_warns())
         self.expect_cost("evict=b")
         self.assertNotIn("warnings", self.api("leave", {"strict": True}, "b"))
         self.expect_cost("leave=1")
