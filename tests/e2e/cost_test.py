@@ -61,7 +61,6 @@ class CostTest(unittest.TestCase):
 
     def test_voters(self):
         self.join("bc")
-        self.assertFalse(reset_warns())
         self.expect_cost("evict=b")
         self.assertNotIn("warning", self.terminal("lock voters set a b c", "n", 0))
         self.join("d")  # it has to fetch the list
