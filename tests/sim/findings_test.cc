@@ -22,7 +22,11 @@ void SpreadFromAll(World& world, const Codes& findings) {
 
 TEST(Findings, OnAllOfAThousandMembersCauseNoSuspicion) {
   World world({.scenario = "findings_test", .nodes = 1000});
-  world.StartAll();
+  // Joining in turn through one member costs less to simulate than starting all at once.
+  for (uint32_t i = 0; i < world.size(); ++i) {
+    world.Start(i, {0});
+    world.RunFor(Duration::Millis(1));
+  }
   ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(120), "start")) << world.Report();
   const uint64_t suspected = world.counters().suspected;
   SpreadFromAll(world, {"DB_REFUSED"});
