@@ -292,7 +292,7 @@ AgentStatus AgentAdmin::Status() const {
   out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keys->Report();
   out.store = SummarizeStore(parts_.database->display_url(), report, out.unix_ms);
-  const NodeKeys ring = parts_.keys->context().keyring->ring();
+  const NodeKeys ring = parts_.keys->keyring().ring();
   for (const NodeKey& key : ring.keys) {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
                         key.key->id() == ring.sealing ? report.kek : ""});
@@ -307,7 +307,8 @@ AgentStatus AgentAdmin::Status() const {
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
-  for (HealthNote& note : KeyNotes(parts_.keys->context(), report, *out.view, &out.unmet)) {
+  for (HealthNote& note :
+       KeyNotes(parts_.keys->settings(), parts_.keys->keyring(), report, *out.view, &out.unmet)) {
     out.lasting_notes.push_back(std::move(note));
   }
   return out;
@@ -325,7 +326,7 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.groups->AddNotes(&status->lasting_notes);
   parts_.group_audit->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
-  status->former_keys = FormerKeys(parts_.keys->context());
+  status->former_keys = FormerKeys(parts_.keys->ledger(), parts_.keys->keyring());
   if (std::optional<HealthNote> lockout = FindLockout(*status, status->former_keys);
       lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));
@@ -360,7 +361,7 @@ absl::Status AgentAdmin::ApplyTls(const TlsFiles& files) {
   return parts_.tls->ApplyReconfigured(files);
 }
 
-KekRingRef AgentAdmin::keks() const { return parts_.keys->context().keyring->policy().keks; }
+KekRingRef AgentAdmin::keks() const { return parts_.keys->keyring().policy().keks; }
 
 absl::StatusOr<KekRingRef> AgentAdmin::ReadKeks(const AgentConfig& next) {
   return parts_.kek_loader.Load(KekSettingsOf(next));

@@ -18,6 +18,7 @@
 #include "cmd/agent/eviction/stored_eviction.h"
 #include "cmd/agent/eviction/token_revocation.h"
 #include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
 #include "cmd/agent/keys/key_startup.h"
@@ -95,11 +96,11 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   StateDirectory(config.node.state_dir).Remove(StateFile::kLeft).IgnoreError();
   peers = OpenPeers(config, parts.log);
   SOTTO_RETURN_IF_ERROR(OpenRosterAndKeys(accept_rollback, parts));
-  const bool is_from_cache = parts.keys->context().options.from_cache;
+  const bool is_from_cache = parts.keys->settings().from_cache;
   if (IsServerStore(config) && !is_from_cache) {
     SOTTO_RETURN_IF_ERROR(CheckStoredEvictions(config, parts.tls->files(), *parts.database));
   }
-  parts.eviction_guard->GuardDatabase(&parts.keys->context());
+  parts.eviction_guard->GuardDatabase(&parts.keys->database(), &parts.keys->scheduler());
   parts.boot_number = parts.state->boot_number();  // OpenKeys has raised it
   const bool wants_hints = config.discovery.enabled && !is_from_cache;
   FirstContacts contacts =
@@ -119,10 +120,10 @@ void MakeAdmissions(AgentParts& parts) {
   Admissions::Options options{
       own.cluster, own.state_dir,
       [&parts] {
-        KeyContext& keys = parts.keys->context();
+        KeyReconciler& keys = *parts.keys;
         keys.UpdateIdentity();
-        auto gift = CollectJoinSecrets(parts.config, *keys.keyring, *parts.database, keys.roster,
-                                       &keys.access);
+        auto gift = CollectJoinSecrets(parts.config, keys.keyring(), *parts.database, keys.roster(),
+                                       &keys.access());
         // The new host recognizes the database by the current CA, which a restore may have erased.
         if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
         return gift;
@@ -175,7 +176,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.name = config.node.name;
   options.tls = ToMaterial(parts.tls->files());
   options.certificates = parts.tls->keeper();
-  options.keys = parts.keys->context().keyring->ring().Keys();
+  options.keys = parts.keys->keyring().ring().Keys();
   options.courier = {parts.keys, &parts.keys->gossip()};
   options.on_guest = [server = parts.join_server](int fd) { server->Receive(fd); };
   options.on_agent_query = std::bind_front(&AgentQueries::Answer, parts.queries);
@@ -355,7 +356,7 @@ void AgentParts::Begin() {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
   queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
-    return AnswerStoreProbe(keys->context(), body);
+    return keys->probe().Answer(body);
   });
   eviction_guard->ReconcileTokens();
   issuers->Begin(queries.get());

@@ -9,6 +9,7 @@
 #include "cmd/agent/certs/certificate_keeper.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/keys/standalone_keys.h"
 #include "cmd/agent/settings.h"
@@ -139,7 +140,7 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   options->cluster = cluster;
   options->name = name;
   options->tls = std::move(tls);
-  options->keys = standalone->keys.context().keyring->ring().Keys();
+  options->keys = standalone->keys.keyring().ring().Keys();
   options->courier = standalone->courier();
   options->boot_number = state->boot_number();  // OpenStandaloneKeys has raised it
   options->persist_boot = [state](uint32_t boot) { return state->RaiseTo(boot); };

@@ -24,6 +24,7 @@ namespace {
 constexpr int64_t kGenerationMax = 1'000'000'000'000;
 // Of the columns Actor and Detail (schema.cc).
 constexpr size_t kActorMax = 128;
+constexpr char kRepairActorPrefix[] = "repair (";
 constexpr size_t kDetailMax = 1'024;
 // Of what is told of others' rows.
 constexpr size_t kRowNameMax = 64;
@@ -245,6 +246,17 @@ KeyRows& KeyRows::operator=(KeyRows&& other) noexcept {
   foreign_row = std::move(other.foreign_row);
   same_key = std::move(other.same_key);
   return *this;
+}
+
+std::string RepairActor(std::string_view node) {
+  return kRepairActorPrefix + std::string(node) + ")";
+}
+
+KeyOrigin KeyRow::origin() const {
+  if (actor == kActorMember) return KeyOrigin::kMember;
+  if (actor == kActorCaReset) return KeyOrigin::kCaReset;
+  if (actor == kActorExternal) return KeyOrigin::kSystemsRow;
+  return actor.starts_with(kRepairActorPrefix) ? KeyOrigin::kRepair : KeyOrigin::kLocal;
 }
 
 const KeyRow* KeyRows::active() const {

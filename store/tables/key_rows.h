@@ -32,6 +32,19 @@ inline constexpr size_t kOwnStoredKeysMax = 8;
 inline constexpr char kActorMember[] = "a member";
 // The actor of the key that `sotto ca rotate --compromised` writes.
 inline constexpr char kActorCaReset[] = "ca rotate";
+// The actor of a key that was found in the Systems row.
+inline constexpr char kActorExternal[] = "external";
+// The actor of the keys that `node` writes in an automatic repair.
+std::string RepairActor(std::string_view node);
+
+// How a key came into the table. The column Actor stores it, so the texts above must not change.
+enum class KeyOrigin : uint8_t {
+  kLocal,  // a command, the schedule or the first start
+  kMember,
+  kCaReset,
+  kSystemsRow,
+  kRepair,
+};
 
 enum class KeyState : uint8_t { kPrepared, kActive, kRetired, kRemoved };
 // "PREPARED", as it stands in the table.
@@ -45,8 +58,10 @@ struct KeyRow {
   KeyState state = KeyState::kPrepared;
   std::string value;  // as in Systems: base64, or wrapped; empty once REMOVED
   int64_t created_ms = 0, activated_ms = 0, retire_at_ms = 0;
-  std::string actor;       // who made it
+  std::string actor;       // who made it, for display; decisions use origin()
   bool automatic = false;  // activated by the leader as soon as all living members hold it
+
+  KeyOrigin origin() const;
 };
 
 // One row of ClusterMembers: what a member last said of itself.

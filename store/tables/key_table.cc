@@ -128,7 +128,8 @@ absl::Status ResetInvalidRow(SqlTransaction& transaction, std::string_view clust
 // Call it before `key` is retired or removed in favor of another key.
 absl::Status NoteIfManualKeySkipped(SqlTransaction& transaction, std::string_view cluster,
                                     const KeyRow& key, std::string_view actor, int64_t now_ms) {
-  if (key.state != KeyState::kPrepared || key.actor != "external") return absl::OkStatus();
+  if (key.state != KeyState::kPrepared || key.origin() != KeyOrigin::kSystemsRow)
+    return absl::OkStatus();
   return InsertKeyEvent(
       transaction, cluster,
       {now_ms, std::string(actor), "skip",
@@ -257,9 +258,9 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
                                                          ClusterRows& rows, const KeyPolicy& policy,
                                                          const PrepareParams& params,
                                                          const ClusterKeyRef& drawn) {
-  if (params.own_store || params.makes_room) {
+  if (params.is_separate || params.makes_room) {
     SOTTO_RETURN_IF_ERROR(MakeRoom(transaction, rows, params.actor,
-                                   params.own_store ? kOwnStoredKeysMax : kStoredKeysMax));
+                                   params.is_separate ? kOwnStoredKeysMax : kStoredKeysMax));
   } else {
     SOTTO_RETURN_IF_ERROR(CheckRoom(rows));
   }
@@ -443,9 +444,9 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
       if (known->automatic) return absl::OkStatus();
       known->automatic = true;
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, known, KeyState::kPrepared));
-      return Note(transaction, "external", "prepare", *known, "found in the row " + rows.row);
+      return Note(transaction, kActorExternal, "prepare", *known, "found in the row " + rows.row);
     }
-    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, "external", kStoredKeysMax)
+    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, kActorExternal, kStoredKeysMax)
                                      : CheckRoom(rows));
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
       return Forbidden(
@@ -460,12 +461,12 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
     row.generation = generation;
     row.id = key->id();
     row.created_ms = Now();
-    row.actor = "external";
+    row.actor = kActorExternal;
     row.automatic = true;
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
-    return Note(transaction, "external", "prepare", row, "found in the row " + rows.row);
+    return Note(transaction, kActorExternal, "prepare", row, "found in the row " + rows.row);
   });
 }
 

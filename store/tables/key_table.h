@@ -90,7 +90,7 @@ class KeyTable {
     std::string actor;
     // This store is one host's own. No member needs an old key there to come back: the oldest goes
     // rather than that there is no room.
-    bool own_store = false;
+    bool is_separate = false;
     // Called with the key just before its row is written; an error ends the step.
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
     // The key that the new one replaces, even if that one is only PREPARED. If the table has a

@@ -110,7 +110,7 @@ absl::Status RotationLab::Adjust(size_t index, NodeOptions& options) {
   keeper.database = database;
   keeper.keyring = agent;
   if (options_.own_stores) {
-    keeper.sharing.one_machine = true;
+    keeper.sharing.kind = DatabaseKind::kFile;
     keeper.sharing.state_dir = absl::StrCat(folder_, "/", index);
     std::filesystem::create_directory(keeper.sharing.state_dir, error);
   }
@@ -141,8 +141,7 @@ absl::Status RotationLab::Start() {
   lab_->Go();
   SOTTO_RETURN_IF_ERROR(Await("join", [this] { return AllCount(n()); }));
   if (options_.own_stores) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
-                         keepers_[0]->keys.context().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->keys.store().Table());
   SOTTO_RETURN_IF_ERROR(Await("all in the table", [&] { return AllHold(*table, 1); }));
   const size_t end = n() - (options_.cut ? 1 : 0);
   for (size_t i = end - options_.without_database; i < end; ++i) *away_[i] = true;
@@ -162,7 +161,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
   ++rotations_;
   if (options_.own_stores) return RotateApart(number, key);
   KeyReconciler& keys = keepers_[0]->keys;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.store().Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows before, table->Read());
   if (before.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const uint64_t old = before.active()->generation;
@@ -174,12 +173,12 @@ absl::StatusOr<double> RotationLab::Rotate() {
   Clock::time_point asked = begun - kAskAgain;
   const auto ask = [&](uint64_t generation) {
     if (Clock::now() - asked < kAskAgain) return;
-    keys.context().Wake(KeyWake::kNow);
+    keys.scheduler().Wake(KeyWake::kNow);
     const absl::StatusOr<ClusterRows> rows = table->Read();
     if (!rows.ok()) return;
     KeyQuery query = keys.survey().QueryFor(*rows);
     query.generation = generation;
-    keys.survey().Await(keys.survey().Ask(query), keys.context().env.Now() + Duration::Seconds(12));
+    keys.survey().Await(keys.survey().Ask(query), keys.env().Now() + Duration::Seconds(12));
     asked = Clock::now();
   };
   const absl::Status spread = Await(number + ", spreading", [&] {
@@ -213,10 +212,10 @@ absl::StatusOr<double> RotationLab::Rotate() {
 absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
                                                 const ClusterKeyRef& key) {
   KeyReconciler& keys = keepers_[0]->keys;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.context().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.store().Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   SOTTO_RETURN_IF_ERROR(Await(number + ", knowing all", [&] {
-    return keys.CheckReach(rows).ok() && keys.context().has_separate_stores;
+    return keys.CheckReach(rows).ok() && keys.sharing().mode() == DatabaseMode::kSeparate;
   }));
   // As `sotto keys rotate`: the daemons do every step after this one.
   const Clock::time_point begun = Clock::now();
@@ -293,8 +292,7 @@ absl::Status RotationLab::Cut() {
 }
 
 absl::StatusOr<double> RotationLab::Heal() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
-                         keepers_[0]->keys.context().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->keys.store().Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   if (rows.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const KeyId active = rows.active()->id;

@@ -10,12 +10,13 @@
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/host.h"
 #include "cmd/agent/findings/network.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/reply_wait.h"
 #include "store/files/state_directory.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 namespace {
@@ -85,9 +86,10 @@ absl::Status EvictionGuard::CheckMayUseDatabase() const {
   return DatabaseRefusal();
 }
 
-void EvictionGuard::GuardDatabase(KeyContext* keys) {
+void EvictionGuard::GuardDatabase(Database* database, KeyScheduler* key_scheduler) {
   const MutexLock lock(mutex_);
-  keys_ = keys;
+  database_ = database;
+  key_scheduler_ = key_scheduler;
   if (!DatabaseRefusal().ok()) ApplyToDatabase();
 }
 
@@ -99,11 +101,11 @@ void EvictionGuard::SetListener(std::function<void(bool)> listener) {
 
 void EvictionGuard::ApplyToDatabase() {
   if (absl::Status refusal = DatabaseRefusal(); refusal.ok()) {
-    keys_->database->Resume();
+    database_->Resume();
   } else {
-    keys_->database->Suspend(std::move(refusal));
+    database_->Suspend(std::move(refusal));
   }
-  keys_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
+  key_scheduler_->Wake(KeyWake::kNow);  // its thread owns the LISTEN connection
 }
 
 void EvictionGuard::Update() {

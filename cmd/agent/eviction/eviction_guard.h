@@ -22,7 +22,8 @@
 
 namespace sotto {
 
-struct KeyContext;
+class Database;
+class KeyScheduler;
 
 class EvictionGuard final : public Reconciler {
  public:
@@ -34,7 +35,7 @@ class EvictionGuard final : public Reconciler {
   // because the node needs the current key before a member can accept it again.
   absl::Status CheckMayUseDatabase() const;
   // Suspends the database whenever that check fails. Call it before the node starts.
-  void GuardDatabase(KeyContext* keys);
+  void GuardDatabase(Database* database, KeyScheduler* key_scheduler);
   // Calls `listener` with is_evicted(), now and after each change. It must not call this object.
   void SetListener(std::function<void(bool)> listener);
 
@@ -74,7 +75,8 @@ class EvictionGuard final : public Reconciler {
 
   mutable Mutex mutex_;  // never held while something blocks
   SelfEviction self_ ABSL_GUARDED_BY(mutex_);
-  KeyContext* keys_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  Database* database_ ABSL_GUARDED_BY(mutex_) = nullptr;
+  KeyScheduler* key_scheduler_ ABSL_GUARDED_BY(mutex_) = nullptr;
   std::function<void(bool)> listener_ ABSL_GUARDED_BY(mutex_);
   absl::Status store_status_ ABSL_GUARDED_BY(mutex_);
   absl::Status token_status_ ABSL_GUARDED_BY(mutex_);

@@ -11,6 +11,7 @@
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/eviction/token_revocation.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
@@ -45,11 +46,11 @@ absl::Status CheckLines(const std::string& lines, const std::string& name, const
 }
 
 // Whether the host can read this node's key table. A server may be stalled, so it is not asked.
-bool SharesStore(KeyContext& keys, const std::string& name) {
+bool SharesStore(KeyReconciler& keys, const std::string& name) {
   // A missing row proves nothing on a remote server: `forget` or the host itself can delete it.
-  if (!keys.options.sharing.one_machine) return true;
-  if (keys.sharing.IsApart(name)) return false;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.Table();
+  if (!keys.sharing().is_file()) return true;
+  if (keys.sharing().IsApart(name)) return false;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.store().Table();
   const absl::StatusOr<ClusterRows> rows = table.ok() ? (*table)->Read() : table.status();
   return !rows.ok() || rows->FindMember(name) != nullptr;
 }
@@ -74,8 +75,8 @@ int64_t UnseenAdmissionMarginMs(const AgentEnv& env, const std::string& name) {
   return std::ranges::any_of(issuers, is_other) ? kAdmissionMarginMs : 0;
 }
 
-absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std::string& state_dir,
-                                      const EvictOrder& order) {
+absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyReconciler& keys,
+                                      const std::string& state_dir, const EvictOrder& order) {
   const TrustStoreRef trust = env.Trust();
   const ClusterRecord& record = trust->record();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, Issuer::Require(state_dir, env.Tls().ca_pem));
@@ -96,7 +97,7 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
   const int64_t until_ms = signed_now.UntilMs(order.name);
   // Only a new order replaces a confirmation that the database has lost.
   const bool confirms_again =
-      order.access_removed && std::ranges::count(keys.access.Lost(), order.name) > 0;
+      order.access_removed && std::ranges::count(keys.access().Lost(), order.name) > 0;
   if (order.rekey || confirms_again) removal.rekey = std::max(former.rekey + 1, until_ms);
   if (removal == former) return lines;
   removal.until_ms = until_ms;
@@ -106,8 +107,8 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyContext& keys, const std
 }
 
 // The lines that the members must confirm.
-absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std::string& state_dir,
-                                     const EvictOrder& order) {
+absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyReconciler& keys,
+                                     const std::string& state_dir, const EvictOrder& order) {
   const TrustStoreRef trust = env.Trust();
   const std::string eviction = trust->evictions().LineOf(order.name);
   const bool is_new = !order.check && !order.access_removed;
@@ -117,7 +118,7 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std:
   }
   if (order.check)
     return eviction + trust->record().LineOf(ClusterRecord::kRemovalKind, order.name);
-  if (is_new && order.name == keys.options.node) {
+  if (is_new && order.name == keys.settings().node) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kMemberIsSelf,
                         "a node cannot evict itself. Run the command on another member");
   }
@@ -135,7 +136,7 @@ absl::StatusOr<std::string> LinesFor(AgentEnv& env, KeyContext& keys, const std:
   return lines;
 }
 
-absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
+absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyReconciler& keys,
                                             const std::string& state_dir, const EvictOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(const std::string lines, LinesFor(env, keys, state_dir, order));
   SOTTO_ASSIGN_OR_RETURN(RecordSpread spread, env.SpreadRecord(lines, kConfirmWithin));
@@ -149,8 +150,8 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyContext& keys,
     const bool is_live = IsLiving(member.state) && member.name != order.name;
     if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
   }
-  UpdateRoster(env, *view, &keys.roster);
-  outcome.down = keys.Down(ClusterRows());
+  UpdateRoster(env, *view, &keys.roster());
+  outcome.down = keys.hosts().Down(ClusterRows());
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
   outcome.has_store_access = removal && removal->has_store_access;
@@ -206,11 +207,11 @@ absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
 
 absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   const int64_t margin_ms = UnseenAdmissionMarginMs(env_, order.name);
-  const bool was_withheld = !parts_.keys.context().access.Lost().empty();
+  const bool was_withheld = !parts_.keys.access().Lost().empty();
   // Notes the host's group token while its certificate is still known. A failure is reported below.
   parts_.tokens.Reconcile().IgnoreError();
   SOTTO_ASSIGN_OR_RETURN(EvictOutcome outcome,
-                         RecordEviction(env_, parts_.keys.context(), parts_.state_dir, order));
+                         RecordEviction(env_, parts_.keys, parts_.state_dir, order));
   // If only the evicted host rejected this node, the key change needs the database back.
   parts_.guard.Update();
   // The key change that follows needs a repaired table.

@@ -11,12 +11,13 @@
 
 namespace sotto {
 
-std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
-                                 const NodeView& view, std::vector<Unmet>* unmet) {
+std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring& keyring,
+                                 const KeyReport& report, const NodeView& view,
+                                 std::vector<Unmet>* unmet) {
   std::vector<HealthNote> notes;
   if (report.from_cache && ErrorCode(report.status) != codes::kStoreExposed) {
     notes.push_back(findings::kKeyFromCache.Note());
-  } else if (report.kek.empty() && context.keyring->policy().keks != nullptr) {
+  } else if (report.kek.empty() && keyring.policy().keks != nullptr) {
     notes.push_back(findings::kKeyPlain.Note());
   }
   *unmet = report.unmet;
@@ -24,7 +25,7 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
     return one.code == codes::kStateUnwritable;
   });
   if (!view.record_status.ok() && !has_said) {
-    unmet->push_back(StateNotWritten(context.options.node, view.record_status));
+    unmet->push_back(StateNotWritten(settings.node, view.record_status));
   }
   for (const Unmet& one : *unmet) {
     notes.push_back(
@@ -52,9 +53,9 @@ std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& rep
   return notes;
 }
 
-std::set<KeyId> FormerKeys(const KeyContext& context) {
-  std::set<KeyId> former_keys = context.ledger.marks().With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : context.keyring->removed()) former_keys.insert(id);
+std::set<KeyId> FormerKeys(const KeyLedger& ledger, const LocalKeyring& keyring) {
+  std::set<KeyId> former_keys = ledger.marks().With(KeyMark::kDestroyed);
+  for (const auto& [generation, id] : keyring.removed()) former_keys.insert(id);
   return former_keys;
 }
 

@@ -13,11 +13,12 @@
 namespace sotto {
 
 // What is wrong with the keys. `unmet` gets the unmet intents, each of which is also a note.
-std::vector<HealthNote> KeyNotes(const KeyContext& context, const KeyReport& report,
-                                 const NodeView& view, std::vector<Unmet>* unmet);
+std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring& keyring,
+                                 const KeyReport& report, const NodeView& view,
+                                 std::vector<Unmet>* unmet);
 
 // The keys that this node has removed or destroyed, for FindLockout.
-std::set<KeyId> FormerKeys(const KeyContext& context);
+std::set<KeyId> FormerKeys(const KeyLedger& ledger, const LocalKeyring& keyring);
 
 }  // namespace sotto
 

@@ -13,6 +13,7 @@
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/hosts/member_release.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
 #include "cmd/agent/keys/key_notes.h"
@@ -43,10 +44,9 @@ std::string KekText(const std::string& value) {
 }
 
 // After a repair, the members that share the server need a moment to write their rows again.
-void AwaitMemberRows(KeyContext& context, KeyTable& table, KeySurvey& survey) {
+void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
   if (table.database().dialect() == SqlDialect::kSqlite) return;
-  AgentEnv& env = context.env;
-  const Instant end = env.Now() + Duration::Millis(context.MemberWaitMs(kRowsWithinMs, 5));
+  const Instant end = env.Now() + Duration::Millis(MemberWaitMs(env, kRowsWithinMs, 5));
   while (env.Now() < end) {
     const absl::StatusOr<ClusterRows> rows = table.Read();
     if (!rows.ok() || NotSharing(*rows, survey.Living(*rows)).empty()) return;
@@ -56,13 +56,14 @@ void AwaitMemberRows(KeyContext& context, KeyTable& table, KeySurvey& survey) {
 
 // No member would get a key from a node that is locked out. As in health, an issuer never counts as
 // locked out, because the other hosts can rejoin through it.
-absl::Status CheckNotLockedOut(const KeyContext& context) {
+absl::Status CheckNotLockedOut(KeyReconciler& keys) {
   AgentStatus status;
-  status.unix_ms = context.env.UnixMs();
-  status.view = context.env.View();
-  status.refusals = context.env.Refusals();
-  const std::optional<HealthNote> lockout = FindLockout(status, FormerKeys(context));
-  if (!lockout || MayHaveCaKey(context.roster.options().state_dir)) return absl::OkStatus();
+  status.unix_ms = keys.env().UnixMs();
+  status.view = keys.env().View();
+  status.refusals = keys.env().Refusals();
+  const std::optional<HealthNote> lockout =
+      FindLockout(status, FormerKeys(keys.ledger(), keys.keyring()));
+  if (!lockout || MayHaveCaKey(keys.roster().options().state_dir)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
 }
 
@@ -80,8 +81,8 @@ absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster
 }  // namespace
 
 bool KeyOperations::Ask(const KeyRows& rows, bool is_news, Instant deadline) {
-  const std::lock_guard lock(ask_mutex_);
-  if (is_news) context_.Wake(KeyWake::kNow);
+  const MutexLock lock(ask_mutex_);
+  if (is_news) keys_.scheduler().Wake(KeyWake::kNow);
   const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
   const std::pair table_state(active, rows.newest());
   // Answers from before a change of the table would show members as lagging.
@@ -111,17 +112,17 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   const Instant deadline = env_.Now() + kAnswersWithin;
   KeyOverview out;
   const std::shared_ptr<const NodeView> view = env_.View();
-  UpdateRoster(env_, *view, &context_.roster);
-  out.cluster = context_.keyring->cluster();
-  out.store_url = context_.database->display_url();
+  UpdateRoster(env_, *view, &keys_.roster());
+  out.cluster = keys_.keyring().cluster();
+  out.store_url = keys_.database().display_url();
   out.leader = view->leader;
-  out.retire_after_s = context_.options.rotation.retire_after_ms / 1'000;
+  out.retire_after_s = keys_.settings().rotation.retire_after_ms / 1'000;
   const KeyReport report = keys_.Report();
   out.store = report.status;
   out.blocked = report.blocked;
 
-  const bool is_away = context_.is_store_down && !report.status.ok();
-  if (is_away) context_.Wake(KeyWake::kHint);
+  const bool is_away = keys_.store().is_down() && !report.status.ok();
+  if (is_away) keys_.scheduler().Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
@@ -138,7 +139,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   } else if (rows.ok()) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
-    out.next_rotation_ms = NextRotationAt(*rows, context_.options.rotation);
+    out.next_rotation_ms = NextRotationAt(*rows, keys_.settings().rotation);
     AddObstacles(*rows, report, &out);
   } else {
     out.store = rows.status();
@@ -151,9 +152,9 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
 
 void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
   out->unmet = keys_.FindUnmet(rows);
-  const KeyLedger& ledger = context_.ledger;
+  const KeyLedger& ledger = keys_.ledger();
   const KeyAnswers answers = keys_.survey().Answers();
-  const std::set<std::string> programs = context_.sharing.Get().programs;
+  const std::set<std::string> programs = keys_.sharing().Get().programs;
   const std::shared_ptr<const NodeView> view = env_.View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state)) continue;
@@ -198,7 +199,7 @@ void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& repor
 }
 
 void KeyOperations::AddKeys(const ClusterRows& rows, bool removed, KeyOverview* out) const {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = keys_.keyring().ring();
   const uint64_t sealed = env_.CountFrames().frames_sealed;
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
     if (row->state == KeyState::kRemoved && !removed) continue;
@@ -223,7 +224,7 @@ void KeyOperations::AddKeys(const ClusterRows& rows, bool removed, KeyOverview* 
 
 // Without the table: what this node has.
 void KeyOperations::AddHeldKeys(KeyOverview* out) const {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = keys_.keyring().ring();
   for (const NodeKey& held : ring.keys) {
     KeyRowView view;
     view.generation = held.key->generation();
@@ -242,7 +243,7 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
 // A member with another database has no row here, so its last answer is kept while it is down.
 KeyAnswers KeyOperations::Heard(const NodeView& view) {
   const KeyAnswers answers = keys_.survey().Answers();
-  const std::lock_guard lock(heard_mutex_);
+  const MutexLock lock(heard_mutex_);
   for (const auto& [name, answer] : answers) heard_[name] = answer;
   std::set<std::string_view> known;
   for (const MemberInfo& member : view.members) known.insert(member.name);
@@ -252,7 +253,7 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
 
 void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   const KeyClaim own = keys_.gossip().OwnClaim(env_.View()->sealing_key);
-  const Roster::Census census = context_.roster.Get();
+  const Roster::Census census = keys_.roster().Get();
   const int64_t now_ms = env_.UnixMs();
   std::map<std::string, KeyHolderView> holders;
   for (const KeyMember& row : rows.members) {
@@ -291,7 +292,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
-  for (const std::string& name : context_.Down(rows)) holders[name];
+  for (const std::string& name : keys_.hosts().Down(rows)) holders[name];
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
@@ -303,24 +304,24 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
   const absl::Status status = keys_.Report().status;
   if (ErrorCode(status) == codes::kEvicted) return status;
-  const bool was_away = context_.is_store_down && IsRetryable(status, RetryWithin::kService);
-  if (was_away) context_.Wake(KeyWake::kNow);
-  const bool is_near_server = context_.database->dialect() != SqlDialect::kSqlite &&
-                              context_.database->round_trip() <= kProbedRoundTripMax;
+  const bool was_away = keys_.store().is_down() && IsRetryable(status, RetryWithin::kService);
+  if (was_away) keys_.scheduler().Wake(KeyWake::kNow);
+  const bool is_near_server = keys_.database().dialect() != SqlDialect::kSqlite &&
+                              keys_.database().round_trip() <= kProbedRoundTripMax;
   if (was_away || is_near_server) {
     // A short probe tells whether the server is down, without the usual retries.
     const absl::Status probe =
-        ReadSchemaVersion(*context_.database, std::chrono::steady_clock::now() + kProbeWithin)
+        ReadSchemaVersion(keys_.database(), std::chrono::steady_clock::now() + kProbeWithin)
             .status();
     if (was_away && !probe.ok()) return status;
     if (IsServerDown(probe)) return probe;
   }
-  return context_.Table();
+  return keys_.store().Table();
 }
 
 absl::StatusOr<ClusterRows> KeyOperations::ReadShared(KeyTable& table) const {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
-  context_.DropUncounted(&rows);
+  keys_.hosts().DropUncounted(&rows);
   keys_.CorrectKeyTimes(&rows);
   return rows;
 }
@@ -344,7 +345,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
-  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(context_));
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(keys_));
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
@@ -355,7 +356,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
-  const bool is_stale = newest != nullptr && context_.ledger.Verdict(newest->id) != KeyMark::kNone;
+  const bool is_stale = newest != nullptr && keys_.ledger().Verdict(newest->id) != KeyMark::kNone;
   SOTTO_ASSIGN_OR_RETURN(
       const KeyTable::Prepared prepared,
       is_stale ? keys_.driver().Replace(*table, order.actor, order.skip)
@@ -407,7 +408,8 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadShared(*table));
   ActivateOrder order = asked;
   // If two databases got a key at the same time, the newer key wins.
-  if (const KeyRow* next = rows.next(); next != nullptr && context_.has_separate_stores) {
+  if (const KeyRow* next = rows.next();
+      next != nullptr && keys_.sharing().mode() == DatabaseMode::kSeparate) {
     order.generation = std::max(order.generation, next->generation);
   }
   std::vector<LivingMember> living = keys_.survey().Living(rows);
@@ -420,13 +422,13 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
   params.generation = order.generation;
   params.actor = order.actor;
   params.retire_after_ms = order.retire_after_s ? *order.retire_after_s * 1'000
-                                                : context_.options.rotation.retire_after_ms;
+                                                : keys_.settings().rotation.retire_after_ms;
   const KeyRow* row = rows.Find(order.generation);
   if (row != nullptr && row->state == KeyState::kPrepared) {
     SOTTO_RETURN_IF_ERROR(CheckUnsharedHold(rows, living, order, &params.must_hold));
   }
   params.without = order.skip;
-  SOTTO_RETURN_IF_ERROR(table->Activate(context_.keyring->policy(), params));
+  SOTTO_RETURN_IF_ERROR(table->Activate(keys_.keyring().policy(), params));
   if (row != nullptr) keys_.survey().NoteActivated(row->id);
   Ask(table->ReadWith({}).value_or(KeyRows()), /*is_news=*/true, deadline);
   return absl::OkStatus();
@@ -438,11 +440,11 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
                                               const RemoveOrder& order) const {
   const KeyAnswers answers = keys_.survey().Answers();
   std::vector<std::string> needed;
-  std::vector<std::string> known = context_.Down(rows);
+  std::vector<std::string> known = keys_.hosts().Down(rows);
   for (LivingMember& member : keys_.survey().Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
   for (const std::string& name : known) {
-    const bool counts = name != context_.options.node && rows.FindMember(name) == nullptr;
+    const bool counts = name != keys_.settings().node && rows.FindMember(name) == nullptr;
     if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
     const auto answer = answers.find(name);
     const KeyRow* sealing =
@@ -458,7 +460,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
-  const std::set<std::string> uncounted = context_.Uncounted(rows);
+  const std::set<std::string> uncounted = keys_.hosts().Uncounted(rows);
   rows.DropMembers(uncounted);
   const KeyRow* row = rows.Find(order.generation);
   const bool was_used = row != nullptr && row->activated_ms != 0;
@@ -470,7 +472,7 @@ absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order)
   // The schedule lets a host that was down trade this key for the new one. An operator ends that.
   keys_.survey().NoteRemoved(row->id);
   if (was_used || row->state == KeyState::kRetired) return keys_.cleanup().Destroy({row->id});
-  context_.keyring->ForgetSecretOf(row->id);
+  keys_.keyring().ForgetSecretOf(row->id);
   return absl::OkStatus();
 }
 
@@ -525,7 +527,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
     if (!status.ok() && ErrorCode(status) != codes::kKeyState) return status;
     if (repaired) {
       AskAndRecord(*table, /*is_news=*/true, deadline);
-      AwaitMemberRows(context_, *table, keys_.survey());
+      AwaitMemberRows(env_, *table, keys_.survey());
     }
   }
   // A member with another database reports its keys by id.
@@ -542,25 +544,25 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                         : CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
                                      "the table ClusterKeys must have exactly one ACTIVE key"));
   add("the table is as new as this node's keys",
-      IsBehind(rows, context_.keyring->generation_seen())
-          ? Rollback(rows, context_.keyring->generation_seen())
+      IsBehind(rows, keys_.keyring().generation_seen())
+          ? Rollback(rows, keys_.keyring().generation_seen())
           : absl::OkStatus());
   for (const KeyRow& row : rows.keys) {
     if (row.state == KeyState::kRemoved) continue;
-    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), context_.keyring->policy());
+    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), keys_.keyring().policy());
     absl::Status status = key.ok() ? SelfTestKey(**key) : key.status();
     add(absl::StrCat("generation ", row.generation, " (", ToString(row.id),
                      ") passes an encryption test"),
         std::move(status));
   }
   add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
-      CheckSystemsRow(rows, table->cluster(), context_.keyring->policy()));
+      CheckSystemsRow(rows, table->cluster(), keys_.keyring().policy()));
   add("the keys were not moved to another store", CheckNotMoved(rows));
   const std::vector<LivingMember> living = keys_.survey().Living(rows);
   // SQLite files are separate by design.
-  if (!context_.options.sharing.one_machine) {
+  if (!keys_.sharing().is_file()) {
     const absl::Status reach = keys_.CheckReach(rows);
-    checks.push_back(ProbeStore(context_, living, NotSharing(rows, living), deadline));
+    checks.push_back(keys_.probe().Verify(living, NotSharing(rows, living), deadline));
     if (checks.back().status.ok() && !reach.ok()) checks.back() = {kSharedStoreCheck, reach};
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {

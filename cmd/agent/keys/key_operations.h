@@ -3,7 +3,6 @@
 #define SOTTO_CMD_AGENT_KEYS_KEY_OPERATIONS_H_
 
 #include <chrono>
-#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +12,7 @@
 #include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/key_admin.h"
 #include "cmd/agent/keys/key_reconciler.h"
+#include "gossip/base/mutex.h"
 #include "gossip/node.h"
 
 namespace sotto {
@@ -56,13 +56,14 @@ class KeyOperations final : public KeyAdmin {
   absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
 
   KeyReconciler& keys_;
-  KeyContext& context_ = keys_.context();
-  AgentEnv& env_ = context_.env;
-  std::mutex ask_mutex_;  // one question at a time; guards what follows
-  Instant asked_;
-  std::pair<uint64_t, uint64_t> asked_about_;  // the active and the newest generation
-  std::mutex heard_mutex_;                     // guards what follows
-  KeyAnswers heard_;  // what each member said last, also of those who went away since
+  AgentEnv& env_ = keys_.env();
+  Mutex ask_mutex_;  // one question at a time
+  Instant asked_ ABSL_GUARDED_BY(ask_mutex_);
+  std::pair<uint64_t, uint64_t> asked_about_
+      ABSL_GUARDED_BY(ask_mutex_);  // the active and the newest generation
+  Mutex heard_mutex_;
+  KeyAnswers heard_ ABSL_GUARDED_BY(
+      heard_mutex_);  // what each member said last, also of those who went away since
 };
 
 }  // namespace sotto

@@ -9,6 +9,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
 #include "store/files/pending_writes.h"
+#include "store/files/state_directory.h"
 #include "store/schema.h"
 #include "store/systems_table.h"
 
@@ -46,27 +47,36 @@ absl::Status UnlessRaced(const absl::Status& status) {
 
 KeyReconciler::KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster,
                              KeyScheduler* scheduler)
-    : context_(std::move(options), env, roster, scheduler) {
+    : options_(std::move(options)), env_(*env), roster_(*roster), scheduler_(*scheduler) {
+  ledger_.NoteDamage(roster_.damage());
+  ledger_.NoteDamage(sharing_.damage());
+  const std::string& state_dir = roster_.options().state_dir;
+  if (ledger_.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
+    ledger_.NoteDamage(
+        absl::DataLossError(StateDirectory(state_dir).PathOf(StateFile::kRoster) + " is missing"));
+  }
+  // From now on each of the files proves that the others existed. A step reports a failure.
+  if (ledger_.Save().ok()) roster_.Save().IgnoreError();
   scheduler->Add(this);
-  report_.status = context_.options.table_status;
+  report_.status = options_.table_status;
   if (report_.status.ok()) report_.last_read_ms = env->UnixMs();  // the start has read the table
-  report_.from_cache = context_.options.from_cache;
-  report_.kek = KekOf(context_.keyring->ring());
+  report_.from_cache = options_.from_cache;
+  report_.kek = KekOf(keyring_.ring());
 }
 
 KeyReport KeyReconciler::Report() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return report_;
 }
 
 // ---- one step -----------------------------------------------------------------------------------
 
 void KeyReconciler::Step() {
-  const Instant begun = context_.env.Now();
+  const Instant begun = env_.Now();
   write_status_ = absl::OkStatus();
-  context_.UpdateIdentity();
-  refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = context_.Table();
+  UpdateIdentity();
+  refresh_due_ = ledger_.ApplyToKeyring() || refresh_due_;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = store_.Table();
   absl::StatusOr<TableRead> loaded =
       table.ok() ? absl::StatusOr<TableRead>(ReadTable(**table)) : table.status();
   absl::Status status = loaded.ok() ? loaded->status : loaded.status();
@@ -78,72 +88,67 @@ void KeyReconciler::Step() {
     sampler_.set_reads_all(false);  // no key can change
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadSystemsRowOnly();
-    context_.keyring->NoteTrouble(status);
-    if (context_.options.cache != nullptr)
-      context_.options.cache->Prune(context_.keyring->ring(), status);
+    keyring_.NoteTrouble(status);
+    if (options_.cache != nullptr) options_.cache->Prune(keyring_.ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
     // The key change after the confirmation needs a row of every member.
     if (loaded.ok() && ErrorCode(status) == codes::kStoreExposed)
       Acknowledge(loaded->rows, **table);
   }
-  context_.is_store_down = !is_read;
+  store_.set_down(!is_read);
   if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
-    identity_log_.Report(context_.env, "identity_not_recorded", context_.RecordIdentity(),
-                         LogLevel::kInfo);
+    identity_log_.Report(env_, "identity_not_recorded", RecordIdentity(), LogLevel::kInfo);
   }
   // This also stores what the node learned from members while the database was down.
-  absl::Status saved = context_.ledger.Save();
-  if (context_.options.cache != nullptr) {
-    const bool is_withheld =
-        !context_.access.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
-    context_.options.cache->SetWithheld(is_withheld, context_.keyring->ring());
+  absl::Status saved = ledger_.Save();
+  if (options_.cache != nullptr) {
+    const bool is_withheld = !access_.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
+    options_.cache->SetWithheld(is_withheld, keyring_.ring());
   }
-  saved.Update(context_.access.Save());
-  state_log_.Report(context_.env, "state_not_kept", saved, LogLevel::kWarn);
+  saved.Update(access_.Save());
+  state_log_.Report(env_, "state_not_kept", saved, LogLevel::kWarn);
   write_status_.Update(saved);
-  if (!write_status_.ok()) context_.Wake(KeyWake::kHint);
+  if (!write_status_.ok()) scheduler_.Wake(KeyWake::kHint);
   Publish(status, has_rows ? &loaded->rows : nullptr);
   gossip_.AnswerHeld();
   gossip_.SeekMissing();
   std::vector<HealthNote> row_notes;
   if (has_rows) row_notes = row_watch_.Observe(loaded->rows);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (has_rows) report_.row_notes = std::move(row_notes);
-  report_.read_time = std::chrono::microseconds((context_.env.Now() - begun).nanos() / 1'000);
+  report_.read_time = std::chrono::microseconds((env_.Now() - begun).nanos() / 1'000);
 }
 
 // Exchanges the orders with the table, and only then takes its keys.
 TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   using IfForeign = TableOrders::IfForeign;
-  TableOrders& orders = context_.orders;
   TableRead loaded;
   absl::StatusOr<KeyRows> rows =
-      orders.AttachForOrders(table, IfForeign::kSkip).ReadWith(sampler_.NextQuery());
+      orders_.AttachForOrders(table, IfForeign::kSkip).ReadWith(sampler_.NextQuery());
   if (!rows.ok()) {
     loaded.status = rows.status();
     return loaded;
   }
   sampler_.OnRead(*rows);
   repair_.KeepOwnRow(&*rows, table);
-  if (orders.is_table_behind()) {
+  if (orders_.is_table_behind()) {
     ForgetRevoked(*rows, table);
     // A node that sees a majority knows every CA of the cluster.
-    const IfForeign if_foreign =
-        context_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
-    write_status_.Update(orders.AttachForOrders(table, if_foreign).RunHook());
+    const IfForeign if_foreign = hosts_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
+    write_status_.Update(orders_.AttachForOrders(table, if_foreign).RunHook());
   } else {
-    context_.evicted_rows.Observe(*rows, context_.roster, context_.env.UnixMs());
+    evicted_rows_.Observe(*rows, roster_, env_.UnixMs());
   }
-  refresh_due_ = context_.ledger.ApplyToKeyring() || refresh_due_;
+  refresh_due_ = ledger_.ApplyToKeyring() || refresh_due_;
   loaded.status = repair_.Check(*rows);
   if (!loaded.status.ok()) {
     loaded.rows = *std::move(rows);
     return loaded;
   }
-  loaded = context_.keyring->Judge(*std::move(rows));
+  loaded = keyring_.Judge(*std::move(rows));
   // The key that was in use until now may be one that must be destroyed.
-  if (loaded.ring_changed) context_.ledger.ApplyToKeyring();
+  if (loaded.ring_changed) ledger_.ApplyToKeyring();
   refresh_due_ = refresh_due_ || loaded.ring_changed;
   return loaded;
 }
@@ -152,7 +157,7 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
 void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
   std::vector<KeyMember> members = rows.seen_members();
   MemberQuery unread;
-  for (const std::string& name : context_.evicted_rows.Names()) {
+  for (const std::string& name : evicted_rows_.Names()) {
     if (!rows.LookUpMember(name).has_value()) unread.names.insert(name);
   }
   if (!unread.names.empty()) {
@@ -160,7 +165,7 @@ void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
     members.insert(members.end(), more.seen_members().begin(), more.seen_members().end());
   }
   for (const KeyMember& row : members) {
-    if (row.name != context_.options.node && IsRevoked(context_.roster.FateOf(row.name)))
+    if (row.name != options_.node && IsRevoked(roster_.FateOf(row.name)))
       table.ForgetMember(row.name).IgnoreError();
   }
 }
@@ -171,16 +176,16 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
   const auto read_again = [&] { loaded = LoadKeys(table); };
   if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
     loaded.read = false;
-    loaded.status = table.Adopt(context_.keyring->policy(), context_.options.node);
+    loaded.status = table.Adopt(keyring_.policy(), options_.node);
     if (loaded.status.ok()) read_again();
   }
   // After the last confirmation all members repair at once, so another one may have been faster.
-  const bool is_confirmed =
-      store_log_.code() == codes::kStoreExposed && context_.access.Lost().empty();
+  const bool is_confirmed = store_log_.code() == codes::kStoreExposed && access_.Lost().empty();
   if (repair_.Run(loaded, table) || is_confirmed) read_again();
   if (repair_.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
   ObserveMembers(loaded.rows);
-  if (context_.own_store && StoreTakenKeys(loaded.rows.newest(), table)) read_again();
+  if (sharing_.mode() != DatabaseMode::kShared && StoreTakenKeys(loaded.rows.newest(), table))
+    read_again();
   const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded.rows);
   if (loaded.read && all && survey_.RecordAnswers(*all, table)) read_again();
   if (loaded.read && loaded.status.ok()) {
@@ -195,45 +200,41 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
 
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   Roster::Census census;
-  write_status_.Update(context_.ObserveMembers(rows, &census));
-  if (census.dead.empty()) context_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
-  const auto is_live = [&](const std::string& name) { return census.live.contains(name); };
-  if (std::any_of(known_at_start_.begin(), known_at_start_.end(), is_live)) {
-    context_.has_met_known_host = true;
-  }
+  write_status_.Update(hosts_.Observe(rows, &census));
+  if (census.dead.empty()) ledger_.OnCaughtUp(census.live.empty() && census.left.empty());
   // If every node asked at each join, every member would answer every other. So a node asks ahead
   // of a key change only where the rows do not show who shares its store, and asks members of
   // earlier releases whether they can receive keys.
-  const bool rows_tell = context_.options.sharing.one_machine && !context_.sharing.HasUnsure();
-  if (!rows_tell && context_.sharing.WantsAnswers(context_.env.SteadyMs())) survey_.Ask({});
+  const bool rows_tell = sharing_.is_file() && !sharing_.HasUnsure();
+  if (!rows_tell && sharing_.WantsAnswers(env_.SteadyMs())) survey_.Ask({});
   std::vector<std::string> unasked;
   for (const std::string& name : census.unasked) {
-    if (context_.sharing.IsApart(name)) unasked.push_back(name);
+    if (sharing_.IsApart(name)) unasked.push_back(name);
   }
   if (unasked.empty()) return;
   if (survey_.SinceLastAsk() >= 2 * kKeyQueryTimeoutMs) survey_.Ask({}, std::move(unasked));
-  context_.Wake(KeyWake::kHint);
+  scheduler_.Wake(KeyWake::kHint);
 }
 
 // A key from a member is in this store before the node reports that it holds the key.
 bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
   absl::Status status;
-  const std::vector<NodeKey> taken = context_.keyring->TakenKeys();
+  const std::vector<NodeKey> taken = keyring_.TakenKeys();
   for (const NodeKey& key : taken) {
-    KeyTable::PrepareParams params{key.key, key.automatic, kActorMember, /*own_store=*/true};
+    KeyTable::PrepareParams params{key.key, key.automatic, kActorMember, /*is_separate=*/true};
     params.before_row = [this, &key](const ClusterKey& /*stored*/) {
-      SOTTO_RETURN_IF_ERROR(context_.keyring->NoteStored(key));
-      return context_.ledger.Save();
+      SOTTO_RETURN_IF_ERROR(keyring_.NoteStored(key));
+      return ledger_.Save();
     };
-    status.Update(context_.orders.Attach(table, TableOrders::IfForeign::kSkip)
-                      .TakeOver(context_.keyring->policy(), params, newest++));
+    status.Update(orders_.Attach(table, TableOrders::IfForeign::kSkip)
+                      .TakeOver(keyring_.policy(), params, newest++));
   }
   if (ErrorCode(status) == codes::kKeyReturns) return false;  // the keyring drops such a key
   if (!status.ok()) {
-    context_.keyring->KeepTaken();
-    context_.Wake(KeyWake::kHint);
+    keyring_.KeepTaken();
+    scheduler_.Wake(KeyWake::kHint);
   }
-  taken_log_.Report(context_.env, "key_not_stored", UnlessRaced(status), LogLevel::kError);
+  taken_log_.Report(env_, "key_not_stored", UnlessRaced(status), LogLevel::kError);
   // The read of a moved table already reports STORE_MOVED, which has the right advice.
   if (ErrorCode(status) != codes::kStoreMoved) write_status_.Update(UnlessRaced(status));
   return !taken.empty() && status.ok();
@@ -241,7 +242,7 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
 
 // Somebody has written a new key into the Systems row.
 void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
-  if (context_.sharing.WantsAnswers(context_.env.SteadyMs())) survey_.Ask({});
+  if (sharing_.WantsAnswers(env_.SteadyMs())) survey_.Ask({});
   const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded->rows);
   if (!all || survey_.AnyOpen() != 0) return;
   if (const absl::Status reach = CheckReach(*all); !reach.ok()) {
@@ -251,24 +252,23 @@ void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
   }
   // The new value would otherwise block an urgent replacement, or a rotation that has begun.
   const bool makes_room =
-      loaded->rows.next() != nullptr ||
-      context_.ledger.Verdict(context_.keyring->ring().sealing) != KeyMark::kNone;
-  loaded->status = table.TakeExternal(context_.keyring->policy(), makes_room);
+      loaded->rows.next() != nullptr || ledger_.Verdict(keyring_.ring().sealing) != KeyMark::kNone;
+  loaded->status = table.TakeExternal(keyring_.policy(), makes_room);
   if (!loaded->status.ok()) return;
-  context_.env.Log({LogLevel::kInfo,
-                    "key_written_by_hand",
-                    {{"row", loaded->rows.row}, {"store", table.database().display_url()}}});
+  env_.Log({LogLevel::kInfo,
+            "key_written_by_hand",
+            {{"row", loaded->rows.row}, {"store", table.database().display_url()}}});
   *loaded = LoadKeys(table);
 }
 
 // For a database role that may not create sotto's tables. A change of the Systems row is only
 // reported, because no node could tell when all have the new key.
 absl::Status KeyReconciler::ReadSystemsRowOnly() {
-  SystemsTable table(context_.database);
-  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored, LoadClusterKey(table, context_.options.cluster,
-                                                                context_.keyring->policy()));
-  context_.ledger.NoteRowKey(stored.key->id());
-  const NodeKeys ring = context_.keyring->ring();
+  SystemsTable table(options_.database);
+  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored,
+                         LoadClusterKey(table, options_.cluster, keyring_.policy()));
+  ledger_.NoteRowKey(stored.key->id());
+  const NodeKeys ring = keyring_.ring();
   const NodeKey* key = ring.Find(ring.sealing);
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
   return CodedError(
@@ -287,28 +287,28 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
     refresh_due_ = true;
   }
   const std::optional<KeyGossip::Sighting> announced = gossip_.reports().announced;
-  if (announced && context_.keyring->DropUnnumbered(announced->id)) refresh_due_ = true;
+  if (announced && keyring_.DropUnnumbered(announced->id)) refresh_due_ = true;
   // The node's generation is on disk before it encrypts with a newer key.
-  if (refresh_due_) write_status_.Update(context_.ledger.Save());
+  if (refresh_due_) write_status_.Update(ledger_.Save());
   // A start rejects a cache that is older than that generation, so the cache also precedes the
   // switch. A key that is only added must not wait, because the other members wait for it.
-  if (refresh_due_ && context_.options.cache != nullptr) {
-    const NodeKeys ring = context_.keyring->ring();
-    if (ring.sealing != context_.env.View()->sealing_key) context_.options.cache->Note(ring);
+  if (refresh_due_ && options_.cache != nullptr) {
+    const NodeKeys ring = keyring_.ring();
+    if (ring.sealing != env_.View()->sealing_key) options_.cache->Note(ring);
   }
   RefreshNode();
-  if (context_.options.cache != nullptr) context_.options.cache->Note(context_.keyring->ring());
+  if (options_.cache != nullptr) options_.cache->Note(keyring_.ring());
   if (!refresh_due_) Acknowledge(*rows, table);
   const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
-  if (context_.ledger.ApplyToKeyring()) {
+  if (ledger_.ApplyToKeyring()) {
     refresh_due_ = true;
     RefreshNode();
   }
   if (!plan) return;
-  blocked_log_.Report(context_.env, "rotation_blocked", plan->blocked,
+  blocked_log_.Report(env_, "rotation_blocked", plan->blocked,
                       plan->by_design ? LogLevel::kInfo : LogLevel::kWarn);
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   report_.blocked = plan->blocked;
   report_.by_design = plan->by_design;
   report_.waits_for = plan->waits_for;
@@ -332,26 +332,25 @@ std::optional<RotationPlan> KeyReconciler::DriveKeyChange(const TableRead& loade
   const bool needs_all = drives || cleans || loaded.external || !rows.malformed.empty() ||
                          survey_.HasAnswersToRecord();
   sampler_.set_reads_all(needs_all);
-  if (needs_all && !all) context_.Wake(KeyWake::kNow);
+  if (needs_all && !all) scheduler_.Wake(KeyWake::kNow);
   return plan;
 }
 
 // The rows without uncounted members. Nothing if some member rows were not read.
 std::optional<ClusterRows> KeyReconciler::CountedRows(const KeyRows& rows) const {
   std::optional<ClusterRows> all = ClusterRows::IfComplete(rows);
-  if (all) context_.DropUncounted(&*all);
+  if (all) hosts_.DropUncounted(&*all);
   return all;
 }
 
 void KeyReconciler::CorrectKeyTimes(KeyRows* rows) {
   if (rows->active() == nullptr) return;
-  const int64_t now_ms = context_.env.UnixMs();
-  const int64_t since_ms = context_.ledger.ActiveSince(*rows->active(), now_ms);
+  const int64_t now_ms = env_.UnixMs();
+  const int64_t since_ms = ledger_.ActiveSince(*rows->active(), now_ms);
   bool was_clock_ahead = false;
   for (auto key = rows->keys.rbegin(); key != rows->keys.rend(); ++key) {
     if (key->state == KeyState::kRetired && was_clock_ahead) {
-      key->retire_at_ms =
-          std::min(key->retire_at_ms, since_ms + context_.options.rotation.retire_after_ms);
+      key->retire_at_ms = std::min(key->retire_at_ms, since_ms + options_.rotation.retire_after_ms);
     }
     was_clock_ahead = was_clock_ahead || key->activated_ms > now_ms + kFutureMs;
     if (key->state == KeyState::kActive) key->activated_ms = since_ms;
@@ -360,14 +359,13 @@ void KeyReconciler::CorrectKeyTimes(KeyRows* rows) {
 
 // The rows of hosts that are gone would otherwise keep old keys in a shared table indefinitely.
 void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
-  const std::string& node = context_.options.node;
-  const int64_t keep_ms = std::max(context_.roster.options().keep_dead_ms, kRowLifeMs);
+  const std::string& node = options_.node;
+  const int64_t keep_ms = std::max(roster_.options().keep_dead_ms, kRowLifeMs);
   const auto is_expired = [&](const KeyMember& row) {
     return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
   };
-  if (context_.env.View()->leader != node || std::ranges::none_of(rows.seen_members(), is_expired))
-    return;
-  const Roster::Census census = context_.roster.Get();
+  if (env_.View()->leader != node || std::ranges::none_of(rows.seen_members(), is_expired)) return;
+  const Roster::Census census = roster_.Get();
   if (!census.has_met_member) return;
   for (const KeyMember& row : rows.seen_members()) {
     // On failure the next step tries again.
@@ -377,10 +375,10 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
 
 void KeyReconciler::RefreshNode() {
   if (!refresh_due_) return;
-  const NodeKeys ring = context_.keyring->ring();
-  const absl::Status status = context_.env.RefreshKeys();
+  const NodeKeys ring = keyring_.ring();
+  const absl::Status status = env_.RefreshKeys();
   refresh_due_ = !status.ok();
-  if (!status.ok()) context_.keyring->NoteInstalled(context_.env.View()->keys);
+  if (!status.ok()) keyring_.NoteInstalled(env_.View()->keys);
   LogRecord record{
       status.ok() ? LogLevel::kInfo : LogLevel::kError,
       "keys_changed",
@@ -390,63 +388,64 @@ void KeyReconciler::RefreshNode() {
           absl::StrAppend(out, key.key->generation());
         })}}};
   if (!status.ok()) record.fields.emplace_back("message", std::string(status.message()));
-  context_.env.Log(record);
+  env_.Log(record);
 }
 
 void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
-  const std::lock_guard lock(row_mutex_);
+  const MutexLock lock(row_mutex_);
   const int64_t now_ms = table.Now();
-  if (has_left_ || !context_.keyring->NeedsAck(rows, now_ms)) return;
-  const absl::Status written = table.Acknowledge(context_.keyring->Ack(now_ms));
-  ack_log_.Report(context_.env, "key_not_acknowledged", written, LogLevel::kWarn);
-  if (!written.ok() && context_.own_store) ++FailedWrites();
-  const std::lock_guard reporting(mutex_);
+  if (has_left_ || !keyring_.NeedsAck(rows, now_ms)) return;
+  const absl::Status written = table.Acknowledge(keyring_.Ack(now_ms));
+  ack_log_.Report(env_, "key_not_acknowledged", written, LogLevel::kWarn);
+  if (!written.ok() && sharing_.mode() != DatabaseMode::kShared) ++FailedWrites();
+  const MutexLock reporting(mutex_);
   report_.own_row = written;
 }
 
 // ---- reporting ----------------------------------------------------------------------------------
 
 void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = keyring_.ring();
   if (status.ok() && !store_log_.code().empty()) {
-    context_.env.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
+    env_.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
   }
-  store_log_.Report(context_.env, "store_trouble", status, LogLevel::kError);
-  damage_log_.Report(context_.env, "state_recovered", context_.ledger.damage(), LogLevel::kWarn);
+  store_log_.Report(env_, "store_trouble", status, LogLevel::kError);
+  damage_log_.Report(env_, "state_recovered", ledger_.damage(), LogLevel::kWarn);
   gossip_.SetWriteStatus(write_status_.ok()
                              ? write_status_
                              : CodedError(write_status_.code(), codes::kStateUnwritable,
                                           std::string(write_status_.message())));
   std::vector<Unmet> unmet = rows != nullptr ? FindUnmet(*rows) : FindUnmet(ClusterRows());
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   report_.status = status;
   report_.unmet = std::move(unmet);
   report_.kek = KekOf(ring);
-  if (!context_.is_store_down) report_.from_cache = false;
-  if (status.ok()) report_.last_read_ms = context_.env.UnixMs();
+  if (!store_.is_down()) report_.from_cache = false;
+  if (status.ok()) report_.last_read_ms = env_.UnixMs();
   if (rows == nullptr) report_.waits_for.clear();
 }
 
 // A new host gets its key and the evictions from the issuer, and the key's label from the first
 // member that it reaches. Until then it cannot tell whether the key is newer than the evictions.
 bool KeyReconciler::AwaitsFirstLabel() const {
-  return context_.own_store && context_.env.SteadyMs() - started_ms_ < kFirstLabelWaitMs &&
-         !context_.ledger.has_new_evictions() && context_.IsJoining();
+  return sharing_.mode() != DatabaseMode::kShared &&
+         env_.SteadyMs() - started_ms_ < kFirstLabelWaitMs && !ledger_.has_new_evictions() &&
+         hosts_.IsJoining();
 }
 
 std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   std::vector<Unmet> unmet;
   const KeyGossip::Reports reports = gossip_.reports();
   const KeyReport report = Report();
-  const KeyId key = context_.keyring->ring().sealing;
+  const KeyId key = keyring_.ring().sealing;
   // Without the member rows, the roster alone says which hosts are down.
   const ClusterRows counted = CountedRows(rows).value_or(ClusterRows());
   const KeyMark tolerated = AwaitsFirstLabel() ? KeyMark::kExposed : KeyMark::kNone;
-  if (const KeyMark mark = context_.ledger.Verdict(key); mark > tolerated) {
+  if (const KeyMark mark = ledger_.Verdict(key); mark > tolerated) {
     unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
-  } else if (context_.ledger.HasLeak()) {
+  } else if (ledger_.HasLeak()) {
     const std::set<std::string> absent = cleanup_.DownAnywhere(counted);
     std::vector<std::string> down;
     for (std::string& name : cleanup_.Needing(counted)) {
@@ -454,29 +453,29 @@ std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
       if (rows.has_all_members() && absent.contains(name)) down.push_back(std::move(name));
     }
     // The lock-out consent expires if another thread destroys the keys during Needing().
-    if (!context_.ledger.HasLeak()) down.clear();
+    if (!ledger_.HasLeak()) down.clear();
     std::vector<std::string> behind = reports.waits_for;
-    std::erase(behind, context_.options.node);  // its own key is fresh
+    std::erase(behind, options_.node);  // its own key is fresh
     std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
     unmet.push_back(KeysStillNeeded(down, behind));
   } else if (std::vector<std::string> names = cleanup_.Uninformed(counted); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
-  std::vector<std::string> writers = context_.evicted_rows.Writing(context_.roster);
+  std::vector<std::string> writers = evicted_rows_.Writing(roster_);
   // A node cannot load its own eviction, so this one has rejoined under an evicted name.
-  std::erase(writers, context_.options.node);
-  if (auto hosts = context_.access.Lost(); !hosts.empty()) {
+  std::erase(writers, options_.node);
+  if (auto hosts = access_.Lost(); !hosts.empty()) {
     unmet.push_back(StoreLoginsRestored(std::move(hosts)));
   }
   if (!writers.empty()) unmet.push_back(StoreUsedByEvicted(std::move(writers)));
-  if (auto hosts = context_.evicted_rows.WithAccess(); !hosts.empty()) {
+  if (auto hosts = evicted_rows_.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));
   }
   if (!reports.write_status.ok()) {
-    unmet.push_back(StateNotWritten(context_.options.node, reports.write_status));
+    unmet.push_back(StateNotWritten(options_.node, reports.write_status));
   }
-  if (const absl::Status damage = context_.ledger.damage(); !damage.ok()) {
-    const std::set<std::string> dead = context_.roster.Get().dead;
+  if (const absl::Status damage = ledger_.damage(); !damage.ok()) {
+    const std::set<std::string> dead = roster_.Get().dead;
     unmet.push_back(StateDamaged(damage, {dead.begin(), dead.end()}));
   }
   return unmet;
@@ -488,66 +487,83 @@ absl::Status KeyReconciler::CheckReach(const ClusterRows& rows,
                                        const std::vector<std::string>& skip) {
   // A member may have joined since the last step. That step reports a failed write.
   Roster::Census census;
-  context_.ObserveMembers(rows, &census).IgnoreError();
-  return CheckShared(rows, survey_.Living(rows), context_.Sharing(/*for_operator=*/true), skip);
+  hosts_.Observe(rows, &census).IgnoreError();
+  return CheckShared(rows, survey_.Living(rows), hosts_.Sharing(/*for_operator=*/true), skip);
 }
 
 absl::Status KeyReconciler::DeleteOwnRow() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
-  const std::lock_guard lock(row_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
+  const MutexLock lock(row_mutex_);
   has_left_ = true;
-  return table->ForgetMember(context_.options.node).status();
+  return table->ForgetMember(options_.node).status();
 }
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
-  const bool was_apart = context_.sharing.Forget(name);
-  context_.Wake(KeyWake::kNow);
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
+  const bool was_apart = sharing_.Forget(name);
+  scheduler_.Wake(KeyWake::kNow);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
   SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
   return had_row || was_apart;
 }
 
 void KeyReconciler::AwaitRepair() {
-  context_.Wake(KeyWake::kNow);
-  context_.scheduler.Await(context_.StepsWaitMs(kRepairWithinMs), [this] {
+  scheduler_.Wake(KeyWake::kNow);
+  scheduler_.Await(StepsWaitMs(database_, kRepairWithinMs), [this] {
     const absl::Status status = Report().status;
-    return status.ok() || status == context_.access.CheckNoneLost();
+    return status.ok() || status == access_.CheckNoneLost();
   });
 }
 
+void KeyReconciler::UpdateIdentity() const {
+  if (options_.identity == nullptr) return;
+  IdentityEvidence evidence;
+  evidence.cas = env_.Trust()->authorities();
+  for (const KeyId id : keyring_.lineage().ids()) evidence.keys.insert(id);
+  for (const auto& [generation, id] : keyring_.removed()) evidence.keys.insert(id);
+  evidence.keys.insert(keyring_.ring().sealing);
+  evidence.generation = keyring_.generation_seen();
+  evidence.has_own_row = ledger_.has_own_row();
+  evidence.has_peers = !options_.sharing.known.empty() || env_.View()->members.size() > 1;
+  options_.identity->SetEvidence(std::move(evidence));
+}
+
+absl::Status KeyReconciler::RecordIdentity(bool is_forced) const {
+  if (options_.identity == nullptr) return absl::OkStatus();
+  return options_.identity->Record(database_, is_forced);
+}
+
 void KeyReconciler::SetKeks(const KekRingRef& keks, bool accept_plain) {
-  context_.keyring->SetKeks(keks, accept_plain);
-  if (context_.options.cache != nullptr) context_.options.cache->SetKeks(keks);
-  context_.Wake(KeyWake::kNow);
+  keyring_.SetKeks(keks, accept_plain);
+  if (options_.cache != nullptr) options_.cache->SetKeks(keks);
+  scheduler_.Wake(KeyWake::kNow);
 }
 
 absl::Status KeyReconciler::ResetKey() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, context_.Table());
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(options_.cluster, 1));
   // The evictions in the table were signed by the former CA.
-  KeyTable attached = context_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(context_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
-  context_.UpdateIdentity();
-  context_.RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
+  KeyTable attached = orders_.Attach(*table, TableOrders::IfForeign::kDiscard);
+  SOTTO_RETURN_IF_ERROR(store_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  UpdateIdentity();
+  RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);
 }
 
 absl::Status KeyReconciler::DestroyOlderKeys(KeyTable& table) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
   const KeyRow* active = rows.active();
-  context_.Wake(KeyWake::kNow);
+  scheduler_.Wake(KeyWake::kNow);
   bool is_done =
-      active != nullptr && context_.scheduler.Await(context_.StepsWaitMs(kDestroyWithinMs), [&] {
-        return context_.keyring->ring().sealing == active->id;
-      });
+      active != nullptr && scheduler_.Await(StepsWaitMs(database_, kDestroyWithinMs),
+                                            [&] { return keyring_.ring().sealing == active->id; });
   if (is_done) {
-    const std::vector<KeyId> known = context_.keyring->lineage().ids();
+    const std::vector<KeyId> known = keyring_.lineage().ids();
     std::set<KeyId> older(known.begin(), known.end());
-    for (const NodeKey& key : context_.keyring->ring().keys) older.insert(key.key->id());
+    for (const NodeKey& key : keyring_.ring().keys) older.insert(key.key->id());
     older.erase(active->id);
     SOTTO_RETURN_IF_ERROR(cleanup_.Destroy(older));
-    is_done = context_.scheduler.Await(context_.StepsWaitMs(kDestroyWithinMs),
-                                       [&] { return context_.env.View()->keys.size() == 1; });
+    is_done = scheduler_.Await(StepsWaitMs(database_, kDestroyWithinMs),
+                               [&] { return env_.View()->keys.size() == 1; });
   }
   if (is_done) return absl::OkStatus();
   return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kKeyNotDestroyed,

@@ -4,29 +4,33 @@
 // Each Step reads the key table, gives the node its key ring, stores what members sent, and works
 // toward what the orders and the schedule require. The last good ring stays in use whatever happens
 // to the database. ARCHITECTURE.md follows a rotation through the parts.
-// Threads: Step from one thread, and it blocks on the database. The rest from any thread.
+// Threads: Step from the key thread, and it blocks on the database. The rest from any thread.
 // Ownership: the constructor's pointers are borrowed.
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 
 #include <chrono>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "cmd/agent/keys/database/key_row_watch.h"
+#include "cmd/agent/keys/database/key_store.h"
 #include "cmd/agent/keys/database/member_sampler.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_options.h"
 #include "cmd/agent/keys/legacy/key_removals.h"
 #include "cmd/agent/keys/revocation/leak_cleanup.h"
 #include "cmd/agent/keys/rotation/rotation_driver.h"
+#include "cmd/agent/keys/status_log.h"
 #include "cmd/agent/keys/unmet.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
@@ -49,7 +53,7 @@ struct KeyReport {
 class KeyReconciler {
  public:
   KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster, KeyScheduler* scheduler);
-  ~KeyReconciler() { context_.scheduler.Stop(); }
+  ~KeyReconciler() { scheduler_.Stop(); }
 
   // The scheduler calls it at the start, every `poll`, and when it is woken.
   void Step();
@@ -74,8 +78,24 @@ class KeyReconciler {
   // After a CA compromise: replaces the key at once, and destroys all older ones on this node.
   // STATE_UNWRITABLE, KEY_NOT_DESTROYED, DB_*.
   absl::Status ResetKey();
+  // Tells the owner check which CAs and keys this node has by now.
+  void UpdateIdentity() const;
+  // As ClusterIdentity::Record.
+  absl::Status RecordIdentity(bool is_forced = false) const;
 
-  KeyContext& context() { return context_; }
+  const KeySettings& settings() const { return options_; }
+  AgentEnv& env() { return env_; }
+  KeyScheduler& scheduler() { return scheduler_; }
+  Database& database() { return database_; }
+  Roster& roster() { return roster_; }
+  LocalKeyring& keyring() { return keyring_; }
+  KeyLedger& ledger() { return ledger_; }
+  AccessRemovals& access() { return access_; }
+  TableOrders& orders() { return orders_; }
+  SharingWatch& sharing() { return sharing_; }
+  KeyHosts& hosts() { return hosts_; }
+  KeyStore& store() { return store_; }
+  StoreProbe& probe() { return probe_; }
   KeyGossip& gossip() { return gossip_; }
   KeySurvey& survey() { return survey_; }
   RotationDriver& driver() { return driver_; }
@@ -101,25 +121,43 @@ class KeyReconciler {
   void DropExpiredRows(const KeyRows& rows, KeyTable& table);
   void Publish(const absl::Status& status, const KeyRows* rows);
 
-  KeyContext context_;
-  const int64_t started_ms_ = context_.env.SteadyMs();
-  KeyRemovals removals_{&context_};
-  KeyGossip gossip_{&context_, &removals_};
-  KeySurvey survey_{&context_};
-  RotationDriver driver_{&context_, &gossip_, &survey_};
-  LeakCleanup cleanup_{&context_, &survey_};
-  TableRepair repair_{&context_, &survey_};
+  const KeyOptions options_;
+  AgentEnv& env_;
+  Roster& roster_;
+  KeyScheduler& scheduler_;
+  Database& database_ = *options_.database;
+  LocalKeyring& keyring_ = *options_.keyring;
+  const int64_t started_ms_ = env_.SteadyMs();
 
-  mutable std::mutex mutex_;  // guards report_
-  KeyReport report_;
-  std::mutex row_mutex_;  // held while this node's row is written or deleted; guards has_left_
-  bool has_left_ = false;
+  // Each part locks its own state, and borrows only parts that precede it.
+  KeyLedger ledger_{&keyring_, options_.state};
+  SharingWatch sharing_{options_.sharing};
+  // An SQLite file has no logins.
+  AccessRemovals access_{options_.cluster, sharing_.is_file() ? "" : options_.sharing.state_dir};
+  TableOrders orders_{&env_, options_.node, &database_, &keyring_, &ledger_, &access_};
+  EvictedRows evicted_rows_{&ledger_};
+  KeyHosts hosts_{{options_, env_, roster_, ledger_, sharing_}};
+  KeyStore store_{{options_, env_, options_.database, keyring_, ledger_}};
+  KeyRemovals removals_{{options_, env_, scheduler_, roster_, keyring_, ledger_, sharing_}};
+  KeyGossip gossip_{{options_, env_, scheduler_, roster_, keyring_, ledger_, access_, orders_,
+                     evicted_rows_, sharing_, hosts_, store_, removals_}};
+  KeySurvey survey_{{options_, env_, scheduler_, roster_, keyring_, ledger_, sharing_}};
+  RotationDriver driver_{{options_, env_, scheduler_, keyring_, ledger_, orders_, sharing_, hosts_,
+                          store_, gossip_, survey_}};
+  LeakCleanup cleanup_{{options_, env_, scheduler_, roster_, ledger_, sharing_, hosts_, survey_}};
+  TableRepair repair_{{options_, env_, scheduler_, roster_, keyring_, ledger_, access_, orders_,
+                       sharing_, hosts_, store_, survey_}};
+  StoreProbe probe_{{options_, env_, scheduler_, database_, roster_, sharing_, hosts_, survey_}};
 
-  // By Step alone.
-  MemberSampler sampler_{&context_};
-  KeyRowWatch row_watch_{&context_};
-  bool refresh_due_ = false;  // the node does not have the keyring's ring yet
-  const std::vector<std::string> known_at_start_ = context_.roster.Down();
+  mutable Mutex mutex_;
+  KeyReport report_ ABSL_GUARDED_BY(mutex_);
+  Mutex row_mutex_;  // held while this node's row is written or deleted
+  bool has_left_ ABSL_GUARDED_BY(row_mutex_) = false;
+
+  // Only the key thread uses these.
+  MemberSampler sampler_{{options_, env_, evicted_rows_, sharing_}};
+  KeyRowWatch row_watch_{{options_, env_, database_}};
+  bool refresh_due_ = false;   // the node does not have the keyring's ring yet
   absl::Status write_status_;  // the first write of this step that failed
   StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_;
 };

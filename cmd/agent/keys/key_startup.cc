@@ -8,6 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/keys/database/access_removals.h"
+#include "cmd/agent/keys/database/key_store.h"
 #include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/database/table_repair.h"
@@ -427,8 +429,11 @@ KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
   options.identity = keys.identity;
   options.cache = MakeKeyCache(start, keys);
   options.may_create_tables = StoreOptionsOf(config).create;
-  options.sharing.one_machine = !IsServerStore(config);
-  options.sharing.local_server = IsLocalServer(config.store.url);
+  if (!IsServerStore(config)) {
+    options.sharing.kind = DatabaseKind::kFile;
+  } else if (IsLocalServer(config.store.url)) {
+    options.sharing.kind = DatabaseKind::kLocalServer;
+  }
   options.sharing.state_dir = config.node.state_dir;
   options.sharing.poll = options.poll;
   for (const KnownPeer& peer : start.peers) options.sharing.known.push_back(peer.name);

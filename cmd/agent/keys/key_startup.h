@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_options.h"
 #include "cmd/agent/keys/keyring/key_cache_keeper.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "gossip/base/log.h"

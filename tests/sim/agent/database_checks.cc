@@ -16,15 +16,15 @@ namespace {
 bool HasReadRemoval(const Host& host, const Host& evicted) {
   if (!host.node || !host.is_honest() || host.node->read_ms() == 0) return false;
   const std::optional<Removal> removal = FindRemoval(host.node->record(), evicted.name);
-  const KeyContext& context = host.node->reconciler()->context();
-  const NodeKeys ring = context.keyring->ring();
+  KeyReconciler& keys = *host.node->reconciler();
+  const NodeKeys ring = keys.keyring().ring();
   return removal && removal->rekey == evicted.access_removed_ms &&
          !ring.Find(ring.sealing)->provisional &&
-         context.ledger.Verdict(ring.sealing) == KeyMark::kNone;
+         keys.ledger().Verdict(ring.sealing) == KeyMark::kNone;
 }
 
 bool AsksForConfirmation(const Host& host) {
-  return host.node && host.is_honest() && !host.node->reconciler()->context().access.Lost().empty();
+  return host.node && host.is_honest() && !host.node->reconciler()->access().Lost().empty();
 }
 
 void CheckWitness(World& world, const Host& host, const Host& evicted) {
@@ -86,7 +86,7 @@ void ConfirmLostRemovals(World& world) {
   if (world.table_restores == 0) {
     return world.Fail("login: " + host->name + " reports a restore that never happened");
   }
-  for (const std::string& name : host->node->reconciler()->context().access.Lost()) {
+  for (const std::string& name : host->node->reconciler()->access().Lost()) {
     world.Count("removal_confirmed_again");
     EvictOn(world, *host, *world.Find(name));
   }

@@ -348,12 +348,13 @@ bool TableHasKey(World& world, KeyId key) {
 Host& JoinWithWithheldKey(World& world, Host& issuer) {
   const TlsMaterial tls = issuer.node->Tls();
   Host& host = AddHost(world, nullptr, IssuedPair("late"), tls.ca_pem, tls.evicted);
-  KeyContext& keys = issuer.node->reconciler()->context();
+  KeyReconciler& keys = *issuer.node->reconciler();
   AgentConfig config = AgentOf(issuer).config;
   Joined joined;
   joined.cluster = kCluster;
   joined.gift =
-      CollectJoinSecrets(config, *keys.keyring, *keys.database, keys.roster, &keys.access).value();
+      CollectJoinSecrets(config, keys.keyring(), keys.database(), keys.roster(), &keys.access())
+          .value();
   config.node.name = host.name;
   config.node.state_dir = host.directory;
   world.Require(StoreWithheldKey(config, joined), "storing the key");
@@ -412,11 +413,12 @@ TEST(RestoredLogins, AnIssuerWithoutACacheConfirmsThroughTheDatabase) {
     StartHost(world, a);
     Wait(world, 2);
     EXPECT_FALSE(TableHasKey(world, KeyOf(b)));
-    KeyContext& context = a.node->reconciler()->context();
+    KeyReconciler& keys = *a.node->reconciler();
     KeyReport report = a.node->reconciler()->Report();
-    report.blocked = context.access.CheckNoneLost();  // as after an attempt to replace the key
+    report.blocked = keys.access().CheckNoneLost();  // as after an attempt to replace the key
     std::vector<Unmet> unmet;
-    const std::vector<HealthNote> notes = KeyNotes(context, report, *a.node->View(), &unmet);
+    const std::vector<HealthNote> notes =
+        KeyNotes(keys.settings(), keys.keyring(), report, *a.node->View(), &unmet);
     EXPECT_EQ(std::ranges::count(notes, std::string("STORE_EXPOSED"), &HealthNote::code), 1);
     EvictOn(world, a, d);
     ExpectSameKey(world, a, b);

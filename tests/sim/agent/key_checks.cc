@@ -56,7 +56,7 @@ void CheckFreshKeys(SimNode& node) {
     const std::optional<Removal> removal = RemovalOf(node, other);
     if (!removal || (removal->has_store_access && Reports(node, "STORE_EXPOSED"))) continue;
     for (const KeyId id : other.had) {
-      if (node.reconciler()->context().ledger.Verdict(id) != KeyMark::kNone) continue;
+      if (node.reconciler()->ledger().Verdict(id) != KeyMark::kNone) continue;
       world.Fail(absl::StrCat("eviction: ", node.host().name, " takes ", ToString(id),
                               " for fresh, but ", other.name, " had it"));
     }
@@ -88,7 +88,7 @@ std::string FindUnfinished(SimNode& node) {
     if (is_alone && unmet.code == "STATE_CORRUPT") continue;
     return absl::StrCat("agreement: ", name, ": ", unmet.message);
   }
-  const NodeKeys ring = node.reconciler()->context().keyring->ring();
+  const NodeKeys ring = node.reconciler()->keyring().ring();
   if (ring.newest() == ring.sealing_generation()) return {};
   return absl::StrCat("agreement: ", name, " has a key that is not activated");
 }
@@ -109,12 +109,12 @@ void CheckAfterStart(SimNode& node) {
   if (HasLostRecord(node, confirmed)) {
     world.Fail("disk: " + host.name + " has lost a record entry that it confirmed");
   }
-  const KeyMarks marks = node.reconciler()->context().ledger.marks();
+  const KeyMarks marks = node.reconciler()->ledger().marks();
   for (const KeyId id : confirmed.leaked) {
     if (marks.Of(id) >= KeyMark::kLeaked) continue;
     world.Fail(absl::StrCat("disk: ", host.name, " has lost the mark of ", ToString(id)));
   }
-  if (node.reconciler()->context().ledger.labels().Merge({0, confirmed.leaks, {}}, world.now_ms)) {
+  if (node.reconciler()->ledger().labels().Merge({0, confirmed.leaks, {}}, world.now_ms)) {
     world.Fail("disk: " + host.name + " has lost a leak order that it confirmed");
   }
   const absl::StatusOr<KeyRows> rows = node.Rows();
@@ -131,7 +131,7 @@ void CheckAfterStep(SimNode& node) {
   if (!host.is_honest()) return;
   CheckFreshKeys(node);
   const KeyId key = node.sealing();
-  if (node.reconciler()->context().keyring->NumberOf(key) == 0 && !host.storage.is_database_away) {
+  if (node.reconciler()->keyring().NumberOf(key) == 0 && !host.storage.is_database_away) {
     world.Fail(absl::StrCat("leak: ", host.name, " has destroyed its active key ", ToString(key)));
   }
   for (const auto& [evicted, held] : host.held_at_eviction) {
@@ -140,7 +140,7 @@ void CheckAfterStep(SimNode& node) {
                             world.hosts[evicted].name, " may have its key"));
   }
   // Each crash can leave one key that was never stored, and the newest key may be in no ring yet.
-  if (node.reconciler()->context().keyring->lineage().ids().size() >
+  if (node.reconciler()->keyring().lineage().ids().size() >
       world.keys.size() + host.boots + 1 + world.result.counts["false_history"]) {
     world.Fail("disk: " + host.name + " remembers keys that never existed");
   }
@@ -200,9 +200,9 @@ void NoteClaim(SimNode& node, std::string_view claim) {
   if (!said) return node.world().Fail("a node's own claim cannot be decoded");
   Confirmed& confirmed = node.host().confirmed;
   if (!node.world().shared_database) confirmed.keys.insert(said->held_id);
-  const KeyLabels labels = node.reconciler()->context().ledger.labels();
+  const KeyLabels labels = node.reconciler()->ledger().labels();
   if (said->orders_digest == labels.LeakDigest()) confirmed.leaks = labels.leaks;
-  const KeyMarks marks = node.reconciler()->context().ledger.marks();
+  const KeyMarks marks = node.reconciler()->ledger().marks();
   if (said->leak_digest != marks.LeakDigest()) return;
   confirmed.leaked = marks.With(KeyMark::kLeaked);
   confirmed.leaked.merge(marks.With(KeyMark::kDestroyed));
@@ -244,7 +244,7 @@ void CheckKeysOf(SimNode& node) {
     node.After(kPollMs, [id = row.id, read_ms, restores = world.table_restores](SimNode& self) {
       if (self.read_ms() == read_ms) return;
       // A restore can erase the removal before this node has read it.
-      const auto removed = self.reconciler()->context().keyring->removed();
+      const auto removed = self.reconciler()->keyring().removed();
       const bool has_read =
           std::ranges::any_of(removed, [id](const auto& key) { return key.second == id; });
       if (self.world().table_restores != restores && !has_read) return;
@@ -278,13 +278,13 @@ std::string DescribeHosts(const World& world) {
   std::string text;
   for (const Host& host : world.hosts) {
     if (!host.node || !host.is_honest()) continue;
-    const KeyContext& context = host.node->reconciler()->context();
+    KeyReconciler& keys = *host.node->reconciler();
     absl::StrAppend(&text, host.name, " encrypts with ", ToString(host.node->sealing()), ", knows");
-    for (const KeyId id : context.keyring->lineage().ids()) {
-      absl::StrAppend(&text, " ", ToString(id), "#", context.keyring->NumberOf(id), "/",
-                      static_cast<int>(context.ledger.Verdict(id)));
+    for (const KeyId id : keys.keyring().lineage().ids()) {
+      absl::StrAppend(&text, " ", ToString(id), "#", keys.keyring().NumberOf(id), "/",
+                      static_cast<int>(keys.ledger().Verdict(id)));
     }
-    absl::StrAppend(&text, "\n", context.ledger.marks().Text());
+    absl::StrAppend(&text, "\n", keys.ledger().marks().Text());
   }
   return text;
 }

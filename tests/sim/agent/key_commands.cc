@@ -59,7 +59,7 @@ void GossipForever(World& world) {
 void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& older,
                       uint64_t losses) {
   if (!commander.is_honest() || commander.state_losses != losses) return;
-  bool is_done = commander.node && !commander.node->reconciler()->context().ledger.HasLeak();
+  bool is_done = commander.node && !commander.node->reconciler()->ledger().HasLeak();
   if (is_done) {
     const absl::StatusOr<ClusterRows> rows = commander.node->Rows();
     is_done = rows.ok() && commander.node->reconciler()->cleanup().Unconfirmed(*rows).empty();
@@ -87,7 +87,7 @@ Host* RotateNowAnywhere(World& world) {
   if (host == nullptr) return nullptr;
   const absl::StatusOr<ClusterRows> rows = host->node->Rows();
   std::vector<std::string> down;
-  if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->context().Down(*rows);
+  if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->hosts().Down(*rows);
   RotateNowOn(world, *host, {down.begin(), down.end()});
   return host;
 }

@@ -103,7 +103,7 @@ absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Datab
   }
   SOTTO_RETURN_IF_ERROR(ReloadTls(ToMaterial(agent_->tls->files())));
   TellRecord(/*has_new_evictions=*/false);
-  is_withholding_keys_ = !reconciler()->context().orders.may_pass_keys();
+  is_withholding_keys_ = !reconciler()->orders().may_pass_keys();
   SOTTO_RETURN_IF_ERROR(RefreshKeys());
   return agent_->Connect();
 }
@@ -116,7 +116,7 @@ void SimNode::Log(const LogRecord& record) {
 
 absl::StatusOr<ClusterRows> SimNode::Rows() const {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table_->Read());
-  reconciler()->context().DropUncounted(&rows);
+  reconciler()->hosts().DropUncounted(&rows);
   return rows;
 }
 

@@ -51,7 +51,7 @@ size_t CountListedCas(const stored_identity::Row& row, const std::set<uint64_t>&
 // An earlier release replaces a compromised CA without adding the new one to the row.
 bool MayMissNewCa(const stored_identity::Row& row, const KeyRows& rows) {
   return row.cas().empty() || std::ranges::any_of(rows.keys, [&](const KeyRow& key) {
-           return key.actor == kActorCaReset && key.generation > row.generation();
+           return key.origin() == KeyOrigin::kCaReset && key.generation > row.generation();
          });
 }
 

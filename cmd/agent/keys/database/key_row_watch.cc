@@ -49,8 +49,8 @@ absl::StatusOr<SharedRowState> ReadSharedRowState(SqlTransaction& transaction,
 }  // namespace
 
 absl::Status KeyRowWatch::CheckReuse(const KeyRow& active) {
-  const std::string& cluster = context_.options.cluster;
-  return context_.database->Transact(SqlMode::kRead, [&](SqlTransaction& sql) -> absl::Status {
+  const std::string& cluster = parts_.settings.cluster;
+  return parts_.database.Transact(SqlMode::kRead, [&](SqlTransaction& sql) -> absl::Status {
     sql.Prefetch({NoteRowQuery(cluster, kReusedKeyNote), AllKeysQuery()});
     SOTTO_ASSIGN_OR_RETURN(const std::string reused, ReadNoteRow(sql, cluster, kReusedKeyNote));
     SOTTO_ASSIGN_OR_RETURN(auto holders, FindKeyHolders(sql, active.value));
@@ -62,8 +62,8 @@ absl::Status KeyRowWatch::CheckReuse(const KeyRow& active) {
 }
 
 absl::Status KeyRowWatch::CheckSharedRow(KeyId active) {
-  const std::string& cluster = context_.options.cluster;
-  const int64_t now_ms = context_.env.SteadyMs(), poll_ms = context_.options.poll.count();
+  const std::string& cluster = parts_.settings.cluster;
+  const int64_t now_ms = parts_.env.SteadyMs(), poll_ms = parts_.settings.poll.count();
   if (now_ms < next_check_ms_) return absl::OkStatus();
   next_check_ms_ = now_ms + poll_ms / 2;
   SharedRowState state;
@@ -71,7 +71,7 @@ absl::Status KeyRowWatch::CheckSharedRow(KeyId active) {
     SOTTO_ASSIGN_OR_RETURN(state, ReadSharedRowState(transaction, cluster, active));
     return absl::OkStatus();
   };
-  SOTTO_RETURN_IF_ERROR(context_.database->Transact(SqlMode::kRead, read));
+  SOTTO_RETURN_IF_ERROR(parts_.database.Transact(SqlMode::kRead, read));
   if (!state.is_change_ignored) {
     report_change_at_ms_.reset();
   } else if (!report_change_at_ms_) {
@@ -79,7 +79,7 @@ absl::Status KeyRowWatch::CheckSharedRow(KeyId active) {
     report_change_at_ms_ = now_ms + (state.has_other_members ? 2 * poll_ms : 0);
   }
   if (state.new_baseline.empty() || now_ms < next_write_ms_) return absl::OkStatus();
-  absl::Status status = context_.database->Transact(SqlMode::kLocked, [&](SqlTransaction& sql) {
+  absl::Status status = parts_.database.Transact(SqlMode::kLocked, [&](SqlTransaction& sql) {
     return WriteNoteRow(sql, cluster, kSharedRowNote, state.new_baseline);
   });
   if (IsNotAllowed(status)) next_write_ms_ = now_ms + kBaselineDeniedPauseMs;
@@ -105,12 +105,12 @@ std::vector<HealthNote> KeyRowWatch::Observe(const KeyRows& rows) {
   const std::string shared(kClusterKeyRow);
   notes.push_back(findings::kKeyRowIgnored.Note(rows.row, shared));
   absl::Status change;
-  if (report_change_at_ms_ && context_.env.SteadyMs() >= *report_change_at_ms_) {
+  if (report_change_at_ms_ && parts_.env.SteadyMs() >= *report_change_at_ms_) {
     notes.push_back(findings::kKeyChanged.Note(shared, rows.row));
     change =
         CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyChanged, notes.back().text);
   }
-  change_log_.Report(context_.env, "key_row_ignored", change, LogLevel::kWarn);
+  change_log_.Report(parts_.env, "key_row_ignored", change, LogLevel::kWarn);
   return notes;
 }
 

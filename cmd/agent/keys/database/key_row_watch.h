@@ -3,7 +3,6 @@
 //   KEY_CHANGED      the shared row has changed, and no cluster has taken the new value
 //   KEY_REUSED       a former cluster had the active key
 // Threads: one at a time; it blocks on the database. After an error, the last notes stay.
-// Ownership: the context is borrowed.
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_KEY_ROW_WATCH_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_KEY_ROW_WATCH_H_
 
@@ -11,14 +10,23 @@
 #include <optional>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
 #include "cmd/agent/health_note.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/status_log.h"
+#include "store/sql/database.h"
 
 namespace sotto {
 
 class KeyRowWatch {
  public:
-  explicit KeyRowWatch(KeyContext* context) : context_(*context) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    Database& database;
+  };
+
+  explicit KeyRowWatch(const Parts& parts) : parts_(parts) {}
 
   // On the shared row, it queries the database only once for each key.
   std::vector<HealthNote> Observe(const KeyRows& rows);
@@ -27,7 +35,7 @@ class KeyRowWatch {
   absl::Status CheckReuse(const KeyRow& active);
   absl::Status CheckSharedRow(KeyId active);
 
-  KeyContext& context_;
+  const Parts parts_;
   std::optional<KeyId> checked_key_;  // the key that is_reused_ describes
   bool is_reused_ = false;
   // In steady time.

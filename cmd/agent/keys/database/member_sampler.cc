@@ -26,23 +26,23 @@ void AddNextNames(const std::vector<std::string>& sorted, std::string* after, Me
 
 MemberQuery MemberSampler::NextQuery() {
   // Only the nodes of one machine write to an SQLite file.
-  if (reads_all_ || context_.options.sharing.one_machine) return {.all = true};
-  const std::shared_ptr<const NodeView> view = context_.env.View();
-  const SharingWatch::WantedRows wanted = context_.sharing.Wanted(*view);
+  if (reads_all_ || parts_.sharing.is_file()) return {.all = true};
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  const SharingWatch::WantedRows wanted = parts_.sharing.Wanted(*view);
   if (wanted.unread.size() > kMemberLookupsMax) return {.all = true};
   MemberQuery query{.page_rows = page_rows_, .after = page_after_};
-  query.names.insert(context_.options.node);
+  query.names.insert(parts_.settings.node);
   query.names.insert(view->leader);
   query.names.insert(wanted.unread.begin(), wanted.unread.end());
   query.names.insert(refused_.begin(), refused_.end());
   AddNextNames(wanted.doubtful, &doubtful_after_, &query);
-  AddNextNames(context_.evicted_rows.Names(), &evicted_after_, &query);
+  AddNextNames(parts_.evicted_rows.Names(), &evicted_after_, &query);
   return query;
 }
 
 void MemberSampler::OnRead(const KeyRows& rows) {
   const bool was_large_read = rows.has_all_members() && rows.seen_members().size() >= page_rows_;
-  page_after_ = was_large_read ? context_.options.node : rows.next_page();
+  page_after_ = was_large_read ? parts_.settings.node : rows.next_page();
   // The repair waits for its turn, and must see these rows in each step until then.
   refused_.clear();
   for (const KeyMember& row : rows.seen_members()) {

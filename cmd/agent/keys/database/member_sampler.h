@@ -3,7 +3,7 @@
 //
 // A step reads one page of the table, and a few rows by name. Each node starts its pages at its own
 // name, so the members together cover the table several times in each poll interval.
-// Threads: the reconciler's. Ownership: the context is borrowed.
+// Threads: the reconciler's.
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_MEMBER_SAMPLER_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_MEMBER_SAMPLER_H_
 
@@ -11,14 +11,24 @@
 #include <string>
 #include <vector>
 
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/keys/database/evicted_rows.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/key_settings.h"
 #include "store/tables/key_rows.h"
 
 namespace sotto {
 
 class MemberSampler {
  public:
-  explicit MemberSampler(KeyContext* context) : context_(*context) {}
+  struct Parts {
+    const KeySettings& settings;
+    const AgentEnv& env;
+    const EvictedRows& evicted_rows;
+    const SharingWatch& sharing;
+  };
+
+  explicit MemberSampler(const Parts& parts) : parts_(parts) {}
 
   MemberQuery NextQuery();
   // Takes the result of the last query.
@@ -29,7 +39,7 @@ class MemberSampler {
   void set_page_rows(size_t rows) { page_rows_ = rows; }
 
  private:
-  KeyContext& context_;
+  const Parts parts_;
   size_t page_rows_ = 16;
   bool reads_all_ = true;
   // The positions in the table and in the two lists that are read in turns.

@@ -59,14 +59,15 @@ bool IsOwnAddress(const std::string& contact, const NodeView& view) {
 
 SharingWatch::SharingWatch(Options options)
     : options_(std::move(options)), apart_(is_kept() ? options_.state_dir : std::string()) {
-  if (options_.one_machine) known_.insert(options_.known.begin(), options_.known.end());
+  if (is_file()) known_.insert(options_.known.begin(), options_.known.end());
+  mode_ = DatabaseModeOf(options_.kind, !apart_.names().empty());
 }
 
 RowSays SharingWatch::Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const {
   if (row == nullptr) return RowSays::kNone;
   const bool has_moved = first_rows_.HasMoved(*row);
   // Who has written into a server may be cut off from it since.
-  if (options_.local_server && has_moved) return RowSays::kShared;
+  if (options_.kind == DatabaseKind::kLocalServer && has_moved) return RowSays::kShared;
   const int64_t fresh_ms = kRowFreshMs + 2 * options_.poll.count();
   if (std::abs(now_ms - row->last_seen_ms) > fresh_ms) return RowSays::kStale;
   return has_moved || !IsElsewhere(member) ? RowSays::kShared : RowSays::kUnsure;
@@ -87,7 +88,7 @@ std::vector<SeenMember> SharingWatch::JudgeMembers(const NodeView& view, const K
         row.has_value() ? LastRead{member.incarnation.boot_number(), Judge(member, *row, now_ms)}
                         : last.mapped();
     seen.push_back({member.name, member.state, read.row});
-    if (!options_.one_machine) last_reads_.emplace_hint(last_reads_.end(), member.name, read);
+    if (!is_file()) last_reads_.emplace_hint(last_reads_.end(), member.name, read);
   }
   // Pages do not show that a row was deleted.
   if (!rows.has_all_members()) {
@@ -99,7 +100,7 @@ std::vector<SeenMember> SharingWatch::JudgeMembers(const NodeView& view, const K
 SharingWatch::WantedRows SharingWatch::Wanted(const NodeView& view) const {
   WantedRows wanted;
   if (!is_kept()) return wanted;
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   NameCursor reads(last_reads_);
   for (const MemberInfo& member : view.members) {
     if (member.is_self) continue;
@@ -117,7 +118,7 @@ SharingWatch::WantedRows SharingWatch::Wanted(const NodeView& view) const {
 // Whether apart_ follows it. On a server members without a row may be programs, or have lost their
 // way to it, or have left it.
 bool SharingWatch::Counts(const SeenMember& member) const {
-  return options_.one_machine || member.state == MemberState::kForgotten || !WritesNoRow(member) ||
+  return is_file() || member.state == MemberState::kForgotten || !WritesNoRow(member) ||
          (IsLiving(member.state) && readers_.contains(member.name));
 }
 
@@ -128,9 +129,8 @@ void SharingWatch::UpdateToAsk(const std::vector<SeenMember>& seen) {
   NameCursor listed(before);
   for (const SeenMember& member : seen) {
     if (!IsLiving(member.state) || programs_.contains(member.name)) continue;
-    const bool is_known = options_.one_machine
-                              ? member.row == RowSays::kShared || takers.Contains(member.name)
-                              : Counts(member);
+    const bool is_known =
+        is_file() ? member.row == RowSays::kShared || takers.Contains(member.name) : Counts(member);
     if (is_known) continue;
     if (const auto entry = listed.Find(member.name); entry != before.end()) {
       to_ask_.insert(to_ask_.end(), before.extract(entry));
@@ -154,7 +154,7 @@ void SharingWatch::NoteBoots(const NodeView& view) {
       programs_.erase(member.name);
       to_ask_.erase(member.name);
     }
-    if (options_.one_machine && IsLiving(member.state) && HasCapabilities(member)) {
+    if (is_file() && IsLiving(member.state) && HasCapabilities(member)) {
       presumed_takers_.push_back(member.name);
     }
   }
@@ -163,7 +163,7 @@ void SharingWatch::NoteBoots(const NodeView& view) {
 absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64_t now_ms,
                                 const std::function<bool(const std::string&)>& is_gone) {
   if (!is_kept()) return absl::OkStatus();
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   first_rows_.Note(rows);
   NoteBoots(view);
   std::vector<SeenMember> seen = JudgeMembers(view, rows, now_ms);
@@ -194,14 +194,17 @@ absl::Status SharingWatch::Note(const NodeView& view, const KeyRows& rows, int64
     std::erase_if(answered_, [&](const auto& member) { return is_gone(member.first); });
   }
   // On a server nobody waits for who has gone.
-  unsure_ = StillUnsure(options_.one_machine ? unsure_ : std::set<std::string>(), seen);
+  unsure_ = StillUnsure(is_file() ? unsure_ : std::set<std::string>(), seen);
   UpdateToAsk(seen);
-  std::erase_if(seen, [&](const SeenMember& member) { return !Counts(member); });
-  return apart_.Set(StillApart(std::move(apart), seen));
+  std::erase_if(seen, [&](const SeenMember& member)
+                          ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) { return !Counts(member); });
+  absl::Status status = apart_.Set(StillApart(std::move(apart), seen));
+  mode_ = DatabaseModeOf(options_.kind, !apart_.names().empty());
+  return status;
 }
 
 bool SharingWatch::WantsAnswers(int64_t now_ms) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   bool wants = false;
   for (auto& [name, next] : to_ask_) {
     if (now_ms < next.at_ms) continue;
@@ -213,7 +216,7 @@ bool SharingWatch::WantsAnswers(int64_t now_ms) {
 }
 
 void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (const auto asked = to_ask_.find(name); asked != to_ask_.end()) {
     asked->second.at_ms += kAskAgainMs;
   }
@@ -231,13 +234,13 @@ void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
 }
 
 bool SharingWatch::MayRecord(const KeyMember& row) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (apart_.names().contains(row.name) || unsure_.contains(row.name)) return false;
-  return !options_.local_server || first_rows_.HasMoved(row);
+  return options_.kind != DatabaseKind::kLocalServer || first_rows_.HasMoved(row);
 }
 
 bool SharingWatch::Forget(std::string_view name) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   unsure_.erase(std::string(name));
   std::set<std::string> names = apart_.names();
   const bool was_apart = names.erase(std::string(name)) > 0;
@@ -247,33 +250,33 @@ bool SharingWatch::Forget(std::string_view name) {
 }
 
 StoreSharing SharingWatch::Get() const {
-  const std::lock_guard lock(mutex_);
-  StoreSharing sharing{
-      options_.one_machine, has_contacts_, reached_, apart_.names(), unsure_, programs_, takers_};
+  const MutexLock lock(mutex_);
+  StoreSharing sharing{options_.kind, has_contacts_, reached_, apart_.names(),
+                       unsure_,       programs_,     takers_};
   for (const std::string& name : presumed_takers_) {
     if (!answered_.contains(name)) sharing.takers.insert(sharing.takers.end(), name);
   }
   return sharing;
 }
 
-bool SharingWatch::HasApart() const {
-  const std::lock_guard lock(mutex_);
-  return !apart_.names().empty();
+absl::Status SharingWatch::damage() const {
+  const MutexLock lock(mutex_);
+  return apart_.damage();
 }
 
 bool SharingWatch::HasUnsure() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return !unsure_.empty();
 }
 
 bool SharingWatch::IsApart(const std::string& name) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return apart_.names().contains(name);
 }
 
 StoreSharing SharingWatch::GetForOrder() const {
   StoreSharing sharing = Get();
-  if (!options_.one_machine) sharing.unsure.clear();
+  if (!is_file()) sharing.unsure.clear();
   return sharing;
 }
 

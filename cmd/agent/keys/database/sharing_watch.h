@@ -8,11 +8,11 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_SHARING_WATCH_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_SHARING_WATCH_H_
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -20,9 +20,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/keys/database/database_mode.h"
 #include "cmd/agent/keys/database/key_apart.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/keys/rotation/rotation_plan.h"
+#include "gossip/base/mutex.h"
 #include "gossip/node.h"
 #include "store/tables/key_rows.h"
 
@@ -31,8 +33,7 @@ namespace sotto {
 class SharingWatch {
  public:
   struct Options {
-    bool one_machine = false;           // the store is an SQLite file
-    bool local_server = false;          // it is a server that others may not have (local_server.h)
+    DatabaseKind kind = DatabaseKind::kRemoteServer;
     std::string state_dir;              // where the mark lies
     std::vector<std::string> known;     // members of before, by name
     std::chrono::milliseconds poll{0};  // members refresh their rows that often at most
@@ -62,12 +63,14 @@ class SharingWatch {
   bool Forget(std::string_view name);
 
   // Whether it matters whom this node meets.
-  bool is_kept() const { return options_.one_machine || options_.local_server; }
-  const absl::Status& damage() const { return apart_.damage(); }
-  bool HasApart() const;
+  bool is_kept() const { return options_.kind != DatabaseKind::kRemoteServer; }
+  bool is_file() const { return options_.kind == DatabaseKind::kFile; }
+  // As of the last Note. It takes no lock, so the node's strand may call it.
+  DatabaseMode mode() const { return mode_; }
+  absl::Status damage() const;
   bool HasUnsure() const;
   bool IsApart(const std::string& name) const;
-  // For what happens by itself. Without the roster's counts (KeyContext::Sharing).
+  // For what happens by itself. Without the roster's counts (KeyHosts::Sharing).
   StoreSharing Get() const;
   // For what an operator orders: on a server, which may well be that of all, no row is waited for.
   StoreSharing GetForOrder() const;
@@ -83,31 +86,38 @@ class SharingWatch {
     RowSays row = RowSays::kNone;
   };
 
-  RowSays Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const;
-  std::vector<SeenMember> JudgeMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms);
-  bool Counts(const SeenMember& member) const;
-  void UpdateToAsk(const std::vector<SeenMember>& seen);
-  void NoteBoots(const NodeView& view);
+  RowSays Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  std::vector<SeenMember> JudgeMembers(const NodeView& view, const KeyRows& rows, int64_t now_ms)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool Counts(const SeenMember& member) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void UpdateToAsk(const std::vector<SeenMember>& seen) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void NoteBoots(const NodeView& view) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   const Options options_;
-  mutable std::mutex mutex_;  // guards what follows
-  KeyApart apart_;
-  FirstRows first_rows_;
-  std::map<std::string, LastRead> last_reads_;  // of the members in the view; only on a server
-  std::set<std::string> unsure_;
-  std::set<std::string> known_;     // members of before that no look has judged yet
-  std::set<std::string> programs_;  // that embed a node without a keeper of keys
-  std::set<std::string> readers_;   // that read their store, and had no trouble with it
-  std::set<std::string> takers_;    // that take keys from members
+  std::atomic<DatabaseMode> mode_;
+  mutable Mutex mutex_;
+  KeyApart apart_ ABSL_GUARDED_BY(mutex_);
+  FirstRows first_rows_ ABSL_GUARDED_BY(mutex_);
+  std::map<std::string, LastRead> last_reads_
+      ABSL_GUARDED_BY(mutex_);  // of the members in the view; only on a server
+  std::set<std::string> unsure_ ABSL_GUARDED_BY(mutex_);
+  std::set<std::string> known_
+      ABSL_GUARDED_BY(mutex_);  // members of before that no look has judged yet
+  std::set<std::string> programs_
+      ABSL_GUARDED_BY(mutex_);  // that embed a node without a keeper of keys
+  std::set<std::string> readers_
+      ABSL_GUARDED_BY(mutex_);  // that read their store, and had no trouble with it
+  std::set<std::string> takers_ ABSL_GUARDED_BY(mutex_);  // that take keys from members
   // The members that have answered, with their boot number once a step has seen it.
-  std::map<std::string, std::optional<uint32_t>> answered_;
+  std::map<std::string, std::optional<uint32_t>> answered_ ABSL_GUARDED_BY(mutex_);
   // Live members of this version count as takers until they answer.
-  std::vector<std::string> presumed_takers_;
+  std::vector<std::string> presumed_takers_ ABSL_GUARDED_BY(mutex_);
   // Members without a fresh row who are in neither.
-  std::map<std::string, NextAsk> to_ask_;
-  bool has_other_rows_ = false;
-  bool has_contacts_ = false;
-  bool reached_ = false;
+  std::map<std::string, NextAsk> to_ask_ ABSL_GUARDED_BY(mutex_);
+  bool has_other_rows_ ABSL_GUARDED_BY(mutex_) = false;
+  bool has_contacts_ ABSL_GUARDED_BY(mutex_) = false;
+  bool reached_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 // Whether `contact` ("host:port") is this node itself, as far as its text tells: where only DNS

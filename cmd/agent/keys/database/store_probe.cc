@@ -21,63 +21,63 @@ constexpr std::chrono::milliseconds kProbeReplicaLag{500};
 
 std::string ProbeNoteOf(uint64_t number) { return absl::StrCat("probe-", number); }
 
+}  // namespace
+
 // Empty if this node cannot write the note.
-AgentEnv::Answers CollectProbeAnswers(KeyContext& context, const std::vector<std::string>& names,
-                                      Instant deadline) {
+AgentEnv::Answers StoreProbe::Collect(const std::vector<std::string>& names,
+                                      Instant deadline) const {
   AgentEnv::Answers answers;
   const absl::StatusOr<uint64_t> number = RandomSeed64();
   if (names.empty() || !number.ok()) return answers;
   const std::string note = ProbeNoteOf(*number);
   const auto write = [&](SqlTransaction& transaction) {
-    return WriteNoteRow(transaction, context.options.cluster, note, kProbeFound);
+    return WriteNoteRow(transaction, parts_.settings.cluster, note, kProbeFound);
   };
-  if (!context.database->Transact(SqlMode::kLocked, write).ok()) return answers;
+  if (!parts_.database.Transact(SqlMode::kLocked, write).ok()) return answers;
   const auto has_found = [&](const std::string& name) { return answers[name] == kProbeFound; };
   // A member is at most as far from the database as by way of this node.
   const std::chrono::milliseconds timeout(
-      std::max(context.MemberWaitMs(kProbeAnswerMs, 5), context.StepsWaitMs(0) / 4));
-  for (int round = 0; round < 2 && context.env.Now() < deadline; ++round) {
-    if (round > 0 && !context.env.Sleep(kProbeReplicaLag)) break;
-    const auto asked = context.env.AskAgents(kStoreProbeTopic, absl::StrCat(*number), {}, timeout);
+      std::max(MemberWaitMs(parts_.env, kProbeAnswerMs, 5), StepsWaitMs(parts_.database, 0) / 4));
+  for (int round = 0; round < 2 && parts_.env.Now() < deadline; ++round) {
+    if (round > 0 && !parts_.env.Sleep(kProbeReplicaLag)) break;
+    const auto asked = parts_.env.AskAgents(kStoreProbeTopic, absl::StrCat(*number), {}, timeout);
     for (const auto& [name, answer] : asked.value_or(AgentEnv::Answers())) {
       if (!answer.empty() && !has_found(name)) answers[name] = answer;
     }
     if (std::ranges::all_of(names, has_found)) break;
   }
   const auto remove = [&](SqlTransaction& transaction) {
-    return DeleteNoteRow(transaction, context.options.cluster, note);
+    return DeleteNoteRow(transaction, parts_.settings.cluster, note);
   };
-  context.database->Transact(SqlMode::kLocked, remove).IgnoreError();  // a leftover is harmless
+  parts_.database.Transact(SqlMode::kLocked, remove).IgnoreError();  // a leftover is harmless
   return answers;
 }
 
-}  // namespace
-
-std::string AnswerStoreProbe(KeyContext& context, const std::string& body) {
+std::string StoreProbe::Answer(const std::string& body) const {
   uint64_t number = 0;
   if (!absl::SimpleAtoi(body, &number)) return {};
   absl::StatusOr<std::string> note;
   const auto read = [&](SqlTransaction& transaction) {
-    note = ReadNoteRow(transaction, context.options.cluster, ProbeNoteOf(number));
+    note = ReadNoteRow(transaction, parts_.settings.cluster, ProbeNoteOf(number));
     return note.status();
   };
   const SqlTime deadline = std::chrono::steady_clock::now() + kProbeReadTime;
-  if (!context.database->Transact(SqlMode::kRead, read, deadline).ok()) return {};
+  if (!parts_.database.Transact(SqlMode::kRead, read, deadline).ok()) return {};
   return note->empty() ? kProbeMissing : kProbeFound;
 }
 
-KeyCheck ProbeStore(KeyContext& context, const std::vector<LivingMember>& living,
-                    const std::vector<std::string>& rowless, Instant deadline) {
-  StoreSharing sharing = context.Sharing(/*for_operator=*/true);
+KeyCheck StoreProbe::Verify(const std::vector<LivingMember>& living,
+                            const std::vector<std::string>& rowless, Instant deadline) const {
+  StoreSharing sharing = parts_.hosts.Sharing(/*for_operator=*/true);
   sharing.apart.insert(rowless.begin(), rowless.end());
   std::vector<std::string> expected, separate, copies, unconfirmed;
   for (const LivingMember& member : living) {
     const std::string& name = member.name;
-    if (name == context.options.node) continue;
+    if (name == parts_.settings.node) continue;
     const bool is_apart = sharing.apart.contains(name);
     (is_apart && sharing.takers.contains(name) ? separate : expected).push_back(name);
   }
-  AgentEnv::Answers answers = CollectProbeAnswers(context, expected, deadline);
+  AgentEnv::Answers answers = Collect(expected, deadline);
   for (const std::string& name : expected) {
     if (answers[name] == kProbeFound) continue;
     (answers[name] == kProbeMissing ? copies : unconfirmed).push_back(name);

@@ -35,7 +35,8 @@ TableKeys KeysOfTable(const KeyRows& rows, const LocalKeyring& keyring, const Ke
     if (!key.ok() || (removed.contains(row->id) && row->id != keyring.ring().sealing)) continue;
     keys.secrets[row->id] = HandOverSecret(**key).value_or(nullptr);
     // A key that was adopted, restored or received from a member can have any age.
-    const bool is_copy = row->actor == kActorMember || row->activated_ms == row->created_ms;
+    const bool is_copy =
+        row->origin() == KeyOrigin::kMember || row->activated_ms == row->created_ms;
     if (!is_copy) keys.added[row->id] = row->generation;
   }
   if (!rows.row_status.ok()) return keys;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
@@ -53,27 +54,27 @@ bool HasUnstoredSharedKey(const NodeKeys& ring, const KeyRows& rows) {
 }
 
 // A restored Systems row can hold one of these keys, which must not count as a new one.
-std::set<KeyId> RememberedKeys(const KeyContext& context) {
-  std::set<KeyId> ids = context.ledger.marks().With(KeyMark::kDestroyed);
-  for (const KeyId id : context.keyring->lineage().ids()) ids.insert(id);
-  for (const auto& [generation, id] : context.keyring->removed()) ids.insert(id);
+std::set<KeyId> RememberedKeys(const TableRepair::Parts& parts) {
+  std::set<KeyId> ids = parts.ledger.marks().With(KeyMark::kDestroyed);
+  for (const KeyId id : parts.keyring.lineage().ids()) ids.insert(id);
+  for (const auto& [generation, id] : parts.keyring.removed()) ids.insert(id);
   return ids;
 }
 
 // A node that missed the lost keys may have imported an operator's key into the restored table.
-const KeyRow* FindUnseenManualKey(const KeyContext& context, const KeyRows& rows) {
+const KeyRow* FindUnseenManualKey(const TableRepair::Parts& parts, const KeyRows& rows) {
   const KeyRow* row = rows.newest_usable();
-  const bool is_manual = row != nullptr && row->actor == "external";
-  return is_manual && !RememberedKeys(context).contains(row->id) ? row : nullptr;
+  const bool is_manual = row != nullptr && row->origin() == KeyOrigin::kSystemsRow;
+  return is_manual && !RememberedKeys(parts).contains(row->id) ? row : nullptr;
 }
 
 // Null unless a repair can make that key the active one.
-ClusterKeyRef ReusableKey(const KeyContext& context, const KeyRow* row) {
-  if (row == nullptr || context.has_separate_stores ||
-      context.ledger.Verdict(row->id) != KeyMark::kNone) {
+ClusterKeyRef ReusableKey(const TableRepair::Parts& parts, const KeyRow* row) {
+  if (row == nullptr || parts.sharing.mode() == DatabaseMode::kSeparate ||
+      parts.ledger.Verdict(row->id) != KeyMark::kNone) {
     return nullptr;
   }
-  return KeyOfRow(*row, context.options.cluster, context.keyring->policy()).value_or(nullptr);
+  return KeyOfRow(*row, parts.settings.cluster, parts.keyring.policy()).value_or(nullptr);
 }
 
 void LogManualKeyReplaced(AgentEnv& env, KeyId id) {
@@ -117,31 +118,31 @@ uint64_t LostGeneration(const KeyRows& rows, const Roster& roster) {
 
 void TableRepair::KeepOwnRow(KeyRows* rows, KeyTable& table) {
   // An operator can still delete a row that never held a valid key.
-  if (rows->row != kClusterKeyRow && !context_.ledger.has_own_row() &&
+  if (rows->row != kClusterKeyRow && !parts_.ledger.has_own_row() &&
       (rows->has_own_row_marker ||
-       ParseClusterKey(rows->value, table.cluster(), context_.keyring->policy()).ok())) {
-    context_.ledger.NoteOwnRow();
+       ParseClusterKey(rows->value, table.cluster(), parts_.keyring.policy()).ok())) {
+    parts_.ledger.NoteOwnRow();
   }
-  if (!context_.ledger.has_own_row() || !rows->moved_to.empty()) return;
+  if (!parts_.ledger.has_own_row() || !rows->moved_to.empty()) return;
   RequireOwnRow(table.cluster(), rows);
   // An empty table may be in the middle of a restore.
   if (rows->has_own_row_marker || rows->keys.empty()) return;
   const auto write = [&](SqlTransaction& transaction) {
     return WriteOwnRowMarker(transaction, table.cluster());
   };
-  marker_log_.Report(context_.env, "own_row_not_recorded",
+  marker_log_.Report(parts_.env, "own_row_not_recorded",
                      table.database().Transact(SqlMode::kLocked, write), LogLevel::kWarn);
 }
 
 absl::Status TableRepair::Check(const KeyRows& rows) const {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   // While the members withhold their keys, a key's absence from the table proves nothing.
   if (rows.moved_to.empty() && HasUnstoredSharedKey(ring, rows)) {
-    SOTTO_RETURN_IF_ERROR(context_.access.CheckNoneLost());
+    SOTTO_RETURN_IF_ERROR(parts_.access.CheckNoneLost());
   }
   const NodeKey* own = ring.Find(ring.sealing);
   const KeyRow* active = rows.active();
-  const KeyLedger& ledger = context_.ledger;
+  const KeyLedger& ledger = parts_.ledger;
   if (rows.Find(ring.sealing) != nullptr) {
     // A host that was locked out can write its key back with a higher generation.
     if (active == nullptr || !rows.moved_to.empty() ||
@@ -168,31 +169,31 @@ absl::Status TableRepair::Check(const KeyRows& rows) const {
 TableRepair::Fault TableRepair::Diagnose(const TableRead& look) const {
   const std::string code = ErrorCode(look.status);
   if (code == codes::kDbTableMissing)
-    return context_.options.may_create_tables ? Fault::kLost : Fault::kNone;
+    return parts_.settings.may_create_tables ? Fault::kLost : Fault::kNone;
   const KeyRows& rows = look.rows;
   if (rows.row.empty() || !rows.moved_to.empty() || !rows.malformed.empty()) return Fault::kNone;
   if (rows.keys.empty()) return Fault::kLost;
   const KeyRow* active = rows.active();
   if (active == nullptr) return Fault::kNone;
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   if (IsActiveKeyStored(ring) && active->generation < ring.sealing_generation()) {
     return FitsInto(rows, HeldKeys()) ? Fault::kBehind : Fault::kDiverged;
   }
   const bool is_refused = code == codes::kKeyRollback || code == codes::kKeyReturns;
   if (is_refused && active->id != ring.sealing) return Fault::kDiverged;
-  if (!context_.has_separate_stores && LostGeneration(rows, context_.roster) != 0)
+  if (parts_.sharing.mode() != DatabaseMode::kSeparate && LostGeneration(rows, parts_.roster) != 0)
     return Fault::kDiverged;
   if (code == codes::kKeyMissing) return Fault::kLost;
   // Only Systems was restored, and its key is older than an eviction or a leak.
-  return code == codes::kKeyReturns && context_.ledger.labels().has_orders() ? Fault::kLost
-                                                                             : Fault::kNone;
+  return code == codes::kKeyReturns && parts_.ledger.labels().has_orders() ? Fault::kLost
+                                                                           : Fault::kNone;
 }
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
 int64_t TableRepair::DelayMs(Fault fault, const TableRead& look) const {
-  const size_t rank = RankAmong(survey_.Living(look.rows), context_.options.node);
+  const size_t rank = RankAmong(parts_.survey.Living(look.rows), parts_.settings.node);
   const bool is_clear = fault == Fault::kBehind && !look.status.ok();
-  const bool is_informed = context_.SeesMajority() && IsActiveKeyStored(context_.keyring->ring());
+  const bool is_informed = parts_.hosts.SeesMajority() && IsActiveKeyStored(parts_.keyring.ring());
   return kRepairTurnMs * std::min<int64_t>(static_cast<int64_t>(rank), 4) +
          (is_clear ? 0 : kRepairPatienceMs) + (is_informed ? 0 : kRepairPatienceMs);
 }
@@ -202,15 +203,15 @@ bool TableRepair::AwaitsDataLoad(TableRead* look, KeyTable& table) {
   const bool is_lost = ErrorCode(look->status) == codes::kDbTableMissing ||
                        ErrorCode(rows.row_status) == codes::kKeyMissing;
   if (!is_lost && rows.active() == nullptr) return false;
-  const int64_t now_ms = context_.env.SteadyMs();
-  const bool had_other_program = context_.ledger.has_other_program();
+  const int64_t now_ms = parts_.env.SteadyMs();
+  const bool had_other_program = parts_.ledger.has_other_program();
   if (is_lost ? !had_other_program : now_ms >= next_table_search_ms_) {
     has_foreign_tables_ = HasForeignTables(table.database()).value_or(had_other_program);
     next_table_search_ms_ = now_ms + kTableSearchEveryMs;
   }
   const bool has_other_program =
       has_foreign_tables_ || !rows.foreign_row.empty() || (is_lost && had_other_program);
-  context_.ledger.SetOtherProgram(has_other_program);
+  parts_.ledger.SetOtherProgram(has_other_program);
   if (!is_lost || !has_other_program) return false;
   const absl::Status status = CheckDataLoaded(table.database());
   if (status.ok()) return false;
@@ -227,21 +228,21 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
     was_postponed_ = false;
     return false;
   }
-  if (!context_.access.CheckNoneLost().ok()) return false;
-  AgentEnv& env = context_.env;
-  context_.Wake(KeyWake::kHint);
-  UpdateRoster(env, *env.View(), &context_.roster);
+  if (!parts_.access.CheckNoneLost().ok()) return false;
+  AgentEnv& env = parts_.env;
+  parts_.scheduler.Wake(KeyWake::kHint);
+  UpdateRoster(env, *env.View(), &parts_.roster);
   const KeyId active = look.rows.active() == nullptr ? KeyId() : look.rows.active()->id;
-  const bool is_urgent = was_postponed_ && context_.SeesMajority();
+  const bool is_urgent = was_postponed_ && parts_.hosts.SeesMajority();
   if (!is_urgent && timer_.ElapsedMs(active, env.SteadyMs()) < DelayMs(fault, look)) return false;
-  const KeyRow* unseen = FindUnseenManualKey(context_, look.rows);
-  const ClusterKeyRef manual = fault == Fault::kLost ? nullptr : ReusableKey(context_, unseen);
-  const std::string actor = absl::StrCat("repair (", context_.options.node, ")");
-  const KeyTable attached = context_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
+  const KeyRow* unseen = FindUnseenManualKey(parts_, look.rows);
+  const ClusterKeyRef manual = fault == Fault::kLost ? nullptr : ReusableKey(parts_, unseen);
+  const std::string actor = RepairActor(parts_.settings.node);
+  const KeyTable attached = parts_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
   const absl::Status status =
-      fault == Fault::kDiverged || manual != nullptr || !IsActiveKeyStored(context_.keyring->ring())
+      fault == Fault::kDiverged || manual != nullptr || !IsActiveKeyStored(parts_.keyring.ring())
           ? WriteNewKey(attached, actor, look.rows, manual)
-          : WriteBack(attached, actor, context_.options.may_create_tables);
+          : WriteBack(attached, actor, parts_.settings.may_create_tables);
   // Another member was faster.
   if (ErrorCode(status) == codes::kKeyState || ErrorCode(status) == codes::kRowChanged)
     return false;
@@ -259,13 +260,14 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
     LogManualKeyReplaced(env, unseen->id);
   }
   // The repair may have written another row than the one that the restored table used.
-  if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok()) context_.WarnIfRowShared(*rows);
-  survey_.Ask({context_.keyring->ring().newest()});  // wakes the members that share the table
+  if (const absl::StatusOr<KeyRows> rows = table.Read(); rows.ok())
+    parts_.store.WarnIfRowShared(*rows);
+  parts_.survey.Ask({parts_.keyring.ring().newest()});  // wakes the members that share the table
   return true;
 }
 
 bool TableRepair::AwaitsConfirmation(TableRead* look) {
-  absl::Status status = context_.access.CheckNoneLost();
+  absl::Status status = parts_.access.CheckNoneLost();
   if (status.ok() || Diagnose(*look) == Fault::kNone) return false;
   timer_.Reset();
   was_postponed_ = true;
@@ -280,17 +282,17 @@ void TableRepair::LogSkippedKeys(const KeyRows& rows) {
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
     if (row->state == KeyState::kActive || row->state == KeyState::kPrepared) continue;
     if (row->activated_ms != 0) break;
-    if (row->actor == "external") LogManualKeyReplaced(context_.env, row->id);
+    if (row->origin() == KeyOrigin::kSystemsRow) LogManualKeyReplaced(parts_.env, row->id);
   }
 }
 
 absl::Status TableRepair::Restore(KeyTable& table, const std::string& actor) {
-  return WriteBack(context_.orders.Attach(table, TableOrders::IfForeign::kDiscard), actor,
+  return WriteBack(parts_.orders.Attach(table, TableOrders::IfForeign::kDiscard), actor,
                    /*may_create=*/true);
 }
 
 std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   std::vector<KeyTable::HeldKey> held;
   for (const NodeKey& key : ring.keys) {
     // A member must not be able to bring a key into a shared table.
@@ -301,28 +303,28 @@ std::vector<KeyTable::HeldKey> TableRepair::HeldKeys() const {
 
 absl::Status TableRepair::WriteBack(KeyTable table, const std::string& actor, bool may_create) {
   return WriteOrCreate(table, may_create, [&] {
-    return table.Restore(context_.keyring->policy(), HeldKeys(),
-                         context_.options.rotation.retire_after_ms, actor,
-                         context_.ledger.has_own_row(), RememberedKeys(context_));
+    return table.Restore(parts_.keyring.policy(), HeldKeys(),
+                         parts_.settings.rotation.retire_after_ms, actor,
+                         parts_.ledger.has_own_row(), RememberedKeys(parts_));
   });
 }
 
 absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows,
                                       const ClusterKeyRef& manual) {
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(context_.options.cluster, 1));
-  KeyTable::ReplaceParams params{key, context_.options.rotation.retire_after_ms, actor};
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(parts_.settings.cluster, 1));
+  KeyTable::ReplaceParams params{key, parts_.settings.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
-  params.known = RememberedKeys(context_);
-  params.above = std::max({context_.keyring->ring().newest(), context_.keyring->generation_seen(),
-                           LostGeneration(rows, context_.roster)});
+  params.known = RememberedKeys(parts_);
+  params.above = std::max({parts_.keyring.ring().newest(), parts_.keyring.generation_seen(),
+                           LostGeneration(rows, parts_.roster)});
   if (manual != nullptr) {
     // The key keeps its label, because it is not newer than an order that arrives now.
     params.key = manual;
-    params.has_own_row = context_.ledger.has_own_row();
-    return table.Replace(context_.keyring->policy(), params).status();
+    params.has_own_row = parts_.ledger.has_own_row();
+    return table.Replace(parts_.keyring.policy(), params).status();
   }
-  return WriteOrCreate(table, context_.options.may_create_tables,
-                       [&] { return context_.ReplaceAtOnce(table, params); });
+  return WriteOrCreate(table, parts_.settings.may_create_tables,
+                       [&] { return parts_.store.ReplaceAtOnce(table, params); });
 }
 
 }  // namespace sotto

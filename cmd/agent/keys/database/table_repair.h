@@ -12,9 +12,20 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/access_removals.h"
+#include "cmd/agent/keys/database/key_store.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 #include "cmd/agent/keys/rotation/rotation_driver.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "cmd/agent/keys/status_log.h"
 
 namespace sotto {
 
@@ -28,7 +39,22 @@ uint64_t LostGeneration(const KeyRows& rows, const Roster& roster);
 
 class TableRepair {
  public:
-  TableRepair(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    Roster& roster;
+    const LocalKeyring& keyring;
+    KeyLedger& ledger;
+    const AccessRemovals& access;
+    TableOrders& orders;
+    const SharingWatch& sharing;
+    const KeyHosts& hosts;
+    KeyStore& store;
+    KeySurvey& survey;
+  };
+
+  explicit TableRepair(const Parts& parts) : parts_(parts) {}
 
   // Once the cluster has its own Systems row, it never falls back to the shared one. The ledger and
   // the database both record this, because a restore or a new host lacks one of them.
@@ -61,8 +87,9 @@ class TableRepair {
   absl::Status WriteNewKey(KeyTable table, const std::string& actor, const KeyRows& rows,
                            const ClusterKeyRef& manual);
 
-  KeyContext& context_;
-  KeySurvey& survey_;
+  const Parts parts_;
+
+  // Only the key thread uses these.
   KeyTimer timer_;
   bool was_postponed_ = false;  // by AwaitsConfirmation, so the repair needs no further delay
   KeyId logged_active_;

@@ -35,93 +35,95 @@ std::vector<KeyId> IdsOfRing(const NodeKeys& ring) {
 
 }  // namespace
 
-KeyGossip::KeyGossip(KeyContext* context, KeyRemovals* removals)
-    : context_(*context), removals_(*removals) {
-  context_.keyring->NoteInstalled(
-      IdsOfRing(context_.keyring->ring()));  // the node starts with them
+KeyGossip::KeyGossip(const Parts& parts) : parts_(parts) {
+  parts_.keyring.NoteInstalled(IdsOfRing(parts_.keyring.ring()));  // the node starts with them
 }
 
 KeyGossip::Reports KeyGossip::reports() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   Reports reports = reports_;
-  if (context_.env.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
+  if (parts_.env.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
   return reports;
 }
 
 void KeyGossip::SetWriteStatus(absl::Status status) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   reports_.write_status = std::move(status);
 }
 
 void KeyGossip::Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const {
-  if (id && (!*sighting || (*sighting)->id != *id)) *sighting = {*id, context_.env.SteadyMs()};
+  if (id && (!*sighting || (*sighting)->id != *id)) *sighting = {*id, parts_.env.SteadyMs()};
 }
 
 // ---- keys ---------------------------------------------------------------------------------------
 
 KeySet KeyGossip::Keys() {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   // The node installs these keys before it handles or sends another frame.
-  context_.keyring->NoteInstalled(IdsOfRing(ring));
+  parts_.keyring.NoteInstalled(IdsOfRing(ring));
   return {ring.Keys(), ring.sealing};
 }
 
 std::string KeyGossip::OfferTo(KeyId id, const KeyPeer& peer) {
   // Without its record, this node cannot tell whether the peer was evicted.
-  if (context_.ledger.has_lost_record() && !context_.has_met_known_host) return {};
-  if (!context_.orders.may_pass_keys()) return {};
-  if (context_.keyring->policy().keks != nullptr) return context_.keyring->OfferTo(id, peer);
+  if (parts_.ledger.has_lost_record() && !parts_.hosts.has_met_known_host()) return {};
+  if (!parts_.orders.may_pass_keys()) return {};
+  if (parts_.keyring.policy().keks != nullptr) return parts_.keyring.OfferTo(id, peer);
   // The keyring keeps the secret of a destroyed key until the next step.
   KeyPeer proven = peer;
   std::erase_if(proven.known,
-                [&](KeyId known) { return context_.ledger.Verdict(known) == KeyMark::kDestroyed; });
-  return context_.keyring->OfferTo(id, proven);
+                [&](KeyId known) { return parts_.ledger.Verdict(known) == KeyMark::kDestroyed; });
+  return parts_.keyring.OfferTo(id, proven);
 }
 
 std::vector<KeyId> KeyGossip::KnownKeys() {
-  return context_.own_store ? context_.keyring->KnownKeys() : std::vector<KeyId>();
+  return parts_.sharing.mode() != DatabaseMode::kShared ? parts_.keyring.KnownKeys()
+                                                        : std::vector<KeyId>();
 }
 
 void KeyGossip::OnLabels(std::string_view labels) {
-  if (context_.ledger.MergeLabels(labels, context_.env.UnixMs())) context_.Wake(KeyWake::kAsked);
+  if (parts_.ledger.MergeLabels(labels, parts_.env.UnixMs()))
+    parts_.scheduler.Wake(KeyWake::kAsked);
 }
 
 absl::Status KeyGossip::TakeLabelled(std::string_view wrapped, std::string_view labels) {
-  const absl::Status status = context_.ledger.Take(wrapped, labels, context_.env.UnixMs());
+  const absl::Status status = parts_.ledger.Take(wrapped, labels, parts_.env.UnixMs());
   // A rejected key can still bring an order.
-  if (ErrorCode(status) == codes::kKeyReturns) context_.Wake(KeyWake::kHint);
+  if (ErrorCode(status) == codes::kKeyReturns) parts_.scheduler.Wake(KeyWake::kHint);
   SOTTO_RETURN_IF_ERROR(status);
-  context_.Wake(context_.own_store ? KeyWake::kNow : KeyWake::kHint);
-  const std::lock_guard lock(mutex_);
+  parts_.scheduler.Wake(parts_.sharing.mode() != DatabaseMode::kShared ? KeyWake::kNow
+                                                                       : KeyWake::kHint);
+  const MutexLock lock(mutex_);
   seek_pause_ms_ = 0;
   return absl::OkStatus();
 }
 
 bool KeyGossip::UseNewer(KeyId id) {
   // A key that has leaked must not displace the key that replaced it.
-  const KeyLedger& ledger = context_.ledger;
-  if (ledger.Verdict(id) > ledger.Verdict(context_.keyring->ring().sealing)) return false;
-  if (context_.has_separate_stores && !context_.is_store_down) {
+  const KeyLedger& ledger = parts_.ledger;
+  if (ledger.Verdict(id) > ledger.Verdict(parts_.keyring.ring().sealing)) return false;
+  if (parts_.sharing.mode() == DatabaseMode::kSeparate && !parts_.store.is_down()) {
     // Members that lack the key would not understand this node. The rotation driver checks first.
-    const NodeKeys ring = context_.keyring->ring();
-    const std::lock_guard lock(mutex_);
+    const NodeKeys ring = parts_.keyring.ring();
+    const MutexLock lock(mutex_);
     // The wait does not start again if the members move on before this node has followed them.
     const NodeKey* former = reports_.in_use ? ring.Find(reports_.in_use->id) : nullptr;
     if (former != nullptr && ring.StateOf(*former) == KeyState::kPrepared) reports_.in_use->id = id;
     Sight(&reports_.in_use, id);
-    context_.Wake(KeyWake::kNotified);
+    parts_.scheduler.Wake(KeyWake::kNotified);
     return false;
   }
-  if (!context_.keyring->UseNewer(id)) return false;
-  context_.Wake(KeyWake::kHint);
+  if (!parts_.keyring.UseNewer(id)) return false;
+  parts_.scheduler.Wake(KeyWake::kHint);
   return true;
 }
 
 // Only a member can bring a key if the store is this host's own, or if the database is down.
 bool KeyGossip::MaySeek() {
-  const bool has_kek = context_.keyring->policy().keks != nullptr;
-  if (!context_.own_store && !(context_.is_store_down && has_kek)) return false;
-  const int64_t now_ms = context_.env.SteadyMs();
+  const bool has_kek = parts_.keyring.policy().keks != nullptr;
+  if (parts_.sharing.mode() == DatabaseMode::kShared && !(parts_.store.is_down() && has_kek))
+    return false;
+  const int64_t now_ms = parts_.env.SteadyMs();
   if (now_ms < seek_after_ms_) return false;
   seek_pause_ms_ = std::clamp(seek_pause_ms_ * 2, kSeekPauseMinMs, kSeekPauseMaxMs);
   seek_after_ms_ = now_ms + seek_pause_ms_;
@@ -130,84 +132,91 @@ bool KeyGossip::MaySeek() {
 
 bool KeyGossip::OnUnknownKey(KeyId id) {
   // The sender uses an older key, and has nothing new to offer.
-  if (context_.own_store && context_.keyring->NumberOf(id) != 0) return false;
-  context_.Wake(KeyWake::kUnknownKey);
-  const std::lock_guard lock(mutex_);
+  if (parts_.sharing.mode() != DatabaseMode::kShared && parts_.keyring.NumberOf(id) != 0)
+    return false;
+  parts_.scheduler.Wake(KeyWake::kUnknownKey);
+  const MutexLock lock(mutex_);
   wanted_id_ = id;
   return MaySeek();
 }
 
 bool KeyGossip::OnKeysAsked(uint64_t generation) {
   if (generation == 0) return false;
-  context_.Wake(KeyWake::kHint);
+  parts_.scheduler.Wake(KeyWake::kHint);
   // Each store numbers its generations by itself.
-  if (context_.has_separate_stores || generation <= context_.keyring->ring().newest()) return false;
-  const std::lock_guard lock(mutex_);
+  if (parts_.sharing.mode() == DatabaseMode::kSeparate ||
+      generation <= parts_.keyring.ring().newest())
+    return false;
+  const MutexLock lock(mutex_);
   wanted_generation_ = generation;
   return MaySeek();
 }
 
 bool KeyGossip::OnKeyTold(KeyId id, std::string_view member) {
-  if (!context_.own_store || context_.keyring->ring().Find(id) != nullptr) return false;
-  removals_.OnAnnounced(id, member);
+  if (parts_.sharing.mode() == DatabaseMode::kShared || parts_.keyring.ring().Find(id) != nullptr)
+    return false;
+  parts_.removals.OnAnnounced(id, member);
   // In a larger cluster, AnswerHeld chooses the member to connect to.
-  const bool fetches_now = context_.roster.Get().live.size() <= kAllFetchFromSenderMax;
-  const std::lock_guard lock(mutex_);
+  const bool fetches_now = parts_.roster.Get().live.size() <= kAllFetchFromSenderMax;
+  const MutexLock lock(mutex_);
   wanted_id_ = id;
   return fetches_now;
 }
 
 void KeyGossip::SeekMissing() {
-  const NodeKeys ring = context_.keyring->ring();
-  std::unique_lock lock(mutex_);
-  // AnswerHeld fetches the key for a held query.
-  if (!held_.empty()) return;
-  const uint64_t generation = std::exchange(wanted_generation_, 0);
-  const std::optional<KeyId> id = std::exchange(wanted_id_, std::nullopt);
-  lock.unlock();
+  const NodeKeys ring = parts_.keyring.ring();
+  uint64_t generation = 0;
+  std::optional<KeyId> id;
+  {
+    const MutexLock lock(mutex_);
+    // AnswerHeld fetches the key for a held query.
+    if (!held_.empty()) return;
+    generation = std::exchange(wanted_generation_, 0);
+    id = std::exchange(wanted_id_, std::nullopt);
+  }
   const bool is_missing = generation > ring.newest() || (id && ring.Find(*id) == nullptr);
-  const bool may_fetch = context_.own_store || context_.keyring->policy().keks != nullptr;
-  if (is_missing && may_fetch) context_.env.SyncSoon({});
+  const bool may_fetch =
+      parts_.sharing.mode() != DatabaseMode::kShared || parts_.keyring.policy().keks != nullptr;
+  if (is_missing && may_fetch) parts_.env.SyncSoon({});
 }
 
 // ---- the record and the history -----------------------------------------------------------------
 
 void KeyGossip::OnRecord(const ClusterRecord& record) {
-  context_.roster.OnRecord(record);
-  context_.access.OnRecord(record);
-  const bool is_rekey = context_.ledger.OnRecord(record);
-  context_.orders.OnStart(context_.options.from_cache);
-  context_.evicted_rows.OnRecord(record);
-  context_.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
+  parts_.roster.OnRecord(record);
+  parts_.access.OnRecord(record);
+  const bool is_rekey = parts_.ledger.OnRecord(record);
+  parts_.orders.OnStart(parts_.settings.from_cache);
+  parts_.evicted_rows.OnRecord(record);
+  parts_.scheduler.Wake(is_rekey ? KeyWake::kNow : KeyWake::kAsked);
 }
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
-  return context_.ledger.Export(digest, context_.env.UnixMs()) + context_.roster.ExportLegacy() +
-         context_.access.Export();
+  return parts_.ledger.Export(digest, parts_.env.UnixMs()) + parts_.roster.ExportLegacy() +
+         parts_.access.Export();
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {
-  context_.roster.InheritLegacy(history);
-  if (context_.access.Merge(history)) context_.Wake(KeyWake::kHint);
-  KeyLedger& ledger = context_.ledger;
+  parts_.roster.InheritLegacy(history);
+  if (parts_.access.Merge(history)) parts_.scheduler.Wake(KeyWake::kHint);
+  KeyLedger& ledger = parts_.ledger;
   const uint64_t digest = ledger.Digest();
-  if (!ledger.Merge(history, context_.env.UnixMs())) return;
+  if (!ledger.Merge(history, parts_.env.UnixMs())) return;
   // A new node learns the key's age when it joins. No member waits for that write, so it can wait
   // up to one second.
   const bool is_only_age = ledger.Digest() == digest && ledger.damage().ok();
-  context_.Wake(is_only_age ? KeyWake::kHint : KeyWake::kAsked);
+  parts_.scheduler.Wake(is_only_age ? KeyWake::kHint : KeyWake::kAsked);
 }
 
 // ---- questions ----------------------------------------------------------------------------------
 
 bool KeyGossip::IsDone(const KeyQuery& query) const {
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   const KeyClaim claim = OwnClaim(ring.sealing);
   // This also holds for a key that has lost against a newer one.
   const auto has_reached = [&](KeyId id, uint64_t generation) {
     const NodeKey* key = ring.Find(id);
-    return key == nullptr ? context_.keyring->NumberOf(id) != 0
-                          : key->key->generation() <= generation;
+    return key == nullptr ? parts_.keyring.NumberOf(id) != 0 : key->key->generation() <= generation;
   };
   if (query.hold && !has_reached(*query.hold, claim.held)) return false;
   if (query.use && !has_reached(*query.use, claim.sealing)) return false;
@@ -219,30 +228,31 @@ bool KeyGossip::IsDone(const KeyQuery& query) const {
 // The key may have come through a member of an earlier release, which drops the label.
 bool KeyGossip::LacksLabel(const KeyQuery& query) const {
   const std::optional<KeyId> id = query.hold ? query.hold : query.use;
-  return query.is_fresh && id && context_.keyring->ring().Find(*id) != nullptr &&
-         context_.ledger.labels().Judge(*id) != KeyMark::kNone;
+  return query.is_fresh && id && parts_.keyring.ring().Find(*id) != nullptr &&
+         parts_.ledger.labels().Judge(*id) != KeyMark::kNone;
 }
 
 bool KeyGossip::NeedsMember(const KeyQuery& query) const {
   if (LacksLabel(query)) return true;
-  if (query.orders_digest != 0 && query.orders_digest != context_.ledger.labels().LeakDigest()) {
+  if (query.orders_digest != 0 && query.orders_digest != parts_.ledger.labels().LeakDigest()) {
     return true;
   }
-  if (query.leak_digest != 0 && query.leak_digest != context_.ledger.marks().LeakDigest()) {
+  if (query.leak_digest != 0 && query.leak_digest != parts_.ledger.marks().LeakDigest()) {
     return true;
   }
   const std::optional<KeyId> id = query.hold ? query.hold : query.use;
-  const bool may_fetch = context_.own_store || context_.keyring->policy().keks != nullptr;
-  return id && may_fetch && context_.keyring->ring().Find(*id) == nullptr;
+  const bool may_fetch =
+      parts_.sharing.mode() != DatabaseMode::kShared || parts_.keyring.policy().keks != nullptr;
+  return id && may_fetch && parts_.keyring.ring().Find(*id) == nullptr;
 }
 
 bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   KeyQuery asked = DecodeKeyQuery(query.payload);
-  const bool is_own = query.from == context_.options.node;
+  const bool is_own = query.from == parts_.settings.node;
   const bool is_done = IsDone(asked);
-  const int64_t hold_ms = is_done ? 0 : FetchTime(context_.roster.Get().live.size()).millis();
-  const int64_t now_ms = context_.env.SteadyMs();
-  const std::lock_guard lock(mutex_);
+  const int64_t hold_ms = is_done ? 0 : FetchTime(parts_.roster.Get().live.size()).millis();
+  const int64_t now_ms = parts_.env.SteadyMs();
+  const MutexLock lock(mutex_);
   if (!is_own) {
     Sight(&reports_.announced, asked.hold);
     Sight(&reports_.ordered, asked.use);
@@ -254,47 +264,49 @@ bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
     waits_until_ms_ = now_ms + kWaitsValidMs;
   }
   // Without the database the next step may take until its deadline.
-  if (is_done || context_.is_store_down || held_.size() >= kHeldMax) return false;
+  if (is_done || parts_.store.is_down() || held_.size() >= kHeldMax) return false;
   held_.push_back({query.id, query.from, std::move(asked), now_ms + hold_ms});
-  context_.Wake(KeyWake::kAsked);
+  parts_.scheduler.Wake(KeyWake::kAsked);
   return true;
 }
 
 void KeyGossip::AnswerHeld() {
-  std::unique_lock lock(mutex_);
-  std::vector<Held> held = std::exchange(held_, {});
-  lock.unlock();
+  std::vector<Held> held;
+  {
+    const MutexLock lock(mutex_);
+    held = std::exchange(held_, {});
+  }
   std::vector<Held> open;
   for (Held& one : held) {
     const bool is_done = IsDone(one.query);
-    if (!is_done && one.from != context_.options.node && NeedsMember(one.query)) {
-      context_.env.SyncSoon(ChooseSource(context_.roster.Get().live, one.from));
+    if (!is_done && one.from != parts_.settings.node && NeedsMember(one.query)) {
+      parts_.env.SyncSoon(ChooseSource(parts_.roster.Get().live, one.from));
     }
-    if (is_done || context_.env.SteadyMs() >= one.until_ms) {
-      context_.env.Answer(
-          one.id, Claim(context_.env.View()->sealing_key, context_.env.CountFrames().key_drops));
+    if (is_done || parts_.env.SteadyMs() >= one.until_ms) {
+      parts_.env.Answer(one.id,
+                        Claim(parts_.env.View()->sealing_key, parts_.env.CountFrames().key_drops));
     } else {
       open.push_back(std::move(one));
     }
   }
   if (open.empty()) return;
-  context_.Wake(KeyWake::kNotified);
-  lock.lock();
+  parts_.scheduler.Wake(KeyWake::kNotified);
+  const MutexLock lock(mutex_);
   held_.insert(held_.end(), open.begin(), open.end());
 }
 
 KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
-  KeyClaim claim = context_.keyring->Claim();
+  KeyClaim claim = parts_.keyring.Claim();
   // The reader may remove the older key, so name the key that the node really encrypts with.
-  const NodeKeys ring = context_.keyring->ring();
+  const NodeKeys ring = parts_.keyring.ring();
   if (const NodeKey* key = ring.Find(sealing)) {
     claim.sealing = key->key->generation();
     claim.sealing_id = sealing;
   }
-  claim.takes_keys = context_.own_store;
-  claim.down = context_.roster.Down();
-  context_.ledger.Describe(&claim);
-  const std::lock_guard lock(mutex_);
+  claim.takes_keys = parts_.sharing.mode() != DatabaseMode::kShared;
+  claim.down = parts_.roster.Down();
+  parts_.ledger.Describe(&claim);
+  const MutexLock lock(mutex_);
   if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);
   return claim;
 }

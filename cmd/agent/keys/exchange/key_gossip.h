@@ -7,15 +7,26 @@
 #define SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_GOSSIP_H_
 
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/access_removals.h"
+#include "cmd/agent/keys/database/evicted_rows.h"
+#include "cmd/agent/keys/database/key_store.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_query.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/keys/legacy/key_removals.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/base/mutex.h"
 #include "gossip/key_courier.h"
 
 namespace sotto {
@@ -37,7 +48,23 @@ class KeyGossip final : public KeyCourier {
     absl::Status write_status;           // why this node cannot store keys or marks
   };
 
-  KeyGossip(KeyContext* context, KeyRemovals* removals);
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    Roster& roster;
+    LocalKeyring& keyring;
+    KeyLedger& ledger;
+    AccessRemovals& access;
+    TableOrders& orders;
+    EvictedRows& evicted_rows;
+    const SharingWatch& sharing;
+    const KeyHosts& hosts;
+    const KeyStore& store;
+    KeyRemovals& removals;
+  };
+
+  explicit KeyGossip(const Parts& parts);
 
   Reports reports() const;
   // This node reports the failure in its answers.
@@ -49,28 +76,30 @@ class KeyGossip final : public KeyCourier {
   KeyClaim OwnClaim(KeyId sealing) const;
 
   // ---- KeyCourier -------------------------------------------------------------------------------
-  void Begin(Node* node, const LogSink& log) override { context_.scheduler.Begin(node, log); }
-  void Stop() override { context_.scheduler.Stop(); }
+  void Begin(Node* node, const LogSink& log) override { parts_.scheduler.Begin(node, log); }
+  void Stop() override { parts_.scheduler.Stop(); }
   KeySet Keys() override;
   std::string Offer(KeyId id) override { return OfferTo(id, {}); }
   absl::Status Take(std::string_view wrapped) override { return TakeLabelled(wrapped, {}); }
   absl::Status TakeLabelled(std::string_view wrapped, std::string_view labels) override;
-  std::string Labels() override { return context_.ledger.ExportLabels(); }
+  std::string Labels() override { return parts_.ledger.ExportLabels(); }
   void OnLabels(std::string_view labels) override;
   bool UseNewer(KeyId id) override;
   bool OnUnknownKey(KeyId id) override;
   bool OnKeysAsked(uint64_t generation) override;
-  bool MayPass(KeyId id) override { return context_.keyring->MayPass(id); }
+  bool MayPass(KeyId id) override { return parts_.keyring.MayPass(id); }
   std::string OfferTo(KeyId id, const KeyPeer& peer) override;
   std::vector<KeyId> KnownKeys() override;
-  uint64_t NumberOf(KeyId id) override { return context_.keyring->NumberOf(id); }
-  void OnNumber(KeyId id, uint64_t number) override { context_.keyring->NoteNumber(id, number); }
+  uint64_t NumberOf(KeyId id) override { return parts_.keyring.NumberOf(id); }
+  void OnNumber(KeyId id, uint64_t number) override { parts_.keyring.NoteNumber(id, number); }
   bool OnKeyTold(KeyId id, std::string_view member) override;
-  void OnKeyRemoved(KeyId id, std::string_view member) override { removals_.OnRemoved(id, member); }
+  void OnKeyRemoved(KeyId id, std::string_view member) override {
+    parts_.removals.OnRemoved(id, member);
+  }
   void OnRecord(const ClusterRecord& record) override;
-  bool IsExposed(KeyId id) override { return context_.ledger.marks().Of(id) != KeyMark::kNone; }
-  void OnExposed(KeyId id) override { context_.ledger.MarkExposed(id); }
-  uint64_t HistoryDigest() override { return context_.ledger.Digest(); }
+  bool IsExposed(KeyId id) override { return parts_.ledger.marks().Of(id) != KeyMark::kNone; }
+  void OnExposed(KeyId id) override { parts_.ledger.MarkExposed(id); }
+  uint64_t HistoryDigest() override { return parts_.ledger.Digest(); }
   std::string HistoryFor(uint64_t digest) override;
   void MergeHistory(std::string_view history) override;
   bool AnswersLater(const ReceivedQuery& query) override;
@@ -84,24 +113,24 @@ class KeyGossip final : public KeyCourier {
     int64_t until_ms = 0;
   };
 
-  bool MaySeek();
+  bool MaySeek() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool IsDone(const KeyQuery& query) const;
   bool NeedsMember(const KeyQuery& query) const;
   bool LacksLabel(const KeyQuery& query) const;
-  void Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const;
+  void Sight(std::optional<Sighting>* sighting, std::optional<KeyId> id) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
-  KeyContext& context_;
-  KeyRemovals& removals_;
-  mutable std::mutex mutex_;  // guards what follows
-  Reports reports_;
-  int64_t waits_until_ms_ = 0;
-  std::vector<Held> held_;
+  const Parts parts_;
+  mutable Mutex mutex_;
+  Reports reports_ ABSL_GUARDED_BY(mutex_);
+  int64_t waits_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::vector<Held> held_ ABSL_GUARDED_BY(mutex_);
   // A key that members reported and that this node lacked at the time.
-  uint64_t wanted_generation_ = 0;
-  std::optional<KeyId> wanted_id_;
+  uint64_t wanted_generation_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<KeyId> wanted_id_ ABSL_GUARDED_BY(mutex_);
   // Forged key ids must not make this node connect without a pause.
-  int64_t seek_after_ms_ = 0;
-  int64_t seek_pause_ms_ = 0;
+  int64_t seek_after_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t seek_pause_ms_ ABSL_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace sotto

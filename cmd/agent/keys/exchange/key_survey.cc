@@ -23,18 +23,18 @@ int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)
 }  // namespace
 
 KeySurvey::~KeySurvey() {
-  const std::lock_guard lock(receiver_->mutex);
+  const MutexLock lock(receiver_->mutex);
   receiver_->survey = nullptr;
 }
 
 KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   KeyQuery query;
-  const KeyMarks marks = context_.ledger.marks();
+  const KeyMarks marks = parts_.ledger.marks();
   if (marks.LeakDigest() != KeyMarks().LeakDigest()) query.leak_digest = marks.LeakDigest();
-  const KeyLabels labels = context_.ledger.labels();
+  const KeyLabels labels = parts_.ledger.labels();
   if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
-  const int64_t now_ms = context_.env.SteadyMs();
-  const std::lock_guard lock(mutex_);
+  const int64_t now_ms = parts_.env.SteadyMs();
+  const MutexLock lock(mutex_);
   const KeyRow* active = rows.active();
   if (const KeyRow* next = rows.next()) {
     query.generation = next->generation;
@@ -54,24 +54,24 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
 }
 
 void KeySurvey::NoteActivated(KeyId id) {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   if (activated_ == id) return;
   activated_ = id;
-  activated_ms_ = context_.env.SteadyMs();
+  activated_ms_ = parts_.env.SteadyMs();
   is_activation_sent_ = false;
 }
 
 void KeySurvey::NoteRemoved(KeyId id) {
-  if (!context_.has_separate_stores) return;
-  const int64_t now_ms = context_.env.SteadyMs();
-  const std::lock_guard lock(mutex_);
+  if (parts_.sharing.mode() != DatabaseMode::kSeparate) return;
+  const int64_t now_ms = parts_.env.SteadyMs();
+  const MutexLock lock(mutex_);
   std::erase_if(removed_until_, [now_ms](const auto& key) { return key.second <= now_ms; });
   if (removed_until_.size() < kRemovedMax) removed_until_[id] = now_ms + kRepeatRemovalMs;
 }
 
 bool KeySurvey::HasNews() const {
-  const int64_t now_ms = context_.env.SteadyMs();
-  const std::lock_guard lock(mutex_);
+  const int64_t now_ms = parts_.env.SteadyMs();
+  const MutexLock lock(mutex_);
   return (!is_activation_sent_ && now_ms - activated_ms_ < kRepeatActivationMs) ||
          std::any_of(removed_until_.begin(), removed_until_.end(),
                      [now_ms](const auto& key) { return now_ms < key.second; });
@@ -81,19 +81,21 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   if (names.size() > kFilterNamesMax / 8) names.clear();  // a longer filter may not fit
   // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
   KeyQuery compared = query;
-  if (IsLargeCluster(*context_.env.View())) compared.waits_for.clear();
-  const Open ask{EncodeKeyQuery(compared), std::move(names), context_.env.UnixMs()};
-  std::unique_lock lock(mutex_);
-  for (const auto& [number, open] : open_) {
-    if (open.payload == ask.payload && open.names == ask.names) return number;
+  if (IsLargeCluster(*parts_.env.View())) compared.waits_for.clear();
+  const Open ask{EncodeKeyQuery(compared), std::move(names), parts_.env.UnixMs()};
+  uint64_t number = 0;
+  {
+    const MutexLock lock(mutex_);
+    for (const auto& [earlier, open] : open_) {
+      if (open.payload == ask.payload && open.names == ask.names) return earlier;
+    }
+    number = ++last_number_;
+    open_[number] = ask;
+    asked_ms_ = parts_.env.SteadyMs();
   }
-  const uint64_t number = ++last_number_;
-  open_[number] = ask;
-  asked_ms_ = context_.env.SteadyMs();
-  lock.unlock();
   const absl::Status status = Send(number, query, ask.names);
-  lock.lock();
-  ask_log_.Report(context_.env, "keys_not_asked", status, LogLevel::kInfo);
+  const MutexLock lock(mutex_);
+  ask_log_.Report(parts_.env, "keys_not_asked", status, LogLevel::kInfo);
   if (!status.ok()) {
     open_.erase(number);
     return 0;
@@ -103,60 +105,68 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   return number;
 }
 
+void KeySurvey::AskPaced(const KeyQuery& query, int64_t lasted_ms) {
+  // The end of a question wakes the reconciler.
+  if (AnyOpen() != 0) return;
+  const int64_t pause_ms = lasted_ms < 200 ? 0 : lasted_ms < 10'000 ? 300 : 2'000;
+  if (SinceLastAsk() >= pause_ms && Ask(query) != 0) return;
+  parts_.scheduler.Wake(pause_ms < 1'000 ? KeyWake::kNotified : KeyWake::kHint);
+}
+
 absl::Status KeySurvey::Send(uint64_t number, const KeyQuery& query,
                              const std::vector<std::string>& names) {
   QueryParams params;
   params.name = std::string(kKeysQueryName);
   params.payload = EncodeKeyQuery(query);
-  params.timeout = std::chrono::milliseconds(
-      context_.QueryTimeoutMs() + (names.empty() ? ExtraAskMs(*context_.env.View()) : 0));
+  params.timeout = std::chrono::milliseconds(KeyQueryTimeoutMs(parts_.env) +
+                                             (names.empty() ? ExtraAskMs(*parts_.env.View()) : 0));
   params.filter.names = names;
   params.acks = false;
   const auto on_reply = [to = receiver_, number](const QueryReply& reply) {
-    const std::lock_guard lock(to->mutex);
+    const MutexLock lock(to->mutex);
     if (to->survey == nullptr || reply.is_ack) return;
     to->survey->OnAnswer(number, reply.from, reply.payload);
   };
   const auto on_end = [to = receiver_, number](const QuerySummary& /*summary*/) {
-    const std::lock_guard lock(to->mutex);
+    const MutexLock lock(to->mutex);
     if (to->survey != nullptr) to->survey->OnEnd(number);
   };
-  return context_.env.StartQuery(params, on_reply, on_end);
+  return parts_.env.StartQuery(params, on_reply, on_end);
 }
 
 void KeySurvey::Await(uint64_t number, Instant deadline) const {
-  const AgentEnv& env = context_.env;
-  const int64_t timeout_ms = std::min(2 * context_.QueryTimeoutMs() + ExtraAskMs(*env.View()),
+  const AgentEnv& env = parts_.env;
+  const int64_t timeout_ms = std::min(2 * KeyQueryTimeoutMs(parts_.env) + ExtraAskMs(*env.View()),
                                       (deadline - env.Now()).millis());
-  context_.scheduler.Await(timeout_ms, [&] { return !IsOpen(number); });
+  parts_.scheduler.Await(timeout_ms, [&] { return !IsOpen(number); });
 }
 
 bool KeySurvey::IsOpen(uint64_t number) const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return open_.contains(number);
 }
 
 uint64_t KeySurvey::AnyOpen() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return open_.empty() ? 0 : open_.rbegin()->first;
 }
 
 int64_t KeySurvey::SinceLastAsk() const {
-  const std::lock_guard lock(mutex_);
-  return asked_ms_ ? context_.env.SteadyMs() - *asked_ms_ : std::numeric_limits<int64_t>::max();
+  const MutexLock lock(mutex_);
+  return asked_ms_ ? parts_.env.SteadyMs() - *asked_ms_ : std::numeric_limits<int64_t>::max();
 }
 
 void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::string& payload) {
   const std::optional<KeyClaim> claim = DecodeKeyClaim(payload);
   // An empty answer comes from a program that manages its keys itself.
   if (!claim && !payload.empty()) return;
-  context_.sharing.NoteAnswer(member, claim ? &*claim : nullptr);
+  parts_.sharing.NoteAnswer(member, claim ? &*claim : nullptr);
   const bool is_cut_off =
-      claim && !claim->takes_keys && claim->leak_digest == 0 && context_.sharing.IsApart(member);
-  context_.roster.NoteAnswer(member, !is_cut_off);
+      claim && !claim->takes_keys && claim->leak_digest == 0 && parts_.sharing.IsApart(member);
+  parts_.roster.NoteAnswer(member, !is_cut_off);
   if (!claim) return;
-  const int64_t now_ms = context_.env.UnixMs();
-  const std::lock_guard lock(mutex_);
+  const int64_t now_ms = parts_.env.UnixMs();
+  const MutexLock lock(mutex_);
   answers_[member] = {*claim, now_ms};
   // An answer can be as old as its query, so it must not replace a row that the member wrote since.
   // The lower bound keeps the paced answers of a large cluster fresh enough to be recorded.
@@ -167,53 +177,55 @@ void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::
 
 void KeySurvey::OnEnd(uint64_t number) {
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     open_.erase(number);
     // This bounds both maps, because only a live member can answer, and only an open query.
-    const int64_t now_ms = context_.env.UnixMs();
+    const int64_t now_ms = parts_.env.UnixMs();
     answers_ = FreshAnswers(answers_, now_ms);
     unrecorded_ = FreshAnswers(unrecorded_, now_ms);
   }
-  context_.Wake(KeyWake::kNow);
+  parts_.scheduler.Wake(KeyWake::kNow);
 }
 
 KeyAnswers KeySurvey::Answers() const {
-  const std::lock_guard lock(mutex_);
-  return FreshAnswers(answers_, context_.env.UnixMs());
+  const MutexLock lock(mutex_);
+  return FreshAnswers(answers_, parts_.env.UnixMs());
 }
 
 std::vector<LivingMember> KeySurvey::Living(const KeyRows& rows) const {
   std::vector<std::string> living;
-  const std::shared_ptr<const NodeView> view = context_.env.View();
-  const std::set<std::string> gone = context_.roster.Gone();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  const std::set<std::string> gone = parts_.roster.Gone();
   living.reserve(view->members.size());
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state) || gone.contains(member.name)) continue;
     living.push_back(member.name);
   }
-  return WithAnswers(living, rows, Answers(), context_.options.node,
-                     context_.keyring->NewestInstalled());
+  return WithAnswers(living, rows, Answers(), parts_.settings.node,
+                     parts_.keyring.NewestInstalled());
 }
 
 bool KeySurvey::HasAnswersToRecord() const {
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   return !unrecorded_.empty();
 }
 
 bool KeySurvey::RecordAnswers(const ClusterRows& rows, KeyTable& table) {
-  const std::lock_guard recording(record_mutex_);
-  std::unique_lock lock(mutex_);
-  const KeyAnswers answers = FreshAnswers(std::exchange(unrecorded_, {}), context_.env.UnixMs());
-  lock.unlock();
-  std::vector<KeyMember> records = RecordsFrom(answers, rows, context_.options.node);
+  const MutexLock recording(record_mutex_);
+  KeyAnswers answers;
+  {
+    const MutexLock lock(mutex_);
+    answers = FreshAnswers(std::exchange(unrecorded_, {}), parts_.env.UnixMs());
+  }
+  std::vector<KeyMember> records = RecordsFrom(answers, rows, parts_.settings.node);
   // Only a member that uses this store itself may keep its row alive.
   std::erase_if(records, [&](const KeyMember& member) {
-    return IsRevoked(context_.roster.FateOf(member.name)) ||
-           !context_.sharing.MayRecord(*rows.FindMember(member.name));
+    return IsRevoked(parts_.roster.FateOf(member.name)) ||
+           !parts_.sharing.MayRecord(*rows.FindMember(member.name));
   });
   if (records.empty()) return false;
   const absl::Status status = table.Record(records);
-  record_log_.Report(context_.env, "key_answers_not_recorded", status, LogLevel::kInfo);
+  record_log_.Report(parts_.env, "key_answers_not_recorded", status, LogLevel::kInfo);
   return status.ok();
 }
 

@@ -8,20 +8,37 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/exchange/key_query.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "cmd/agent/keys/status_log.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
 class KeySurvey {
  public:
-  explicit KeySurvey(KeyContext* context) : context_(*context) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    Roster& roster;
+    const LocalKeyring& keyring;
+    const KeyLedger& ledger;
+    SharingWatch& sharing;
+  };
+
+  explicit KeySurvey(const Parts& parts) : parts_(parts) {}
   ~KeySurvey();
 
   // The question that fits the table: it announces the next key, or an activation by this node.
@@ -35,6 +52,8 @@ class KeySurvey {
 
   // Sends the query unless the same one is under way. Returns its number; 0 if it was refused.
   uint64_t Ask(const KeyQuery& query, std::vector<std::string> names = {});
+  // Asks the members, more rarely the longer the change has lasted, and arranges the next step.
+  void AskPaced(const KeyQuery& query, int64_t lasted_ms);
   bool IsOpen(uint64_t number) const;
   // Waits until the query ends, or until `deadline`. An open query goes on collecting answers.
   void Await(uint64_t number, Instant deadline) const;
@@ -66,27 +85,27 @@ class KeySurvey {
   // The node can call a query's callbacks after this object is gone.
   struct Receiver {
     explicit Receiver(KeySurvey* owner) : survey(owner) {}
-    std::mutex mutex;  // held during a callback
-    KeySurvey* survey;
+    Mutex mutex;  // held during a callback
+    KeySurvey* survey ABSL_GUARDED_BY(mutex);
   };
 
   absl::Status Send(uint64_t number, const KeyQuery& query, const std::vector<std::string>& names);
 
-  KeyContext& context_;
+  const Parts parts_;
   const std::shared_ptr<Receiver> receiver_ = std::make_shared<Receiver>(this);
-  mutable std::mutex mutex_;  // guards what follows
-  KeyAnswers answers_;
-  KeyAnswers unrecorded_;
-  std::map<uint64_t, Open> open_;
-  uint64_t last_number_ = 0;
-  std::optional<int64_t> asked_ms_;
-  std::optional<KeyId> activated_;
-  int64_t activated_ms_ = 0;
-  bool is_activation_sent_ = true;
-  std::map<KeyId, int64_t> removed_until_;
-  StatusLog ask_log_;
-  std::mutex record_mutex_;  // held during RecordAnswers; guards record_log_
-  StatusLog record_log_;
+  mutable Mutex mutex_;
+  KeyAnswers answers_ ABSL_GUARDED_BY(mutex_);
+  KeyAnswers unrecorded_ ABSL_GUARDED_BY(mutex_);
+  std::map<uint64_t, Open> open_ ABSL_GUARDED_BY(mutex_);
+  uint64_t last_number_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<int64_t> asked_ms_ ABSL_GUARDED_BY(mutex_);
+  std::optional<KeyId> activated_ ABSL_GUARDED_BY(mutex_);
+  int64_t activated_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool is_activation_sent_ ABSL_GUARDED_BY(mutex_) = true;
+  std::map<KeyId, int64_t> removed_until_ ABSL_GUARDED_BY(mutex_);
+  StatusLog ask_log_ ABSL_GUARDED_BY(mutex_);
+  Mutex record_mutex_;  // held during RecordAnswers
+  StatusLog record_log_ ABSL_GUARDED_BY(record_mutex_);
 };
 
 }  // namespace sotto

@@ -8,18 +8,34 @@
 
 #include <cstdint>
 #include <map>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
 class KeyRemovals {
  public:
-  explicit KeyRemovals(KeyContext* context) : context_(*context) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    const Roster& roster;
+    LocalKeyring& keyring;
+    KeyLedger& ledger;
+    const SharingWatch& sharing;
+  };
+
+  explicit KeyRemovals(const Parts& parts) : parts_(parts) {}
 
   // The first member that announces a key is taken as its maker.
   void OnAnnounced(KeyId id, std::string_view member);
@@ -39,10 +55,10 @@ class KeyRemovals {
   // Returns whether the key is gone.
   bool ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTable& table);
 
-  KeyContext& context_;
-  std::mutex mutex_;  // guards what follows
-  std::map<KeyId, std::string> makers_;
-  std::map<KeyId, Removal> removals_;
+  const Parts parts_;
+  Mutex mutex_;
+  std::map<KeyId, std::string> makers_ ABSL_GUARDED_BY(mutex_);
+  std::map<KeyId, Removal> removals_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -21,38 +21,38 @@ constexpr int64_t kRecentQueryMs = 5'000;
 
 absl::Status LeakCleanup::Begin(std::set<std::string> lock_out) {
   {
-    const std::lock_guard lock(mutex_);
-    SOTTO_RETURN_IF_ERROR(context_.ledger.AddLeak(std::move(lock_out), context_.env.UnixMs()));
+    const MutexLock lock(mutex_);
+    SOTTO_RETURN_IF_ERROR(parts_.ledger.AddLeak(std::move(lock_out), parts_.env.UnixMs()));
     awaited_.clear();
   }
-  context_.Wake(KeyWake::kNow);
-  return context_.ledger.Save();
+  parts_.scheduler.Wake(KeyWake::kNow);
+  return parts_.ledger.Save();
 }
 
 absl::Status LeakCleanup::Destroy(const std::set<KeyId>& ids) {
   {
-    const std::lock_guard lock(mutex_);
-    context_.ledger.Destroy(ids);
+    const MutexLock lock(mutex_);
+    parts_.ledger.Destroy(ids);
     is_informing_ = true;
   }
-  context_.Wake(KeyWake::kNow);
-  return context_.ledger.Save();
+  parts_.scheduler.Wake(KeyWake::kNow);
+  return parts_.ledger.Save();
 }
 
 absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable& table) {
   bool removed = false;
   for (const KeyRow& row : rows.keys) {
-    if (row.state != KeyState::kRetired || context_.ledger.Verdict(row.id) != KeyMark::kDestroyed)
+    if (row.state != KeyState::kRetired || parts_.ledger.Verdict(row.id) != KeyMark::kDestroyed)
       continue;
     SOTTO_RETURN_IF_ERROR(table.Remove({row.generation,
                                         {},
-                                        absl::StrCat("destruction (", context_.options.node, ")"),
+                                        absl::StrCat("destruction (", parts_.settings.node, ")"),
                                         {},
                                         /*is_forced=*/true}));
-    context_.env.Log({LogLevel::kInfo,
-                      "key_removed",
-                      {{"generation", absl::StrCat(row.generation)},
-                       {"why", "an operator ordered the key destroyed"}}});
+    parts_.env.Log({LogLevel::kInfo,
+                    "key_removed",
+                    {{"generation", absl::StrCat(row.generation)},
+                     {"why", "an operator ordered the key destroyed"}}});
     removed = true;
   }
   return removed;
@@ -61,14 +61,13 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
 // Each member leaves out the evicted hosts itself. This node does not overrule it, because the
 // member may have met a later host with the name, whose admission is not in the record.
 std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
-  const std::vector<std::string> own = context_.Down(rows);
+  const std::vector<std::string> own = parts_.hosts.Down(rows);
   std::set<std::string> down(own.begin(), own.end());
-  const Roster::Census census = context_.roster.Get();
-  for (const auto& [member, answer] : survey_.Answers()) {
+  const Roster::Census census = parts_.roster.Get();
+  for (const auto& [member, answer] : parts_.survey.Answers()) {
     for (const std::string& name : answer.claim.down) {
-      const bool is_gone = census.gone.contains(name) && !IsRevoked(context_.roster.FateOf(name));
-      const bool is_settled =
-          is_gone || census.live.contains(name) || name == context_.options.node;
+      const bool is_gone = census.gone.contains(name) && !IsRevoked(parts_.roster.FateOf(name));
+      const bool is_settled = is_gone || census.live.contains(name) || name == parts_.settings.node;
       if (!is_settled) down.insert(name);
     }
   }
@@ -76,10 +75,10 @@ std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
 }
 
 std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
-  const KeyAnswers answers = survey_.Answers();
+  const KeyAnswers answers = parts_.survey.Answers();
   const auto is_safe = [&](const KeyRow* key) {
     return key != nullptr && key->state != KeyState::kRemoved &&
-           context_.ledger.Verdict(key->id) < KeyMark::kLeaked;
+           parts_.ledger.Verdict(key->id) < KeyMark::kLeaked;
   };
   const auto has_moved = [&](const std::string& name) {
     if (const auto answer = answers.find(name); answer != answers.end()) {
@@ -92,34 +91,34 @@ std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
   };
   std::set<std::string> known = DownAnywhere(rows);
   // A host that shares the database server reads the new key there when it returns.
-  if (!context_.own_store) {
+  if (parts_.sharing.mode() == DatabaseMode::kShared) {
     std::erase_if(known, [&](const std::string& name) { return rows.FindMember(name) != nullptr; });
   }
-  for (LivingMember& member : survey_.Living(rows)) known.insert(std::move(member.name));
+  for (LivingMember& member : parts_.survey.Living(rows)) known.insert(std::move(member.name));
   std::vector<std::string> names(known.begin(), known.end());
-  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
+  const std::optional<std::set<std::string>> lock_out = parts_.ledger.LockOutConsent();
   std::erase_if(names, [&](const std::string& name) {
-    if (name == context_.options.node) return is_safe(rows.active());
+    if (name == parts_.settings.node) return is_safe(rows.active());
     return has_moved(name) || (lock_out && lock_out->contains(name));
   });
   return names;
 }
 
 std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const {
-  const uint64_t digest = context_.ledger.marks().LeakDigest();
-  const uint64_t orders = context_.ledger.labels().LeakDigest();
-  const KeyAnswers answers = survey_.Answers();
-  const std::set<std::string> programs = context_.sharing.Get().programs;
-  const std::shared_ptr<const NodeView> view = context_.env.View();
+  const uint64_t digest = parts_.ledger.marks().LeakDigest();
+  const uint64_t orders = parts_.ledger.labels().LeakDigest();
+  const KeyAnswers answers = parts_.survey.Answers();
+  const std::set<std::string> programs = parts_.sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   std::set<std::string_view> earlier;
   for (const MemberInfo& member : view->members) {
     if (!HasCapabilities(member)) earlier.insert(member.name);
   }
   std::set<std::string> asked;
-  for (LivingMember& member : survey_.Living(rows)) asked.insert(std::move(member.name));
-  const std::vector<std::string> down = context_.Down(rows);
+  for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
+  const std::vector<std::string> down = parts_.hosts.Down(rows);
   {
-    const std::lock_guard lock(mutex_);
+    const MutexLock lock(mutex_);
     for (const std::string& name : down) {
       if (awaited_.contains(name)) asked.insert(name);
     }
@@ -128,8 +127,8 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   for (const std::string& name : asked) {
     if (earlier.contains(name) || programs.contains(name)) continue;
     KeyClaim claim;
-    if (name == context_.options.node) {
-      context_.ledger.Describe(&claim);
+    if (name == parts_.settings.node) {
+      parts_.ledger.Describe(&claim);
     } else if (const auto answer = answers.find(name); answer != answers.end()) {
       claim = answer->second.claim;
     }
@@ -140,18 +139,20 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
 }
 
 std::vector<std::string> LeakCleanup::Uninformed(const ClusterRows& rows) const {
-  std::unique_lock lock(mutex_);
-  const bool is_informing = is_informing_;
-  lock.unlock();
+  bool is_informing = false;
+  {
+    const MutexLock lock(mutex_);
+    is_informing = is_informing_;
+  }
   std::vector<std::string> names;
   if (is_informing) names = Unconfirmed(rows);
-  const KeyLabels labels = context_.ledger.labels();
+  const KeyLabels labels = parts_.ledger.labels();
   if (labels.leaks.size() == labels.OpenLeaks().size()) return names;
   std::set<std::string> all(names.begin(), names.end());
-  const std::shared_ptr<const NodeView> view = context_.env.View();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   for (const MemberInfo& member : view->members) {
     if (member.is_self || !IsLiving(member.state) || KnowsLeakOrders(member)) continue;
-    if (!context_.roster.IsEvicted(member.name)) all.insert(member.name);
+    if (!parts_.roster.IsEvicted(member.name)) all.insert(member.name);
   }
   return {all.begin(), all.end()};
 }
@@ -160,30 +161,31 @@ bool LeakCleanup::Finish(const KeyRows& rows, const ClusterRows* all) {
   const KeyRow* active = rows.active();
   if (active == nullptr) return false;
   // Both are read before the members' keys are judged, so a later order is not closed with them.
-  const std::set<LeakId> open = context_.ledger.labels().OpenLeaks();
-  const std::set<KeyId> leaked = context_.ledger.Leaked();
+  const std::set<LeakId> open = parts_.ledger.labels().OpenLeaks();
+  const std::set<KeyId> leaked = parts_.ledger.Leaked();
   const bool is_closed = open.empty() && leaked.empty();
-  const bool is_ordered_here = context_.ledger.LockOutConsent().has_value();
-  std::unique_lock lock(mutex_);
-  is_informing_ = is_informing_ || is_ordered_here;
-  if (is_closed && !is_informing_) {
-    timer_.Reset();
-    return false;
+  const bool is_ordered_here = parts_.ledger.LockOutConsent().has_value();
+  {
+    const MutexLock lock(mutex_);
+    is_informing_ = is_informing_ || is_ordered_here;
+    if (is_closed && !is_informing_) {
+      timer_.Reset();
+      return false;
+    }
   }
-  lock.unlock();
   // The rotation driver replaces the key first.
-  if (context_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
+  if (parts_.ledger.Verdict(rows.newest_usable()->id) >= KeyMark::kLeaked ||
       leaked.contains(active->id))
     return false;
-  const int64_t lasted_ms = timer_.ElapsedMs(active->id, context_.env.SteadyMs());
+  const int64_t lasted_ms = timer_.ElapsedMs(active->id, parts_.env.SteadyMs());
   if (is_closed) {
     if (all != nullptr) Inform(*all, lasted_ms);
     return true;
   }
-  const size_t rank = RankAmong(survey_.Living(rows), context_.options.node);
+  const size_t rank = RankAmong(parts_.survey.Living(rows), parts_.settings.node);
   if (lasted_ms <
-      (is_ordered_here ? context_.MemberWaitMs(kInFlightWaitMs, 1) : TakeOverDelayMs(rank))) {
-    context_.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
+      (is_ordered_here ? MemberWaitMs(parts_.env, kInFlightWaitMs, 1) : TakeOverDelayMs(rank))) {
+    parts_.scheduler.Wake(is_ordered_here ? KeyWake::kNotified : KeyWake::kHint);
     return false;
   }
   if (all != nullptr) OrderOrAsk(open, leaked, *all, is_ordered_here || rank == 0, lasted_ms);
@@ -192,14 +194,14 @@ bool LeakCleanup::Finish(const KeyRows& rows, const ClusterRows* all) {
 
 void LeakCleanup::OrderOrAsk(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                              const ClusterRows& rows, bool asks_often, int64_t lasted_ms) {
-  KeyQuery query = survey_.QueryFor(rows);
+  KeyQuery query = parts_.survey.QueryFor(rows);
   query.waits_for = Needing(rows);
   if (!query.waits_for.empty()) {
     // A host that is down may stay down for long, so most members leave the asking to a few.
-    const bool is_due = survey_.SinceLastAsk() > (asks_often ? 0 : 600'000);
+    const bool is_due = parts_.survey.SinceLastAsk() > (asks_often ? 0 : 600'000);
     // Without recent answers, the list also has members that already use the new key.
-    if (survey_.SinceLastAsk() > kRecentQueryMs) query.waits_for.clear();
-    if (is_due) AskPaced(context_, survey_, query, lasted_ms);
+    if (parts_.survey.SinceLastAsk() > kRecentQueryMs) query.waits_for.clear();
+    if (is_due) parts_.survey.AskPaced(query, lasted_ms);
     return;
   }
   Order(open, leaked, rows);
@@ -207,14 +209,14 @@ void LeakCleanup::OrderOrAsk(const std::set<LeakId>& open, const std::set<KeyId>
 
 void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
   const std::vector<std::string> open = Unconfirmed(rows);
-  const std::set<std::string> live = context_.roster.Get().live;
+  const std::set<std::string> live = parts_.roster.Get().live;
   const auto is_live = [&](const std::string& name) { return live.contains(name); };
   if (std::any_of(open.begin(), open.end(), is_live)) {
-    AskPaced(context_, survey_, survey_.QueryFor(rows), lasted_ms);
+    parts_.survey.AskPaced(parts_.survey.QueryFor(rows), lasted_ms);
   }
-  const std::lock_guard lock(mutex_);
+  const MutexLock lock(mutex_);
   // An operator may have reported another leak meanwhile.
-  if (context_.ledger.HasLeak()) return;
+  if (parts_.ledger.HasLeak()) return;
   std::erase_if(awaited_, [&](const std::string& name) {
     return !std::binary_search(open.begin(), open.end(), name);
   });
@@ -223,31 +225,34 @@ void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
 
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                         const ClusterRows& rows) {
-  std::set<std::string> known = context_.roster.Get().live;
-  for (std::string& name : context_.Down(rows)) {
+  std::set<std::string> known = parts_.roster.Get().live;
+  for (std::string& name : parts_.hosts.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.
-    if (context_.own_store || rows.FindMember(name) == nullptr) known.insert(std::move(name));
+    if (parts_.sharing.mode() != DatabaseMode::kShared || rows.FindMember(name) == nullptr)
+      known.insert(std::move(name));
   }
-  std::unique_lock lock(mutex_);
-  const std::optional<std::set<std::string>> lock_out = context_.ledger.LockOutConsent();
-  context_.ledger.Destroy(leaked);
-  context_.ledger.CloseLeaks(open);
-  // The ledger keeps a key that is newer than the one in use. A later step tries again.
-  std::set<KeyId> destroyed = leaked;
-  for (const KeyId id : context_.ledger.Leaked()) destroyed.erase(id);
-  if (destroyed.empty() && open.empty()) return;
-  std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
-  awaited_ = std::move(known);
-  is_informing_ = true;
-  context_.env.Log({LogLevel::kWarn,
+  std::set<KeyId> destroyed;
+  {
+    const MutexLock lock(mutex_);
+    const std::optional<std::set<std::string>> lock_out = parts_.ledger.LockOutConsent();
+    parts_.ledger.Destroy(leaked);
+    parts_.ledger.CloseLeaks(open);
+    // The ledger keeps a key that is newer than the one in use. A later step tries again.
+    destroyed = leaked;
+    for (const KeyId id : parts_.ledger.Leaked()) destroyed.erase(id);
+    if (destroyed.empty() && open.empty()) return;
+    std::erase_if(known, [&](const auto& name) { return lock_out && lock_out->contains(name); });
+    awaited_ = std::move(known);
+    is_informing_ = true;
+    parts_.env.Log({LogLevel::kWarn,
                     "leaked_keys_destroyed",
                     {{"keys", absl::StrCat(destroyed.size())},
                      {"locked_out", lock_out ? absl::StrJoin(*lock_out, ",") : ""}}});
-  lock.unlock();
-  for (const KeyId id : destroyed) {
-    if (rows.FindLive(id) != nullptr) survey_.NoteRemoved(id);
   }
-  context_.Wake(KeyWake::kNow);
+  for (const KeyId id : destroyed) {
+    if (rows.FindLive(id) != nullptr) parts_.survey.NoteRemoved(id);
+  }
+  parts_.scheduler.Wake(KeyWake::kNow);
 }
 
 }  // namespace sotto

@@ -8,21 +8,38 @@
 #define SOTTO_CMD_AGENT_KEYS_REVOCATION_LEAK_CLEANUP_H_
 
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 #include "cmd/agent/keys/rotation/rotation_driver.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
 class LeakCleanup {
  public:
-  LeakCleanup(KeyContext* context, KeySurvey* survey) : context_(*context), survey_(*survey) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    const Roster& roster;
+    KeyLedger& ledger;
+    const SharingWatch& sharing;
+    const KeyHosts& hosts;
+    KeySurvey& survey;
+  };
+
+  explicit LeakCleanup(const Parts& parts) : parts_(parts) {}
 
   // Records that every existing key has leaked. This node finishes the work without the hosts in
   // `lock_out`, also after a restart. Blocks on the disk. STATE_UNWRITABLE: the order applies, but
@@ -55,13 +72,12 @@ class LeakCleanup {
   void Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked, const ClusterRows& rows);
   void Inform(const ClusterRows& rows, int64_t lasted_ms);
 
-  KeyContext& context_;
-  KeySurvey& survey_;
-  mutable std::mutex mutex_;  // guards what follows
-  bool is_informing_ = false;
+  const Parts parts_;
+  mutable Mutex mutex_;
+  bool is_informing_ ABSL_GUARDED_BY(mutex_) = false;
   // The hosts that must confirm this node's order to destroy keys, even if they go down meanwhile.
-  std::set<std::string> awaited_;
-  KeyTimer timer_;  // by the reconciler alone
+  std::set<std::string> awaited_ ABSL_GUARDED_BY(mutex_);
+  KeyTimer timer_;  // only the key thread uses it
 };
 
 }  // namespace sotto

@@ -11,14 +11,23 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/keys/database/key_store.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
-#include "cmd/agent/keys/key_context.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+#include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "cmd/agent/keys/status_log.h"
+#include "gossip/base/mutex.h"
 
 namespace sotto {
 
@@ -43,13 +52,24 @@ class KeyTimer {
 size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self);
 // How long the member at `rank` leaves urgent work to the members before it.
 int64_t TakeOverDelayMs(size_t rank);
-// Asks the members, more rarely the longer the change has lasted, and arranges the next step.
-void AskPaced(KeyContext& context, KeySurvey& survey, const KeyQuery& query, int64_t lasted_ms);
 
 class RotationDriver {
  public:
-  RotationDriver(KeyContext* context, KeyGossip* gossip, KeySurvey* survey)
-      : context_(*context), gossip_(*gossip), survey_(*survey) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    LocalKeyring& keyring;
+    KeyLedger& ledger;
+    TableOrders& orders;
+    SharingWatch& sharing;
+    const KeyHosts& hosts;
+    KeyStore& store;
+    const KeyGossip& gossip;
+    KeySurvey& survey;
+  };
+
+  explicit RotationDriver(const Parts& parts) : parts_(parts) {}
 
   // Does the step that is due. Returns the plan, with the step's failure in `blocked`; nothing
   // while this node waits for answers that may change it.
@@ -89,14 +109,12 @@ class RotationDriver {
                       const std::vector<LivingMember>& living, KeyTable& table);
   void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
 
-  KeyContext& context_;
-  KeyGossip& gossip_;
-  KeySurvey& survey_;
-  const int64_t started_ms_ = context_.env.SteadyMs();
-  std::mutex mutex_;           // guards made_
-  std::optional<KeyId> made_;  // the last key that this process made
+  const Parts parts_;
+  const int64_t started_ms_ = parts_.env.SteadyMs();
+  Mutex mutex_;
+  std::optional<KeyId> made_ ABSL_GUARDED_BY(mutex_);  // the last key that this process made
 
-  // By the reconciler alone.
+  // Only the key thread uses these.
   KeyTimer stale_, prepared_, overdue_;
   uint64_t first_ask_ = 0;  // the question that a step waits for
   bool has_asked_first_ = false;

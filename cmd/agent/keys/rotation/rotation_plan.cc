@@ -86,7 +86,8 @@ RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMe
   RotationPlan plan;
   // A store of one's own makes room by itself.
   const absl::Status room = CheckRoom(rows);
-  if (!room.ok() && sharing.apart.empty() && !MayMakeRoom(rows, living, retired_ms)) {
+  if (!room.ok() && sharing.mode() != DatabaseMode::kSeparate &&
+      !MayMakeRoom(rows, living, retired_ms)) {
     plan.blocked =
         why.empty() ? room : WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
     return plan;
@@ -209,7 +210,7 @@ absl::Status CheckShared(const ClusterRows& rows, const std::vector<LivingMember
 }
 
 absl::Status CheckCompany(const StoreSharing& sharing) {
-  if (!sharing.one_machine && sharing.apart.empty()) return absl::OkStatus();
+  if (sharing.mode() == DatabaseMode::kShared) return absl::OkStatus();
   if (sharing.has_contacts && !sharing.reached) {
     return Blocked(codes::kPeersNotReached,
                    "scheduled key rotation is paused until this node reaches another member");
@@ -353,7 +354,8 @@ RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMembe
   // partition merge, so the majority rule only avoids needless keys.
   const bool is_late = IsLongOverdue(rows, settings, now_ms);
   if (!is_late || sharing.living < 2) plan.blocked.Update(CheckCompany(sharing));
-  plan.by_design = sharing.one_machine && !usage_due && !is_late && sharing.legacy.empty();
+  plan.by_design =
+      sharing.kind == DatabaseKind::kFile && !usage_due && !is_late && sharing.legacy.empty();
   if (plan.blocked.ok()) {
     plan.blocked = CheckOwnTable(rows);
     plan.by_design = !usage_due;

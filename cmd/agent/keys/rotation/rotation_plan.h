@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/keys/database/database_mode.h"
 #include "gossip/base/member.h"
 #include "store/tables/key_rows.h"
 
@@ -37,7 +38,7 @@ struct LivingMember {
 // elsewhere do not read a key that is made there, and have to take it from this node. The defaults
 // stand for a server, which every host can reach.
 struct StoreSharing {
-  bool one_machine = false;
+  DatabaseKind kind = DatabaseKind::kRemoteServer;
   bool has_contacts = false;       // besides itself: configured ones, or members known from before
   bool reached = false;            // another member was, since this start
   std::set<std::string> apart;     // were met, keep their keys elsewhere, and were not forgotten
@@ -47,6 +48,8 @@ struct StoreSharing {
   size_t known = 1, living = 1;    // members, this one too
   // Of `apart`: run an earlier release, and are not known to receive keys from members.
   std::set<std::string> legacy = {};
+
+  DatabaseMode mode() const { return DatabaseModeOf(kind, !apart.empty()); }
 };
 
 // What a member's row in ClusterMembers tells of its store.

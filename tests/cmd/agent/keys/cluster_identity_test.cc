@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "crypto/pki/authority.h"

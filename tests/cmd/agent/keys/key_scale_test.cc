@@ -76,12 +76,10 @@ class CountingDriver final : public SqlDriver {
   size_t* const rows_;
 };
 
-// What the node believes about its database. On a server, every member has a row.
-enum class StoreKind : uint8_t { kOwnFile, kLocalServer, kRemoteServer };
-
+// On a server, every member has a row.
 class LargeCluster final : public NodeEnv, public KeyScheduler {
  public:
-  LargeCluster(size_t members, size_t own_rank, StoreKind store = StoreKind::kOwnFile,
+  LargeCluster(size_t members, size_t own_rank, DatabaseKind store = DatabaseKind::kFile,
                std::shared_ptr<KeyCacheKeeper> cache = nullptr)
       : NodeEnv(nullptr, nullptr) {
     const auto claims =
@@ -99,15 +97,14 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
     database_ = OpenDatabase(url).value();
     SOTTO_EXPECT_OK(OpenKeyTable(database_, kCluster));  // creates the schema
     table_ = std::make_shared<KeyTable>(database_, kCluster, [this] { return now_ms; });
-    KeyOptions options{.cluster = kCluster, .node = NameOf(own_rank)};
-    options.sharing.one_machine = store == StoreKind::kOwnFile;
-    options.sharing.local_server = store == StoreKind::kLocalServer;
+    KeyOptions options{{.cluster = kCluster, .node = NameOf(own_rank)}};
+    options.sharing.kind = store;
     options.sharing.state_dir = dir.path();
     const auto agent =
         std::make_shared<LocalKeyring>(LocalKeyring::Options{kCluster, options.node}, NodeKeys());
     SOTTO_EXPECT_OK(table_->Adopt({}, "test"));
     SOTTO_EXPECT_OK(agent->Look(*table_).status);
-    if (store != StoreKind::kOwnFile) {
+    if (store != DatabaseKind::kFile) {
       view_->leader = NameOf(0);
       WriteRows(1, 1);
     }
@@ -283,10 +280,10 @@ TEST(KeysAtScale, TheCacheHasTheActiveKeyBeforeTheNodeUsesIt) {
   const auto keeper = std::make_shared<KeyCacheKeeper>(
       place, [](const LogRecord&) {}, /*allows_plain=*/true);
   keeper->SetKeks(nullptr);
-  LargeCluster cluster(32, 0, StoreKind::kOwnFile, keeper);
+  LargeCluster cluster(32, 0, DatabaseKind::kFile, keeper);
   uint64_t used = 0;
   cluster.on_refresh = [&] {
-    used = cluster.keys->context().keyring->ring().sealing_generation();
+    used = cluster.keys->keyring().ring().sealing_generation();
     const absl::StatusOr<KeyCache> cache = ReadKeyCache(place, *PlainCacheKeks(), UnixSeconds());
     SOTTO_ASSERT_OK(cache);
     EXPECT_EQ(cache->active()->generation(), used);
@@ -296,14 +293,14 @@ TEST(KeysAtScale, TheCacheHasTheActiveKeyBeforeTheNodeUsesIt) {
 }
 
 TEST(KeysAtScale, AMemberClaimsAKeyOnlyAfterItIsInstalled) {
-  LargeCluster cluster(3, 1, StoreKind::kRemoteServer);
+  LargeCluster cluster(3, 1, DatabaseKind::kRemoteServer);
   const KeyId old = cluster.Rows().active()->id;
   const KeyId key = cluster.table().Prepare({}, {.actor = "test"}).value().id;
   KeyGossip& gossip = cluster.keys->gossip();
   const auto claimed = [&] { return DecodeKeyClaim(gossip.Claim(old, 0)).value().held_id; };
   // The query arrives after the node has read the key, and before it installs the key.
   cluster.on_refresh = [&] {
-    ASSERT_NE(cluster.keys->context().keyring->ring().Find(key), nullptr);
+    ASSERT_NE(cluster.keys->keyring().ring().Find(key), nullptr);
     EXPECT_EQ(claimed(), old);
     EXPECT_EQ(cluster.keys->survey().Living(cluster.Rows())[1].held, 1U);
     EXPECT_EQ(cluster.Rows().FindMember(NameOf(1))->held, 1U);
@@ -413,7 +410,7 @@ TEST(KeysAtScale, AnOrderedRemovalNeedsNeitherATurnNorAQuery) {
     cluster.keys->Step();
     EXPECT_TRUE(cluster.IsOldKeyRemoved());
     cluster.keys->Step();
-    EXPECT_EQ(cluster.keys->context().ledger.marks().Of(old.id), KeyMark::kDestroyed);
+    EXPECT_EQ(cluster.keys->ledger().marks().Of(old.id), KeyMark::kDestroyed);
     EXPECT_EQ(cluster.last_query, before);
   }
 }
@@ -439,7 +436,7 @@ TEST(KeysAtScale, ADelayedAnswerDoesNotReplaceTheMembersNewerRow) {
     SOTTO_ASSERT_OK(cluster.table().Acknowledge({NameOf(1), 1, 1, "", cluster.now_ms}));
     cluster.keys->Step();
   }
-  ASSERT_TRUE(cluster.keys->context().sharing.MayRecord(*cluster.Rows().FindMember(NameOf(1))));
+  ASSERT_TRUE(cluster.keys->sharing().MayRecord(*cluster.Rows().FindMember(NameOf(1))));
   const KeyId key = cluster.Prepare();
   KeySurvey& survey = cluster.keys->survey();
   const auto answer_after_the_row = [&](uint64_t query) {
@@ -472,7 +469,7 @@ void OrderWithoutConfirmation(LargeCluster& cluster) {
           {.held = 2, .sealing = 2, .held_id = key, .sealing_id = key, .takes_keys = true}));
   cluster.keys->survey().OnEnd(cluster.last_query);
   cluster.keys->Step();
-  ASSERT_EQ(cluster.keys->context().ledger.marks().Of(old.id), KeyMark::kDestroyed);
+  ASSERT_EQ(cluster.keys->ledger().marks().Of(old.id), KeyMark::kDestroyed);
   cluster.keys->Step();
   ASSERT_THAT(cluster.keys->cleanup().Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
 }
@@ -485,7 +482,7 @@ TEST(KeysAtScale, AStatusDuringKeyDestructionDoesNotAskForConsentAgain) {
     cluster.Rotate();
     cluster.Leave(2);
     cluster.keys->Step();
-    KeyLedger& ledger = cluster.keys->context().ledger;
+    KeyLedger& ledger = cluster.keys->ledger();
     ASSERT_TRUE(ledger.HasLeak());
     views = 0;
     cluster.on_view = [&] {
@@ -509,7 +506,7 @@ TEST(KeysAtScale, ALeakCoversLateKeysWithoutATimeLimitButNotTheNextRotation) {
   cluster.now_ms += 3'600'000;
   const KeyId next = cluster.Prepare();
   cluster.keys->Step();
-  const KeyLedger& ledger = cluster.keys->context().ledger;
+  const KeyLedger& ledger = cluster.keys->ledger();
   EXPECT_EQ(ledger.Verdict(*ParseKeyId("1234-5678")), KeyMark::kDestroyed);
   EXPECT_EQ(ledger.Verdict(next), KeyMark::kNone);
   EXPECT_EQ(ledger.LockOutConsent(), std::nullopt) << "the consent ends with its order";
@@ -521,7 +518,7 @@ TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {
                                    {KeyMark::kLeaked, 0},
                                    {KeyMark::kLeaked, 299}}) {
     LargeCluster cluster(300, rank);
-    KeyLedger& ledger = cluster.keys->context().ledger;
+    KeyLedger& ledger = cluster.keys->ledger();
     const KeyRow old = cluster.Rotate();
     KeyMarks marks;
     marks.Raise({old.id, mark, 1});
@@ -570,27 +567,27 @@ TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
 
 TEST(SharedTableAtScale, AnIdleNodeReadsAtMostTwiceAsMuchAmongAHundredTimesTheMembers) {
   for (const auto& [store, rank] :
-       {std::pair(StoreKind::kLocalServer, 0), {StoreKind::kRemoteServer, 7}}) {
+       {std::pair(DatabaseKind::kLocalServer, 0), {DatabaseKind::kRemoteServer, 7}}) {
     LargeCluster small(50, rank, store), large(5'000, rank, store);
     EXPECT_LE(large.RunAMinute(), 2 * small.RunAMinute());
     EXPECT_EQ(large.last_query, 0u);
-    EXPECT_FALSE(large.keys->context().has_separate_stores);
+    EXPECT_EQ(large.keys->sharing().mode(), DatabaseMode::kShared);
     EXPECT_EQ(large.Rows().FindMember(NameOf(rank))->last_seen_ms, large.now_ms);
   }
 }
 
 TEST(SharedTableAtScale, AnOrdinaryMemberReadsOnlyPagesDuringARotation) {
-  LargeCluster cluster(300, 7, StoreKind::kRemoteServer);
+  LargeCluster cluster(300, 7, DatabaseKind::kRemoteServer);
   const KeyId key = cluster.table().Prepare({}, {nullptr, true, "test"}).value().id;
   EXPECT_LT(cluster.RunAMinute(), 300u);
   EXPECT_EQ(cluster.Rows().FindMember(NameOf(7))->held, 2u);
   SOTTO_ASSERT_OK(cluster.table().Activate({}, {2, {}, 0, "test"}));
   EXPECT_LT(cluster.RunAMinute(), 300u);
-  EXPECT_EQ(cluster.keys->context().keyring->ring().sealing, key);
+  EXPECT_EQ(cluster.keys->keyring().ring().sealing, key);
 }
 
 TEST(SharedTableAtScale, TheLeaderWaitsForARowBeyondItsPages) {
-  LargeCluster cluster(300, 0, StoreKind::kRemoteServer);
+  LargeCluster cluster(300, 0, DatabaseKind::kRemoteServer);
   const auto all_but_the_last_report = [&](uint64_t held, uint64_t sealing) {
     cluster.WriteRows(held, sealing);
     SOTTO_EXPECT_OK(cluster.table().Acknowledge({NameOf(299), 1, 1, "", cluster.now_ms}));
@@ -614,7 +611,7 @@ TEST(SharedTableAtScale, TheLeaderWaitsForARowBeyondItsPages) {
 }
 
 TEST(SharedTableAtScale, TheLeaderStaysIdleWhileAnotherProgramSuspendsTheSchedule) {
-  LargeCluster cluster(300, 0, StoreKind::kRemoteServer);
+  LargeCluster cluster(300, 0, DatabaseKind::kRemoteServer);
   cluster.Sql("INSERT INTO Systems VALUES ('Version', '9')");
   cluster.now_ms += 2 * RotationSettings().interval_ms;
   EXPECT_LT(cluster.RunAMinute(), 300u);
@@ -625,8 +622,8 @@ TEST(SharedTableAtScale, TheLeaderStaysIdleWhileAnotherProgramSuspendsTheSchedul
 }
 
 TEST(SharedTableAtScale, ANewMemberWithAnotherDatabaseIsFoundByName) {
-  LargeCluster cluster(300, 7, StoreKind::kLocalServer);
-  SharingWatch& sharing = cluster.keys->context().sharing;
+  LargeCluster cluster(300, 7, DatabaseKind::kLocalServer);
+  SharingWatch& sharing = cluster.keys->sharing();
   cluster.Join();
   const KeyClaim claim{.takes_keys = true};
   for (const size_t rank : {299, 300}) sharing.NoteAnswer(NameOf(rank), &claim);
@@ -634,11 +631,11 @@ TEST(SharedTableAtScale, ANewMemberWithAnotherDatabaseIsFoundByName) {
   EXPECT_THAT(sharing.Get().apart, ElementsAre(NameOf(300)));
   cluster.WriteRows(1, 1);
   cluster.keys->Step();
-  EXPECT_FALSE(sharing.HasApart());
+  EXPECT_EQ(sharing.mode(), DatabaseMode::kShared);
 }
 
 TEST(SharedTableAtScale, PagesFindARefusedStartAndAnExpiredRow) {
-  LargeCluster cluster(50, 0, StoreKind::kRemoteServer);
+  LargeCluster cluster(50, 0, DatabaseKind::kRemoteServer);
   SOTTO_ASSERT_OK(cluster.table().Acknowledge({"gone", 1, 1, "", 1}));
   cluster.RunAMinute();
   EXPECT_EQ(cluster.Rows().FindMember("gone"), nullptr);

@@ -179,7 +179,7 @@ TEST(RotationPlan, RefusesWhereAMemberHasAnotherStore) {
 
 StoreSharing OneMachine(std::set<std::string> apart = {}) {
   StoreSharing sharing;
-  sharing.one_machine = true;
+  sharing.kind = DatabaseKind::kFile;
   sharing.has_contacts = sharing.reached = true;
   sharing.apart = std::move(apart);
   return sharing;
@@ -213,7 +213,7 @@ TEST(RotationOfOneMachine, WaitsAfterAStartUntilAContactWasReached) {
     EXPECT_EQ(plan.by_design, !usage_due);
   }
   // A server is the same for all hosts.
-  sharing.one_machine = false;
+  sharing.kind = DatabaseKind::kRemoteServer;
   EXPECT_EQ(PlanOn(sharing, {{"a", std::nullopt}}).step, RotationStep::kPrepare);
 }
 

@@ -29,8 +29,8 @@ class KeyCompanyTest : public testing::Test {
   void SetUp() override { Start(); }
   // Simulates a start of this host's daemon.
   void Start() {
-    sharing_ = std::make_unique<SharingWatch>(
-        SharingWatch::Options{!on_server_, on_server_, folder_.path(), {}, {}});
+    sharing_ = std::make_unique<SharingWatch>(SharingWatch::Options{
+        on_server_ ? DatabaseKind::kLocalServer : DatabaseKind::kFile, folder_.path(), {}, {}});
     Add("self", kHere);
     view_.members.back().is_self = true;
   }
@@ -89,7 +89,7 @@ TEST_F(KeyCompanyTest, ACopiedRowCountsAsAContactToWaitFor) {
 }
 
 TEST_F(KeyCompanyTest, AHostThatNoLongerCountsIsNotWaitedFor) {
-  SharingWatch sharing({true, false, folder_.path(), {"web-1"}, {}});
+  SharingWatch sharing({DatabaseKind::kFile, folder_.path(), {"web-1"}, {}});
   Write("web-2");
   for (const std::string counted : {"", "web-1", "web-2"}) {
     SOTTO_EXPECT_OK(
@@ -126,7 +126,7 @@ TEST_F(KeyCompanyTest, ALocalServerCanBeSharedByAllMembers) {
   Add("b", kElsewhere);
   EXPECT_THAT(Look().unsure, ElementsAre("b")) << "the schedule can wait a minute";
   EXPECT_THAT(sharing_->GetForOrder().unsure, IsEmpty()) << "an operator need not";
-  EXPECT_FALSE(sharing_->GetForOrder().one_machine) << "alone it may act, too";
+  EXPECT_EQ(sharing_->GetForOrder().kind, DatabaseKind::kLocalServer) << "alone it may act, too";
   now_ += kMinute;
   Write("b");
   EXPECT_THAT(Look().unsure, IsEmpty());

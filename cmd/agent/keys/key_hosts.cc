@@ -1,0 +1,85 @@
+#include "cmd/agent/keys/key_hosts.h"
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "cmd/agent/hosts/name_cursor.h"
+#include "cmd/agent/hosts/roster_inputs.h"
+
+namespace sotto {
+
+bool KeyHosts::IsJoining() const {
+  if (parts_.ledger.had_history()) return false;
+  const StoreSharing seen = parts_.sharing.Get();
+  return seen.has_contacts && !seen.reached;
+}
+
+absl::Status KeyHosts::Observe(const KeyRows& rows, Roster::Census* census) {
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  const int64_t now_ms = parts_.env.UnixMs();
+  UpdateRoster(parts_.env, *view, &parts_.roster);
+  *census = parts_.roster.Get();
+  NameCursor live(census->live);
+  // Until a member is met, the names on disk are all that says that this store is not shared.
+  const auto is_gone = [&](const std::string& name) {
+    if (census->gone.contains(name)) return true;
+    return census->has_met_member && !live.Contains(name) && !census->Knows(name);
+  };
+  absl::Status status = parts_.sharing.Note(*view, rows, now_ms, is_gone);
+  const auto is_live = [&](const std::string& name) { return census->live.contains(name); };
+  if (std::ranges::any_of(known_at_start_, is_live)) has_met_known_host_ = true;
+  status.Update(parts_.roster.Save());
+  return status;
+}
+
+StoreSharing KeyHosts::Sharing(bool for_operator) const {
+  StoreSharing out = for_operator ? parts_.sharing.GetForOrder() : parts_.sharing.Get();
+  const Roster::Census census = parts_.roster.Get();
+  std::tie(out.living, out.known) = census.Voters();
+  for (const std::string& name : census.legacy) {
+    // A host that was gone before this node met it is not in `apart`, whatever store it has.
+    const bool is_unmet = census.left.contains(name) || census.take_none.contains(name);
+    const bool may_be_apart = out.apart.contains(name) || (!out.apart.empty() && is_unmet);
+    if (may_be_apart && !out.programs.contains(name)) out.legacy.insert(name);
+  }
+  return out;
+}
+
+std::set<std::string> KeyHosts::Uncounted(const ClusterRows& rows) const {
+  std::set<std::string> names = parts_.sharing.Get().apart;
+  names.merge(parts_.roster.Gone());
+  for (const KeyMember& row : rows.members) {
+    if (row.name != parts_.settings.node && parts_.roster.IsEvicted(row.name))
+      names.insert(row.name);
+  }
+  return names;
+}
+
+void KeyHosts::DropUncounted(ClusterRows* rows) const {
+  const std::set<std::string> gone = parts_.roster.Gone();
+  std::erase_if(rows->members, [&](const KeyMember& row) {
+    return gone.contains(row.name) || parts_.sharing.IsApart(row.name) ||
+           (row.name != parts_.settings.node && parts_.roster.IsEvicted(row.name));
+  });
+}
+
+std::vector<std::string> KeyHosts::Down(const ClusterRows& rows) const {
+  Roster::Census census = parts_.roster.Get();
+  std::set<std::string> down = std::move(census.dead);
+  down.merge(census.left);
+  const std::set<std::string> uncounted = Uncounted(rows);
+  for (const KeyMember& row : rows.members) {
+    if (row.name == parts_.settings.node || census.live.contains(row.name)) continue;
+    if (!uncounted.contains(row.name)) down.insert(row.name);
+  }
+  return {down.begin(), down.end()};
+}
+
+bool KeyHosts::SeesMajority() const {
+  const auto [live, known] = parts_.roster.Get().Voters();
+  return live * 2 > known;
+}
+
+}  // namespace sotto

@@ -1,0 +1,59 @@
+// Which hosts count in a key change. Combines the roster, the sharing watch and the member rows.
+//
+// Threads: any. Observe writes to the disk.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_HOSTS_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_HOSTS_H_
+
+#include <atomic>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cmd/agent/agent_env.h"
+#include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/key_settings.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
+
+namespace sotto {
+
+class KeyHosts {
+ public:
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    Roster& roster;
+    const KeyLedger& ledger;
+    SharingWatch& sharing;
+  };
+
+  explicit KeyHosts(const Parts& parts) : parts_(parts) {}
+
+  // Whether this is a new host that has not reached a member yet.
+  bool IsJoining() const;
+  // Brings the roster and the sharing watch up to date, and stores them. STATE_UNWRITABLE.
+  // `census` receives the roster's new census.
+  absl::Status Observe(const KeyRows& rows, Roster::Census* census);
+  // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
+  StoreSharing Sharing(bool for_operator = false) const;
+  // Removes the rows of hosts that use another store, were evicted, or were forgotten.
+  void DropUncounted(ClusterRows* rows) const;
+  // The hosts that DropUncounted removes from `rows`.
+  std::set<std::string> Uncounted(const ClusterRows& rows) const;
+  // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
+  std::vector<std::string> Down(const ClusterRows& rows) const;
+  // Whether most known members are live.
+  bool SeesMajority() const;
+  // Whether a host from before this start has been live since.
+  bool has_met_known_host() const { return has_met_known_host_; }
+
+ private:
+  const Parts parts_;
+  const std::vector<std::string> known_at_start_ = parts_.roster.Down();
+  std::atomic<bool> has_met_known_host_{false};
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_HOSTS_H_
