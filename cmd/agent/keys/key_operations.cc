@@ -382,54 +382,29 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
   return Describe(prepared, *table, deadline);
 }
 
-// Members with a store of their own have no row here; what they say counts, by the key's id.
-absl::Status KeyOperations::CheckUnsharedHold(const ClusterRows& rows,
-                                              const std::vector<LivingMember>& living,
-                                              const ActivateOrder& order,
-                                              std::vector<std::string>* must) const {
-  std::vector<std::string> lacking;
-  for (const LivingMember& member : living) {
-    // A member that has just confirmed the key needs no row that says so.
-    if (absl::c_linear_search(order.skip, member.name) ||
-        member.held.value_or(0) >= order.generation)
-      continue;
-    (rows.FindMember(member.name) != nullptr ? *must : lacking).push_back(member.name);
-  }
-  if (lacking.empty()) return absl::OkStatus();
-  return CodedError(
-      absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
-      absl::StrCat("generation ", order.generation, " of the cluster key has not reached ",
-                   absl::StrJoin(lacking, ", ")));
-}
-
-absl::Status KeyOperations::ActivateKey(const ActivateOrder& asked) {
+absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadShared(*table));
-  ActivateOrder order = asked;
+  RotationDriver::Activation activation{
+      .generation = order.generation, .actor = order.actor, .skip = order.skip};
+  if (order.retire_after_s) activation.retire_after_ms = *order.retire_after_s * 1'000;
   // If two databases got a key at the same time, the newer key wins.
   if (const KeyRow* next = rows.next();
       next != nullptr && keys_.sharing().mode() == DatabaseMode::kSeparate) {
-    order.generation = std::max(order.generation, next->generation);
+    activation.generation = std::max(order.generation, next->generation);
   }
   std::vector<LivingMember> living = keys_.survey().Living(rows);
-  if (!Lacking(rows, living, order.generation).empty()) {
+  while (keys_.driver().AwaitsMemberList(activation, rows, living) && env_.Now() < deadline &&
+         env_.Sleep(std::chrono::milliseconds(100))) {
+    living = keys_.survey().Living(rows);
+  }
+  if (!Lacking(rows, living, activation.generation).empty()) {
     AskAndRecord(*table, /*is_news=*/false, deadline);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
     living = keys_.survey().Living(rows);
   }
-  KeyTable::ActivateParams params;
-  params.generation = order.generation;
-  params.actor = order.actor;
-  params.retire_after_ms = order.retire_after_s ? *order.retire_after_s * 1'000
-                                                : keys_.settings().rotation.retire_after_ms;
-  const KeyRow* row = rows.Find(order.generation);
-  if (row != nullptr && row->state == KeyState::kPrepared) {
-    SOTTO_RETURN_IF_ERROR(CheckUnsharedHold(rows, living, order, &params.must_hold));
-  }
-  params.without = order.skip;
-  SOTTO_RETURN_IF_ERROR(table->Activate(keys_.keyring().policy(), params));
-  if (row != nullptr) keys_.survey().NoteActivated(row->id);
+  SOTTO_RETURN_IF_ERROR(keys_.driver().Activate(activation, rows, living, *table));
   Ask(table->ReadWith({}).value_or(KeyRows()), /*is_news=*/true, deadline);
   return absl::OkStatus();
 }

@@ -49,8 +49,6 @@ class KeyOperations final : public KeyAdmin {
   void AddMembers(const ClusterRows& rows, KeyOverview* out);
   absl::Status CheckUnsharedNeed(const ClusterRows& rows, const RemoveOrder& order) const;
   absl::Status TryRemove(KeyTable& table, const RemoveOrder& order);
-  absl::Status CheckUnsharedHold(const ClusterRows& rows, const std::vector<LivingMember>& living,
-                                 const ActivateOrder& order, std::vector<std::string>* must) const;
   absl::Status CheckNotSplit() const;
   // Fails quickly if this node is evicted or the database is known to be down.
   absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;

@@ -29,6 +29,8 @@ void EvictHost(World& world, Host& victim);
 // For a host that is evicted already, this is `--access-removed`.
 void EvictOn(World& world, Host& host, Host& victim, bool keeps_access = false);
 void RotateOn(World& world, Host& host);
+// Starts `sotto keys activate` for the next key in the host's table, if there is one.
+void ActivateOn(Host& host);
 void RotateNowOn(World& world, Host& host, const std::set<std::string>& lock_out);
 // The random duration of a fault that begins now.
 int64_t FaultMs(World& world);
@@ -51,6 +53,10 @@ void ReadAllKeys(World& world, Host& host);
 
 // ---- commands -----------------------------------------------------------------------------------
 void Rotate(World& world);
+// Prepares a key and tries to activate it. For an automatic key, the command races the daemons.
+void RotateInSteps(World& world);
+// The operator activates the keys that an interrupted RotateInSteps has left.
+void FinishManualRotations(World& world);
 void RotateNow(World& world);
 void Evict(World& world);
 // The evicted host can use the shared database for a while.

@@ -336,6 +336,70 @@ TEST(SharedTable, AManualKeyThatMayPredateALeakIsReported) {
   });
 }
 
+// ---- manual activation --------------------------------------------------------------------------
+
+// Returns the error code of `sotto keys prepare`, or with `automatic` that of `sotto keys rotate`.
+std::string PrepareOn(Host& host, bool automatic) {
+  absl::Status status;
+  host.node->Run([&] {
+    status =
+        AgentOf(host).admin.keys().PrepareKey({.actor = "test", .automatic = automatic}).status();
+  });
+  return ErrorCode(status);
+}
+
+TEST(ManualActivation, AStartingNodeWaitsForALiveMemberThatLacksTheKey) {
+  for (const bool is_live : {true, false}) {
+    Play({kShared}, [is_live](World& world, Host& a, Host& b, Host&, Host& d) {
+      const KeyId before = KeyOf(a);
+      d.storage.is_database_away = true;
+      if (!is_live) d.node = nullptr;
+      ASSERT_EQ(PrepareOn(a, /*automatic=*/false), "");
+      Wait(world, 30);
+      b.side = 1;  // delays its first sync
+      RestartHost(world, b);
+      ActivateOn(b);
+      Wait(world, 2);
+      b.side = 0;
+      Wait(world, 20);
+      EXPECT_EQ(world.result.counts[is_live ? "activate:KEY_NOT_SPREAD" : "activate:ok"], 1U);
+      EXPECT_EQ(KeyOf(a) == before, is_live);
+      d.storage.is_database_away = false;
+      Wait(world, 15);
+      ActivateOn(b);
+      ExpectSameKey(world, a, b);
+      EXPECT_NE(KeyOf(a), before);
+    });
+  }
+}
+
+TEST(ManualActivation, WarnsOnlyIfAnotherProgramMayReadTheRow) {
+  Play({kShared, kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    for (const uint64_t warnings : {0U, 1U}) {
+      if (warnings != 0) Sql(a, "INSERT INTO Systems VALUES ('Version', '9')");
+      ASSERT_EQ(PrepareOn(a, /*automatic=*/false), "");
+      Wait(world, 5);
+      ActivateOn(a);
+      ExpectSameKey(world, a, b);
+      EXPECT_EQ(world.result.counts["shared_row_changed"], warnings);
+    }
+    EXPECT_EQ(world.result.counts["activate:ok"], 2U);
+  });
+}
+
+TEST(ManualActivation, RefusesAKeyThatIsLessSafeThanTheActiveOne) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    EvictOn(world, a, d);
+    Wait(world, 40);
+    // The key has no label, so it may be older than the eviction.
+    const KeyTable::Prepared key = a.node->table().Prepare(world.policy, {}).value();
+    const absl::Status status = a.node->reconciler()->driver().Activate(
+        {key.generation, "test"}, a.node->Rows().value(), {}, a.node->table());
+    EXPECT_EQ(ErrorCode(status), "KEY_STATE");
+    EXPECT_TRUE(a.node->table().Remove({key.generation, {}, "test"}).ok());
+  });
+}
+
 // ---- restored logins ----------------------------------------------------------------------------
 
 bool TableHasKey(World& world, KeyId key) {

@@ -258,6 +258,45 @@ void RotateOn(World& world, Host& host) {
   world.Note("rotate", host.name + " " + ErrorCode(prepared.status()));
 }
 
+void ActivateOn(Host& host) {
+  SimNode& node = *host.node;
+  node.Spawn(0, [&node] {
+    const absl::StatusOr<ClusterRows> rows = node.Rows();
+    if (!rows.ok() || rows->next() == nullptr) return;
+    const absl::Status status = node.agent().admin.keys().ActivateKey(
+        {.generation = rows->next()->generation, .actor = kActor});
+    node.world().Note("activate:" + (status.ok() ? "ok" : ErrorCode(status)), node.host().name);
+  });
+}
+
+void RotateInSteps(World& world) {
+  Host* host = world.Pick(TakesCommands);
+  if (host == nullptr) return;
+  const bool is_automatic = world.rng.Chance(1, 3);
+  world.Note(is_automatic ? "rotate" : "manual_prepare", host->name);
+  host->node->Spawn(0, [host, is_automatic] {
+    // A fault can make the command fail.
+    AgentOf(*host)
+        .admin.keys()
+        .PrepareKey({.actor = kActor, .automatic = is_automatic})
+        .IgnoreError();
+  });
+  for (const int64_t delay_max_ms : {150, 2'000, 8'000}) {
+    world.After(world.Between(1, delay_max_ms), [&world] {
+      if (Host* other = world.Pick(TakesCommands)) ActivateOn(*other);
+    });
+  }
+}
+
+void FinishManualRotations(World& world) {
+  if (!world.result.counts.contains("manual_prepare")) return;
+  for (Host& host : world.hosts) {
+    if (!host.node || !host.is_honest()) continue;
+    const absl::StatusOr<ClusterRows> rows = host.node->Rows();
+    if (rows.ok() && rows->next() != nullptr && !rows->next()->automatic) ActivateOn(host);
+  }
+}
+
 void RotateNow(World& world) { RotateNowAnywhere(world); }
 
 void RestartDuringRotateNow(World& world) {

@@ -51,8 +51,8 @@ const std::vector<Scenario>& Scenarios() {
        {RotateNow, RotateNow, RotateNow, Rotate, Rotate, Partition, BreakLink, Restart, LosePower,
         FillDisk, CutDatabase, RestoreSnapshot, DamageFile, Join, Vanish, Reset}},
       {"mixed",
-       {Evict, RotateNow, Rotate, Partition, BreakLink, Restart, LosePower, FillDisk, CutDatabase,
-        JumpClock, RestoreSnapshot, DamageFile, Join},
+       {Evict, RotateNow, Rotate, RotateInSteps, Partition, BreakLink, Restart, LosePower, FillDisk,
+        CutDatabase, JumpClock, RestoreSnapshot, DamageFile, Join},
        3'000,
        24'000},
       {"liar",
@@ -75,8 +75,8 @@ const std::vector<Scenario>& Scenarios() {
        .needs_shared_store = true},
       {"manual",
        {UpdateRow, UpdateRow, RotateNow, RestartDuringRotateNow, RestartDuringRotateNow, Evict,
-        RotateNowAfterUpdate, RotateNowAfterUpdate, Rotate, Partition, BreakLink, Restart,
-        CutDatabase, Join}},
+        RotateNowAfterUpdate, RotateNowAfterUpdate, Rotate, RotateInSteps, RotateInSteps, Partition,
+        BreakLink, Restart, CutDatabase, Join}},
       {.name = "database",
        .actions = {FailOver, FailOver, FailOver, UpdateRow, EvictWithAccess, Evict, RotateNow,
                    RestartDuringRotateNow, Rotate, Rotate, Partition, BreakLink, Restart,
@@ -184,6 +184,7 @@ class Run {
       const int64_t waited_ms = world_.now_ms - begin_ms;
       if (waited_ms > kHealMaxMs) return world_.Fail(problem);
       if (waited_ms % 20'000 == 15'000) ConfirmLostRemovals(world_);
+      if (waited_ms % 20'000 == 19'000) FinishManualRotations(world_);
       if (waited_ms % 20'000 == 10'000) RemoveLockedOut();
       world_.RunUntil(world_.now_ms + 1'000);
     }

@@ -4,7 +4,9 @@
 #include <set>
 #include <utility>
 
+#include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cmd/agent/events/change_report.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -52,6 +54,25 @@ absl::Status NumberManualKey(const RotationDriver::Parts& parts, const KeyRow& k
   return parts.ledger.Save();
 }
 
+// The live members that have not just confirmed the key. The table checks their rows under its
+// lock. KEY_NOT_SPREAD if one of them has no row.
+absl::StatusOr<std::vector<std::string>> UnconfirmedHolders(
+    const RotationDriver::Activation& activation, const ClusterRows& rows,
+    const std::vector<LivingMember>& living) {
+  std::vector<std::string> with_row, rowless;
+  for (const LivingMember& member : living) {
+    if (member.held.value_or(0) >= activation.generation ||
+        absl::c_linear_search(activation.skip, member.name))
+      continue;
+    (rows.FindMember(member.name) != nullptr ? with_row : rowless).push_back(member.name);
+  }
+  if (rowless.empty()) return with_row;
+  return CodedError(
+      absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
+      absl::StrCat("generation ", activation.generation, " of the cluster key has not reached ",
+                   absl::StrJoin(rowless, ", ")));
+}
+
 // Whether this node or a member uses a key that is only PREPARED here.
 bool IsUpcomingKeyInUse(const KeyRows& rows, KeyId own, const KeyGossip::Reports& reports) {
   return rows.FindUpcoming(own) != nullptr ||
@@ -94,7 +115,11 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
   Follow(rows, living, table);
   Announce(rows, living);
   RotationPlan plan = Plan(rows, living);
-  if (AsksFirst(plan, rows) || AwaitsMemberList(plan, rows, living)) return std::nullopt;
+  if (AsksFirst(plan, rows)) return std::nullopt;
+  if (plan.step == RotationStep::kActivate && AwaitsMemberList({plan.generation}, rows, living)) {
+    parts_.scheduler.Wake(KeyWake::kHint);
+    return std::nullopt;
+  }
   if (plan.step != RotationStep::kNone) {
     plan.blocked = DoStep(plan, rows, living, table);
     if (!plan.blocked.ok()) parts_.scheduler.Wake(KeyWake::kHint);
@@ -153,21 +178,16 @@ void RotationDriver::Follow(const ClusterRows& rows, const std::vector<LivingMem
            (key.id == own || IsDueToFollow(key, rows, living));
   });
   if (next == rows.keys.rend()) return;
-  NumberManualKey(parts_, *next).IgnoreError();  // the step reports a failed write
+  const std::string actor = absl::StrCat(parts_.settings.node, " (following the other members)");
   const absl::Status status =
-      table.Activate(parts_.keyring.policy(),
-                     {next->generation,
-                      {},
-                      parts_.settings.rotation.retire_after_ms,
-                      absl::StrCat(parts_.settings.node, " (following the other members)")});
+      Activate({next->generation, actor, /*follows_members=*/true}, rows, living, table);
   follow_log_.Report(parts_.env, "key_not_followed", status, LogLevel::kWarn);
   parts_.scheduler.Wake(status.ok() ? KeyWake::kNow : KeyWake::kHint);
 }
 
 bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
                                    const std::vector<LivingMember>& living) {
-  // Never give up a key for a less safe one. A driver replaces that one.
-  if (parts_.ledger.Verdict(next.id) > parts_.ledger.Verdict(rows.active()->id)) return false;
+  if (IsLessSafe(next, rows)) return false;
   const KeyGossip::Reports reports = parts_.gossip.reports();
   if (reports.ordered && reports.ordered->id == next.id) return true;
   if (!reports.in_use || reports.in_use->id != next.id) return false;
@@ -332,20 +352,64 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
   return first_ask_ != 0;
 }
 
+// ---- activation ---------------------------------------------------------------------------------
+
 // A starting node does not list all live members yet. Its activation would cut off one that cannot
 // read the shared table.
-bool RotationDriver::AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
-                                      const std::vector<LivingMember>& living) {
-  if (plan.step != RotationStep::kActivate || parts_.sharing.mode() != DatabaseMode::kShared)
+bool RotationDriver::AwaitsMemberList(const Activation& activation, const ClusterRows& rows,
+                                      const std::vector<LivingMember>& living) const {
+  if (parts_.sharing.mode() != DatabaseMode::kShared ||
+      parts_.env.SteadyMs() - started_ms_ >= MemberWaitMs(parts_.env, kFirstSyncWaitMs, 8)) {
     return false;
-  if (parts_.env.SteadyMs() - started_ms_ >= MemberWaitMs(parts_.env, kFirstSyncWaitMs, 8))
-    return false;
-  const bool may_cut_off = std::ranges::any_of(rows.members, [&](const KeyMember& row) {
-    return row.held.value_or(0) < plan.generation &&
+  }
+  return std::ranges::any_of(rows.members, [&](const KeyMember& row) {
+    return row.held.value_or(0) < activation.generation &&
+           !absl::c_linear_search(activation.skip, row.name) &&
            std::ranges::find(living, row.name, &LivingMember::name) == living.end();
   });
-  if (may_cut_off) parts_.scheduler.Wake(KeyWake::kHint);
-  return may_cut_off;
+}
+
+// A node never gives up its key for a less safe one. A driver replaces that one.
+bool RotationDriver::IsLessSafe(const KeyRow& key, const KeyRows& rows) const {
+  return key.id != parts_.keyring.ring().sealing && rows.active() != nullptr &&
+         parts_.ledger.Verdict(key.id) > parts_.ledger.Verdict(rows.active()->id);
+}
+
+absl::Status RotationDriver::Activate(const Activation& activation, const ClusterRows& rows,
+                                      const std::vector<LivingMember>& living, KeyTable& table) {
+  KeyTable::ActivateParams params{
+      activation.generation,
+      {},
+      activation.retire_after_ms.value_or(parts_.settings.rotation.retire_after_ms),
+      activation.actor,
+      activation.skip};
+  const KeyRow* key = rows.Find(activation.generation);
+  // The table accepts or refuses a key in any other state without a change.
+  const bool is_prepared = key != nullptr && key->state == KeyState::kPrepared;
+  if (is_prepared) {
+    const absl::Status numbered = NumberManualKey(parts_, *key);
+    // A full disk must not keep this node from following. The step reports the failed write.
+    if (!activation.follows_members) {
+      SOTTO_RETURN_IF_ERROR(numbered);
+      if (AwaitsMemberList(activation, rows, living)) {
+        return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
+                          "this node has just started and may not know all live members. Try again "
+                          "in a few seconds");
+      }
+      SOTTO_ASSIGN_OR_RETURN(params.must_hold, UnconfirmedHolders(activation, rows, living));
+    }
+    if (IsLessSafe(*key, rows)) {
+      return CodedError(
+          absl::StatusCode::kFailedPrecondition, codes::kKeyState,
+          absl::StrCat("generation ", key->generation,
+                       " of the cluster key may be older than an eviction or a leak, and the "
+                       "active key is safer. Run `sotto keys rotate` for a new key"));
+    }
+  }
+  SOTTO_RETURN_IF_ERROR(table.Activate(parts_.keyring.policy(), params));
+  if (key != nullptr && !activation.follows_members) parts_.survey.NoteActivated(key->id);
+  if (is_prepared) parts_.store.WarnIfRowShared(rows);
+  return absl::OkStatus();
 }
 
 // ---- steps --------------------------------------------------------------------------------------
@@ -411,7 +475,7 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Replace(KeyTable& table,
   return Prepare(table, std::move(params));
 }
 
-absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& rows,
+absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows& rows,
                                     const std::vector<LivingMember>& living, KeyTable& table) {
   const std::string& node = parts_.settings.node;
   uint64_t generation = plan.generation;
@@ -429,19 +493,9 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const KeyRows& row
     generation = prepared.generation;
     event = "key_prepared";
   } else if (plan.step == RotationStep::kActivate) {
-    KeyTable::ActivateParams params{
-        generation,
-        {},
-        parts_.settings.rotation.retire_after_ms,
-        absl::StrCat(RankAmong(living, node) == 0 ? "leader (" : "member (", node, ")")};
-    // A member that has just answered that it holds the key needs no row that says so.
-    for (const LivingMember& member : living) {
-      if (member.held.value_or(0) < generation) params.must_hold.push_back(member.name);
-    }
-    SOTTO_RETURN_IF_ERROR(NumberManualKey(parts_, *rows.Find(generation)));
-    SOTTO_RETURN_IF_ERROR(table.Activate(parts_.keyring.policy(), params));
-    parts_.survey.NoteActivated(rows.Find(generation)->id);
-    parts_.store.WarnIfRowShared(rows);
+    const std::string actor =
+        absl::StrCat(RankAmong(living, node) == 0 ? "leader (" : "member (", node, ")");
+    SOTTO_RETURN_IF_ERROR(Activate({generation, actor}, rows, living, table));
     event = "key_activated";
   } else {
     SOTTO_RETURN_IF_ERROR(table.Remove({generation,

@@ -4,8 +4,8 @@
 // automatic key in the table. The node that made a key drives its change. The leader drives too,
 // and the next members in name order step in after a delay. Several drivers are harmless, because
 // every step is one transaction of key_table.h that can be repeated.
-// Threads: Prepare and Replace from any thread; the rest from the reconciler. They block on the
-// database.
+// Threads: Drive, NeedsAllMembers and StandBy on the key thread; the rest on any but the strand.
+// They block on the database.
 #ifndef SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
 #define SOTTO_CMD_AGENT_KEYS_ROTATION_ROTATION_DRIVER_H_
 
@@ -86,7 +86,24 @@ class RotationDriver {
   absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
                                              const std::vector<std::string>& skip);
 
+  struct Activation {
+    uint64_t generation = 0;
+    std::string actor;
+    // Other members use the key already, so a delay would protect nobody.
+    bool follows_members = false;
+    std::vector<std::string> skip = {};           // members that need not hold the key
+    std::optional<int64_t> retire_after_ms = {};  // nothing: the setting
+  };
+  // Every prepared key becomes active here, whether this node drives the change, follows other
+  // members or obeys an operator. An active key is OK. KEY_NOT_SPREAD, KEY_STATE, KEY_UNKNOWN, DB_*.
+  absl::Status Activate(const Activation& activation, const ClusterRows& rows,
+                        const std::vector<LivingMember>& living, KeyTable& table);
+  // Whether Activate would refuse for a few more seconds, because this node has just started.
+  bool AwaitsMemberList(const Activation& activation, const ClusterRows& rows,
+                        const std::vector<LivingMember>& living) const;
+
  private:
+  bool IsLessSafe(const KeyRow& key, const KeyRows& rows) const;
   void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
   absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);
   // Why the table's newest key must be replaced; empty if it need not be.
@@ -103,9 +120,7 @@ class RotationDriver {
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;
   bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
-  bool AwaitsMemberList(const RotationPlan& plan, const ClusterRows& rows,
-                        const std::vector<LivingMember>& living);
-  absl::Status DoStep(const RotationPlan& plan, const KeyRows& rows,
+  absl::Status DoStep(const RotationPlan& plan, const ClusterRows& rows,
                       const std::vector<LivingMember>& living, KeyTable& table);
   void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
 
