@@ -433,7 +433,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
   });
 }
 
-absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
+absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, size_t keys_max) {
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
@@ -446,8 +446,8 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room) {
       SOTTO_RETURN_IF_ERROR(SetState(transaction, cluster_, known, KeyState::kPrepared));
       return Note(transaction, kActorExternal, "prepare", *known, "found in the row " + rows.row);
     }
-    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, kActorExternal, kStoredKeysMax)
-                                     : CheckRoom(rows));
+    SOTTO_RETURN_IF_ERROR(makes_room ? MakeRoom(transaction, rows, kActorExternal, keys_max)
+                                     : CheckRoom(rows, keys_max));
     if (IsWrappedKey(rows.value) && found.key->generation() <= rows.newest()) {
       return Forbidden(
           codes::kKeyRollback,

@@ -132,7 +132,8 @@ class KeyTable {
   // A raw UPDATE of the Systems row: whatever key it holds becomes PREPARED, and is activated by
   // itself; the ACTIVE one is OK. The codes of ParseClusterKey where it holds none; nothing has
   // changed then.
-  absl::Status TakeExternal(const KeyPolicy& policy, bool makes_room = false);
+  absl::Status TakeExternal(const KeyPolicy& policy, bool makes_room = false,
+                            size_t keys_max = kStoredKeysMax);
 
   struct ReplaceParams {
     ClusterKeyRef key;

@@ -387,7 +387,6 @@ _CAUSES = {
     "set the voters": _Causes([*_REMOVED, Change.REJOINED, Change.RESTORED]),
     "reset the voters": _Causes([*_REMOVED, Change.REJOINED, Change.RESTORED]),
     "forget a reset host": _Causes([Change.RESET]),
-    "remove the oldest key": _Causes([Change.RING_FILLED]),
 }
 
 

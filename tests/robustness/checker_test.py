@@ -185,8 +185,7 @@ FAULTS = {
         add(Command("h0", 9, 9, "evict h3", 5), ManualStep("*", NOW, "remove database access")),
         add(Effect("h5", 9, Change.EVICTED), ManualStep("*", NOW, "replace the CA")),
         add(Effect("h1", 9, Change.LEFT), ManualStep("h0", NOW, "contact a member")),
-        add(Effect("h5", END, Change.RESET), ManualStep("h0", NOW, "forget a reset host")),
-        add(ManualStep("h0", NOW, "remove the oldest key"))],
+        add(Effect("h5", END, Change.RESET), ManualStep("h0", NOW, "forget a reset host"))],
     checker.voters_need_a_command_only_after_a_lasting_loss: [
         add(*restored("h2", 60), ManualStep("h0", NOW, "set the voters")),
         add(*restored("h2", 10), *restored("h4", 60), ManualStep("h0", NOW, "reset the voters"))],

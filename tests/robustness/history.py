@@ -62,7 +62,6 @@ class Change(enum.Enum):
     NEW_CA = "the machine has created a CA"
     KEYS_DESTROYED = "the machine has ordered the destruction of the old keys"
     REMOVAL_LOST = "a database restore undid an access removal"
-    RING_FILLED = "the shared database holds four accepted keys"
 
 
 class Goal(enum.Enum):

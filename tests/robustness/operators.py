@@ -25,7 +25,6 @@ from schedule import BACKGROUND_COMMANDS
 from waiting import LIMIT_S, wait_for
 
 ROTATION_INTERVAL_S = 15
-_RING_SIZE = 4
 _TIMEOUT_S = 30
 _TIMEOUT_UNDER_FAULTS_S = 5
 _WORKER_INVITATION = ("--group workers --valid 7d "
@@ -196,16 +195,6 @@ class Operators:
         database = self._deployment.database
         return set(database.query(f"SELECT KeyId FROM ClusterKeys WHERE Value = '{value}'")
                    if database else ())
-
-    def is_ring_full(self, machine: Machine) -> bool:
-        """Only a shared database refuses another key."""
-        if is_full := bool(self._deployment.database) and len(machine.held_keys()) >= _RING_SIZE:
-            machine.record(Change.RING_FILLED)
-        return is_full
-
-    def remove_oldest_key(self, machine: Machine) -> None:
-        if retiring := machine.api("keys/status").get("retiring"):
-            self._run(machine, f"keys remove {min(key['generation'] for key in retiring)}")
 
     def issuer_add(self, machine: Machine, preferred: Machine) -> None:
         def ca_key(member: Machine) -> set[str]:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import round_trips
 from deployment import Deployment
-from history import Demand, Goal, ManualStep
+from history import Demand, Goal
 from operators import ROTATION_INTERVAL_S, Operators
 from waiting import holds_within
 
@@ -43,30 +43,14 @@ class Progress:
     def _has_new_key(self, before: set[str]) -> bool:
         return all(member.active_key() - before for member in self._members)
 
-    def _make_room(self) -> None:
-        self._history.add(ManualStep(self._issuer.id, self._history.now(), "remove the oldest key"))
-        self._operators.remove_oldest_key(self._issuer)
-
     def _rotate(self) -> bool:
-        issuer, before = self._issuer, self._keys()
-        is_full = self._operators.is_ring_full(issuer)
-        succeeded = self._operators.rotate(issuer)
-        if not succeeded and is_full and issuer.last_error == "KEY_RING_FULL":
-            self._make_room()
-            succeeded = self._operators.rotate(issuer)
-        return succeeded and self._has_new_key(before)
+        before = self._keys()
+        return self._operators.rotate(self._issuer) and self._has_new_key(before)
 
     def _rotate_by_sql(self) -> bool:
-        def is_active() -> bool:
-            return self._keys() == self._operators.stored_ids(value) != set()
-
-        issuer = self._issuer
-        is_full, value = self._operators.is_ring_full(issuer), self._operators.rotate_sql()
-        self._soon(lambda: is_active() or is_full and any(
-            member.reports("KEY_RING_FULL") for member in self._members), _POLL_LIMIT_S)
-        if is_full and any(member.reports("KEY_RING_FULL") for member in self._members):
-            self._make_room()
-        return self._soon(is_active, _POLL_LIMIT_S)
+        value = self._operators.rotate_sql()
+        return self._soon(lambda: self._keys() == self._operators.stored_ids(value) != set(),
+                          2 * _POLL_LIMIT_S)
 
     def _replace_ca(self) -> bool:
         issuer, before = self._issuer, self._issuer.cas()

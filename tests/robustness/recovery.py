@@ -122,8 +122,6 @@ class Recovery:
             dead = view.failed & self._deployment.reset_names()
             if machine is not worker and (gone := dead | operators.awaited_reset_hosts(machine)):
                 yield "forget a reset host", machine, partial(operators.forget_names, machine, gone)
-        if "KEY_RING_FULL" in findings and operators.is_ring_full(best):
-            yield "remove the oldest key", None, partial(operators.remove_oldest_key, best)
         if "EVICTED_ISSUER" in findings:
             yield "replace the CA", None, partial(operators.replace_ca,
                                                   operators.issuer(best) or best)

@@ -251,9 +251,9 @@ void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
     return;
   }
   // The new value would otherwise block an urgent replacement, or a rotation that has begun.
-  const bool makes_room =
+  const bool is_urgent =
       loaded->rows.next() != nullptr || ledger_.Verdict(keyring_.ring().sealing) != KeyMark::kNone;
-  loaded->status = table.TakeExternal(keyring_.policy(), makes_room);
+  loaded->status = driver_.ImportSystemsKey(table, is_urgent);
   if (!loaded->status.ok()) return;
   env_.Log({LogLevel::kInfo,
             "key_written_by_hand",

@@ -400,6 +400,42 @@ TEST(ManualActivation, RefusesAKeyThatIsLessSafeThanTheActiveOne) {
   });
 }
 
+// ---- a full key ring ----------------------------------------------------------------------------
+
+void KeepOldKeysForADay(World& world) {
+  world.rotation.retire_after_ms = 86'400'000;
+  for (Host& host : world.hosts) RestartHost(world, host);
+  Wait(world, 15);
+}
+
+TEST(FullRing, RotationsByCommandAndBySqlRemoveTheOldestKey) {
+  Play({kShared, kOwn}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    KeepOldKeysForADay(world);
+    for (int i = 0; i < 4; ++i) RotateAndWait(world, a);
+    const KeyId key = UpdateRowOn(world, a);
+    Wait(world, 25);
+    EXPECT_EQ(KeyOf(b), key);
+    EXPECT_EQ(b.node->ring().keys().size(), world.shared_database ? 4U : 6U);
+  });
+}
+
+TEST(FullRing, TheKeyOfAStoppedHostStays) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    KeepOldKeysForADay(world);
+    const KeyId oldest = KeyOf(d);
+    d.node = nullptr;
+    Wait(world, 30);
+    for (int i = 0; i < 3; ++i) RotateAndWait(world, a);
+    EXPECT_EQ(PrepareOn(a, /*automatic=*/true), "KEY_RING_FULL");
+    const KeyId key = UpdateRowOn(world, a);
+    Wait(world, 25);
+    EXPECT_NE(a.node->ring().Find(oldest), nullptr);
+    StartHost(world, d);
+    Wait(world, 30);
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
 // ---- restored logins ----------------------------------------------------------------------------
 
 bool TableHasKey(World& world, KeyId key) {

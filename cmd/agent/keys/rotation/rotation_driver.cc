@@ -419,6 +419,35 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
   return AddKey(parts_.orders.Attach(table, TableOrders::IfForeign::kDiscard), std::move(params));
 }
 
+// Call it after KEY_RING_FULL. Returns whether another attempt can succeed.
+bool RotationDriver::RemoveSpareKey(KeyTable& table, const std::string& actor) {
+  absl::StatusOr<ClusterRows> rows = table.Read();
+  if (!rows.ok()) return false;
+  if (CheckRoom(*rows).ok() || rows->next() != nullptr) return true;  // another member was faster
+  const std::set<std::string> uncounted = parts_.hosts.Uncounted(*rows);
+  rows->DropMembers(uncounted);
+  const KeyRow* spare = FindSpareKey(*rows, parts_.survey.Living(*rows), parts_.hosts.Sharing());
+  if (spare == nullptr || !table.Remove({spare->generation, {}, actor, uncounted}).ok())
+    return false;
+  parts_.env.Log({LogLevel::kInfo,
+                  "key_removed",
+                  {{"generation", absl::StrCat(spare->generation)},
+                   {"why", "the key ring is full, and no host needs this key"}}});
+  return true;
+}
+
+absl::Status RotationDriver::ImportSystemsKey(KeyTable& table, bool is_urgent) {
+  const KeyPolicy policy = parts_.keyring.policy();
+  if (parts_.sharing.mode() == DatabaseMode::kSeparate) {
+    return table.TakeExternal(policy, /*makes_room=*/true, kOwnStoredKeysMax);
+  }
+  absl::Status status = table.TakeExternal(policy, is_urgent);
+  if (ErrorCode(status) == codes::kKeyRingFull && RemoveSpareKey(table, kActorExternal)) {
+    status = table.TakeExternal(policy);
+  }
+  return status;
+}
+
 absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
                                                           KeyTable::PrepareParams params) {
   params.is_separate = parts_.sharing.mode() == DatabaseMode::kSeparate;
@@ -431,7 +460,10 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
   absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(policy, params);
   if (ErrorCode(prepared.status()) == codes::kRowChanged) {
     // Somebody wrote a key into the Systems row. That key comes first.
-    SOTTO_RETURN_IF_ERROR(table.TakeExternal(policy, params.is_urgent));
+    SOTTO_RETURN_IF_ERROR(ImportSystemsKey(table, params.is_urgent));
+    prepared = table.Prepare(policy, params);
+  }
+  if (ErrorCode(prepared.status()) == codes::kKeyRingFull && RemoveSpareKey(table, params.actor)) {
     prepared = table.Prepare(policy, params);
   }
   // The key that came first is no replacement unless it is fresh.

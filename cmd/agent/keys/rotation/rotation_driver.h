@@ -85,6 +85,9 @@ class RotationDriver {
   // `skip`: programs that manage their own keys. STORE_NOT_SHARED, DB_*.
   absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
                                              const std::vector<std::string>& skip);
+  // Prepares the key that somebody wrote into the Systems row. Errors: as KeyTable::TakeExternal.
+  // `is_urgent`: a full table loses its oldest key even if a host needs it.
+  absl::Status ImportSystemsKey(KeyTable& table, bool is_urgent);
 
   struct Activation {
     uint64_t generation = 0;
@@ -103,6 +106,7 @@ class RotationDriver {
                         const std::vector<LivingMember>& living) const;
 
  private:
+  bool RemoveSpareKey(KeyTable& table, const std::string& actor);
   bool IsLessSafe(const KeyRow& key, const KeyRows& rows) const;
   void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
   absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);

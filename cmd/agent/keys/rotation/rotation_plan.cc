@@ -87,7 +87,7 @@ RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMe
   // A store of one's own makes room by itself.
   const absl::Status room = CheckRoom(rows);
   if (!room.ok() && sharing.mode() != DatabaseMode::kSeparate &&
-      !MayMakeRoom(rows, living, retired_ms)) {
+      !MayMakeRoom(rows, living, retired_ms) && FindSpareKey(rows, living, sharing) == nullptr) {
     plan.blocked =
         why.empty() ? room : WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
     return plan;
@@ -301,6 +301,19 @@ int64_t NextRotationAt(const KeyRows& rows, const RotationSettings& settings) {
   // From the key's id, which is random: many clusters of one database do not rotate at once.
   const int64_t jitter = settings.interval_ms / 10 / 1'000 * (active->id.value % 1'000);
   return active->activated_ms + settings.interval_ms + jitter;
+}
+
+const KeyRow* FindSpareKey(const ClusterRows& rows, const std::vector<LivingMember>& living,
+                           const StoreSharing& sharing) {
+  const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
+  if (oldest == rows.keys.end() || !NeededBy(rows, oldest->generation).empty()) return nullptr;
+  const auto has_row = [&](const std::string& name) { return rows.FindMember(name) != nullptr; };
+  const auto has_moved_on = [&](const LivingMember& member) {
+    return has_row(member.name) || member.sealing.value_or(0) > oldest->generation;
+  };
+  const bool is_spare =
+      std::ranges::all_of(living, has_moved_on) && std::ranges::all_of(sharing.down, has_row);
+  return is_spare ? &*oldest : nullptr;
 }
 
 RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,

@@ -48,6 +48,7 @@ struct StoreSharing {
   size_t known = 1, living = 1;    // members, this one too
   // Of `apart`: run an earlier release, and are not known to receive keys from members.
   std::set<std::string> legacy = {};
+  std::set<std::string> down = {};  // known hosts that are not live
 
   DatabaseMode mode() const { return DatabaseModeOf(kind, !apart.empty()); }
 };
@@ -115,6 +116,11 @@ bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_
 // and nobody seals with it, by the rows here and by the word of those that live and have none.
 RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          int64_t now_ms, const StoreSharing& sharing = {});
+
+// The oldest RETIRED key, if every known host has reported that it encrypts with a newer one.
+// Otherwise null. A full table gives up this key before its retention time has passed.
+const KeyRow* FindSpareKey(const ClusterRows& rows, const std::vector<LivingMember>& living,
+                           const StoreSharing& sharing);
 
 // When the schedule's next rotation is due: the interval, and up to a tenth of it more, the same
 // for every node that computes it. 0: never.

@@ -164,6 +164,17 @@ TEST(RotationPlan, AFullRingStopsTheScheduleAndNamesWhoIsInTheWay) {
   EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("forget c"));
 }
 
+TEST(RotationPlan, AFullRingGivesUpAKeyThatNoKnownHostNeeds) {
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kRetired),
+                            Row(3, KeyState::kRetired), Row(4, KeyState::kActive)});
+  for (KeyMember& member : rows.members) member.held = member.sealing = 2;
+  for (KeyRow& key : rows.keys) key.retire_at_ms = kNow + 400 * kDay;
+  EXPECT_EQ(Plan(rows, kNow + 40 * kDay).step, RotationStep::kPrepare);
+  EXPECT_EQ(FindSpareKey(rows, {{"rowless", 4, 2}}, {.down = {"c"}}), &rows.keys.front());
+  EXPECT_EQ(FindSpareKey(rows, {{"rowless", 4, 1}}, {}), nullptr);
+  EXPECT_EQ(FindSpareKey(rows, {}, {.down = {"rowless"}}), nullptr);
+}
+
 TEST(RotationPlan, RefusesWhereAMemberHasAnotherStore) {
   ClusterRows rows = Table({Row(1, KeyState::kActive)});
   const std::vector<LivingMember> living = {{"a", std::nullopt}, {"z", 5}};
