@@ -41,6 +41,13 @@ SqlStatement AllKeysQuery() {
           {}};
 }
 
+SqlStatement EarlierKeysQuery(int64_t before_ms) {
+  return {absl::StrCat("SELECT ClusterName, KeyId, Value FROM ClusterKeys WHERE CreatedAt < ? "
+                       "ORDER BY CreatedAt DESC LIMIT ",
+                       kKeyRowsMax),
+          {before_ms}};
+}
+
 SqlStatement MemberPageQuery(std::string_view cluster, const MemberQuery& query) {
   if (query.all) return {absl::StrCat(kSelectMembers, "LIMIT ", kMemberRowsMax), {cluster}};
   const std::string order = absl::StrCat("ORDER BY Name LIMIT ", query.page_rows);

@@ -2,6 +2,7 @@
 #ifndef SOTTO_STORE_TABLES_KEY_QUERIES_H_
 #define SOTTO_STORE_TABLES_KEY_QUERIES_H_
 
+#include <cstdint>
 #include <string_view>
 #include <vector>
 
@@ -15,6 +16,8 @@ namespace sotto {
 SqlStatement KeysQuery(std::string_view cluster);
 // The keys of every cluster.
 SqlStatement AllKeysQuery();
+// The same for the rows that were written before this Unix time.
+SqlStatement EarlierKeysQuery(int64_t before_ms);
 // All member rows, or the page that `query` selects.
 SqlStatement MemberPageQuery(std::string_view cluster, const MemberQuery& query);
 std::vector<SqlStatement> MemberNameQueries(std::string_view cluster, const MemberQuery& query);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "crypto/kek/envelope.h"
@@ -14,6 +15,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
+#include "store/tables/owner_rows.h"
 
 namespace sotto {
 namespace {
@@ -433,10 +435,50 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
   });
 }
 
+absl::StatusOr<bool> KeyTable::LeaveIfForeign(SqlTransaction& transaction, KeyRows& rows,
+                                              const KeyPolicy& policy, std::string_view actor) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string owner, FindLoadedKeyOwner(transaction, cluster_, rows));
+  if (owner.empty()) return false;
+  RequireOwnRow(cluster_, &rows);
+  const KeyRow& active = *rows.active();
+  SOTTO_RETURN_IF_ERROR(
+      WriteSystemsKey(transaction, rows, policy, {cluster_, active.value, actor, Now()}));
+  SOTTO_RETURN_IF_ERROR(
+      Note(transaction, actor, "restore", active,
+           absl::StrCat("moved to the row ", rows.row, ", because the shared row has the key of ",
+                        absl::CHexEscape(owner))));
+  return true;
+}
+
+absl::StatusOr<bool> KeyTable::LeaveForeignRow(const KeyRows& seen, const KeyPolicy& policy,
+                                               std::string_view actor) {
+  if (!HasUnknownSharedValue(seen)) return false;
+  // Every member sees each UPDATE, so the first check takes no lock.
+  absl::StatusOr<std::string> owner;
+  const auto read = [&](SqlTransaction& transaction) {
+    owner = FindLoadedKeyOwner(transaction, cluster_, seen);
+    return owner.status();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
+  if (owner->empty()) return false;
+  bool has_left = false;
+  const auto leave = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
+    SOTTO_ASSIGN_OR_RETURN(has_left, LeaveIfForeign(transaction, rows, policy, actor));
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(Locked(leave));
+  return has_left;
+}
+
 absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, size_t keys_max) {
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
+    SOTTO_ASSIGN_OR_RETURN(const bool has_left,
+                           LeaveIfForeign(transaction, rows, policy, kActorExternal));
+    if (has_left) return absl::OkStatus();
     SOTTO_ASSIGN_OR_RETURN(const SystemsKey found, KeyInSystems(rows, cluster_, policy));
     if (found.key == nullptr) {
       if (found.known->state == KeyState::kActive) return absl::OkStatus();

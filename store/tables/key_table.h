@@ -134,6 +134,11 @@ class KeyTable {
   // changed then.
   absl::Status TakeExternal(const KeyPolicy& policy, bool makes_room = false,
                             size_t keys_max = kStoredKeysMax);
+  // If a dump has put another cluster's key into the shared Systems row, writes the ACTIVE key into
+  // a row of this cluster's own. Returns whether it did. TakeExternal also does this, and then
+  // imports nothing. `seen`: a recent read, which usually makes a query unnecessary.
+  absl::StatusOr<bool> LeaveForeignRow(const KeyRows& seen, const KeyPolicy& policy,
+                                       std::string_view actor);
 
   struct ReplaceParams {
     ClusterKeyRef key;
@@ -184,6 +189,8 @@ class KeyTable {
   // Runs `change` under the row lock.
   absl::Status Locked(const Change& change);
   absl::Status LockAndRunHook(SqlTransaction& transaction);
+  absl::StatusOr<bool> LeaveIfForeign(SqlTransaction& transaction, KeyRows& rows,
+                                      const KeyPolicy& policy, std::string_view actor);
   // Wipes old keys until there are fewer than `keys_max`. Keys that no member uses go first.
   absl::Status MakeRoom(SqlTransaction& transaction, ClusterRows& rows, std::string_view actor,
                         size_t keys_max);

@@ -1,5 +1,6 @@
 #include "store/tables/owner_rows.h"
 
+#include <algorithm>
 #include <map>
 
 #include "absl/cleanup/cleanup.h"
@@ -20,6 +21,27 @@ absl::StatusOr<std::string> FirstTextOf(const absl::StatusOr<SqlResult>& result)
   SOTTO_RETURN_IF_ERROR(result.status());
   const std::string* text = result->Text(0, 0);
   return text == nullptr ? std::string() : *text;
+}
+
+absl::StatusOr<std::set<std::string>> HoldersAmong(SqlTransaction& transaction,
+                                                   const SqlStatement& query,
+                                                   std::string_view value) {
+  std::set<std::string> holders;
+  if (value.empty()) return holders;
+  // The value is compared here, because the server may log a statement's parameters.
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult keys, transaction.Run(query));
+  std::map<std::string, std::string> ids;  // the fingerprint of `value` in each cluster
+  for (size_t i = 0; i < keys.rows.size(); ++i) {
+    const std::string *name = keys.Text(i, 0), *id = keys.Text(i, 1), *stored = keys.Text(i, 2);
+    if (name == nullptr || id == nullptr || id->empty()) continue;
+    if (!ids.contains(*name)) {
+      const auto key =
+          ParseClusterKey(value, *name, {.allow_weak = true, .allow_hex_looking = true});
+      ids[*name] = key.ok() ? ToString((*key)->id()) : "";
+    }
+    if (*id == ids[*name] || (stored != nullptr && *stored == value)) holders.insert(*name);
+  }
+  return holders;
 }
 
 }  // namespace
@@ -59,22 +81,28 @@ absl::StatusOr<std::string> FindClusterWithMembers(SqlTransaction& transaction,
 
 absl::StatusOr<std::set<std::string>> FindKeyHolders(SqlTransaction& transaction,
                                                      std::string_view value) {
-  std::set<std::string> holders;
-  if (value.empty()) return holders;
-  // The value is compared here, because the server may log a statement's parameters.
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult keys, transaction.Run(AllKeysQuery()));
-  std::map<std::string, std::string> ids;  // the fingerprint of `value` in each cluster
-  for (size_t i = 0; i < keys.rows.size(); ++i) {
-    const std::string *name = keys.Text(i, 0), *id = keys.Text(i, 1), *stored = keys.Text(i, 2);
-    if (name == nullptr || id == nullptr || id->empty()) continue;
-    if (!ids.contains(*name)) {
-      const auto key =
-          ParseClusterKey(value, *name, {.allow_weak = true, .allow_hex_looking = true});
-      ids[*name] = key.ok() ? ToString((*key)->id()) : "";
-    }
-    if (*id == ids[*name] || (stored != nullptr && *stored == value)) holders.insert(*name);
+  return HoldersAmong(transaction, AllKeysQuery(), value);
+}
+
+absl::StatusOr<std::string> FindLoadedKeyOwner(SqlTransaction& transaction,
+                                               std::string_view cluster, const KeyRows& rows) {
+  if (!HasUnknownSharedValue(rows)) return std::string();
+  SOTTO_ASSIGN_OR_RETURN(
+      const auto holders,
+      HoldersAmong(transaction, EarlierKeysQuery(rows.active()->created_ms), rows.value));
+  if (holders.contains(std::string(cluster))) return std::string();
+  for (const std::string& name : holders) {
+    // A former cluster has the marker and no members. An operator may reuse its key.
+    SOTTO_ASSIGN_OR_RETURN(const bool has_marker, HasOwnRowMarker(transaction, name));
+    SOTTO_ASSIGN_OR_RETURN(const std::string member, FindOtherMember(transaction, name, ""));
+    if (!has_marker || !member.empty()) return name;
   }
-  return holders;
+  return std::string();
+}
+
+bool HasUnknownSharedValue(const KeyRows& rows) {
+  return rows.row == kClusterKeyRow && rows.row_status.ok() && rows.active() != nullptr &&
+         std::ranges::find(rows.keys, rows.value, &KeyRow::value) == rows.keys.end();
 }
 
 absl::StatusOr<std::string> ReadSharedRow(SqlTransaction& transaction) {

@@ -36,6 +36,12 @@ absl::StatusOr<std::string> FindClusterWithMembers(SqlTransaction& transaction,
 // The clusters that have the key in `value`. For a plain key, also those that have removed it.
 absl::StatusOr<std::set<std::string>> FindKeyHolders(SqlTransaction& transaction,
                                                      std::string_view value);
+// Whether the cluster uses the shared Systems row, and none of its keys has that row's value.
+bool HasUnknownSharedValue(const KeyRows& rows);
+// The cluster whose dump has brought such a value; empty if there is none. That cluster had the key
+// before this one wrote its active key. A neighbour imports an updated key later than that.
+absl::StatusOr<std::string> FindLoadedKeyOwner(SqlTransaction& transaction,
+                                               std::string_view cluster, const KeyRows& rows);
 // The value of the shared Systems row; empty if it is missing or not text. The caller wipes it.
 absl::StatusOr<std::string> ReadSharedRow(SqlTransaction& transaction);
 // Another cluster whose key is in the shared Systems row; empty if there is none.

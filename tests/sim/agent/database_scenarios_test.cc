@@ -436,6 +436,69 @@ TEST(FullRing, TheKeyOfAStoppedHostStays) {
   });
 }
 
+// ---- a dump that loads Systems last -------------------------------------------------------------
+
+void SetSystemsValue(const Host& host, const std::string& value) {
+  Sql(host, "UPDATE Systems SET Value = '" + value + "'");
+}
+
+// Adds the active key of a cluster named production, and returns its value.
+std::string AddProductionKey(World& world, const Host& host) {
+  const ClusterKeyRef key = DrawClusterKey("production", 1).value();
+  const KeyRow row{1, key->id(), KeyState::kActive, KeyRowText(*key, world.policy).value(),
+                   world.now_ms - 1};
+  const auto insert = [&](SqlTransaction& sql) { return InsertKeyRow(sql, "production", row); };
+  EXPECT_TRUE(host.node->table().database().Transact(SqlMode::kLocked, insert).ok());
+  return row.value;
+}
+
+TEST(LateSystems, StagingKeepsItsKeyInARowOfItsOwn) {
+  for (const bool has_rotated : {false, true}) {
+    Play({kShared, kSharedWithKek}, [&](World& world, Host& a, Host&, Host&, Host&) {
+      const KeyId key = has_rotated ? RotateAndWait(world, a) : KeyOf(a);
+      const std::string own = a.node->Rows()->value;
+      RestoreTable(world, "");
+      Sql(a, "INSERT INTO Systems VALUES ('ClusterEncryptionKey', '" + own + "')");
+      const std::string foreign = AddProductionKey(world, a);
+      Wait(world, 30);
+      SetSystemsValue(a, foreign);
+      // A command can find the value before a step does.
+      if (has_rotated) {
+        EXPECT_TRUE(a.node->table().TakeExternal(world.policy).ok());
+      }
+      ExpectOnlyOwnRowRepaired(world, a, key);
+    });
+  }
+}
+
+TEST(LateSystems, AnUpdateThatANeighbourImportedFirstIsARotation) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string value = AddProductionKey(world, a);
+    SetSystemsValue(a, value);
+    Wait(world, 30);
+    EXPECT_EQ(a.node->Rows()->active()->value, value);
+    EXPECT_EQ(a.node->Rows()->row, "ClusterEncryptionKey");
+  });
+}
+
+TEST(LateSystems, AnOldKeyIsOverwrittenOnlyAfterARestoreOfTheOtherTables) {
+  Play({kShared, kSharedWithKek}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world), old = a.node->Rows()->value;
+    const KeyId key = RotateAndWait(world, a);
+    const std::string current = a.node->Rows()->value;
+    SetSystemsValue(a, old);
+    Wait(world, 30);
+    EXPECT_EQ(ErrorCode(a.node->reconciler()->Report().status), "KEY_RETURNS");
+    RestoreTable(world, backup);
+    SetSystemsValue(a, current);
+    Wait(world, 30);
+    SetSystemsValue(a, old);
+    Wait(world, 30);
+    EXPECT_EQ(FindDisagreement(world), "");
+    EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
 // ---- restored logins ----------------------------------------------------------------------------
 
 bool TableHasKey(World& world, KeyId key) {

@@ -21,6 +21,8 @@ constexpr int64_t kRepairTurnMs = 1'000;
 // Time for a restore to load its rows, or for a member with newer keys to repair the table first.
 constexpr int64_t kRepairPatienceMs = 5'000;
 constexpr int64_t kTableSearchEveryMs = 60'000;
+// A dump can load Systems this long after sotto's other tables.
+constexpr int64_t kDataLoadMaxMs = 86'400'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
 // Marks the row of a refused start that passed the owner check. Earlier releases write NULL there.
@@ -40,6 +42,12 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
     const bool is_removed = row != nullptr && row->state == KeyState::kRemoved;
     return row == rows.Find(key.key->generation()) &&
            !(is_removed && key.state == KeyState::kActive);
+  });
+}
+
+bool WasJustRepaired(const KeyRows& rows, int64_t now_ms) {
+  return std::ranges::any_of(rows.keys, [now_ms](const KeyRow& key) {
+    return key.origin() == KeyOrigin::kRepair && now_ms - key.created_ms < kDataLoadMaxMs;
   });
 }
 
@@ -184,9 +192,28 @@ TableRepair::Fault TableRepair::Diagnose(const TableRead& look) const {
   if (parts_.sharing.mode() != DatabaseMode::kSeparate && LostGeneration(rows, parts_.roster) != 0)
     return Fault::kDiverged;
   if (code == codes::kKeyMissing) return Fault::kLost;
-  // Only Systems was restored, and its key is older than an eviction or a leak.
-  return code == codes::kKeyReturns && parts_.ledger.labels().has_orders() ? Fault::kLost
-                                                                           : Fault::kNone;
+  if (code != codes::kKeyReturns) return Fault::kNone;
+  // Systems has an old key. It stays there for the operator to correct, unless it is the last part
+  // of a restore, or may be older than an eviction or a leak.
+  const bool overwrites =
+      WasJustRepaired(rows, parts_.env.UnixMs()) || parts_.ledger.labels().has_orders();
+  return overwrites ? Fault::kLost : Fault::kNone;
+}
+
+bool TableRepair::LeaveForeignRow(const KeyRows& rows, KeyTable& table) {
+  // The step reports the row's value if this fails, and the next step tries again.
+  if (!table.LeaveForeignRow(rows, parts_.keyring.policy(), RepairActor(parts_.settings.node))
+           .value_or(false)) {
+    return false;
+  }
+  parts_.env.Log(
+      {LogLevel::kWarn,
+       "store_repaired",
+       {{"store", table.database().display_url()},
+        {"why",
+         "the shared Systems row has another cluster's key, so this cluster now uses the row " +
+             ClusterKeyRowOf(table.cluster())}}});
+  return true;
 }
 
 // A minority repairs too, only later. The other hosts may be unable to start until it does.
@@ -226,7 +253,7 @@ bool TableRepair::Run(const TableRead& look, KeyTable& table) {
   if (fault == Fault::kNone) {
     timer_.Reset();
     was_postponed_ = false;
-    return false;
+    return LeaveForeignRow(look.rows, table);
   }
   if (!parts_.access.CheckNoneLost().ok()) return false;
   AgentEnv& env = parts_.env;

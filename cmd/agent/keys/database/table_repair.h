@@ -79,6 +79,7 @@ class TableRepair {
  private:
   enum class Fault : uint8_t { kNone, kLost, kBehind, kDiverged };
 
+  bool LeaveForeignRow(const KeyRows& rows, KeyTable& table);
   Fault Diagnose(const TableRead& look) const;
   int64_t DelayMs(Fault fault, const TableRead& look) const;
   std::vector<KeyTable::HeldKey> HeldKeys() const;

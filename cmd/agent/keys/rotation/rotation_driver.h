@@ -98,7 +98,8 @@ class RotationDriver {
     std::optional<int64_t> retire_after_ms = {};  // nothing: the setting
   };
   // Every prepared key becomes active here, whether this node drives the change, follows other
-  // members or obeys an operator. An active key is OK. KEY_NOT_SPREAD, KEY_STATE, KEY_UNKNOWN, DB_*.
+  // members or obeys an operator. An active key is OK.
+  // KEY_NOT_SPREAD, KEY_STATE, KEY_UNKNOWN, DB_*.
   absl::Status Activate(const Activation& activation, const ClusterRows& rows,
                         const std::vector<LivingMember>& living, KeyTable& table);
   // Whether Activate would refuse for a few more seconds, because this node has just started.
