@@ -15,12 +15,17 @@ std::string OwnNameIn(const NodeView& view) {
   return self == view.members.end() ? "" : self->name;
 }
 
-absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, std::string_view body,
-                                                      std::vector<std::string> names,
-                                                      std::chrono::milliseconds timeout) {
+QueryParams AgentQuery(std::string_view topic, std::string_view body) {
   QueryParams ask;
   ask.name = std::string(kAgentQueryName);
   ask.payload = std::string(topic) + "\n" + std::string(body);
+  return ask;
+}
+
+absl::StatusOr<AgentEnv::Answers> AgentEnv::AskAgents(std::string_view topic, std::string_view body,
+                                                      std::vector<std::string> names,
+                                                      std::chrono::milliseconds timeout) {
+  QueryParams ask = AgentQuery(topic, body);
   ask.filter.names = std::move(names);
   ask.timeout = timeout;
   return Ask(std::move(ask));

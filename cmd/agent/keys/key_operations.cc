@@ -106,6 +106,16 @@ void KeyOperations::AskAndRecord(KeyTable& table, bool is_news, Instant deadline
   keys_.survey().RecordAnswers(rows, table);
 }
 
+bool KeyOperations::AdmitReaders(KeyTable& table, Instant deadline, ClusterRows* rows) {
+  if (!keys_.probe().AdmitReaders(*rows, table, deadline)) return false;
+  absl::StatusOr<ClusterRows> now = table.Read();
+  if (!now.ok()) return false;
+  *rows = *std::move(now);
+  Roster::Census census;
+  keys_.hosts().Observe(*rows, &census).IgnoreError();  // the next step reports a failed write
+  return true;
+}
+
 // ---- the overview -------------------------------------------------------------------------------
 
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
@@ -131,6 +141,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   if (ask && Ask(rows.ok() ? *rows : none, /*is_news=*/false, deadline) && rows.ok()) {
     rows = ReadShared(**table);
   }
+  if (ask && rows.ok() && AdmitReaders(**table, deadline, &*rows)) rows = ReadShared(**table);
   if (rows.ok() && rows->keys.empty()) {
     out.store = CodedError(absl::StatusCode::kNotFound, codes::kKeyTableEmpty,
                            "the table ClusterKeys has no key for this cluster");
@@ -348,11 +359,12 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
   SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(keys_));
   const Instant deadline = env_.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
-  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
   // The answers tell who cannot receive keys.
   Ask(rows, /*is_news=*/false, deadline);
   if (!keys_.CheckReach(rows, order.skip).ok()) {
     Ask(rows, /*is_news=*/true, deadline);
+    AdmitReaders(*table, deadline, &rows);
     SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
@@ -374,9 +386,10 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
   }
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   // One failed read ends the request, before further calls wait for their deadlines too.
-  SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table->ReadWith({}));
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
   // The members get the order before the new key.
   Ask(rows, /*is_news=*/true, deadline);
+  AdmitReaders(*table, deadline, &rows);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
                          keys_.driver().Replace(*table, order.actor, order.skip));
   return Describe(prepared, *table, deadline);
@@ -508,6 +521,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   // A member with another database reports its keys by id.
   AskAndRecord(*table, /*is_news=*/false, deadline);
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
+  AdmitReaders(*table, deadline, &rows);
   std::vector<KeyCheck> checks;
   const auto add = [&](std::string name, absl::Status status) {
     checks.push_back({std::move(name), std::move(status), false});

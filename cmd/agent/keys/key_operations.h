@@ -38,6 +38,9 @@ class KeyOperations final : public KeyAdmin {
   // Ask for the table's current rows. It also writes the answers into the member rows, for a step
   // that checks those.
   void AskAndRecord(KeyTable& table, bool is_news, Instant deadline);
+  // Call it after Ask. Gives read-only members their rows, and then reads `rows` again. Returns
+  // whether there was such a member.
+  bool AdmitReaders(KeyTable& table, Instant deadline, ClusterRows* rows);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
                                           Instant deadline);
   void AddUnmet(const ClusterRows& rows, KeyOverview* out) const;

@@ -299,6 +299,7 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   RefreshNode();
   if (options_.cache != nullptr) options_.cache->Note(keyring_.ring());
   if (!refresh_due_) Acknowledge(*rows, table);
+  probe_.Step(*rows, table);
   const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
   if (ledger_.ApplyToKeyring()) {

@@ -499,6 +499,49 @@ TEST(LateSystems, AnOldKeyIsOverwrittenOnlyAfterARestoreOfTheOtherTables) {
   });
 }
 
+// ---- read-only members --------------------------------------------------------------------------
+
+void MakeReadOnly(Host& host) {
+  host.storage.is_database_read_only = true;
+  Sql(host, "DELETE FROM ClusterMembers WHERE Name = '" + host.name + "'");
+}
+
+TEST(ReadOnlyMember, FollowsEveryKindOfKeyChange) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    const KeyId first = KeyOf(a);
+    MakeReadOnly(d);
+    EXPECT_EQ(PrepareOn(a, /*automatic=*/true), "");
+    ExpectSameKey(world, a, d);
+    EXPECT_NE(KeyOf(d), first);
+    MakeReadOnly(d);
+    const KeyId key = UpdateRowOn(world, a);
+    Wait(world, 40);
+    EXPECT_EQ(KeyOf(d), key);
+    MakeReadOnly(d);
+    FinishRotateNow(world, a);
+    EXPECT_EQ(Sql(a, "SELECT Id FROM ClusterKeyHistory WHERE Id LIKE 'probe%'"), "");
+  });
+}
+
+TEST(ReadOnlyMember, GetsNoRowUnlessItPassesTheProbeAndIsThenAwaited) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    const KeyId first = KeyOf(a);
+    MakeReadOnly(d);
+    d.storage.is_database_away = true;
+    Wait(world, 20);
+    EXPECT_EQ(PrepareOn(a, /*automatic=*/true), "STORE_NOT_SHARED");
+    d.storage.is_database_away = false;
+    Wait(world, 40);
+    d.storage.is_database_away = true;
+    EXPECT_EQ(PrepareOn(a, /*automatic=*/true), "");
+    Wait(world, 20);
+    EXPECT_EQ(KeyOf(a), first);
+    d.storage.is_database_away = false;
+    ExpectSameKey(world, a, d);
+    EXPECT_NE(KeyOf(a), first);
+  });
+}
+
 // ---- restored logins ----------------------------------------------------------------------------
 
 bool TableHasKey(World& world, KeyId key) {

@@ -123,6 +123,10 @@ class Access final : public SqlConnection {
       return CodedError(absl::StatusCode::kUnavailable, "DB_HOST_UNKNOWN", "no address");
     }
     is_write_ = mode != SqlMode::kRead;
+    if (is_write_ && storage_->is_database_read_only) {
+      return CodedError(absl::StatusCode::kPermissionDenied, codes::kDbPermission,
+                        "read-only role");
+    }
     return file_->Begin(mode, deadline);
   }
   absl::Status Commit(SqlTime deadline) override {

@@ -30,6 +30,7 @@ struct Storage {
 
   int writes_left = kUnlimited;  // 0: the disk is full
   bool is_database_away = false;
+  bool is_database_read_only = false;
 };
 
 // While this exists, every flush of a file counts against `storage`.

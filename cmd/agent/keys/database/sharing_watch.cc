@@ -233,6 +233,12 @@ void SharingWatch::NoteAnswer(const std::string& name, const KeyClaim* claim) {
   set(&takers_, claim != nullptr && claim->takes_keys);
 }
 
+void SharingWatch::NoteProbed(const std::string& name) {
+  if (!is_kept()) return;
+  const MutexLock lock(mutex_);
+  first_rows_.MarkMoved(name);
+}
+
 bool SharingWatch::MayRecord(const KeyMember& row) const {
   const MutexLock lock(mutex_);
   if (apart_.names().contains(row.name) || unsure_.contains(row.name)) return false;

@@ -56,6 +56,8 @@ class SharingWatch {
   bool WantsAnswers(int64_t now_ms);
   // The member said what it holds, and what is in its way; nothing: that nobody keeps its keys.
   void NoteAnswer(const std::string& name, const KeyClaim* claim);
+  // The member has passed the store probe. From the next Note on, that counts like a write.
+  void NoteProbed(const std::string& name);
   // Whether the row of a member may be written by others, from its word. On a server that may be
   // each host's own only once the member was seen to write it, since a row that moves proves that.
   bool MayRecord(const KeyMember& row) const;

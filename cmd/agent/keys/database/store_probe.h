@@ -1,10 +1,17 @@
-// Finds out which members use this node's database, for `sotto keys verify`.
+// Finds out which members use this node's database server.
 //
 // A copy has the same rows and the same identity. So the node writes a note with a random name, and
-// asks the members whether they can read it. Threads: any; calls block on the database.
+// asks the members whether they can read it. A member with a read-only role cannot write its row,
+// and would seem to use another database. This node writes that row once the member has passed.
+// Threads: Step on the key thread; the rest on any but the strand. Calls block on the database.
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
 
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -16,6 +23,7 @@
 #include "cmd/agent/keys/key_hosts.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/keys/scheduling/key_scheduler.h"
+#include "gossip/base/mutex.h"
 #include "store/sql/database.h"
 
 namespace sotto {
@@ -47,10 +55,44 @@ class StoreProbe {
   KeyCheck Verify(const std::vector<LivingMember>& living, const std::vector<std::string>& rowless,
                   Instant deadline) const;
 
+  // Probes the members whose rows do not show that they use this server. It does not wait for their
+  // answers, which a later step processes.
+  void Step(const KeyRows& rows, KeyTable& table);
+  // The same for a command that has just asked the members for their keys. It waits for the
+  // answers, and returns whether a member has passed.
+  bool AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant deadline);
+
  private:
+  // The node can deliver an answer after the probe has ended.
+  struct Inbox {
+    Mutex mutex;
+    AgentEnv::Answers answers ABSL_GUARDED_BY(mutex);
+  };
+  struct OpenProbe {
+    uint64_t number = 0;
+    std::vector<std::string> names;
+    int64_t end_ms = 0;
+    std::shared_ptr<Inbox> inbox;
+  };
+  struct Retry {
+    int64_t at_ms = 0, pause_ms = 0;
+  };
+
+  absl::StatusOr<uint64_t> WriteNote() const;
+  void DeleteNote(uint64_t number) const;
+  QueryParams QueryFor(uint64_t number, const std::vector<std::string>& names) const;
   AgentEnv::Answers Collect(const std::vector<std::string>& names, Instant deadline) const;
+  std::vector<std::string> Doubtful(const KeyRows& rows, bool with_optional) const;
+  void Begin(std::vector<std::string> names);
+  bool TryFinish(const OpenProbe& probe, KeyTable& table);
+  bool Admit(const std::vector<std::string>& names, AgentEnv::Answers answers, KeyTable& table);
 
   const Parts parts_;
+  std::atomic<int64_t> next_command_probe_ms_{0};
+
+  // Only the key thread uses these.
+  std::optional<OpenProbe> open_;
+  std::map<std::string, Retry> retries_;
 };
 
 }  // namespace sotto

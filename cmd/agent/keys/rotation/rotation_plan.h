@@ -73,6 +73,7 @@ class FirstRows {
  public:
   void Note(const KeyRows& rows);
   void Forget(const std::string& name) { seen_ms_.erase(name); }
+  void MarkMoved(const std::string& name) { seen_ms_[name] = 0; }
   bool HasMoved(const KeyMember& row) const;
 
  private:
