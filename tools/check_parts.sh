@@ -196,6 +196,7 @@ check_kubernetes() {
 }
 
 check_embedding() {
+  step "missing libraries, and libraries in another prefix" 900 tests/examples/system_libraries.py
   step "examples from a git URL: Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
     tests/examples/from_git.py
 }

@@ -5,6 +5,7 @@ Abseil from source, and those cannot be mixed with the system's Abseil.
 """
 
 load("@rules_cc//cc:defs.bzl", "cc_library")
+load("@sotto_system//:found.bzl", "SEARCH_PATHS")
 
 def sotto_proto_library(name, src):
     """A cc_library of the code that protoc generates.
@@ -30,5 +31,5 @@ def sotto_proto_library(name, src):
         name = name,
         srcs = [stem + ".pb.cc"],
         hdrs = [stem + ".pb.h"],
-        deps = ["@com_google_protobuf//:protobuf"],
+        deps = ["@com_google_protobuf//:protobuf"] + SEARCH_PATHS,
     )

@@ -7,6 +7,7 @@ import shlex
 import sys
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from find_program import find_program  # noqa: E402
 from source_tree import ROOT  # noqa: E402
 
 _NGINX = """\
@@ -55,11 +56,11 @@ class Installation:
         return f"{self.root}/usr/share/sotto/render/{name}"
 
     def nginx(self) -> list[str]:
-        return ["/usr/sbin/nginx", "-e", "stderr", "-p", self.root, "-c", "nginx.conf"]
+        return [find_program("nginx"), "-e", "stderr", "-p", self.root, "-c", "nginx.conf"]
 
     def haproxy(self, more: str = "") -> list[str]:
         """In master-worker mode, as in Debian's unit."""
-        return ["/usr/sbin/haproxy", "-W", "-db", "-f", f"{self.root}/etc/haproxy/haproxy.cfg",
+        return [find_program("haproxy"), "-W", "-db", "-f", f"{self.root}/etc/haproxy/haproxy.cfg",
                 "-f", more or f"{self.root}/etc/haproxy/conf.d"]
 
     def unit(self, instance: str, reload: str) -> tuple[list[str], dict[str, str]]:

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/find_program.h"
 
 namespace sotto {
 namespace {
@@ -47,7 +48,7 @@ class DatabaseClient : public DaemonTest {
 
 TEST_F(DatabaseClient, NoProgramLinksAClientLibrary) {
   for (const std::string& program : {TestSottod(), TestSotto()}) {
-    const Ended listed = Run({"/usr/bin/ldd", program});
+    const Ended listed = Run({FindProgram("ldd"), program});
     EXPECT_EQ(listed.exit, 0) << listed.output;
     EXPECT_NE(listed.output.find("libsqlite3.so"), std::string::npos) << listed.output;
     for (const char* client : {"libpq", "libmariadb", "libldap", "libkrb5"}) {

@@ -12,6 +12,7 @@
 
 #include "tests/e2e/tool.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 #include "tests/support/wait.h"
 
@@ -19,8 +20,6 @@ namespace sotto {
 namespace {
 
 using ::testing::HasSubstr;
-
-constexpr char kClockLibrary[] = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 
 class Issuers : public DaemonTest {
  protected:
@@ -140,9 +139,10 @@ class IssuersWithClock : public Issuers {
 #ifdef SOTTO_SANITIZER
     GTEST_SKIP() << "the sanitizer's runtime and libfaketime both need to be loaded first";
 #endif
+    ASSERT_TRUE(HasProgram("faketime")) << "tools/setup ci installs faketime";
     SetDay(0);
     LabOptions options;
-    options.env = {{"LD_PRELOAD", kClockLibrary},
+    options.env = {{"LD_PRELOAD", FaketimeLibrary()},
                    {"DONT_FAKE_MONOTONIC", "1"},
                    {"FAKETIME_TIMESTAMP_FILE", folder_.File("clock")},
                    {"FAKETIME_CACHE_DURATION", "1"}};

@@ -16,6 +16,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/demo/process.h"
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 #include "tests/support/unix_http.h"
 #include "tests/support/wait.h"
@@ -25,14 +26,13 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr char kPrometheus[] = "/usr/bin/prometheus";
 constexpr char kFolder[] = "cmd/sottod/monitoring";
 constexpr uint16_t kHttpPort = 7951, kPrometheusPort = 9090;
 
 class MonitoringTest : public DaemonTest {
  protected:
   void SetUp() override {
-    ASSERT_EQ(access(kPrometheus, X_OK), 0)
+    ASSERT_TRUE(HasProgram("prometheus"))
         << "this test needs Debian's package prometheus: tools/setup ci";
   }
 
@@ -65,7 +65,7 @@ class MonitoringTest : public DaemonTest {
                           << "scrape_configs:\n  - job_name: sotto\n    static_configs:\n"
                           << "      - targets: [" << absl::StrJoin(targets, ", ") << "]\n";
     auto started = ChildProcess::Start(
-        {.argv = {kPrometheus, "--config.file=" + config,
+        {.argv = {FindProgram("prometheus"), "--config.file=" + config,
                   "--storage.tsdb.path=" + folder_.File("tsdb"),
                   absl::StrCat("--web.listen-address=", IpOf(0), ":", kPrometheusPort),
                   "--log.level=warn"},

@@ -7,12 +7,12 @@
 #include <fstream>
 
 #include "tests/support/daemon_cluster.h"
+#include "tests/support/find_program.h"
 #include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
 
-constexpr char kClockLibrary[] = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 constexpr int kNodes = 5;
 constexpr int64_t kDay = 86'400;
 
@@ -22,12 +22,12 @@ class Years : public DaemonTest {
 #ifdef SOTTO_SANITIZER
     GTEST_SKIP() << "the sanitizer's runtime has to be loaded first, and so has the clock's";
 #endif
-    ASSERT_TRUE(std::filesystem::exists(kClockLibrary)) << "tools/setup ci installs faketime";
+    ASSERT_TRUE(HasProgram("faketime")) << "tools/setup ci installs faketime";
     SetDay(0);
     LabOptions options;
     options.sotto = std::filesystem::current_path().string() + "/cmd/sotto/sotto";
     options.relay = false;
-    options.env = {{"LD_PRELOAD", kClockLibrary},
+    options.env = {{"LD_PRELOAD", FaketimeLibrary()},
                    {"DONT_FAKE_MONOTONIC", "1"},
                    {"FAKETIME_TIMESTAMP_FILE", ClockFile()},
                    {"FAKETIME_CACHE_DURATION", "1"}};

@@ -20,6 +20,7 @@
 #include "absl/strings/str_join.h"
 #include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
+#include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 
 namespace sotto {
@@ -44,15 +45,6 @@ absl::StatusOr<int> NewNamespace() {
 }
 
 std::string PathOf(int fd) { return absl::StrCat("/proc/", getpid(), "/fd/", fd); }
-
-// Where a tool of the system lies; its name if nowhere.
-std::string Program(std::string_view name) {
-  for (const char* folder : {"/usr/sbin/", "/sbin/", "/usr/bin/", "/bin/"}) {
-    const std::string path = absl::StrCat(folder, std::string(name));
-    if (access(path.c_str(), X_OK) == 0) return path;
-  }
-  return std::string(name);
-}
 
 std::string Must(absl::StatusOr<std::string> result) {
   if (!result.ok()) std::cerr << result.status() << std::endl;
@@ -88,11 +80,12 @@ absl::Status HostNetwork::Connect() {
     absl::StrAppend(&lines, "link add name port", i, " type veth peer name eth0 netns ",
                     PathOf(net_namespace(i)), "\nlink set dev port", i, " master sw up\n");
   }
-  SOTTO_RETURN_IF_ERROR(RunIn(switch_, {Program("ip"), "-batch", "-"}, lines).status());
+  SOTTO_RETURN_IF_ERROR(RunIn(switch_, {FindProgram("ip"), "-batch", "-"}, lines).status());
   for (int i = 0; i < size(); i++) {
     lines = absl::StrCat("link set dev lo up\naddr add ", ip(i),
                          "/24 dev eth0\nlink set dev eth0 up\n");
-    SOTTO_RETURN_IF_ERROR(RunIn(net_namespace(i), {Program("ip"), "-batch", "-"}, lines).status());
+    SOTTO_RETURN_IF_ERROR(
+        RunIn(net_namespace(i), {FindProgram("ip"), "-batch", "-"}, lines).status());
   }
   return absl::OkStatus();
 }
@@ -126,8 +119,8 @@ void HostNetwork::Apply(int host) const {
   const std::string rules =
       absl::StrCat("flush ruleset\ntable ip faults {\n", chain("input", it.arriving),
                    chain("output", it.leaving), "}\n");
-  Must(RunIn(net_namespace(host), {Program("nft"), "-f", "-"}, rules));
-  Must(RunIn(switch_, {Program("ip"), "link", "set", "dev", absl::StrCat("port", host),
+  Must(RunIn(net_namespace(host), {FindProgram("nft"), "-f", "-"}, rules));
+  Must(RunIn(switch_, {FindProgram("ip"), "link", "set", "dev", absl::StrCat("port", host),
                        it.unplugged ? "down" : "up"}));
 }
 
@@ -183,7 +176,8 @@ void HostNetwork::Heal() {
 }
 
 int64_t HostNetwork::Taken(int host) const {
-  const std::string rules = Must(RunIn(net_namespace(host), {Program("nft"), "list", "ruleset"}));
+  const std::string rules =
+      Must(RunIn(net_namespace(host), {FindProgram("nft"), "list", "ruleset"}));
   static const std::regex kCounter("counter packets ([0-9]+)");
   int64_t out = 0;
   for (std::sregex_iterator it(rules.begin(), rules.end(), kCounter), end; it != end; ++it) {

@@ -1,4 +1,8 @@
+#if __has_include(<mariadb/mysql.h>)
 #include <mariadb/mysql.h>
+#else
+#include <mysql.h>
+#endif
 #include <signal.h>
 #include <unistd.h>
 
@@ -11,6 +15,7 @@
 #include "absl/strings/str_split.h"
 #include "gossip/base/check.h"
 #include "tests/support/database_server.h"
+#include "tests/support/find_program.h"
 
 namespace sotto {
 namespace {
@@ -98,7 +103,7 @@ class MariadbServer : public DatabaseServer {
 
  protected:
   std::string Program() const override {
-    return mysql_bin_ != nullptr ? absl::StrCat(mysql_bin_, "/mysqld") : "/usr/sbin/mariadbd";
+    return mysql_bin_ != nullptr ? absl::StrCat(mysql_bin_, "/mysqld") : FindProgram("mariadbd");
   }
 
   std::vector<std::string> Arguments() const override {
@@ -141,6 +146,18 @@ class MariadbServer : public DatabaseServer {
   std::string Data() const { return folder_.File("data"); }
   std::string Socket() const { return folder_.File("sql.sock"); }
 
+  // The directory and the names of the SQL scripts differ by version and by distribution.
+  std::string SystemScriptPrefix() const {
+    const auto share = std::filesystem::canonical(Program()).parent_path() / "../share";
+    for (const char* directory : {"mariadb", "mysql", "."}) {
+      for (const char* name : {"mariadb", "mysql"}) {
+        std::string prefix = share / directory / name;
+        if (std::filesystem::exists(prefix + "_system_tables.sql")) return prefix;
+      }
+    }
+    return "";
+  }
+
   // What mariadb-install-db does, without the tables of help texts and the waits for the disk.
   void MakeSystemTables() const {
     if (mysql_bin_ != nullptr) {
@@ -156,8 +173,7 @@ class MariadbServer : public DatabaseServer {
     const std::string script = folder_.File("system.sql");
     std::ofstream out(script);
     out << "USE mysql;\nSET @auth_root_socket = NULL;\nSET @skip_auth_anonymous = 1;\n";
-    const bool is_renamed = std::filesystem::exists("/usr/share/mariadb/mariadb_system_tables.sql");
-    const char* prefix = is_renamed ? "/usr/share/mariadb/mariadb" : "/usr/share/mysql/mysql";
+    const std::string prefix = SystemScriptPrefix();
     for (const char* part : {"_system_tables.sql", "_system_tables_data.sql"}) {
       std::ifstream in(absl::StrCat(prefix, part));
       SOTTO_CHECK(in.good());

@@ -8,6 +8,7 @@ import shutil
 import signal
 from collections.abc import Iterator, Sequence
 
+from find_program import postgres_directory
 from local_cluster import Cluster, loopback_addresses, temporary_directory
 from waiting import Failure, wait_for
 
@@ -23,8 +24,7 @@ class Postgres:
         self._prefix = prefix
         self._settings = [f"--{setting}" for setting in settings]
         self._cluster, self._directory, self._address = cluster, directory, address
-        self._programs = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin/postgres"),
-                             key=lambda path: float(path.parts[-3])).parent
+        self._programs = postgres_directory()
         self._login = ("-h", str(directory), "-U", "postgres")
         self._data = directory / "data"
         self._dump = ""

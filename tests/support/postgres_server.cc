@@ -1,4 +1,8 @@
+#if __has_include(<postgresql/libpq-fe.h>)
 #include <postgresql/libpq-fe.h>
+#else
+#include <libpq-fe.h>
+#endif
 #include <signal.h>
 #include <unistd.h>
 
@@ -14,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "tests/support/database_server.h"
+#include "tests/support/find_program.h"
 #include "tests/support/wait.h"
 
 namespace sotto {
@@ -21,10 +26,12 @@ namespace {
 
 constexpr char kAdmin[] = "administrator";
 
-// Debian installs the server's programs outside PATH, in a directory for each major version.
 std::string PostgresProgram(std::string_view name) {
   if (const char* bin = std::getenv("SOTTO_POSTGRES_BIN"))
     return absl::StrCat(bin, "/", std::string(name));
+  if (HasProgram("postgres"))
+    return std::filesystem::canonical(FindProgram("postgres")).replace_filename(name);
+  // Debian installs the server's programs outside PATH, in a directory for each major version.
   std::error_code error;
   int newest_major = 0;
   for (const auto& entry : std::filesystem::directory_iterator("/usr/lib/postgresql", error)) {

@@ -1,14 +1,14 @@
 """Runs a file of Python unittest cases, and reports each case to Bazel."""
 
+load("@sotto_system//:found.bzl", "PYTHON")
 load(":command_test.bzl", "command_test", "suite_tags")
 
 PROGRAMS = ["//cmd/sotto", "//cmd/sottod"]
 
-# Debian's Python packages are for /usr/bin/python3, which may not be the first on PATH.
 _RUN = """\
 export SOTTO_BIN="$PWD/cmd" PYTHONDONTWRITEBYTECODE=1
 {enter}
-exec /usr/bin/python3 tests/support/run_unittest.py {source}"""
+exec {python} tests/support/run_unittest.py {source}"""
 
 def python_test(
         name,
@@ -35,6 +35,7 @@ def python_test(
         size = size,
         command = _RUN.format(
             enter = 'cd "$(dirname "$(realpath WORKSPACE)")"' if reads_whole_tree else "",
+            python = PYTHON,
             source = src.lstrip("/").replace(":", "/"),
         ),
         data = [src, "//:WORKSPACE", "//tests/support:python"] + data +

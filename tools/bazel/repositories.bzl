@@ -6,7 +6,7 @@ of sotto's own tree. Nothing is downloaded (docs/internals/decisions/0038-cmake-
     sotto_repositories()
 """
 
-load(":abseil.bzl", "system_abseil")
+load(":system.bzl", "system_libraries", "system_protobuf")
 
 _DEBIAN = {
     "bazel_skylib": "/usr/share/bazel/tools/skylib",
@@ -35,11 +35,7 @@ def sotto_repositories():
     for name in ("rules_cc", "remote_coverage_tools"):
         if name not in there:
             _part(name = name)
-    if "sotto_abseil" not in there:
-        system_abseil(name = "sotto_abseil")
+    if "sotto_system" not in there:
+        system_libraries(name = "sotto_system")
     if "com_google_protobuf" not in there:
-        native.new_local_repository(
-            name = "com_google_protobuf",
-            build_file = str(Label("//tools/bazel:protobuf.BUILD")),
-            path = "/usr/include/google/protobuf",
-        )
+        system_protobuf(name = "com_google_protobuf", toolchain = True)

@@ -113,7 +113,10 @@ def link_options(machine: Machine) -> list[str]:
 
 
 def bazel_flags(machine: Machine) -> list[str]:
-    return [*machine.bazel_flags(), *(f"--linkopt={option}" for option in link_options(machine))]
+    # Debian's .pc files come first, so that a library in another prefix cannot replace an archive.
+    debian = f"/usr/lib/{output('gcc', '-print-multiarch')}/pkgconfig:/usr/share/pkgconfig"
+    return [*machine.bazel_flags(), f"--repo_env=PKG_CONFIG_PATH={debian}",
+            *(f"--linkopt={option}" for option in link_options(machine))]
 
 
 def _copyright(machine: Machine, component: Component) -> str:

@@ -134,7 +134,7 @@ def installed_text(text: str) -> str:
 def check_links(flags: Iterable[str]) -> None:
     """Every system library that the build links with stands in SYSTEM."""
     for flag in flags:
-        known = flag.startswith("-Wl,") or any(re.fullmatch(s.links, flag) for s in SYSTEM)
+        known = flag.startswith(("-Wl,", "-L")) or any(re.fullmatch(s.links, flag) for s in SYSTEM)
         if not known:
             raise ContentsError(f"{flag} is linked with and not in SYSTEM of "
                                 "tools/package/contents.py")

@@ -11,6 +11,7 @@
 #include "cmd/sottod/admin/metrics.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/cmd/sottod/matched_names.h"
+#include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 
@@ -31,7 +32,7 @@ std::string OutputOf(const std::string& command) {
 }
 
 void NeedPromtool() {
-  ASSERT_EQ(access("/usr/bin/promtool", X_OK), 0) << "this test needs Debian's package prometheus";
+  ASSERT_TRUE(HasProgram("promtool")) << "this test needs Debian's package prometheus";
 }
 
 TEST(Metrics, PassPromtoolCheck) {

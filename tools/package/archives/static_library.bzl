@@ -30,8 +30,9 @@ def _static_library_impl(ctx):
     arguments.add("qcsD")
     arguments.add(archive)
     arguments.add_all(objects)
-    ctx.actions.run(
-        executable = "/usr/bin/ar",
+    ctx.actions.run_shell(
+        command = 'ar "$@"',
+        use_default_shell_env = True,
         arguments = [arguments],
         inputs = objects,
         outputs = [archive],

@@ -1,0 +1,151 @@
+"""Searches the system for sotto's dependencies, through pkg-config, the compiler and PATH."""
+
+# The environment variables that can change the result.
+SEARCH_VARIABLES = ["CC", "PATH", "PKG_CONFIG_LIBDIR", "PKG_CONFIG_PATH"]
+
+def _dependency(name, package, module = None, headers = [], library = None, only_tests = False):
+    """Describes a library or a program.
+
+    Args:
+      name: its name in the message.
+      package: the Debian package.
+      module: its name for pkg-config. It is also found without a .pc file, on the default paths.
+      headers: one of these must exist.
+      library: a library file to look for, if distributions package it apart from the headers.
+      only_tests: the programs build without it.
+    """
+    return struct(
+        name = name,
+        package = package,
+        module = module,
+        headers = headers,
+        library = library,
+        only_tests = only_tests,
+    )
+
+_LIBRARIES = [
+    _dependency("Abseil", "libabsl-dev", "absl_base", ["absl/status/statusor.h"]),
+    # Boost 1.81 added this header.
+    _dependency("Boost 1.81 or later", "libboost1.81-dev", headers = ["boost/url.hpp"]),
+    _dependency("Boost.JSON", "libboost-json1.81-dev", None, ["boost/json.hpp"], "boost_json"),
+    _dependency("CLI11", "libcli11-dev", "CLI11", ["CLI/CLI.hpp"]),
+    _dependency("kainjow Mustache", "libkainjow-mustache-dev", headers = ["kainjow/mustache.hpp"]),
+    _dependency("ldns", "libldns-dev", "ldns", ["ldns/ldns.h"]),
+    _dependency("libmnl", "libmnl-dev", "libmnl", ["libmnl/libmnl.h"]),
+    _dependency("libpq", "libpq-dev", "libpq", ["postgresql/libpq-fe.h", "libpq-fe.h"]),
+    _dependency("libxcrypt", "libcrypt-dev", "libxcrypt", ["crypt.h"]),
+    _dependency("MariaDB client", "libmariadb-dev", "libmariadb", ["mariadb/mysql.h", "mysql.h"]),
+    _dependency("OpenSSL 3 or later", "libssl-dev", "libssl", ["openssl/core_names.h"]),
+    _dependency("protobuf", "libprotobuf-dev", "protobuf", ["google/protobuf/message.h"]),
+    _dependency("SQLite", "libsqlite3-dev", "sqlite3", ["sqlite3.h"]),
+    _dependency("toml++", "libtomlplusplus-dev", "tomlplusplus", ["toml++/toml.h"]),
+    _dependency("GoogleTest", "libgtest-dev", "gtest", ["gtest/gtest.h"], only_tests = True),
+    _dependency("GoogleMock", "libgmock-dev", "gmock", ["gmock/gmock.h"], only_tests = True),
+]
+
+def pkg_config(context, *arguments):
+    """The words that pkg-config prints. There are none if it fails or is not installed."""
+    program = context.which("pkg-config")
+    if not program:
+        return []
+    result = context.execute([program] + list(arguments))
+    if result.return_code != 0:
+        return []
+
+    # A backslash precedes each space inside a path.
+    words = result.stdout.strip().replace("\\ ", "\n").split(" ")
+    return [word.replace("\n", " ") for word in words if word]
+
+def find_protoc(context):
+    """The path of protoc, or None. Its version must match the library, so PATH comes second."""
+    for prefix in pkg_config(context, "--variable=exec_prefix", "protobuf"):
+        if context.path(prefix + "/bin/protoc").exists:
+            return prefix + "/bin/protoc"
+    return context.which("protoc")
+
+def _find_python(context):
+    """Returns an interpreter or None, and whether it has the module that the tests need."""
+
+    # The distribution installs modules for its own Python, which pyenv or conda can hide on PATH.
+    directories = ["/usr/bin"] + context.os.environ.get("PATH", "").split(":")
+    programs = [directory + "/python3" for directory in directories if directory.startswith("/")]
+    programs = [program for program in programs if context.path(program).exists]
+    probe = "import importlib.util, sys; sys.exit(not importlib.util.find_spec('xmlrunner'))"
+    for program in programs:
+        if context.execute([program, "-c", probe]).return_code == 0:
+            return program, True
+    return programs[0] if programs else None, False
+
+def _visible_libraries(context, compiler, include_dirs):
+    """The names of the libraries whose header the compiler finds, or None if it cannot run."""
+    context.file("probe.cc", "".join([
+        '#if __has_include(<%s>)\n"%s"\n#endif\n' % (header, library.name)
+        for library in _LIBRARIES
+        for header in library.headers
+    ]))
+    result = context.execute([compiler, "-E", "-P", "probe.cc"] + ["-I" + d for d in include_dirs])
+    return result.stdout.split('"') if result.return_code == 0 else None
+
+def _has_library_file(context, compiler, name, library_dirs):
+    for file in ["lib%s.so" % name, "lib%s.a" % name]:
+        if any([context.path(directory + "/" + file).exists for directory in library_dirs]):
+            return True
+        if context.execute([compiler, "-print-file-name=" + file]).stdout.startswith("/"):
+            return True
+    return False
+
+def _is_default_library_dir(directory):
+    parent, _, name = directory.rpartition("/")
+    return directory in ["/usr/lib", "/usr/lib64"] or (parent == "/usr/lib" and "-linux-" in name)
+
+def _extra_directories(context, visible):
+    """The include and library directories that pkg-config adds to the compiler's own.
+
+    Naming a default directory would put it before a sysroot, and before the release's archives.
+    """
+    include_dirs, library_dirs = {}, {}
+    for library in _LIBRARIES:
+        if not library.module:
+            continue
+        for flag in pkg_config(context, "--cflags-only-I", "--libs-only-L", library.module):
+            if not context.path(flag[2:]).exists:
+                continue
+            directory = str(context.path(flag[2:]).realpath)
+            if flag.startswith("-L") and not _is_default_library_dir(directory):
+                library_dirs[directory] = True
+            elif flag.startswith("-I") and directory != "/usr/include":
+                if not (library.name in visible and directory.startswith("/usr/include/")):
+                    include_dirs[directory] = True
+    return list(include_dirs), list(library_dirs)
+
+def search(context):
+    """Returns a struct of include_dirs, library_dirs, python and the missing dependencies."""
+    compiler = context.os.environ.get("CC", "").strip() or "gcc"
+    visible = _visible_libraries(context, compiler, [])
+    include_dirs, library_dirs = _extra_directories(context, visible or [])
+    if include_dirs:
+        visible = _visible_libraries(context, compiler, include_dirs)
+    python, has_xmlrunner = _find_python(context)
+
+    missing = [dependency for found, dependency in [
+        (visible != None, _dependency("the C++ compiler " + compiler, "g++")),
+        (context.which("pkg-config"), _dependency("pkg-config", "pkgconf")),
+        (find_protoc(context), _dependency("protoc", "protobuf-compiler")),
+        (python, _dependency("Python 3", "python3")),
+        (has_xmlrunner, _dependency("Python's xmlrunner", "python3-xmlrunner", only_tests = True)),
+    ] if not found]
+    for one in _LIBRARIES:
+        if visible == None:
+            found = not one.module or pkg_config(context, "--modversion", one.module)
+        else:
+            found = one.name in visible and (
+                not one.library or _has_library_file(context, compiler, one.library, library_dirs)
+            )
+        if not found:
+            missing.append(one)
+    return struct(
+        include_dirs = include_dirs,
+        library_dirs = library_dirs,
+        python = python,
+        missing = missing,
+    )

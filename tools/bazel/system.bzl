@@ -1,0 +1,134 @@
+"""The repositories that describe the system's libraries. WORKSPACE and MODULE.bazel share them."""
+
+load(":search.bzl", "SEARCH_VARIABLES", "find_protoc", "pkg_config", "search")
+
+# The parts of Abseil that sotto may use. pkg-config adds the libraries that these need, which
+# change with each release.
+_ABSEIL_MODULES = [
+    "absl_cord",
+    "absl_flat_hash_map",
+    "absl_status",
+    "absl_statusor",
+    "absl_str_format",
+    "absl_strings",
+    "absl_time",
+    # From version 22, protobuf's generated code calls Abseil too.
+    "protobuf",
+]
+
+_MISSING = """sotto cannot be built, because these dependencies were not found:
+  %s
+Install them with their development files, or add the directory of their .pc files to
+PKG_CONFIG_PATH. On Debian, run `tools/setup check`. See sotto's docs/building.md."""
+
+_BUILD_START = """\
+load("@rules_cc//cc:defs.bzl", "cc_library")
+
+package(default_visibility = ["//visibility:public"])
+"""
+
+_SEARCH_PATHS = """
+cc_library(
+    name = "search_paths",
+    includes = %r,
+    linkopts = %r,
+    textual_hdrs = glob(["include/**"], allow_empty = True),
+)
+"""
+
+_PROTOBUF = """
+cc_library(
+    name = "protobuf",
+    linkopts = ["-lprotobuf"],
+)
+
+genrule(
+    name = "protoc_link",
+    outs = ["protoc"],
+    cmd = %r,
+    executable = True,
+)
+"""
+
+_PROTO_TOOLCHAIN = """
+proto_lang_toolchain(
+    name = "cc_toolchain",
+    blacklisted_protos = [],
+    command_line = "--cpp_out=$(OUT)",
+    runtime = ":protobuf",
+)
+"""
+
+def _describe(missing, other_lines = []):
+    return _MISSING % "\n  ".join(other_lines + [
+        "%s (Debian 12: %s)%s" % (one.name, one.package, ", for tests" if one.only_tests else "")
+        for one in missing
+    ])
+
+def _escape(path):
+    return str(path).replace(" ", "\\ ")
+
+def _system_libraries_impl(context):
+    found = search(context)
+    flags = pkg_config(context, "--static", "--libs-only-l", *_ABSEIL_MODULES)
+    if not flags:
+        fail(_describe(found.missing, ["the .pc files of Abseil or protobuf"]))
+    abseil = sorted({flag: True for flag in flags if flag.startswith("-labsl_")})
+
+    # Bazel rejects absolute include paths, so the repository links to each directory.
+    includes, linkopts = [], []
+    for directory in found.include_dirs:
+        includes.append("include/%d" % len(includes))
+        context.symlink(directory, includes[-1])
+    for directory in found.library_dirs:
+        linkopts += ["-L" + _escape(directory), "-Wl,-rpath," + _escape(directory)]
+    context.file("BUILD.bazel", _BUILD_START + _SEARCH_PATHS % (includes, linkopts))
+
+    # A dependency on another repository lengthens every compile command, so it is added on demand.
+    context.file("found.bzl", "ABSEIL_LINKOPTS = %r\nPYTHON = %r\nSEARCH_PATHS = %r\n" % (
+        abseil,
+        _escape(found.python or "python3"),
+        ["@sotto_system//:search_paths"] if includes or linkopts else [],
+    ))
+
+system_libraries = repository_rule(
+    implementation = _system_libraries_impl,
+    doc = "Defines ABSEIL_LINKOPTS, PYTHON and SEARCH_PATHS in found.bzl.",
+    environ = SEARCH_VARIABLES,
+    local = True,
+)
+
+def _system_check_impl(context):
+    missing = search(context).missing
+    if any([context.attr.tests or not one.only_tests for one in missing]):
+        fail(_describe(missing))
+    context.file("BUILD.bazel", _BUILD_START + 'filegroup(name = "passed")\n')
+
+# Bazel fetches a repository only for a target that needs it, and never caches a failed fetch.
+# The programs therefore build without the test libraries, and a new package takes effect at once.
+system_check = repository_rule(
+    implementation = _system_check_impl,
+    doc = "Defines the empty target `passed`, or fails with a list of all missing dependencies.",
+    attrs = {"tests": attr.bool(doc = "Also require what only the tests need.")},
+    environ = SEARCH_VARIABLES,
+    local = True,
+)
+
+def _system_protobuf_impl(context):
+    protoc = find_protoc(context)
+
+    # Without protoc, a target that only links the library must still build.
+    command = "ln -s %s $@" % _escape(protoc) if protoc else (
+        "protoc=$$(command -v protoc) || { echo 'protoc is not on PATH' >&2; exit 1; }; " +
+        'ln -s "$$protoc" $@'
+    )
+    toolchain = _PROTO_TOOLCHAIN if context.attr.toolchain else ""
+    context.file("BUILD.bazel", _BUILD_START + _PROTOBUF % command + toolchain)
+
+system_protobuf = repository_rule(
+    implementation = _system_protobuf_impl,
+    doc = "The system's protobuf, with the target names of com_google_protobuf.",
+    attrs = {"toolchain": attr.bool(doc = "Serve the built-in proto rules, which Bazel 9 lacks.")},
+    environ = SEARCH_VARIABLES,
+    local = True,
+)
