@@ -28,14 +28,14 @@ jobs:
           apt-get install -y --no-install-recommends bzip2 ca-certificates git
           git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - &checkout
-        uses: actions/checkout@v4
+        uses: actions/checkout@v6
         with:
           # Package versions count the commits, and upgrade tests build earlier releases.
           fetch-depth: 0
           persist-credentials: false
       - &install-micromamba
         name: Install micromamba for the programs that Debian lacks
-        uses: mamba-org/setup-micromamba@v2
+        uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -45,6 +45,23 @@ jobs:
           ln -s /opt/actionlint/bin/actionlint /usr/local/bin/
       - run: tools/setup ci
       - run: .ci/run
+
+  bazelisk:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --init
+    steps:
+      - *install-git
+      - *checkout
+      - run: tools/setup check
+      - name: Install Bazelisk, which precedes Debian's Bazel on PATH
+        run: |
+          apt-get install -y --no-install-recommends npm
+          npm install --global --prefix /usr/local @bazel/bazelisk@1.28.1
+          bazel --version | grep '^bazel 9\.'
+      - run: tools/check
 
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
