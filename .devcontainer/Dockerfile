@@ -1,6 +1,23 @@
-FROM debian:12
+# The development container. The build context is the directory tools.
+ARG BASE=docker.io/library/debian:12
 
+# tools/container builds this stage.
+FROM $BASE AS commands
+COPY setup /usr/local/sbin/sotto-setup
+RUN sotto-setup check \
+    && apt-get install -y -qq --no-install-recommends ca-certificates git tini \
+    && apt-get clean
+ARG PACKAGE_SET=check
+ARG USER_ID=1000
+ARG GROUP_ID=1000
+# After `sudo tools/check`, the build cache is mounted below /root.
+RUN sotto-setup "$PACKAGE_SET" && apt-get clean \
+    && groupadd --non-unique --gid "$GROUP_ID" developer \
+    && useradd --non-unique --uid "$USER_ID" --gid "$GROUP_ID" --no-log-init --create-home \
+        --shell /bin/bash developer \
+    && chmod 755 /root
+
+FROM commands AS editor
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends ca-certificates clangd git sudo \
-    && useradd --create-home --shell /bin/bash developer \
+    && apt-get install -y --no-install-recommends clangd sudo \
     && echo 'developer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/developer

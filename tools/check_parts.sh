@@ -14,6 +14,16 @@ packages_of() {
   esac
 }
 
+# The smallest set that serves all the given parts.
+packages_of_all() {
+  local set part
+  for set in all ci lint check; do
+    for part; do
+      [ "$(packages_of "$part")" != $set ] || { echo $set && return; }
+    done
+  done
+}
+
 describe_left_out() {
   { is_selected default || is_selected quick; } && ! is_selected extended || return 0
   printf '\nThis run leaves out:\n'
@@ -182,6 +192,7 @@ check_sites() {
 
 check_portable() {
   tests "the install script" 1800 --config=manual //tests/package:installer_test
+  tests "the development container" 3600 --config=manual //tests/package:dev_container_test
   step "build the release" 14400 tools/package/release --out "$work/release" &&
     step "the release on Debian 13, glibc 2.34, arm64 and podman" 5400 tests/package/portable.py \
       "$work/release"

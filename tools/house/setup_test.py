@@ -152,7 +152,8 @@ class Setup(unittest.TestCase):
         os.unlink(os.path.join(self.folder, "dpkg-query"))
         code, told = self.run_setup("build")
         self.assertEqual(code, 1)
-        for words in ("SETUP_NOT_DEBIAN", "Abseil", "Boost 1.81", "OpenSSL 3", "cmake -B build"):
+        for words in ("SETUP_NOT_DEBIAN", "Abseil", "Boost 1.81", "OpenSSL 3", "cmake -B build",
+                      "Podman or Docker", "Bazelisk"):
             self.assertIn(words, told)
         self.assertEqual(self.read("asked") + self.read("installed"), "")
 
