@@ -24,6 +24,8 @@ mount -o remount,bind,ro /sys/fs/cgroup
 cat >/run/containers.conf <<END
 [containers]
 cgroups = "disabled"
+# Podman's default under cgroup v1. In a private namespace, Java fails on hidden v1 mounts.
+cgroupns = "host"
 default_ulimits = ["nofile=$(ulimit -Hn):$(ulimit -Hn)", "nproc=4096:4096"]
 [engine]
 cgroup_manager = "cgroupfs"

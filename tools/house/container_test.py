@@ -12,7 +12,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 COPIED = ("tools/check", "tools/check_parts.sh", "tools/container", "tools/demo", "tools/setup",
           ".devcontainer/Dockerfile")
-REAL = "bash cat dirname grep mkdir mktemp realpath rm sed sha256sum sleep timeout".split()
+REAL = "bash cat dirname grep mkdir mktemp realpath rm sed sha256sum sleep sort timeout".split()
 
 # Writes the arguments of each subcommand to a file, such as podman.run.
 ENGINE = """\
@@ -95,8 +95,7 @@ class Container(unittest.TestCase):
         self.assertIn("tools/demo", self.arguments("podman.run"))
 
     def test_the_build_decides_whether_it_can_run_natively(self):
-        self.mock(pkg_config="", protoc="", python3="",
-                  bazel='echo "bazel $* $LACKS"; [ -z "$LACKS" ]')
+        self.mock(bazel='echo "bazel $*"; echo "  $LACKS"; [ -z "$LACKS" ]')
         self.call("tools/check")
         self.assertIn("bazel test", self.output)
         self.call("tools/check", LACKS="ldns", SOTTO_CONTAINER_ENGINE="none")
@@ -104,6 +103,8 @@ class Container(unittest.TestCase):
         self.assertFalse(self.arguments("podman.run"))
         self.assertEqual(self.call("tools/check", LACKS="ldns"), 0)
         self.assertRegex(self.output, "ldns\nRunning in the development container")
+        self.call("tools/demo", LACKS="ldns (Debian 12: libldns-dev)")
+        self.assertIn("needs:\n  ldns (Debian 12: libldns-dev)\nRunning", self.output)
 
     def test_without_a_working_engine_the_other_ways_are_printed(self):
         (self.bin / "podman").unlink()
