@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/pem_text.h"
+#include "crypto/pki/tls_handshake_internal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -103,6 +104,7 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
   SSL_CTX_set_cipher_list(raw, kCiphers);
   SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+  internal::DisableCertificateCompression(raw);
   bool is_accepted = SSL_CTX_use_certificate(raw, leaf->get()) == 1 &&
                      SSL_CTX_use_PrivateKey(raw, secret.get()) == 1;
   for (const internal::X509Ptr& one : chain) {

@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view kClassicGroups = "X25519:P-256";
 // For OpenSSL 3.5 and later. Each * sends a key share, so an older peer needs no extra round trip.
 constexpr std::string_view kHybridGroups = "*X25519MLKEM768/*X25519:P-256";
-// OpenSSL 3.2 and later would decompress an unauthenticated peer's input. Older ones ignore this.
+// Versions before 3.2 ignore these bits.
 constexpr uint64_t kNoCertificateCompression = uint64_t{3} << 32;
 #ifdef SSL_OP_NO_RX_CERTIFICATE_COMPRESSION
 static_assert(kNoCertificateCompression ==
@@ -24,10 +24,14 @@ static_assert(kNoCertificateCompression ==
 
 }  // namespace
 
+void DisableCertificateCompression(SSL_CTX* context) {
+  SSL_CTX_set_options(context, kNoCertificateCompression);
+}
+
 bool ConfigureHandshake(SSL_CTX* context) {
   // TLS 1.2 sends certificates, and so names, in clear text.
   if (SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) != 1) return false;
-  SSL_CTX_set_options(context, kNoCertificateCompression);
+  DisableCertificateCompression(context);
   for (const std::string_view list : {kHybridGroups, kClassicGroups}) {
     std::string groups(list);  // OpenSSL's macro casts away const
     ERR_clear_error();

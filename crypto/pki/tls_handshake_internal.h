@@ -6,6 +6,9 @@
 
 namespace sotto::internal {
 
+// Keeps OpenSSL 3.2 and later from decompressing an unauthenticated peer's input.
+void DisableCertificateCompression(SSL_CTX* context);
+
 // Requires TLS 1.3, prefers post-quantum key exchange, and disables certificate compression.
 // False if OpenSSL refuses a setting.
 bool ConfigureHandshake(SSL_CTX* context);

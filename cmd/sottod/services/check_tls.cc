@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/pem_text.h"
+#include "crypto/pki/tls_handshake_internal.h"
 #include "gossip/base/endpoint_text.h"
 #include "store/files/file_rules.h"
 #include "store/sql/store_url.h"
@@ -21,7 +22,19 @@ namespace {
 
 using CheckContext = std::shared_ptr<SSL_CTX>;
 
-CheckContext NewCheckContext() { return {SSL_CTX_new(TLS_client_method()), &SSL_CTX_free}; }
+CheckContext NewCheckContext() {
+  CheckContext context(SSL_CTX_new(TLS_client_method()), &SSL_CTX_free);
+  if (context == nullptr) return context;
+  internal::DisableCertificateCompression(context.get());
+  // A post-quantum key share splits the hello into two segments, which some servers and paths
+  // cannot handle. A server can still ask for that group. Older OpenSSL versions reject this list,
+  // and keep their default.
+  std::string groups =
+      "*X25519:P-256:X448:P-521:P-384:ffdhe2048:ffdhe3072:ffdhe4096:X25519MLKEM768";
+  SSL_CTX_set1_groups_list(context.get(), groups.data());
+  ERR_clear_error();
+  return context;
+}
 
 bool TrustCertificates(const std::string& pem, X509_STORE* store) {
   bool has_one = false;
