@@ -172,8 +172,8 @@ void StaleProber::Update(Instant now) {
   const bool may_begin_early =
       was_alone_ && is_alone_ && view_->standing.announced && !stale.accepting.empty();
   // The answers must not stop between the first contact and the arrival of the members' state.
-  stale.is_served_early =
-      !state_->ready() && (may_begin_early || node_.State()->stale()->is_served_early);
+  const bool continues_early = !is_alone_ && node_.State()->stale()->is_served_early;
+  stale.is_served_early = !state_->ready() && (may_begin_early || continues_early);
   for (const StoredInstance& stored : restored_) {
     const ServiceInstance& one = stored.instance;
     if (stale.is_cut_off || IsListedDead(one.member, now) || AcceptsProbes(stale, one)) {

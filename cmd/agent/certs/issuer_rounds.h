@@ -1,5 +1,5 @@
 // An issuer's renewal rounds. A round asks all members for certificate requests, then signs and
-// sends the certificates that are due (decision 0020).
+// sends the certificates that are due (decision 0029).
 //
 // Threads: Wake from any; otherwise as Reconciler.
 #ifndef SOTTO_CMD_AGENT_CERTS_ISSUER_ROUNDS_H_
