@@ -19,7 +19,8 @@ _ABSEIL_MODULES = [
 _MISSING = """sotto cannot be built, because these dependencies were not found:
   %s
 Install them with their development files, or add the directory of their .pc files to
-PKG_CONFIG_PATH. On Debian, run `tools/setup check`. See sotto's docs/building.md."""
+PKG_CONFIG_PATH. Then run `bazel shutdown`. On Debian, run `tools/setup check` instead.
+See sotto's docs/building.md."""
 
 _BUILD_START = """\
 load("@rules_cc//cc:defs.bzl", "cc_library")
@@ -104,8 +105,8 @@ def _system_check_impl(context):
         fail(_describe(missing))
     context.file("BUILD.bazel", _BUILD_START + 'filegroup(name = "passed")\n')
 
-# Bazel fetches a repository only for a target that needs it, and never caches a failed fetch.
-# The programs therefore build without the test libraries, and a new package takes effect at once.
+# Bazel fetches a repository only for a target that needs it.
+# The programs therefore build without the test libraries.
 system_check = repository_rule(
     implementation = _system_check_impl,
     doc = "Defines the empty target `passed`, or fails with a list of all missing dependencies.",

@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 from typing import Iterable
@@ -17,6 +18,9 @@ LIBRARY_TARGETS = tuple(library.bazel for library in contents.LIBRARIES)
 
 
 def bazel(verb: str, *rest: str) -> list[str]:
+    # Packaging needs Debian's version, also from Bazelisk. Debian's launcher rejects the variable.
+    if (found := shutil.which("bazel")) and os.path.realpath(found) != "/usr/bin/bazel":
+        os.environ.setdefault("USE_BAZEL_VERSION", "4.2.3")
     startup = shlex.split(os.environ.get("SOTTO_BAZEL_STARTUP", ""))
     if not startup and not os.access(os.environ.get("HOME", "/nonexistent"), os.W_OK):
         folder = os.environ.get("TMPDIR", "/tmp")
