@@ -267,6 +267,16 @@ struct PingResult {
   std::optional<Duration> udp;
   std::optional<Duration> tcp;  // over an open stream, after TLS
   std::string tls_group{};      // the key exchange of that stream; empty if it gave no answer
+
+  // For `auto [udp, tcp] = result`.
+  template <size_t Index>
+  std::optional<Duration>& get() {
+    return Index == 0 ? udp : tcp;
+  }
+  template <size_t Index>
+  const std::optional<Duration>& get() const {
+    return Index == 0 ? udp : tcp;
+  }
 };
 // A query, by the hash of its statement: from Node::Query, and in ReceivedQuery::id.
 using QueryId = Hash256;
@@ -462,5 +472,12 @@ class Node::Subscription {
 };
 
 }  // namespace sotto
+
+template <>
+struct std::tuple_size<sotto::PingResult> : std::integral_constant<size_t, 2> {};
+template <size_t Index>
+struct std::tuple_element<Index, sotto::PingResult> {
+  using type = std::optional<sotto::Duration>;
+};
 
 #endif  // SOTTO_GOSSIP_NODE_H_

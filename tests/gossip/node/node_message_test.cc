@@ -455,6 +455,8 @@ TEST_F(NodeMessageTest, PingsAreTimedByDatagramAndStream) {
   EXPECT_LT(both->udp->millis(), 5'000);
   EXPECT_GT(both->tcp->nanos(), 0);
   EXPECT_TRUE(both->tls_group.starts_with("X25519")) << both->tls_group;
+  const auto [udp, tcp] = *both;
+  EXPECT_TRUE(udp == both->udp && tcp == both->tcp);
   EXPECT_EQ("MEMBER_UNKNOWN", ErrorCode(a_->Ping("nobody", seconds(1)).status()));
   EXPECT_EQ("MEMBER_IS_SELF", ErrorCode(a_->Ping("a", seconds(1)).status()));
   b_.reset();
