@@ -117,6 +117,8 @@ class Rootless(Rootful):
     @classmethod
     def setUpClass(cls):
         """Copies root's images, which is quicker than a second build."""
+        # Stops the process that holds Podman's user namespace.
+        cls.addClassCleanup(run, *as_user(cls.user, "podman", "system", "migrate"))
         images = ("podman", "images", "--format", "{{.Repository}}:{{.Tag}}", "sotto-dev")
         of_root, own = (set(subprocess.check_output(as_user(user, *images), text=True).split())
                         for user in ("root", cls.user))

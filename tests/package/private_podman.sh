@@ -1,5 +1,6 @@
 #!/bin/sh
 # Runs a command as a user whose Podman keeps its files in DIRECTORY. Needs root.
+# Run one command at a time: root's Podman takes each new /run for a reboot.
 #
 #   unshare --mount tests/package/private_podman.sh DIRECTORY USER COMMAND...
 set -e
@@ -12,7 +13,8 @@ for directory in /run /dev/shm; do
 done
 mkdir -p /var/lib/containers
 mount --bind "$home/storage" /var/lib/containers
-install -d -o "$user" -m 700 /run/user
+install -d -o "$user" -m 700 /run/user "$home/run"
+mount --bind "$home/run" /run/user
 echo "$user:200000:65536" >/run/subordinate
 mount --bind /run/subordinate /etc/subuid
 mount --bind /run/subordinate /etc/subgid
