@@ -111,7 +111,7 @@ class ValidityChecker {
                   : absl::StrCat("have it renewed by its issuer, ", item.issuer);
     const std::string then =
         is_node
-            ? ". To renew it manually, run this where the CA key is, install both files and reload"
+            ? ". To renew it manually, run this in the CA directory, install both files and reload"
         : is_root
             ? ". Replace the CA manually (docs/certificates.md), or on a host that has the CA key"
             : "";
@@ -128,6 +128,13 @@ class ValidityChecker {
                        ". If that date is correct, the certificate must be replaced. Otherwise set "
                        "the clock"),
           "timedatectl");
+    } else if (expiry == Expiry::kExpired && is_needed && !is_node && is_root) {
+      Add(item, ValidityLevel::kBroken, codes::kCertExpired,
+          absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
+                       ", so the other members reject this node. Check this host's clock. If it is "
+                       "right, replace the CA manually (docs/certificates.md), or run this on a "
+                       "host that has the CA key and then rejoin each host"),
+          "sotto ca rotate --compromised");
     } else if (expiry == Expiry::kExpired) {
       Add(item, is_needed ? ValidityLevel::kBroken : ValidityLevel::kNote, codes::kCertExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),

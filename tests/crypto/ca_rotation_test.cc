@@ -210,5 +210,14 @@ TEST(CaExpiry, IsAnnouncedThreeYearsAhead) {
   EXPECT_EQ(found[0].fix, "sotto ca rotate");
 }
 
+TEST(CaExpiry, AnExpiredRootCannotUseAPlannedRotation) {
+  const std::vector<ValidityItem> items = {
+      {ValidityKind::kNode, "O=edge", "O=edge", 0, 40 * kYear},
+      {ValidityKind::kAuthority, "O=edge", "O=edge", 0, 20 * kYear}};
+  const std::vector<ValidityFinding> found = JudgeValidity(items, "gw-1", 21 * kYear);
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_EQ(found[0].fix, "sotto ca rotate --compromised");
+}
+
 }  // namespace
 }  // namespace sotto

@@ -43,7 +43,8 @@ Presence PresenceOf(const IssuerFacts& facts) {
 bool IsNewKeyUnavailable(const IssuerFacts& facts, const std::string& ca) {
   if (facts.up_s < kLearnMembersS) return false;
   if (!IsRotatingCa(*facts.trust) || CaKeyId(*NewestCa(*facts.trust)) != ca) return false;
-  return FindOtherIssuers(facts, "").live.empty();
+  const OtherIssuers issuers = FindOtherIssuers(facts, "");
+  return issuers.live.empty() && issuers.suspect.empty();
 }
 
 std::string IssuerNames(const IssuerFacts& facts) {
@@ -115,7 +116,13 @@ OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& excep
     if (issuer.name == except || issuer.ca != newest_ca) continue;
     const Presence presence = PresenceOf(facts, issuer);
     if (presence == Presence::kGone) continue;
-    (presence == Presence::kLive ? others.live : others.down).push_back(issuer.name);
+    if (presence != Presence::kLive) {
+      others.down.push_back(issuer.name);
+    } else if (facts.members.at(issuer.name).state == MemberState::kSuspect) {
+      others.suspect.push_back(issuer.name);
+    } else {
+      others.live.push_back(issuer.name);
+    }
   }
   return others;
 }

@@ -47,7 +47,7 @@ const MemberFacts* FindMember(const IssuerFacts& facts, const IssuerEntry& issue
 
 // The issuers that are listed with the newest CA's key, apart from the host `except`.
 struct OtherIssuers {
-  std::vector<std::string> live, down;
+  std::vector<std::string> live, suspect, down;
 };
 OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& except);
 

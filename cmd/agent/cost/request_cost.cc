@@ -36,8 +36,10 @@ CostWarnings CostOfLosingCaKey(const AgentParts& parts, const std::string& name)
       (is_self && parts.issuers->has_ca_key_file()) ||
       std::ranges::count(Issuers(parts.env->Trust()->record()), name, &IssuerEntry::name) > 0;
   if (!is_issuer) return {};
-  const auto [live, down] = FindOtherIssuers(parts.issuers->Facts(), name);
+  auto [live, suspect, down] = FindOtherIssuers(parts.issuers->Facts(), name);
   if (!live.empty()) return {};
+  // A suspect issuer may never return, and a deleted key is lost.
+  down.insert(down.end(), suspect.begin(), suspect.end());
   return {findings::kLosesLastIssuer.NoteAbout(
       {name}, name,
       down.empty() ? "" : ", apart from hosts that are down (" + NameList(down) + ")")};

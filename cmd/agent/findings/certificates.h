@@ -11,8 +11,7 @@ namespace sotto::findings {
 
 inline std::string RecoveryAdvice(const std::string& cluster) {
   return "run `sotto issuer add --recovery " + cluster +
-         ".recovery` on a member, with the recovery file from `sotto init` or `sotto ca export` "
-         "under that name";
+         ".recovery` on a member, after you copy the newest recovery file there under that name";
 }
 
 // Advice for the hosts that a CA rotation waits for. $0 is the hosts, and $1 the first of them.
@@ -34,8 +33,8 @@ inline constexpr char kAdviceForMustRejoin[] =
 inline constexpr char kAdviceForRotation[] = ". Run sotto ca status on an issuer";
 
 inline constexpr char kRestoreIssuer[] =
-    "Start an issuer. If all are lost, copy the recovery file to a member as $3.recovery, and run "
-    "this beside it";
+    "Start an issuer. If all are lost, copy the newest recovery file to a member as $3.recovery, "
+    "and run this beside it";
 
 inline constexpr FindingKind kNoIssuerKind = {.code = codes::kNoIssuer,
                                               .layer = "issuer",
@@ -74,7 +73,7 @@ inline constexpr auto kIssuerUnusable =
     Case<3>(kIssuerUnusableKind,
             "this node cannot use its CA key: $0. Run `sotto issuer add $1` on another host that "
             "has the CA key, or `sotto issuer add --replace --recovery $2.recovery` here, with the "
-            "recovery file under that name");
+            "newest recovery file copied under that name");
 
 inline constexpr FindingKind kEvictedIssuerKind = {
     .code = codes::kEvictedIssuer, .layer = "issuer", .scope = kCluster};

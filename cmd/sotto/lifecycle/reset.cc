@@ -88,9 +88,11 @@ std::optional<bool> IsLastIssuer(const Host& host) {
       client.Call(api::kGetCost, api::CostRequest{.leave = true, .skip_voters = true});
   if (cost.ok())
     return std::ranges::count(cost->data, std::string(codes::kNoIssuer), &api::Warning::code) > 0;
+  if (ErrorCode(cost.status()) != codes::kApiUnknownCall) return std::nullopt;
   // Releases up to 0.4.0 cannot work out the cost.
-  return std::ranges::none_of(
-      others->data, [](const api::MemberCertificate& row) { return row.ca_key == "yes"; });
+  return std::ranges::none_of(others->data, [](const api::MemberCertificate& row) {
+    return row.state == "alive" && row.ca_key == "yes";
+  });
 }
 
 // Empty unless this host has the CA key and no other live member is known to have it.

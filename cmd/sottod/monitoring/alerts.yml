@@ -29,23 +29,30 @@ groups:
           unless on (cluster, exported_cluster, subject) label_replace(sotto_node_info, "subject", "$1", "node", "(.*)"))
           or max by (cluster, exported_cluster, subject)
           (label_replace(last_over_time(sotto_node_info[1d]), "subject", "$1", "node", "(.*)") and on (job, instance) up == 0
-          and on (cluster, exported_cluster) sotto_cluster_finding{code="MEMBER_DEAD", subject="many members"}
-          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info)
+          and on (cluster, exported_cluster) cluster:finding:causes{code="MEMBER_DEAD", subject="many members"})
 
-      # Dead members share an alert, and so do members with the same critical finding. It stays merged
-      # until the last one recovers, so that a flapping member cannot keep restarting its timer.
       - record: cluster:outage:active
         labels: {incident_kind: dead}
-        expr: cluster:member:dead{subject!="many members"} or ignoring (subject) cluster:member:dead
+        expr: cluster:member:dead
       - record: cluster:outage:active
         labels: {incident_kind: unhealthy}
         expr: cluster:finding:causes{level="red"}
+      # Dead members share an alert. So do cut-off members, and more than five with one critical finding.
+      # It stays until the last one recovers, so that a flapping member cannot keep restarting its timer.
       - record: cluster:outage:merged
+        labels: {subject: several members}
         expr: >-
-          label_replace(count without (subject) (cluster:outage:active) > 1
-          or count without (subject) (cluster:outage:active) and ignoring (subject) cluster:outage:merged{subject="several members"},
-          "subject", "several members", "", "")
-          or ignoring (subject) cluster:outage:active
+          count without (subject) (cluster:outage:active{incident_kind="dead"}) > 1
+          or count without (subject) (cluster:outage:active{code=~"MINORITY|ISOLATED"}) > 1
+          or count without (subject) (cluster:outage:active{subject="many members"})
+          or count without (subject) (cluster:outage:active) and ignoring (subject) cluster:outage:merged
+      # A host's alert keeps firing until the shared alert fires.
+      - record: cluster:outage:handover
+        expr: >-
+          group without (alertname, alertstate, severity)
+          (ALERTS{alertname=~"SottoMemberDead|SottoUnhealthy", alertstate="firing"}
+          unless on (alertname, job, cluster, exported_cluster, code) ALERTS{alertstate="firing", subject="several members"})
+          * on (job, cluster, exported_cluster, code) group_left (incident_kind) cluster:outage:merged
 
       - record: target:service:down
         expr: >-
@@ -117,12 +124,15 @@ groups:
           and on (job, cluster, exported_cluster, incident_kind, code, subject) (cluster:outage:merged or cluster:problem:merged)
           or ignoring (subject) target:incident:reports
       # An alert takes the labels of one target. An affected host comes first (2), then the previous
-      # choice even while it is down (+ 0.5), and then the longest-running node (+ at most 0.1).
+      # choice (+ 0.5), and then the longest-running node (+ at most 0.1). The previous choice must
+      # still report the incident, unless it is down or has just started.
       - record: target:incident:chosen
         expr: >-
           topk by (job, cluster, exported_cluster, incident_kind, code, subject) (1,
           (floor(target:incident:chosen) + 0.5
+          and on (job, instance) (up == 0 or time() - sotto_start_time_seconds < 5 * 60)
           and on (job, cluster, exported_cluster, incident_kind, code, subject) target:incident:merged)
+          or (target:incident:merged + 0.5 and target:incident:chosen)
           or target:incident:merged + on (job, instance) group_left () 1e8 / (1e9 + sotto_start_time_seconds)
           or target:incident:merged)
 
@@ -139,7 +149,9 @@ groups:
 
       - alert: SottoMemberDead
         expr: >-
-          max without (incident_kind) (cluster:outage:merged{incident_kind="dead"})
+          max without (incident_kind) (cluster:outage:merged{incident_kind="dead"}
+          or ignoring (subject) cluster:outage:active{incident_kind="dead"}
+          or cluster:outage:handover{incident_kind="dead"})
           or on (cluster, exported_cluster) max by (cluster, exported_cluster)
           ((sotto_members{state="dead"} unless on (job, instance) sotto_cluster_finding)
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) > 0
@@ -148,10 +160,14 @@ groups:
         annotations:
           summary: >-
             Cluster {{ or $labels.exported_cluster $labels.cluster }} has {{ if $labels.subject }}lost
-            {{ $all := printf "cluster:outage:active{incident_kind='dead', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
-            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
-            else if eq $i 5 }} and others{{ end }}{{ end }}{{ else }}{{ $value }} dead member(s){{ end }}
+            {{ if ne $labels.subject "several members" }}{{ $labels.subject }}{{ else
+            }}{{ $match := printf "job=%q, cluster=%q, exported_cluster=%q, code=%q"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code
+            }}{{ $named := printf "cluster:outage:active{%s, subject!='many members'}" $match | query | sortByLabel "subject"
+            }}{{ $many := printf "cluster:outage:active{%s, subject='many members'}" $match | query
+            }}{{ range $i, $one := $named }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ end
+            }}{{ if not $named }}many members{{ else if or $many (gt (len $named) 5) }} and others{{ end }}{{ end
+            }}{{ else }}{{ $value }} dead member(s){{ end }}
           description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
 
       - alert: SottoMembersMissing
@@ -176,17 +192,22 @@ groups:
 
       - alert: SottoUnhealthy
         expr: >-
-          group without (incident_kind) (target:incident:chosen{incident_kind="unhealthy"})
+          group without (incident_kind) (target:incident:chosen{incident_kind="unhealthy"}
+          or cluster:outage:handover{incident_kind="unhealthy"})
           or (sotto_health_findings{level="red"} > 0 unless on (job, instance) sotto_cluster_finding)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: >-
             {{ if $labels.subject }}{{ $labels.code }} on
-            {{ $all := printf "cluster:outage:active{incident_kind='unhealthy', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
-            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
-            else if eq $i 5 }} and others{{ end }}{{ end }}{{ else }}{{ $labels.instance }} reports critical health{{ end }}
+            {{ if ne $labels.subject "several members" }}{{ $labels.subject }}{{ else
+            }}{{ $match := printf "job=%q, cluster=%q, exported_cluster=%q, code=%q"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code
+            }}{{ $named := printf "cluster:outage:active{%s, subject!='many members'}" $match | query | sortByLabel "subject"
+            }}{{ $many := printf "cluster:outage:active{%s, subject='many members'}" $match | query
+            }}{{ range $i, $one := $named }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ end
+            }}{{ if not $named }}many members{{ else if or $many (gt (len $named) 5) }} and others{{ end }}{{ end
+            }}{{ else }}{{ $labels.instance }} reports critical health{{ end }}
           description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
 
       - alert: SottoWarnings
@@ -198,10 +219,12 @@ groups:
         annotations:
           summary: >-
             {{ if eq $labels.subject "several members" }}{{ $labels.code }} on
-            {{ $all := printf "cluster:problem:lasting{incident_kind='warning', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
-            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
-            else if eq $i 5 }} and others{{ end }}{{ end }}{{
+            {{ $match := printf "incident_kind='warning', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code
+            }}{{ $named := printf "cluster:problem:lasting{%s, subject!='many members'}" $match | query | sortByLabel "subject"
+            }}{{ $many := printf "cluster:problem:lasting{%s, subject='many members'}" $match | query
+            }}{{ range $i, $one := $named }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ end
+            }}{{ if or $many (gt (len $named) 5) }} and others{{ end }}{{
             else if $labels.subject }}{{ $labels.code }} on {{ $labels.subject }}{{
             else }}{{ $labels.instance }} has reported a health warning for 30 minutes{{ end }}
           description: "Run `sotto status` on {{ if $labels.subject }}an affected{{ else }}that{{ end }} host to see the problem and how to fix it."
@@ -272,10 +295,12 @@ groups:
         annotations:
           summary: >-
             {{ if eq $labels.subject "several members"
-            }}{{ $all := printf "cluster:problem:lasting{incident_kind='database', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q}"
-            $labels.job $labels.cluster $labels.exported_cluster $labels.code | query | sortByLabel "subject"
-            }}{{ range $i, $one := $all }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{
-            else if eq $i 5 }} and others{{ end }}{{ end }}{{
+            }}{{ $match := printf "incident_kind='database', subject!='', job=%q, cluster=%q, exported_cluster=%q, code=%q"
+            $labels.job $labels.cluster $labels.exported_cluster $labels.code
+            }}{{ $named := printf "cluster:problem:lasting{%s, subject!='many members'}" $match | query | sortByLabel "subject"
+            }}{{ $many := printf "cluster:problem:lasting{%s, subject='many members'}" $match | query
+            }}{{ range $i, $one := $named }}{{ if lt $i 5 }}{{ if $i }}, {{ end }}{{ $one.Labels.subject }}{{ end }}{{ end
+            }}{{ if or $many (gt (len $named) 5) }} and others{{ end }}{{
             else }}{{ or $labels.subject $labels.instance }}{{ end }} cannot use the database
           description: "The cluster keeps working with its current keys, but key rotation is paused."
 

@@ -452,6 +452,7 @@ tests:
       - {series: 'sotto_served_instances{job="sotto", instance="a", team="team-a", service="sotto", exported_service="web"}', values: "0x40"}
       - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1x32 stale 1x6"}
       - {series: 'sotto_start_time_seconds{job="sotto", instance="b", team="team-b"}', values: "1000x32 stale 3000x6"}
+      - {series: 'up{job="sotto", instance="b", team="team-b"}', values: "1x32 0 1x6"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DISK_FULL", subject="a", level="yellow"}', values: "1x32 stale 1x6"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="KEY_EXPOSED", subject="the cluster", level="yellow"}', values: "1x32 stale 1x6"}
       - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x32 stale 1x6"}
@@ -550,4 +551,154 @@ tests:
           - exp_labels: {severity: critical, job: sotto, instance: c, team: team-c, cluster: edge, code: MINORITY, level: red, subject: several members}
             exp_annotations:
               summary: "MINORITY on b, c"
+              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
+
+  - name: each host with a critical finding has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="a", level="red"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="b", level="red"}', values: "_x5 1x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="c", level="red"}', values: "_x8 1x9"}
+    promql_expr_test:
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{subject="a"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{subject="a"}', value: 1}
+          - {labels: '{subject="b"}', value: 1}
+          - {labels: '{subject="c"}', value: 1}
+
+  - name: a dead member's alert fires until the shared alert does
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "_x5 1x9"}
+    promql_expr_test:
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{subject="b"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{subject="b"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{subject="b"}', value: 1}
+          - {labels: '{subject="several members"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{subject="several members"}', value: 1}
+
+  - name: an isolated member's alert fires until the shared alert does
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISOLATED", subject="a", level="red"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="ISOLATED", subject="b", level="red"}', values: "_x5 1x9"}
+    promql_expr_test:
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{subject="a"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{subject="a"}', value: 1}
+          - {labels: '{subject="several members"}', value: 1}
+      - expr: count by (subject) (ALERTS{alertstate="firing"})
+        eval_time: 7m
+        exp_samples:
+          - {labels: '{subject="several members"}', value: 1}
+
+  - name: an alert leaves a target that no longer reports the incident
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "0x5 1x9"}
+      - {series: 'sotto_served_instances{job="sotto", instance="b", service="web"}', values: "1 0x15"}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{instance="b"}', value: 1}
+
+  - name: a shared alert leaves a recovered host that still reports the others
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x14 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="b", level="yellow"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="b", level="yellow"}', values: "_x12 1x8"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="c", level="yellow"}', values: "_x12 1x8"}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 14m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}
+      - expr: count by (instance) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{instance="b"}', value: 1}
+
+  - name: an isolated node does not turn a failed scrape into a lost member
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="b"}', values: "1 0x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISOLATED", subject="a", level="red"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="many members", level="yellow", cause="ISOLATED"}', values: "1x20"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy"}', value: 1}
+          - {labels: '{alertname="SottoNotScraped"}', value: 1}
+
+  - name: a summary mentions the members that have no name
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x5 stale"}
+      - {series: 'up{job="sotto", instance="b"}', values: "1x5 0x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="many members", level="yellow"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="many members", level="red"}', values: "1x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="a", level="red"}', values: "1x20"}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "Cluster edge has lost many members"
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+      - eval_time: 7m
+        alertname: SottoMemberDead
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "Cluster edge has lost b and others"
+              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
+      - eval_time: 7m
+        alertname: SottoUnhealthy
+        exp_alerts:
+          - exp_labels: {severity: critical, job: sotto, instance: a, code: CERT_EXPIRED, level: red, cluster: edge, subject: several members}
+            exp_annotations:
+              summary: "CERT_EXPIRED on a and others"
               description: "Run `sotto status` on an affected host to see the problem and how to fix it."

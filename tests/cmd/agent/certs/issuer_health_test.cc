@@ -158,6 +158,9 @@ TEST_F(IssuerHealthTest, TheCostCheckAndHealthAgreeOnWhoIsAnIssuer) {
   ASSERT_TRUE(Announce(ca_.get()));
   EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").live, ElementsAre("gw-1"));
   EXPECT_THAT(FindOtherIssuers(facts_, "gw-1").live, IsEmpty());
+  facts_.members["gw-1"].state = MemberState::kSuspect;
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").live, IsEmpty());
+  EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").suspect, ElementsAre("gw-1"));
   facts_.members["gw-1"].state = MemberState::kDead;
   EXPECT_THAT(FindOtherIssuers(facts_, "gw-2").down, ElementsAre("gw-1"));
   // A new host under the issuer's name does not have its key.
