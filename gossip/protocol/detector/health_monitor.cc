@@ -66,6 +66,12 @@ void HealthMonitor::Start() {
   ctx_.Arm(TimerKind::kIsolation, ctx_.now + SilenceMax());
 }
 
+void HealthMonitor::NoteDatagram() {
+  // The block that ends here explains the earlier accusations, so their warning ends with it.
+  if (hearing_.inbound() != Inbound::kFine) ForgetUnreachableFrom();
+  hearing_.HearDatagram(ctx_.now);
+}
+
 void HealthMonitor::EndSilence() {
   if (ctx_.options.quick_checks) local_health_.Excuse();
   ctx_.Arm(TimerKind::kIsolation, ctx_.now + SilenceMax());

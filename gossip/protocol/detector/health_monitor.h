@@ -52,7 +52,7 @@ class HealthMonitor {
   // A valid frame or stream arrived. If it returns true, the caller must call EndSilence.
   [[nodiscard]] bool NoteTraffic() { return hearing_.Hear(ctx_.now); }
   void EndSilence();
-  void NoteDatagram() { hearing_.HearDatagram(ctx_.now); }
+  void NoteDatagram();
   void NoteDatagramAck() { hearing_.NoteDatagramAck(); }
   void NoteStreamAck();
   void NoteInboundStream() { hearing_.HearDial(ctx_.now); }

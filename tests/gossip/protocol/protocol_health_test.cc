@@ -490,7 +490,7 @@ TEST_F(InboundTest, IsFineWhereNobodyIsOrNobodyAnswers) {
   EXPECT_EQ(inbound(), Inbound::kFine);
 }
 
-class DoubtTest : public ::testing::Test {
+class DoubtTest : public InboundTest {
  protected:
   DoubtTest() {
     d.Meet({"a", "b", "c"});
@@ -503,7 +503,6 @@ class DoubtTest : public ::testing::Test {
     d.Tell(by, word);
     d.RunFor(Duration::Seconds(16));
   }
-  CoreDriver d;
 };
 
 TEST_F(DoubtTest, OneMemberAloneClaimsNothing) {
@@ -515,6 +514,16 @@ TEST_F(DoubtTest, TwoThatFindItAgainAndAgainAreNamedForAWhile) {
   for (const char* by : {"a", "b", "a", "b"}) Doubt(by);
   EXPECT_EQ(d.core.standing().doubted_by, (std::vector<std::string>{"a", "b"}));
   d.RunFor(Duration::Minutes(5));
+  EXPECT_TRUE(d.core.standing().doubted_by.empty());
+}
+
+TEST_F(DoubtTest, TheWarningEndsWhenABlockOfUdpEnds) {
+  for (const char* by : {"a", "b", "a", "b"}) Doubt(by);
+  d.Answer({"a", "b", "c"}, false);
+  RunByStreams(Duration::Seconds(30), true);
+  ASSERT_EQ(inbound(), Inbound::kStreamsOnly);
+  ASSERT_FALSE(d.core.standing().doubted_by.empty());
+  d.Receive("a", {{Ping{1}}, {}});
   EXPECT_TRUE(d.core.standing().doubted_by.empty());
 }
 
