@@ -130,6 +130,7 @@ bool AgentAdmin::PrepareReset() {
 absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout,
                                                       bool is_reset) {
   const bool is_reset_confirmed = is_reset && PrepareReset();
+  parts_.keys->probe().AnnounceLeave();
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
   const absl::Status status = parts_.node->Leave(timeout);

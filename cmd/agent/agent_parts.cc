@@ -355,6 +355,10 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
+  queries->Register(kLeavingTopic, [this](const std::string& from, const std::string&) {
+    keys->probe().NoteLeaving(from);
+    return std::string();
+  });
   queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
     return keys->probe().Answer(body);
   });

@@ -38,8 +38,7 @@ StoreSharing KeyHosts::Sharing(bool for_operator) const {
   StoreSharing out = for_operator ? parts_.sharing.GetForOrder() : parts_.sharing.Get();
   const Roster::Census census = parts_.roster.Get();
   std::tie(out.living, out.known) = census.Voters();
-  out.down = census.dead;
-  out.down.insert(census.left.begin(), census.left.end());
+  out.dead = census.dead;
   for (const std::string& name : census.legacy) {
     // A host that was gone before this node met it is not in `apart`, whatever store it has.
     const bool is_unmet = census.left.contains(name) || census.take_none.contains(name);

@@ -396,6 +396,11 @@ TEST(ManualActivation, RefusesAKeyThatIsLessSafeThanTheActiveOne) {
     const absl::Status status = a.node->reconciler()->driver().Activate(
         {key.generation, "test"}, a.node->Rows().value(), {}, a.node->table());
     EXPECT_EQ(ErrorCode(status), "KEY_STATE");
+    // A node that has not loaded the key cannot judge it yet.
+    const absl::Status early =
+        a.node->reconciler()->driver().Activate({key.generation, "test"}, a.node->Rows().value(),
+                                                {{a.name, key.generation - 1}}, a.node->table());
+    EXPECT_EQ(ErrorCode(early), "KEY_NOT_SPREAD");
     EXPECT_TRUE(a.node->table().Remove({key.generation, {}, "test"}).ok());
   });
 }
@@ -433,6 +438,22 @@ TEST(FullRing, TheKeyOfAStoppedHostStays) {
     StartHost(world, d);
     Wait(world, 30);
     EXPECT_EQ(KeyOf(a), key);
+  });
+}
+
+TEST(FullRing, AStoppedHostWithItsOwnDatabaseReturnsAfterAnUpdateRemovedItsKey) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    KeepOldKeysForADay(world);
+    const KeyId oldest = KeyOf(d);
+    d.node = nullptr;
+    Wait(world, 30);
+    for (size_t i = 1; i < kOwnStoredKeysMax; ++i) RotateAndWait(world, a);
+    const KeyId key = UpdateRowOn(world, a);
+    Wait(world, 25);
+    EXPECT_EQ(a.node->ring().Find(oldest), nullptr);
+    StartHost(world, d);
+    Wait(world, 60);
+    EXPECT_EQ(KeyOf(d), key);
   });
 }
 
@@ -499,6 +520,22 @@ TEST(LateSystems, AnOldKeyIsOverwrittenOnlyAfterARestoreOfTheOtherTables) {
   });
 }
 
+TEST(LateSystems, ARepairTimeInTheFutureOverwritesNothing) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host&) {
+    const std::string backup = BackUpTable(world), old = a.node->Rows()->value;
+    RotateAndWait(world, a);
+    const std::string current = a.node->Rows()->value;
+    RestoreTable(world, backup);
+    SetSystemsValue(a, current);
+    Wait(world, 30);
+    Sql(a, "UPDATE ClusterKeys SET CreatedAt = CreatedAt + 864000000");
+    SetSystemsValue(a, old);
+    Wait(world, 30);
+    EXPECT_EQ(ErrorCode(a.node->reconciler()->Report().status), "KEY_RETURNS");
+    SetSystemsValue(a, current);
+  });
+}
+
 // ---- read-only members --------------------------------------------------------------------------
 
 void MakeReadOnly(Host& host) {
@@ -540,6 +577,48 @@ TEST(ReadOnlyMember, GetsNoRowUnlessItPassesTheProbeAndIsThenAwaited) {
     ExpectSameKey(world, a, d);
     EXPECT_NE(KeyOf(a), first);
   });
+}
+
+TEST(ReadOnlyMember, KeepsNoExpiredKeyEvenAsTheLeader) {
+  for (const bool is_leader : {false, true}) {
+    Play({kShared}, [is_leader](World& world, Host& a, Host& b, Host&, Host&) {
+      world.rotation.retire_after_ms = 60'000;
+      for (Host& host : world.hosts) RestartHost(world, host);
+      Wait(world, 15);
+      Host& reader = is_leader ? *std::ranges::min_element(world.hosts, {}, &Host::name)
+                               : *std::ranges::max_element(world.hosts, {}, &Host::name);
+      Host& writer = &reader == &a ? b : a;
+      const KeyId first = KeyOf(writer);
+      RotateAndWait(world, writer);
+      MakeReadOnly(reader);
+      Wait(world, 130);
+      EXPECT_EQ(writer.node->ring().Find(first), nullptr);
+    });
+  }
+}
+
+TEST(ReadOnlyMember, LosesItsRowAfterALeaveButNotAfterAStop) {
+  for (const bool leaves : {false, true}) {
+    Play({kShared}, [leaves](World& world, Host& a, Host&, Host&, Host& d) {
+      KeepOldKeysForADay(world);
+      MakeReadOnly(d);
+      Wait(world, 40);
+      ASSERT_NE(a.node->Rows()->FindMember(d.name), nullptr);
+      d.node->Run([&] {
+        if (leaves) AgentOf(d).keys->probe().AnnounceLeave();
+      });
+      SayGoodbye(*d.node);
+      d.node = nullptr;
+      Wait(world, 30);
+      EXPECT_EQ(a.node->Rows()->FindMember(d.name) == nullptr, leaves);
+      for (int i = 0; i < 3; ++i) RotateAndWait(world, a);
+      EXPECT_EQ(PrepareOn(a, /*automatic=*/true), leaves ? "" : "KEY_RING_FULL");
+      Wait(world, 10);
+      d.storage.is_database_read_only = false;
+      StartHost(world, d);
+      ExpectSameKey(world, a, d);
+    });
+  }
 }
 
 // ---- restored logins ----------------------------------------------------------------------------

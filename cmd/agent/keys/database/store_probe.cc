@@ -20,6 +20,7 @@ constexpr char kProbeFound[] = "yes", kProbeMissing[] = "no";
 constexpr std::chrono::seconds kProbeReadTime{1};
 constexpr int64_t kProbeAnswerMs = 2'000;
 constexpr std::chrono::milliseconds kProbeReplicaLag{500};
+constexpr int64_t kLeaveNoticeMs = 500;
 // A member that can write gets this long to write its own row.
 constexpr int64_t kProbePauseMinMs = 2'000;
 constexpr int64_t kProbePauseMaxMs = 600'000;
@@ -117,6 +118,8 @@ bool StoreProbe::Admit(const std::vector<std::string>& names, AgentEnv::Answers 
     }
     parts_.sharing.NoteProbed(member.name);
   }
+  // A row without generations keeps every old key. The answers fill them in.
+  parts_.survey.Ask({}, std::vector<std::string>(passed.names.begin(), passed.names.end()));
   parts_.scheduler.Wake(KeyWake::kNow);
   return true;
 }
@@ -133,7 +136,48 @@ bool StoreProbe::AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant 
   return false;
 }
 
+void StoreProbe::AnnounceLeave() const {
+  if (parts_.sharing.is_file()) return;
+  QueryParams query = AgentQuery(kLeavingTopic, "");
+  query.timeout = std::chrono::milliseconds(MemberWaitMs(parts_.env, kLeaveNoticeMs, 2));
+  query.acks = false;
+  parts_.env.Ask(query).IgnoreError();  // the node also tries to delete the row itself
+}
+
+void StoreProbe::NoteLeaving(const std::string& name) {
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
+  if (member == view->members.end() || member->is_self) return;
+  {
+    const MutexLock lock(mutex_);
+    leaving_[name] = member->incarnation.boot_number();
+  }
+  parts_.scheduler.Wake(KeyWake::kHint);
+}
+
+void StoreProbe::DropLeftRows(const KeyRows& rows, KeyTable& table) {
+  std::map<std::string, uint32_t> leaving;
+  {
+    const MutexLock lock(mutex_);
+    leaving.swap(leaving_);
+  }
+  if (leaving.empty()) return;
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  std::erase_if(leaving, [&](const auto& entry) {
+    const auto member = std::ranges::find(view->members, entry.first, &MemberInfo::name);
+    const bool is_listed = member != view->members.end();
+    if (is_listed && member->incarnation.boot_number() > entry.second) return true;  // restarted
+    if (is_listed && IsLiving(member->state)) return false;
+    const std::optional<const KeyMember*> row = rows.LookUpMember(entry.first);
+    if (!row.has_value()) return !is_listed;  // a later page may have the row
+    return *row == nullptr || table.ForgetMember(entry.first).ok();
+  });
+  const MutexLock lock(mutex_);
+  leaving_.merge(leaving);
+}
+
 void StoreProbe::Step(const KeyRows& rows, KeyTable& table) {
+  DropLeftRows(rows, table);
   if (open_) {
     if (TryFinish(*open_, table)) open_.reset();
     parts_.scheduler.Wake(KeyWake::kHint);

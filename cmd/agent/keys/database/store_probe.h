@@ -3,6 +3,7 @@
 // A copy has the same rows and the same identity. So the node writes a note with a random name, and
 // asks the members whether they can read it. A member with a read-only role cannot write its row,
 // and would seem to use another database. This node writes that row once the member has passed.
+// It deletes the row when the member leaves the cluster.
 // Threads: Step on the key thread; the rest on any but the strand. Calls block on the database.
 #ifndef SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
 #define SOTTO_CMD_AGENT_KEYS_DATABASE_STORE_PROBE_H_
@@ -30,6 +31,8 @@ namespace sotto {
 
 // The topic in agent_queries.h. The body is the note's number.
 inline constexpr char kStoreProbeTopic[] = "store-probe";
+// The sender is about to leave the cluster. The body and the answer are empty.
+inline constexpr char kLeavingTopic[] = "leaving";
 inline constexpr char kSharedStoreCheck[] = "every live member shares this store";
 
 class StoreProbe {
@@ -42,7 +45,7 @@ class StoreProbe {
     const Roster& roster;
     SharingWatch& sharing;
     const KeyHosts& hosts;
-    const KeySurvey& survey;
+    KeySurvey& survey;
   };
 
   explicit StoreProbe(const Parts& parts) : parts_(parts) {}
@@ -61,6 +64,12 @@ class StoreProbe {
   // The same for a command that has just asked the members for their keys. It waits for the
   // answers, and returns whether a member has passed.
   bool AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant deadline);
+
+  // Asks the members to delete this node's row once it has left. Gossip alone does not tell
+  // `sotto leave` from a clean stop, which keeps the row.
+  void AnnounceLeave() const;
+  // Handles that request. It does not block.
+  void NoteLeaving(const std::string& name);
 
  private:
   // The node can deliver an answer after the probe has ended.
@@ -83,12 +92,15 @@ class StoreProbe {
   QueryParams QueryFor(uint64_t number, const std::vector<std::string>& names) const;
   AgentEnv::Answers Collect(const std::vector<std::string>& names, Instant deadline) const;
   std::vector<std::string> Doubtful(const KeyRows& rows, bool with_optional) const;
+  void DropLeftRows(const KeyRows& rows, KeyTable& table);
   void Begin(std::vector<std::string> names);
   bool TryFinish(const OpenProbe& probe, KeyTable& table);
   bool Admit(const std::vector<std::string>& names, AgentEnv::Answers answers, KeyTable& table);
 
   const Parts parts_;
   std::atomic<int64_t> next_command_probe_ms_{0};
+  Mutex mutex_;
+  std::map<std::string, uint32_t> leaving_ ABSL_GUARDED_BY(mutex_);  // with the boot number
 
   // Only the key thread uses these.
   std::optional<OpenProbe> open_;

@@ -23,6 +23,8 @@ constexpr int64_t kRepairPatienceMs = 5'000;
 constexpr int64_t kTableSearchEveryMs = 60'000;
 // A dump can load Systems this long after sotto's other tables.
 constexpr int64_t kDataLoadMaxMs = 86'400'000;
+// The clock of the member that repaired the table can be this far ahead.
+constexpr int64_t kRepairSkewMaxMs = 3'600'000;
 // A false row must not use up the generations.
 constexpr uint64_t kLostGenerationsMax = 10'000;
 // Marks the row of a refused start that passed the owner check. Earlier releases write NULL there.
@@ -47,7 +49,8 @@ bool FitsInto(const KeyRows& rows, const std::vector<KeyTable::HeldKey>& held) {
 
 bool WasJustRepaired(const KeyRows& rows, int64_t now_ms) {
   return std::ranges::any_of(rows.keys, [now_ms](const KeyRow& key) {
-    return key.origin() == KeyOrigin::kRepair && now_ms - key.created_ms < kDataLoadMaxMs;
+    return key.origin() == KeyOrigin::kRepair && key.created_ms > now_ms - kDataLoadMaxMs &&
+           key.created_ms <= now_ms + kRepairSkewMaxMs;
   });
 }
 

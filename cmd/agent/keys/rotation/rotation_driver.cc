@@ -23,6 +23,8 @@ constexpr int64_t kOrderWaitMs = 1'500;
 constexpr int64_t kArrivalMarginMs = 1'000;
 // After a start, the time to learn the member list.
 constexpr int64_t kFirstSyncWaitMs = 5'000;
+// How long the deputies leave an expired key to the leader.
+constexpr int64_t kLeaderRemovalWaitMs = 30'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
@@ -86,6 +88,11 @@ bool IsLeadersTable(const KeyRows& rows, const RotationDriver::Parts& parts) {
   return rows.LookUpMember(leader).value_or(nullptr) != nullptr && !parts.sharing.IsApart(leader);
 }
 
+// A leader with a read-only role has a row, but cannot remove a key.
+bool TakesOverRemoval(const KeyRows& rows, size_t rank, int64_t now_ms) {
+  return rank <= kDeputies && HasExpiredKey(rows, now_ms - kLeaderRemovalWaitMs);
+}
+
 // The members that appeared together with a newer key may have removed this node's key. They then
 // cannot decrypt its queries, and never answer.
 void DropSilentArrivals(const NodeView& view, Instant since, std::vector<LivingMember>* living) {
@@ -146,7 +153,8 @@ bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
   if (IsWorn() || (next != nullptr && DrivesNext(*next, rank))) return true;
   const int64_t now_ms = parts_.env.UnixMs();
   const bool leads = Leads(rows, rank);
-  if (HasExpiredKey(rows, now_ms)) return leads || !IsLeadersTable(rows, parts_);
+  if (HasExpiredKey(rows, now_ms))
+    return leads || TakesOverRemoval(rows, rank, now_ms) || !IsLeadersTable(rows, parts_);
   return leads && IsRotationDue(rows, parts_.settings.rotation, now_ms) && CheckOwnTable(rows).ok();
 }
 
@@ -248,8 +256,11 @@ RotationPlan RotationDriver::Plan(const ClusterRows& rows,
       PlanRotation(rows, settled, parts_.settings.rotation, now_ms, is_worn, sharing);
   if (leads || (is_worn && plan.step == RotationStep::kPrepare)) return plan;
   // The leader may use another store, and then does not clean this one.
-  if (NotSharing(rows, living).empty()) return {};
   plan = PlanRemoval(rows, settled, now_ms, sharing);
+  if (NotSharing(rows, living).empty()) {
+    plan.blocked = absl::OkStatus();  // the leader reports it
+    return TakesOverRemoval(rows, rank, now_ms) ? plan : RotationPlan();
+  }
   if (!plan.asks || !is_large) return plan;
   // The key expires on all members at once. They take turns, or each would query all the others.
   return PlanRemoval(rows, settled, now_ms - TakeOverDelayMs(rank), sharing);
@@ -369,7 +380,7 @@ bool RotationDriver::AwaitsMemberList(const Activation& activation, const Cluste
   });
 }
 
-// A node never gives up its key for a less safe one. A driver replaces that one.
+// A node never gives up its key for a less safe one. The driver replaces the less safe key.
 bool RotationDriver::IsLessSafe(const KeyRow& key, const KeyRows& rows) const {
   return key.id != parts_.keyring.ring().sealing && rows.active() != nullptr &&
          parts_.ledger.Verdict(key.id) > parts_.ledger.Verdict(rows.active()->id);
@@ -399,6 +410,14 @@ absl::Status RotationDriver::Activate(const Activation& activation, const Cluste
       SOTTO_ASSIGN_OR_RETURN(params.must_hold, UnconfirmedHolders(activation, rows, living));
     }
     if (IsLessSafe(*key, rows)) {
+      // A node loads the label together with the key. Until then even a fresh key seems unsafe.
+      const auto self = std::ranges::find(living, parts_.settings.node, &LivingMember::name);
+      if (self != living.end() && self->held.value_or(0) < key->generation) {
+        parts_.scheduler.Wake(KeyWake::kHint);
+        return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyNotSpread,
+                          absl::StrCat("this node has not loaded generation ", key->generation,
+                                       " of the cluster key yet. Try again in a few seconds"));
+      }
       return CodedError(
           absl::StatusCode::kFailedPrecondition, codes::kKeyState,
           absl::StrCat("generation ", key->generation,
@@ -419,21 +438,20 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
   return AddKey(parts_.orders.Attach(table, TableOrders::IfForeign::kDiscard), std::move(params));
 }
 
-// Call it after KEY_RING_FULL. Returns whether another attempt can succeed.
-bool RotationDriver::RemoveSpareKey(KeyTable& table, const std::string& actor) {
-  absl::StatusOr<ClusterRows> rows = table.Read();
-  if (!rows.ok()) return false;
-  if (CheckRoom(*rows).ok() || rows->next() != nullptr) return true;  // another member was faster
-  const std::set<std::string> uncounted = parts_.hosts.Uncounted(*rows);
-  rows->DropMembers(uncounted);
-  const KeyRow* spare = FindSpareKey(*rows, parts_.survey.Living(*rows), parts_.hosts.Sharing());
-  if (spare == nullptr || !table.Remove({spare->generation, {}, actor, uncounted}).ok())
-    return false;
+// Call it after KEY_RING_FULL. OK if another attempt can succeed.
+absl::Status RotationDriver::RemoveSpareKey(KeyTable& table, const std::string& actor) {
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
+  // Another member may have been faster.
+  if (CheckRoom(rows).ok() || rows.next() != nullptr) return absl::OkStatus();
+  const std::set<std::string> uncounted = parts_.hosts.Uncounted(rows);
+  rows.DropMembers(uncounted);
+  SOTTO_ASSIGN_OR_RETURN(const KeyRow* spare, FindSpareKey(rows, parts_.survey.Living(rows)));
+  SOTTO_RETURN_IF_ERROR(table.Remove({spare->generation, {}, actor, uncounted}));
   parts_.env.Log({LogLevel::kInfo,
                   "key_removed",
                   {{"generation", absl::StrCat(spare->generation)},
                    {"why", "the key ring is full, and no host needs this key"}}});
-  return true;
+  return absl::OkStatus();
 }
 
 absl::Status RotationDriver::ImportSystemsKey(KeyTable& table, bool is_urgent) {
@@ -442,7 +460,8 @@ absl::Status RotationDriver::ImportSystemsKey(KeyTable& table, bool is_urgent) {
     return table.TakeExternal(policy, /*makes_room=*/true, kOwnStoredKeysMax);
   }
   absl::Status status = table.TakeExternal(policy, is_urgent);
-  if (ErrorCode(status) == codes::kKeyRingFull && RemoveSpareKey(table, kActorExternal)) {
+  if (ErrorCode(status) == codes::kKeyRingFull) {
+    SOTTO_RETURN_IF_ERROR(RemoveSpareKey(table, kActorExternal));
     status = table.TakeExternal(policy);
   }
   return status;
@@ -463,8 +482,9 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::AddKey(KeyTable table,
     SOTTO_RETURN_IF_ERROR(ImportSystemsKey(table, params.is_urgent));
     prepared = table.Prepare(policy, params);
   }
-  if (ErrorCode(prepared.status()) == codes::kKeyRingFull && RemoveSpareKey(table, params.actor)) {
-    prepared = table.Prepare(policy, params);
+  if (ErrorCode(prepared.status()) == codes::kKeyRingFull) {
+    const absl::Status room = RemoveSpareKey(table, params.actor);
+    prepared = room.ok() ? table.Prepare(policy, params) : room;
   }
   // The key that came first is no replacement unless it is fresh.
   if (params.is_urgent && prepared.ok() && prepared->resumed &&

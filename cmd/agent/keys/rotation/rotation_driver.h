@@ -86,7 +86,8 @@ class RotationDriver {
   absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
                                              const std::vector<std::string>& skip);
   // Prepares the key that somebody wrote into the Systems row. Errors: as KeyTable::TakeExternal.
-  // `is_urgent`: a full table loses its oldest key even if a host needs it.
+  // `is_urgent`: a full shared table loses its oldest key even if a host needs it. A separate
+  // database always does, because a returning host needs only the key's hand-over secret.
   absl::Status ImportSystemsKey(KeyTable& table, bool is_urgent);
 
   struct Activation {
@@ -107,7 +108,7 @@ class RotationDriver {
                         const std::vector<LivingMember>& living) const;
 
  private:
-  bool RemoveSpareKey(KeyTable& table, const std::string& actor);
+  absl::Status RemoveSpareKey(KeyTable& table, const std::string& actor);
   bool IsLessSafe(const KeyRow& key, const KeyRows& rows) const;
   void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);
   absl::StatusOr<KeyTable::Prepared> AddKey(KeyTable table, KeyTable::PrepareParams params);

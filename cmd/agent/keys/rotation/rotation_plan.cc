@@ -85,9 +85,10 @@ RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMe
                              const StoreSharing& sharing, int64_t retired_ms, std::string why) {
   RotationPlan plan;
   // A store of one's own makes room by itself.
-  const absl::Status room = CheckRoom(rows);
-  if (!room.ok() && sharing.mode() != DatabaseMode::kSeparate &&
-      !MayMakeRoom(rows, living, retired_ms) && FindSpareKey(rows, living, sharing) == nullptr) {
+  const bool has_room = CheckRoom(rows).ok() || sharing.mode() == DatabaseMode::kSeparate ||
+                        MayMakeRoom(rows, living, retired_ms);
+  const absl::Status room = has_room ? absl::OkStatus() : FindSpareKey(rows, living).status();
+  if (!room.ok()) {
     plan.blocked =
         why.empty() ? room : WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
     return plan;
@@ -95,6 +96,10 @@ RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMe
   plan.step = RotationStep::kPrepare;
   plan.why = std::move(why);
   return plan;
+}
+
+std::string ForgetCommandFor(const std::vector<std::string>& names) {
+  return absl::StrCat("`sotto forget ", names.size() == 1 ? names.front() : "NAME", "`");
 }
 
 // CheckShared covers the live members.
@@ -105,12 +110,11 @@ absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSha
     if (!live.contains(name)) down.push_back(name);
   }
   if (down.empty()) return absl::OkStatus();
-  return Blocked(
-      codes::kStoreNotShared,
-      absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
-                   "hosts that are down and run an earlier release: ",
-                   absl::StrJoin(down, ", "), ". Start and upgrade them, or run `sotto forget ",
-                   down.front(), "`"));
+  return Blocked(codes::kStoreNotShared,
+                 absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
+                              "hosts that are down and run an earlier release: ",
+                              absl::StrJoin(down, ", "), ". Start and upgrade them, or run ",
+                              ForgetCommandFor(down)));
 }
 
 }  // namespace
@@ -216,13 +220,15 @@ absl::Status CheckCompany(const StoreSharing& sharing) {
                    "scheduled key rotation is paused until this node reaches another member");
   }
   if (sharing.living * 2 > sharing.known) return absl::OkStatus();
+  const std::vector<std::string> dead(sharing.dead.begin(), sharing.dead.end());
   return Blocked(
       codes::kPeersNotReached,
       absl::StrCat("scheduled key rotation is delayed, because only ", sharing.living, " of ",
                    sharing.known,
                    " known members are live and this node may be partitioned. Run `sotto "
-                   "keys rotate` to rotate now, or `sotto forget NAME` for hosts that "
-                   "will not return"));
+                   "keys rotate` to rotate now, or ",
+                   ForgetCommandFor(dead), " for a host that will not return",
+                   dead.empty() ? "" : ". Not reachable: ", NameList(dead)));
 }
 
 absl::Status CheckOwnTable(const KeyRows& rows) {
@@ -303,17 +309,23 @@ int64_t NextRotationAt(const KeyRows& rows, const RotationSettings& settings) {
   return active->activated_ms + settings.interval_ms + jitter;
 }
 
-const KeyRow* FindSpareKey(const ClusterRows& rows, const std::vector<LivingMember>& living,
-                           const StoreSharing& sharing) {
+absl::StatusOr<const KeyRow*> FindSpareKey(const ClusterRows& rows,
+                                           const std::vector<LivingMember>& living) {
   const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
-  if (oldest == rows.keys.end() || !NeededBy(rows, oldest->generation).empty()) return nullptr;
-  const auto has_row = [&](const std::string& name) { return rows.FindMember(name) != nullptr; };
-  const auto has_moved_on = [&](const LivingMember& member) {
-    return has_row(member.name) || member.sealing.value_or(0) > oldest->generation;
-  };
-  const bool is_spare =
-      std::ranges::all_of(living, has_moved_on) && std::ranges::all_of(sharing.down, has_row);
-  return is_spare ? &*oldest : nullptr;
+  if (oldest == rows.keys.end() || !NeededBy(rows, oldest->generation).empty())
+    return CheckRoom(rows);
+  std::vector<std::string> names;
+  for (const LivingMember& member : living) {
+    if (rows.FindMember(member.name) == nullptr && member.sealing.value_or(0) <= oldest->generation)
+      names.push_back(member.name);
+  }
+  if (names.empty()) return &*oldest;
+  return CodedError(
+      absl::StatusCode::kResourceExhausted, codes::kKeyRingFull,
+      absl::StrCat("the key ring is full, and ", NameList(names),
+                   " may still encrypt with the oldest key (generation ", oldest->generation,
+                   "). Stop ", names.size() == 1 ? "that member" : "those members",
+                   " during the rotation, or remove the key with `sotto keys remove`"));
 }
 
 RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,
@@ -322,6 +334,10 @@ RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember
   const KeyRow* overdue = IsInOrder(rows) ? Overdue(rows, now_ms) : nullptr;
   if (overdue == nullptr) return plan;
   std::vector<std::string> names = NeededBy(rows, overdue->generation);
+  // The row of a read-only member changes only when another member records its answer.
+  const std::set<std::string_view> live = LiveNames(living);
+  plan.asks =
+      std::ranges::any_of(names, [&](const std::string& name) { return live.contains(name); });
   for (const LivingMember& member : living) {
     // One that manages its keys itself never says it: it is restarted after a change.
     if (rows.FindMember(member.name) != nullptr || sharing.programs.contains(member.name)) continue;

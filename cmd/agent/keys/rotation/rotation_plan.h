@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "cmd/agent/keys/database/database_mode.h"
 #include "gossip/base/member.h"
 #include "store/tables/key_rows.h"
@@ -48,7 +49,7 @@ struct StoreSharing {
   size_t known = 1, living = 1;    // members, this one too
   // Of `apart`: run an earlier release, and are not known to receive keys from members.
   std::set<std::string> legacy = {};
-  std::set<std::string> down = {};  // known hosts that are not live
+  std::set<std::string> dead = {};  // count as known, but not as living
 
   DatabaseMode mode() const { return DatabaseModeOf(kind, !apart.empty()); }
 };
@@ -89,7 +90,7 @@ struct RotationPlan {
   std::vector<std::string> waits_for;  // living members that lack the key which is to be activated
   absl::Status blocked;                // something is due, and this is in the way
   bool by_design = false;  // `blocked` follows from how the store is used: nothing is to be mended
-  bool asks = false;       // a member without a row here is to say first what it seals with
+  bool asks = false;       // a live member must first report the key that it encrypts with
 };
 
 // `usage_due`: a member has sealed so many frames that the key should go.
@@ -118,10 +119,11 @@ bool IsLongOverdue(const KeyRows& rows, const RotationSettings& settings, int64_
 RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember>& living,
                          int64_t now_ms, const StoreSharing& sharing = {});
 
-// The oldest RETIRED key, if every known host has reported that it encrypts with a newer one.
-// Otherwise null. A full table gives up this key before its retention time has passed.
-const KeyRow* FindSpareKey(const ClusterRows& rows, const std::vector<LivingMember>& living,
-                           const StoreSharing& sharing);
+// The oldest RETIRED key, which a full table gives up before its retention time has passed. As in
+// PlanRemoval, a host that is down counts only if it has a row. `rows` must be full.
+// KEY_RING_FULL names the hosts that need the key.
+absl::StatusOr<const KeyRow*> FindSpareKey(const ClusterRows& rows,
+                                           const std::vector<LivingMember>& living);
 
 // When the schedule's next rotation is due: the interval, and up to a tenth of it more, the same
 // for every node that computes it. 0: never.

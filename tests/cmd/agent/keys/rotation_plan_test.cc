@@ -170,9 +170,24 @@ TEST(RotationPlan, AFullRingGivesUpAKeyThatNoKnownHostNeeds) {
   for (KeyMember& member : rows.members) member.held = member.sealing = 2;
   for (KeyRow& key : rows.keys) key.retire_at_ms = kNow + 400 * kDay;
   EXPECT_EQ(Plan(rows, kNow + 40 * kDay).step, RotationStep::kPrepare);
-  EXPECT_EQ(FindSpareKey(rows, {{"rowless", 4, 2}}, {.down = {"c"}}), &rows.keys.front());
-  EXPECT_EQ(FindSpareKey(rows, {{"rowless", 4, 1}}, {}), nullptr);
-  EXPECT_EQ(FindSpareKey(rows, {}, {.down = {"rowless"}}), nullptr);
+  EXPECT_EQ(FindSpareKey(rows, {{"rowless", 4, 2}}).value_or(nullptr), &rows.keys.front());
+  const absl::Status full = FindSpareKey(rows, {{"rowless", 4, 1}}).status();
+  EXPECT_THAT(full, HasCode("KEY_RING_FULL"));
+  EXPECT_THAT(std::string(full.message()), HasSubstr("rowless may still encrypt"));
+}
+
+TEST(RotationPlan, AsksOnlyIfALiveMembersRowKeepsAnExpiredKey) {
+  ClusterRows rows = Table({Row(1, KeyState::kRetired), Row(2, KeyState::kActive)});
+  rows.members[0].sealing = rows.members[1].sealing = 2;
+  EXPECT_FALSE(Plan(rows, kNow + kDay).asks);
+  rows.members[1].sealing.reset();
+  EXPECT_TRUE(Plan(rows, kNow + kDay).asks);
+}
+
+TEST(RotationPlan, AMinorityNamesTheHostToForget) {
+  const absl::Status status =
+      CheckCompany({.kind = DatabaseKind::kFile, .known = 2, .dead = {"c"}});
+  EXPECT_THAT(std::string(status.message()), HasSubstr("`sotto forget c`"));
 }
 
 TEST(RotationPlan, RefusesWhereAMemberHasAnotherStore) {
