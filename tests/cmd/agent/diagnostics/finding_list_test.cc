@@ -86,6 +86,25 @@ TEST_F(FindingListTest, AnAddressWithoutAHolderNeedsAValidLockName) {
   EXPECT_EQ(List()[0].subject, "front");
 }
 
+TEST_F(FindingListTest, StoppedLocksOfOneCandidateExplainAnAddressWithoutAHolder) {
+  const auto report_stopped_locks = [&](size_t member) {
+    view_->members[member].claims =
+        std::make_shared<AliveClaims>(AliveClaims{.findings = {"LOCK_NO_MAJORITY"}});
+  };
+  for (MemberInfo& member : view_->members) member.claims = std::make_shared<AliveClaims>();
+  StateDocument first;
+  first.member = "n1";
+  first.visible = true;
+  first.entries = std::make_shared<const StateEntries>(StateEntries{{"_sotto/vip/front", ""}});
+  StateDocument second = first;
+  second.member = "n2";
+  status_.cluster_state = ClusterState().With({{"n1", first}, {"n2", second}}, /*ready=*/true);
+  report_stopped_locks(3);
+  EXPECT_THAT(Lines(), ElementsAre("LOCK_NO_MAJORITY", "VIP_NO_HOLDER"));
+  report_stopped_locks(1);
+  EXPECT_THAT(Lines(), ElementsAre("LOCK_NO_MAJORITY", "VIP_NO_HOLDER from LOCK_NO_MAJORITY"));
+}
+
 TEST_F(FindingListTest, DoesNotSayThatLocksWorkAfterTheyHaveStopped) {
   status_.voters = {"n0", "n1", "n2"};
   status_.failed_voters = {"n2"};
