@@ -192,6 +192,20 @@ class LeaveAndReturn(Fixture):
                          cluster.local("w", "reset", "--dir", "w", "--yes", with_stderr=True))
         cluster.run("a", "keys", "rotate", "--now", "--yes")
 
+    def test_no_set_up_command_succeeds_on_an_evicted_host(self):
+        cluster = self.cluster
+        cluster.init("a", "--recovery", "first.recovery")
+        token = cluster.invite("a", *GROUP, "--valid", "1d")
+        cluster.join("w", token)
+        cluster.join("b", cluster.invite("a"))
+        cluster.wait_for_members()
+        cluster.run("a", "issuer", "add", "b")
+        cluster.run("a", "evict", "w", "--yes")
+        self.assertRaises(Failure, cluster.local, "w", "join", token, "--rejoin", "--dir", "w")
+        cluster.attempt("a", "evict", "b", "--yes")
+        self.expect("b learns of it", (cluster.home("b") / "state/revoked").exists)
+        self.assertRaisesRegex(Failure, "HOST_SET_UP", cluster.init, "b", start=False)
+
     def test_init_is_a_repeat_on_any_issuer_and_a_silent_reset_warns(self):
         cluster = self.cluster
         cluster.init("a", "--recovery", "first.recovery")

@@ -266,14 +266,19 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
                  flags.bind.empty() ? AddressChoiceText(first.bind, place) : ""};
 }
 
+bool IsEvictedHost(const ConfiguredHost& host) {
+  return StateDirectory(host.config.node.state_dir).Has(StateFile::kRevoked);
+}
+
 // What keeps `sotto init` from being a repeat of the command that has set this host up.
 std::vector<std::string> InitDifferences(const ConfiguredHost& host, const InitFlags& flags) {
   const Config& config = host.config;
   if (flags.cluster != config.node.cluster) {
     return {"The command names cluster " + flags.cluster + "."};
   }
-  if (!WasSetUpBy(config, RequestOf(flags)) &&
-      !FileExists(CaCertificatePathIn(config.node.state_dir))) {
+  const bool is_issuer =
+      FileExists(CaCertificatePathIn(config.node.state_dir)) && !IsEvictedHost(host);
+  if (!WasSetUpBy(config, RequestOf(flags)) && !is_issuer) {
     return {"This host did not create the cluster with `sotto init`, and is not an issuer."};
   }
   return Differences(host, RequestOf(flags));
@@ -290,6 +295,10 @@ int RepeatInit(Context& context, const InitFlags& flags, const std::string& conf
   const absl::StatusOr<bool> is_started = Resume(context, *host, flags);
   if (!is_started.ok()) return context.Fail(is_started.status());
   const std::string& name = host->config.node.name;
+  if (IsEvictedHost(*host)) {
+    context.err() << "warning: this host was evicted. To rejoin, use a token from `sotto invite "
+                  << name << "` on an issuer.\n";
+  }
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
                                                                      {"node", name},
                                                                      {"address", nullptr},

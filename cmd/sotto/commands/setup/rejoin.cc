@@ -187,9 +187,14 @@ bool IsStillJoined(const ConfiguredHost& host, const JoinHostFlags& flags,
   }
   // After a CA theft, the host may still see an issuer of the stolen CA.
   if (refusal.ok() || (flags.new_ca && !is_name_taken)) return false;
-  const auto members = ApiClient(host.config.admin.socket, 2).Call(api::kGetMemberCerts);
-  return members.ok() && std::ranges::any_of(members->data, [](const api::MemberCertificate& row) {
-           return row.ca_key == "yes" && row.state == "alive";
+  ApiClient client(host.config.admin.socket, 8);
+  const auto members = client.Call(api::kGetMemberCerts);
+  return members.ok() && std::ranges::any_of(members->data, [&](const api::MemberCertificate& row) {
+           if (row.ca_key != "yes" || row.state != "alive") return false;
+           if (row.self) return true;
+           // A host that was just evicted still lists the issuer as alive.
+           const auto ping = client.Call(api::kGetPing, {.name = row.member, .timeout_s = 5});
+           return ping.ok() && ping->data.tcp_s.has_value();
          });
 }
 
