@@ -135,7 +135,8 @@ inline constexpr auto kOverdueOnEarlierRelease =
             "certificate renewal is overdue for $0. Check the clock and `sotto status` there and "
             "on an issuer. Upgrade members that run an earlier release");
 
-inline constexpr FindingKind kRenewalFamily = {.code = "RENEWAL_*", .layer = "certificate"};
+inline constexpr FindingKind kRenewalFamily = {
+    .code = "RENEWAL_*", .layer = "certificate", .sentence = "certificate renewal fails on $0"};
 inline constexpr auto kRenewalUnusable =
     Case<1>(kRenewalFamily, "$0").WithCode(codes::kRenewalFailed);
 inline constexpr auto kRenewalBlocked =

@@ -42,7 +42,8 @@ inline constexpr FindingKind kPeersNotReachedKind = {
 inline constexpr FindingKind kSystemsSharedKind = {
     .code = codes::kSystemsShared, .layer = "keys", .scope = kCluster};
 
-inline constexpr FindingKind kKeyFamily = {.code = "KEY_*", .layer = "keys"};
+inline constexpr FindingKind kKeyFamily = {
+    .code = "KEY_*", .layer = "keys", .sentence = "the cluster keys on $0 need attention"};
 inline constexpr auto kKeyWorkUnfinished = Case<1>(kKeyFamily, "$0");
 inline constexpr auto kKey128Bit =
     Case<0>(kKeyFamily,

@@ -19,7 +19,10 @@ inline constexpr auto kLocalServiceFailing =
 inline constexpr auto kServiceFailing =
     Case<5>(kServiceFailingKind, "service $0 fails on $1$2; instances served: $3 of $4");
 
-inline constexpr FindingKind kServiceFamily = {.code = "SERVICE_*", .layer = "services"};
+inline constexpr FindingKind kServiceFamily = {
+    .code = "SERVICE_*",
+    .layer = "services",
+    .sentence = "some service instances on $0 are not served"};
 inline constexpr auto kLocalServiceStarting =
     Case<1>(kServiceFamily, "services on this node have not passed their check yet: $0")
         .WithCode(codes::kServiceStarting)
