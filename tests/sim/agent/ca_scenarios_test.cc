@@ -88,7 +88,7 @@ TEST(CaSim, TheStatusNeverListsARetiredCa) {
 TEST(CaSim, ARotationEndsOnlyWhenNoHostTrustsTheOldCa) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
     int trusting = -1;
-    CaCluster cluster(seed, 4, 3);
+    CaCluster cluster(seed, 3, 3);
     cluster.delay_max_ms = 300;
     cluster.loss_percent = 10;  // any issuer may then be the first to retire the old CA
     SimNode* node = cluster.NodeOf("gw-0");
