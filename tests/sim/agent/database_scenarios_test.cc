@@ -75,6 +75,27 @@ TEST(SharedTable, AStartingNodeDoesNotActivateAKeyThatALiveMemberLacks) {
   });
 }
 
+TEST(SeparateTables, AStartingNodeDoesNotActivateAKeyThatALiveMemberLacks) {
+  for (const bool has_made_key : {false, true}) {
+    Play({kOwn}, [has_made_key](World& world, Host& a, Host& b, Host&, Host& d) {
+      const KeyId before = KeyOf(a);
+      d.side = 2;  // it does not get the key, and is not yet declared dead
+      RotateOn(world, a);
+      Wait(world, 1);
+      Host& starting = has_made_key ? a : b;
+      ASSERT_NE(starting.node->Rows()->next(), nullptr);
+      starting.side = 1;  // delays its first sync
+      RestartHost(world, starting);
+      Wait(world, 2);
+      EXPECT_EQ(KeyOf(starting), before);
+      starting.side = d.side = 0;
+      Wait(world, 30);
+      ExpectSameKey(world, starting, d);
+      EXPECT_NE(KeyOf(d), before);
+    });
+  }
+}
+
 TEST(SharedTable, ANodeThatGotItsKeyFromAMemberRepairsWithANewKey) {
   Play({kSharedWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
     d.storage.is_database_away = true;

@@ -366,12 +366,17 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
 // ---- activation ---------------------------------------------------------------------------------
 
 // A starting node does not list all live members yet. Its activation would cut off one that cannot
-// read the shared table.
+// get the key.
 bool RotationDriver::AwaitsMemberList(const Activation& activation, const ClusterRows& rows,
                                       const std::vector<LivingMember>& living) const {
-  if (parts_.sharing.mode() != DatabaseMode::kShared ||
-      parts_.env.SteadyMs() - started_ms_ >= MemberWaitMs(parts_.env, kFirstSyncWaitMs, 8)) {
+  if (parts_.env.SteadyMs() - started_ms_ >= MemberWaitMs(parts_.env, kFirstSyncWaitMs, 8))
     return false;
+  if (parts_.sharing.mode() != DatabaseMode::kShared) {
+    const KeyRow* key = rows.Find(activation.generation);
+    if (key == nullptr || living.size() > 1) return false;
+    // A joining host receives the keys before the member list.
+    return key->origin() == KeyOrigin::kMember ||
+           (key->automatic && parts_.hosts.Sharing().known > 1);
   }
   return std::ranges::any_of(rows.members, [&](const KeyMember& row) {
     return row.held.value_or(0) < activation.generation &&
