@@ -94,6 +94,11 @@ class Container(unittest.TestCase):
         self.assertEqual(self.call("tools/demo", SOTTO_DEBIAN_VERSION="trixie/sid"), 0)
         self.assertIn("tools/demo", self.arguments("podman.run"))
 
+    def test_a_chosen_engine_that_cannot_help_ends_with_advice(self):
+        for engine, words in (("none", "Bazelisk"), ("other", "not an installed program")):
+            self.assertEqual(self.call("tools/demo", SOTTO_CONTAINER_ENGINE=engine), 1)
+            self.assertIn(words, self.output)
+
     def test_the_build_decides_whether_it_can_run_natively(self):
         self.mock(bazel='echo "bazel $*"; echo "  $LACKS"; [ -z "$LACKS" ]')
         self.call("tools/check")
