@@ -82,7 +82,7 @@ class Packages(unittest.TestCase):
             self.assertEqual(re.findall(r"\blib[^,\n]+", needs), ["libc6 (>= 2.34)", "libgcc-s1"])
             notices = run("zcat", f"{self.folder.name}/tool/usr/share/doc/sotto/"
                                   "THIRD-PARTY-NOTICES.gz")
-            for text in ("OpenSSL (Debian package libssl-dev 3.", "Boost Software License",
+            for text in ("OpenSSL (Debian 12 package libssl-dev 3.", "Boost Software License",
                          "GNU LESSER GENERAL PUBLIC LICENSE"):
                 self.assertIn(text, notices)
         else:

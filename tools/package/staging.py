@@ -167,7 +167,7 @@ def _stage_portable(staged: str, machine: Machine) -> None:
 def build_all(config: str, machine: Machine) -> str:
     """Builds what the packages hold, and returns Bazel's output directory."""
     flags = bundled.bazel_flags(machine) if is_debian_12() else []
-    return build.build(config, TARGETS, flags)
+    return build.build(config, TARGETS, [*flags, "--define=sotto_icf=1"])  # also if unoptimised
 
 
 def stage(folder: str, built: str, number: str, machine: Machine) -> None:
