@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import bundled, elf, image, machine  # noqa: E402
+from package import build, bundled, elf, image, machine, staging  # noqa: E402
 from package.prefix import Entry, PrefixError  # noqa: E402
 
 SOURCE = """
@@ -47,6 +47,17 @@ class Sbom(unittest.TestCase):
              for one in openssl["properties"]},
             {"SrcName": "openssl", "SrcEpoch": "1", "SrcVersion": "3.0.2",
              "SrcRelease": "1~deb12u2"})
+
+
+class BuildFlags(unittest.TestCase):
+    def test_only_a_native_build_folds_identical_code(self):
+        self.enterContext(mock.patch.object(staging, "is_debian_12", return_value=True))
+        self.enterContext(mock.patch.object(bundled, "link_options", return_value=[]))
+        bazel = self.enterContext(mock.patch.object(build, "build"))
+        for target, value in ((machine.native(), 1), (machine.Machine("arm64", "/sysroot"), 0)):
+            staging.build_all("fastbuild", target)
+            defines = [flag for flag in bazel.call_args.args[2] if "sotto_icf" in flag]
+            self.assertEqual(defines[-1], f"--define=sotto_icf={value}")
 
 
 class Image(unittest.TestCase):

@@ -167,7 +167,8 @@ def _stage_portable(staged: str, machine: Machine) -> None:
 def build_all(config: str, machine: Machine) -> str:
     """Builds what the packages hold, and returns Bazel's output directory."""
     flags = bundled.bazel_flags(machine) if is_debian_12() else []
-    return build.build(config, TARGETS, [*flags, "--define=sotto_icf=1"])  # also if unoptimised
+    # Unoptimised packages fold identical code too. A cross build turns that off with a later flag.
+    return build.build(config, TARGETS, ["--define=sotto_icf=1", *flags])
 
 
 def stage(folder: str, built: str, number: str, machine: Machine) -> None:
