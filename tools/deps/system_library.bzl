@@ -13,6 +13,6 @@ def system_library(name, only_tests = False, **kwargs):
     """
     check = "@sotto_test_check//:passed" if only_tests else "@sotto_build_check//:passed"
 
-    # An embedder needs only some libraries, and its toolchain may have search paths of its own.
+    # An embedder needs only some libraries, and its toolchain may have other search paths.
     is_embedded = Label("//tools/deps:system_library.bzl").workspace_root
     cc_library(name = name, data = [] if is_embedded else [check], deps = SEARCH_PATHS, **kwargs)

@@ -385,7 +385,7 @@ bool RotationDriver::AwaitsMemberList(const Activation& activation, const Cluste
   });
 }
 
-// A node never gives up its key for a less safe one. The driver replaces the less safe key.
+// A node never switches to a less safe key. The driver replaces such a key.
 bool RotationDriver::IsLessSafe(const KeyRow& key, const KeyRows& rows) const {
   return key.id != parts_.keyring.ring().sealing && rows.active() != nullptr &&
          parts_.ledger.Verdict(key.id) > parts_.ledger.Verdict(rows.active()->id);
