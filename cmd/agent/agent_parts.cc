@@ -355,10 +355,12 @@ void AgentParts::Begin() {
                             [this](const std::string&, const std::string& body) {
                               return AnswerTokenRevocation(*env, *tokens, body);
                             });
-  queries->Register(kLeavingTopic, [this](const std::string& from, const std::string&) {
+  const auto on_leaving = [this](const std::string& from, const std::string&) {
     keys->probe().NoteLeaving(from);
     return std::string();
-  });
+  };
+  queries->Register(kLeavingTopic, on_leaving);
+  queries->RegisterForLimited(kLeavingTopic, on_leaving);
   queries->RegisterDiskWork(kStoreProbeTopic, [this](const std::string&, const std::string& body) {
     return keys->probe().Answer(body);
   });

@@ -1,10 +1,11 @@
-"""Starts sottod while PostgreSQL rejects its login. The exit code tells systemd what to do."""
+"""Runs sottod while PostgreSQL rejects its login or its writes."""
 
 import os
 import unittest
 
 import postgres
 from local_cluster import Cluster, skip_without_root, temporary_directory
+from waiting import wait_for
 
 
 class RejectedLoginTest(unittest.TestCase):
@@ -48,3 +49,23 @@ class RejectedLoginTest(unittest.TestCase):
         self.assert_start_exits(os.EX_TEMPFAIL)
         self.server.store_flags()  # rewrites the password file
         self.cluster.start("a")
+
+
+class ReadOnlyRoleTest(unittest.TestCase):
+    def test_the_members_delete_the_row_of_a_limited_host_that_leaves(self):
+        skip_without_root()
+        server = self.enterContext(postgres.on_loopback())
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        cluster.init("a", *server.store_flags())
+        server.query(f"CREATE ROLE reader LOGIN PASSWORD '{server.password}';"
+                     "GRANT SELECT ON ALL TABLES IN SCHEMA public TO reader")
+        token = cluster.invite("a", "--group", "workers", "--valid", "1d", "--allow", "topic:jobs")
+        cluster.join("w", token, start=False)
+        cluster.host("w").settings = {"store.url": server.url.replace("sotto@", "reader@"),
+                                      "store.password_file": server.store_flags()[-1]}
+        cluster.start("w")
+        cluster.wait_for_members()
+        names = "SELECT Name FROM ClusterMembers"
+        wait_for("w has a row", lambda: "w" in server.query(names), 30, interval_s=0.3)
+        cluster.run("w", "leave", "--yes")
+        wait_for("w has no row", lambda: server.query(names) == ["a"], 30, interval_s=0.3)

@@ -1,4 +1,4 @@
-"""A private PostgreSQL server with TLS. All nodes use one role. It needs root."""
+"""A private PostgreSQL server with TLS. Nodes use one role by default. It needs root."""
 
 import contextlib
 import os
@@ -40,7 +40,7 @@ class Postgres:
                   f"subjectAltName=IP:{address}", "-keyout", f"{self._data}/server.key",
                   "-out", f"{directory}/server.crt")
         (self._data / "pg_hba.conf").write_text(
-            "local all postgres trust\nhostssl app sotto samenet scram-sha-256\n")
+            "local all postgres trust\nhostssl app sotto,reader samenet scram-sha-256\n")
         self.start()
         self._sql("CREATE ROLE sotto LOGIN; CREATE DATABASE app OWNER sotto", "postgres")
         self.change_password()
