@@ -192,6 +192,36 @@ class LeaveAndReturn(Fixture):
                          cluster.local("w", "reset", "--dir", "w", "--yes", with_stderr=True))
         cluster.run("a", "keys", "rotate", "--now", "--yes")
 
+    def test_a_failed_rejoin_is_a_warning_only_on_a_host_that_works(self):
+        cluster = self.cluster
+        cluster.init("a", "--recovery", "first.recovery")
+        token = cluster.invite("a", *GROUP, "--valid", "1d")
+        for node in "vw":
+            cluster.join(node, token)
+        cluster.wait_for_members()
+        cluster.run("a", "lock", "voters", "set", "w")
+
+        def expect_warning(code, *flags):
+            self.assertRegex(
+                cluster.local("w", "join", token, "--dir", "w", *flags, with_stderr=True),
+                f"warning: nothing was renewed: .*{code}")
+
+        cluster.stop("w")
+        self.assertRaisesRegex(Failure, "CONFIRMATION_NEEDED", expect_warning, "", "--rejoin",
+                               "--no-start")
+        # The next command starts a sottod that the fixture does not know.
+        self.addCleanup(cluster.attempt, "w", "leave", "--yes", "--yes-stop-locks")
+        expect_warning("CONFIRMATION_NEEDED", "--rejoin")
+        cluster.stop("a")
+        expect_warning("JOIN_UNREACHABLE", "--rejoin")
+
+        cluster.start("a")
+        self.expect("w sees a", lambda: "a" in cluster.alive("w"))
+        cluster.attempt("a", "ca", "rotate", "--yes", "--compromised", "--recovery", "second")
+        self.expect("w rejects a",
+                    lambda: "CERT_UNTRUSTED" in cluster.attempt("w", "status").stdout)
+        self.assertRaisesRegex(Failure, "JOIN_UNREACHABLE", expect_warning, "", "--rejoin")
+
     def test_no_set_up_command_succeeds_on_an_evicted_host(self):
         cluster = self.cluster
         cluster.init("a", "--recovery", "first.recovery")

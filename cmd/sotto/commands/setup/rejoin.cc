@@ -17,6 +17,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
+#include "cmd/sotto/commands/setup/membership_check.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/text.h"
@@ -187,15 +188,7 @@ bool IsStillJoined(const ConfiguredHost& host, const JoinHostFlags& flags,
   }
   // After a CA theft, the host may still see an issuer of the stolen CA.
   if (refusal.ok() || (flags.new_ca && !is_name_taken)) return false;
-  ApiClient client(host.config.admin.socket, 8);
-  const auto members = client.Call(api::kGetMemberCerts);
-  return members.ok() && std::ranges::any_of(members->data, [&](const api::MemberCertificate& row) {
-           if (row.ca_key != "yes" || row.state != "alive") return false;
-           if (row.self) return true;
-           // A host that was just evicted still lists the issuer as alive.
-           const auto ping = client.Call(api::kGetPing, {.name = row.member, .timeout_s = 5});
-           return ping.ok() && ping->data.tcp_s.has_value();
-         });
+  return ReachesIssuer(host.config);
 }
 
 // A host that must rejoin cannot reach the voters, so the issuer reports their states.
@@ -239,6 +232,23 @@ absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
   return same;
 }
 
+// A boot script may always pass --rejoin. If the issuer is down, or the locks need this host's vote,
+// `failure` is therefore only a warning on a host that proves to work with its present files.
+absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHost& host,
+                                           const SetupRequest& request,
+                                           const absl::Status& failure) {
+  SOTTO_ASSIGN_OR_RETURN(JoinedHost same, Repeat(context, host, request));
+  if (!same.is_changed && host.daemon.pid == 0) return failure;
+  if (!AwaitMembership(host.config, std::chrono::seconds(host.daemon.has_peers ? 8 : 30))) {
+    return WithLine(failure, "state",
+                    "sottod runs with its former files, but could not confirm its membership.");
+  }
+  context.err() << "warning: nothing was renewed: " << Escape(std::string(failure.message()))
+                << " (" << ErrorCode(failure)
+                << "). This host works with its present certificate and keys.\n";
+  return same;
+}
+
 }  // namespace
 
 std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
@@ -271,6 +281,10 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   absl::Status refusal;
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
   if (has_used_token && IsStillJoined(host, flags, refusal)) return Repeat(context, host, request);
+  const bool may_keep_files = has_used_token && !flags.new_ca;
+  if (may_keep_files && ErrorCode(refusal) == codes::kJoinUnreachable) {
+    return RepeatIfWorking(context, host, request, refusal);
+  }
   if (!is_forced && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
     context.Note(
         "The token was not used. To get a new certificate, use --rejoin with a new token from "
@@ -294,6 +308,9 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
     });
   }
   if (!allowed.ok() && joined.is_check && key.is_new()) key.Remove();
+  if (may_keep_files && ErrorCode(allowed) == codes::kConfirmationNeeded) {
+    return RepeatIfWorking(context, host, request, allowed);
+  }
   SOTTO_RETURN_IF_ERROR(allowed);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
   UseAnsweringAddress(&joined);

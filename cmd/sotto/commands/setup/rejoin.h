@@ -34,6 +34,7 @@ std::string ExistingConfig(const Context& context, const JoinHostFlags& flags);
 // A member that repeats its original token keeps its files, and sottod is started if needed. The
 // same holds for any other token from the same cluster that does not permit a rejoin, and for
 // a member that is connected to the issuer, unless `flags.rejoin` is set.
+// With `flags.rejoin` or `flags.new_ca`, the original group token renews the files.
 // A refusal leaves the files, the daemon and the token as they were. ALREADY_EXISTS HOST_SET_UP:
 // the token is not for rejoining this host. Codes of AskToJoin, host_identity.h and StartHost.
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
