@@ -170,13 +170,13 @@ def _source_properties(name: str, version: str) -> list[dict[str, str]]:
 
 def sboms(machine: Machine, release: str) -> dict[str, bytes]:
     """CycloneDX documents by file extension. Trivy takes only one distribution from a document."""
-    documents = {"cdx.json": _sbom(machine, release, "12")}
+    documents = {"cdx.json": sbom(machine, release)}
     if machine.overlay:
-        documents["debian13.cdx.json"] = _sbom(machine, release, "13")
+        documents["debian13.cdx.json"] = sbom(machine, release, "13")
     return documents
 
 
-def _sbom(machine: Machine, release: str, debian: str) -> bytes:
+def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
     """Scanners find Debian's advisories by the source package."""
     components: list[dict[str, object]] = [
         {"type": "operating-system", "name": "debian", "version": debian}]
