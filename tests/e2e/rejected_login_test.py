@@ -1,11 +1,14 @@
 """Runs sottod while PostgreSQL rejects its login or its writes."""
 
+import base64
 import os
 import unittest
 
 import postgres
 from local_cluster import Cluster, skip_without_root, temporary_directory
 from waiting import wait_for
+
+CREATE_SYSTEMS = "CREATE TABLE Systems (Name VARCHAR(64) PRIMARY KEY, Value VARCHAR(1024))"
 
 
 class RejectedLoginTest(unittest.TestCase):
@@ -56,7 +59,8 @@ class ReadOnlyRoleTest(unittest.TestCase):
         skip_without_root()
         server = self.enterContext(postgres.on_loopback())
         cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
-        cluster.init("a", *server.store_flags())
+        server.query(f"SET ROLE sotto; {CREATE_SYSTEMS}")
+        self.assertNotIn("sotto store schema", cluster.init("a", *server.store_flags()))
         server.query(f"CREATE ROLE reader LOGIN PASSWORD '{server.password}';"
                      "GRANT SELECT ON ALL TABLES IN SCHEMA public TO reader")
         token = cluster.invite("a", "--group", "workers", "--valid", "1d", "--allow", "topic:jobs")
@@ -69,3 +73,24 @@ class ReadOnlyRoleTest(unittest.TestCase):
         wait_for("w has a row", lambda: "w" in server.query(names), 30, interval_s=0.3)
         cluster.run("w", "leave", "--yes")
         wait_for("w has no row", lambda: server.query(names) == ["a"], 30, interval_s=0.3)
+
+
+class LateSchemaTest(unittest.TestCase):
+    def test_a_key_that_was_written_before_the_tables_existed_becomes_active(self):
+        skip_without_root()
+        server = self.enterContext(postgres.on_loopback())
+        cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        old, new = (base64.b64encode(os.urandom(32)).decode() for _ in range(2))
+        server.query("ALTER DATABASE app OWNER TO postgres;"
+                     f"REVOKE CREATE ON SCHEMA public FROM PUBLIC; {CREATE_SYSTEMS};"
+                     f"INSERT INTO Systems VALUES ('ClusterEncryptionKey', '{old}');"
+                     "GRANT SELECT, INSERT, UPDATE ON Systems TO sotto")
+        cluster.host("a").settings["store.poll"] = "200ms"
+        output = cluster.init("a", *server.store_flags())
+        server.query(f"UPDATE Systems SET Value = '{new}'")
+        server.query(cluster.local("a", "store", "schema", "--store", server.url))
+        in_use = ("SELECT Generation, Value FROM ClusterKeys JOIN ClusterMembers "
+                  "ON GenerationSealing = Generation")
+        wait_for("a uses the new key", lambda: server.query(in_use) == ["2", new], 30,
+                 interval_s=0.3)
+        self.assertIn("sotto store schema", output)

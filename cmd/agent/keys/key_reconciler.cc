@@ -43,6 +43,25 @@ absl::Status UnlessRaced(const absl::Status& status) {
   return ErrorCode(status) == codes::kRowChanged ? absl::OkStatus() : status;
 }
 
+// Fills an empty key table from the Systems row. A node that ran without the table may still use
+// the row's previous key. TableRepair then stores that key, and the cluster rotates to the new one.
+absl::Status AdoptSystemsKey(KeyTable& table, const LocalKeyring& keyring,
+                             const std::string& node) {
+  const KeyPolicy policy = keyring.policy();
+  const bool has_used_table = !keyring.lineage().ids().empty();
+  if (has_used_table) return table.Adopt(policy, node);
+  const KeyId in_use = keyring.ring().sealing;
+  const auto check_row = [&](SqlTransaction& /*sql*/, const KeyRows& rows, bool /*is_locked*/) {
+    const absl::StatusOr<ClusterKeyRef> key = ParseClusterKey(rows.value, table.cluster(), policy);
+    if (!rows.keys.empty() || !key.ok() || (*key)->id() == in_use) return absl::OkStatus();
+    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyChanged,
+                      absl::StrCat("the database row ", rows.row,
+                                   " holds a new key. The rotation starts once a member has stored "
+                                   "the current key in the table ClusterKeys"));
+  };
+  return table.With(check_row).Adopt(policy, node);
+}
+
 }  // namespace
 
 KeyReconciler::KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster,
@@ -176,7 +195,7 @@ TableRead KeyReconciler::ReadTable(KeyTable& table) {
   const auto read_again = [&] { loaded = LoadKeys(table); };
   if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
     loaded.read = false;
-    loaded.status = table.Adopt(keyring_.policy(), options_.node);
+    loaded.status = AdoptSystemsKey(table, keyring_, options_.node);
     if (loaded.status.ok()) read_again();
   }
   // After the last confirmation all members repair at once, so another one may have been faster.

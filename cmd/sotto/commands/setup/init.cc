@@ -40,7 +40,9 @@
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 #include "store/open_store.h"
+#include "store/schema.h"
 #include "store/sql/store_url.h"
+#include "store/systems_rows.h"
 #include "store/systems_table.h"
 #include "store/tables/key_table.h"
 
@@ -198,6 +200,17 @@ void ExplainFirstKey(Context& context, const FirstKeyPlan& plan) {
                ". An UPDATE of ClusterEncryptionKey does not rotate its key.");
 }
 
+void WarnIfTablesCannotBeCreated(Context& context, const Config& config, Database& database) {
+  if (!IsServerStore(config) || !CheckStore(database, /*create=*/false).ok()) return;
+  // Systems exists, so this call only tests the privilege.
+  if (!IsNotAllowed(CreateSystemsTable(database))) return;
+  context.Note(
+      "Warning: the database user may not create sotto's tables. The cluster can run without them, "
+      "but it cannot rotate its key. Have the database owner run the SQL that this command prints: "
+      "sotto store schema --store " +
+      ShellQuote(RedactStoreUrl(config.store.url)));
+}
+
 absl::Status PrepareKeyRow(Context& context, const Config& config,
                            const std::shared_ptr<Database>& database) {
   const std::string& cluster = config.node.cluster;
@@ -207,6 +220,7 @@ absl::Status PrepareKeyRow(Context& context, const Config& config,
     SystemsTable systems(database);
     const absl::StatusOr<StoredKey> stored = LoadClusterKey(systems, cluster, policy);
     if (stored.ok()) ExplainFirstKey(context, {.row = stored->row});
+    WarnIfTablesCannotBeCreated(context, config, *database);
     return absl::OkStatus();
   }
   ClusterIdentity identity(config, ReadIdentityEvidence(config));
