@@ -91,9 +91,10 @@ constexpr CodeInfo kKeysPages[] = {
      "For SQLite, check the permissions and run `chown sotto: FILE`. For a server, put the "
      "primary in store.url, or list all servers, as in postgres://sotto@db1,db2/app."},
     {"DB_REFUSED", "The connection to the database server was refused.",
-     "The server is not running, is starting or stopping, or listens on another port or socket.",
-     "Check the host, port or socket in store.url. `ss -ltn` on the server lists its listening "
-     "ports."},
+     "The server is not running, is starting or stopping, or listens on another port or socket. If "
+     "other hosts can connect, a firewall probably rejects this host's connections.",
+     "Check the host, port or socket in store.url, and run `nc -vz HOST PORT` on the affected "
+     "host. `ss -ltn` on the server lists its listening ports."},
     {"DB_TABLE_MISSING", "The database has no Systems table, where sotto stores the cluster key.",
      "The database belongs to another application, has not been initialized, or has lost its "
      "tables.",
@@ -101,7 +102,8 @@ constexpr CodeInfo kKeysPages[] = {
      "lost, load a dump, or run `sotto keys verify --repair` on a running node. If its role may "
      "not create tables, first run the statements from `sotto store schema`."},
     {"DB_TIMEOUT", "The database did not respond in time.",
-     "The server is hung or overloaded, the network is dropping packets, or DNS is slow.",
+     "The server is hung or overloaded, a firewall or the network is dropping packets, or DNS is "
+     "slow.",
      "Retry. If the error persists, test the connection from this host with psql or mariadb."},
     {"DB_TLS_FAILED", "The TLS handshake with the database server failed.",
      "The client and server have no TLS version or cipher in common, or a proxy interferes.",
@@ -280,11 +282,11 @@ constexpr CodeInfo kKeysPages[] = {
      "A sandbox probably blocks the getrandom system call.",
      "Allow getrandom in the systemd unit's SystemCallFilter or the container's seccomp profile."},
     {"ROW_CHANGED", "The key's database row changed unexpectedly, so nothing was written.",
-     "Two processes wrote to the row at the same time, or someone edited the row in a per-node "
-     "database.",
-     "Retry. If the error persists, either import the edited key on every host with `sotto keys "
-     "import --prepared --from FILE`, or restore the active key with `sotto keys export --to "
-     "FILE` and `sotto keys import --from FILE --replace`."},
+     "A key that was written with SQL is not active yet, two processes wrote to the row at the "
+     "same time, or someone edited the row in a per-node database.",
+     "Run `sotto keys status --wait`, then retry. If the error persists, either import the edited "
+     "key on every host with `sotto keys import --prepared --from FILE`, or restore the active key "
+     "with `sotto keys export --to FILE` and `sotto keys import --from FILE --replace`."},
     {"ROW_MISSING", "The row does not exist in the Systems table.",
      "The row was never written or has been deleted.",
      "Import the cluster key with `sotto keys import --from FILE`."},

@@ -80,6 +80,15 @@ class SystemsRowTest(unittest.TestCase):
             self.expect_notes(cluster)
             self.reset(cluster)
 
+    def test_status_wait_sees_an_update_before_the_next_poll(self):
+        cluster = self.init(start=False)
+        cluster.host("a").settings["store.poll"] = "60s"
+        cluster.start("a")
+        key = self.write(SHARED)
+        cluster.run("a", "keys", "status", "--wait")
+        self.assertEqual(self.active(), key)
+        cluster.run("a", "keys", "verify")
+
     def test_a_supplied_key_stays(self):
         self.reset(self.init("trial"))
         for row in (SHARED, SHARED, OWN):

@@ -9,6 +9,7 @@
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/finding_kinds.h"
 #include "gossip/base/error_codes.h"
+#include "store/tables/local_server.h"
 
 namespace sotto {
 namespace {
@@ -98,6 +99,16 @@ HealthNote CommandTargetOf(const AgentStatus& status, HealthNote note) {
   return note;
 }
 
+// Whether other members cannot connect to the database server, although this node can.
+bool IsDatabasePathFault(const StoreSummary& store, const HealthFinding& finding) {
+  const std::string& code = finding.code;
+  const bool is_network = code == codes::kDbRefused || code == codes::kDbTimeout ||
+                          code == codes::kDbConnectionLost || code == codes::kDbHostUnknown ||
+                          code == codes::kDbHostUnreachable;
+  return is_network && !finding.is_local && store.ok && !store.url.starts_with("sqlite:") &&
+         !IsLocalServer(store.url);
+}
+
 void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
   const FindingKind& kind = FindingKindOf(finding.code);
   // Forgetting a dead voter does not replace it, so this consequence needs its own remedy.
@@ -109,6 +120,11 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
   if (!voters.empty()) {
     finding.remedy = "Repair the voter, or replace it";
     finding.command = "sotto lock voters set " + absl::StrJoin(voters, " ");
+  } else if (IsDatabasePathFault(status.store, finding)) {
+    finding.remedy =
+        "This node reaches the database, so check the firewall, route, DNS and store.url of " +
+        NameList(finding.members) + ". For the usual causes";
+    finding.command = "sotto explain " + finding.code;
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =

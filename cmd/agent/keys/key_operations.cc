@@ -35,6 +35,7 @@ constexpr std::chrono::seconds kProbeWithin{1};
 // Beyond this round trip, a probe before every request costs more time than it saves.
 constexpr std::chrono::milliseconds kProbedRoundTripMax{40};
 constexpr int64_t kRowsWithinMs = 3'000;
+constexpr int64_t kImportWithinMs = 4'000;
 // The status reports a refusal for this long.
 constexpr int64_t kMismatchMs = 600'000;
 
@@ -76,6 +77,15 @@ absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRowChanged,
                     absl::StrCat("the database table Systems holds the cluster key ", ToString(id),
                                  ", which was written manually and is not ACTIVE yet"));
+}
+
+// Whether the Systems row has a value that the reconciler has neither imported nor rejected.
+bool HasUnseenUpdate(KeyReconciler& keys, const KeyRows& rows) {
+  if (rows.active() == nullptr || !rows.row_status.ok() || !keys.Report().status.ok()) return false;
+  const absl::StatusOr<SystemsKey> found =
+      KeyInSystems(rows, keys.keyring().cluster(), keys.keyring().policy());
+  if (!found.ok() || found->known == nullptr) return true;
+  return found->known->state != KeyState::kActive && !found->known->automatic;
 }
 
 }  // namespace
@@ -136,6 +146,17 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
+  // After an SQL UPDATE of the key, the overview would look settled until the next poll.
+  if (ask && rows.ok() && HasUnseenUpdate(keys_, *rows)) {
+    const Instant end = std::min(
+        deadline, env_.Now() + Duration::Millis(StepsWaitMs(keys_.database(), kImportWithinMs)));
+    do {
+      keys_.scheduler().Wake(KeyWake::kNotified);
+      if (!env_.Sleep(std::chrono::milliseconds(200))) break;
+      rows = ReadShared(**table);
+    } while (rows.ok() && HasUnseenUpdate(keys_, *rows) && env_.Now() < end);
+    out.store = keys_.Report().status;
+  }
   const ClusterRows none;
   // The answers may name a key that was added during the wait.
   if (ask && Ask(rows.ok() ? *rows : none, /*is_news=*/false, deadline) && rows.ok()) {

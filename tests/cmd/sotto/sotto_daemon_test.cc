@@ -343,6 +343,24 @@ TEST(Commands, AnUnknownMemberBringsTheNearestName) {
   }
 }
 
+TEST(Commands, InviteSaysWhatTheDatabaseMeansForANewHost) {
+  const std::string sqlite = "sqlite:/var/lib/sotto/sotto.db";
+  const auto notes = [&](const std::string& url) {
+    TempDir dir;
+    FakeDaemon daemon(dir.File("s"));
+    std::string status = kStatusJson;
+    daemon.Answer("GET /v1/status", status.replace(status.find(sqlite), sqlite.size(), url));
+    daemon.Answer("POST /v1/invite",
+                  Envelope("invite", R"({"token":"sotto1-a","uses":1,"valid_s":60,"name":""})"));
+    const RunResult result = RunSotto({"--target", dir.File("s"), "invite"});
+    EXPECT_EQ(result.out, "sotto join sotto1-a\n");
+    return result.err;
+  };
+  EXPECT_TRUE(Has(notes("postgres://10.0.0.9:5432/app"), "--password-file"));
+  EXPECT_TRUE(Has(notes("postgres://127.0.0.1:5432/app"), "own SQLite file"));
+  EXPECT_FALSE(Has(notes(sqlite), "database"));
+}
+
 TEST(Commands, RevokeAllIsPartialUntilEveryIssuerConfirms) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

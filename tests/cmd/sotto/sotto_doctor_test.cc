@@ -181,7 +181,7 @@ TEST_F(DoctorTest, LossOnOneConnectionIsNoMtuBlackHole) {
   });
   const RunResult result = Run({"doctor", "--only", "mtu"});
   EXPECT_EQ(result.exit, 0);
-  EXPECT_TRUE(Has(result.out, "full-size packets reached 1 member")) << result.out;
+  EXPECT_TRUE(Has(result.out, "full-size TCP packets reached 1 member")) << result.out;
 }
 
 TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {

@@ -514,6 +514,16 @@ TEST_F(Keys, RemovedOnesAreShownWhenAsked) {
   EXPECT_EQ(Ask({"ls", "--removed"}).exit, 0);
 }
 
+TEST_F(Keys, VerifyAdvisesWaitingForAKeyWrittenWithSql) {
+  std::string pending = kKeyVerifyJson;
+  pending.replace(pending.find("KEY_ROLLBACK"), 12, "ROW_CHANGED");
+  daemon_->Answer("POST /v1/keys/verify", pending);
+  const RunResult result = Ask({"verify"});
+  EXPECT_EQ(result.exit, 1);
+  EXPECT_THAT(result.out, HasSubstr("sotto keys status --wait"));
+  EXPECT_THAT(result.out, Not(HasSubstr("--repair")));
+}
+
 TEST_F(Keys, RepairIsAskedForByName) {
   std::string good = kKeyVerifyJson;
   good.replace(good.find("\"ok\":false"), 10, "\"ok\":true");

@@ -287,7 +287,7 @@ class Doctor {
       finding = {Level::kSkipped, "no member accepted a TCP connection", {}};
     } else if (finding.level == Level::kOk) {
       finding.text +=
-          "; full-size packets reached " + Plural(reached, "member") + " (outbound only)";
+          "; full-size TCP packets reached " + Plural(reached, "member") + " (outbound only)";
     }
     std::ranges::sort(untested);
     if (!untested.empty()) finding.text += "; could not test " + JoinWords(untested);

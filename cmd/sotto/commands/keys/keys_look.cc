@@ -11,6 +11,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/rotation_text.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto::cli {
 namespace {
@@ -169,6 +170,12 @@ int RunVerify(Context& context, bool repair) {
   if (faults > 0) {
     for (const api::KeyCheck& row : checks) {
       if (row.ok) continue;
+      if (row.code == codes::kRowChanged) {
+        view.footer.emplace_back(
+            "A rotation to the key in the row is pending. Run `sotto keys status --wait`, then "
+            "verify again.");
+        break;
+      }
       view.footer.push_back(
           "Run `sotto explain " + row.code + "` for details." +
           (repair

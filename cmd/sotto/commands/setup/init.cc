@@ -384,8 +384,10 @@ int RunInit(Context& context, const InitFlags& flags) {
                                                                      {"changed", true}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
     out << FoundedLine(flags, name) << " at " << address << " (UDP and TCP).\n"
-        << founded->address_choice << RecoveryLine(recovery)
-        << "Run this on each other host. The token is valid for " << Plural(flags.hosts, "host")
+        << founded->address_choice << RecoveryLine(recovery);
+    const std::string hint = JoinDatabaseHint(status->data.store.url);
+    if (!hint.empty()) out << hint << '\n';
+    out << "Run this on each other host. The token is valid for " << Plural(flags.hosts, "host")
         << " and 1 hour. Keep it secret.\n"
         << "  " << JoinLine(token) << '\n';
   });

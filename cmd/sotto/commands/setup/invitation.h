@@ -4,9 +4,21 @@
 
 #include <string>
 
+#include "store/tables/local_server.h"
+
 namespace sotto::cli {
 
 inline std::string JoinLine(const std::string& token) { return "sotto join " + token; }
+
+// What the issuer's database means for a new host. Empty for SQLite.
+inline std::string JoinDatabaseHint(const std::string& store_url) {
+  if (store_url.empty() || store_url.starts_with("sqlite:")) return "";
+  if (IsLocalServer(store_url)) {
+    return "The database is on a loopback address or socket, so a new host will use its own SQLite "
+           "file.";
+  }
+  return "A new host needs the database password: add --password-file FILE to the join command.";
+}
 
 }  // namespace sotto::cli
 

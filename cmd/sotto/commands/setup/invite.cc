@@ -100,6 +100,10 @@ int Create(Context& context, const InviteFlags& flags) {
   cost.Print(data.warnings);
   const int exit =
       PrintOne(context, *envelope, [&](std::ostream& out) { out << JoinLine(data.token) << '\n'; });
+  if (const auto status = client->Call(api::kGetStatus); status.ok()) {
+    const std::string hint = JoinDatabaseHint(status->data.store.url);
+    if (!hint.empty()) context.Note(hint);
+  }
   const std::string lifetime = HumanDuration(static_cast<double>(body->valid_s.value_or(0)));
   if (!flags.group.empty()) {
     context.Note("Run this on each host of the group " + flags.group + ". The token is valid for " +

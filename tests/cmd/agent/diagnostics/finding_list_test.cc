@@ -170,6 +170,16 @@ TEST_F(FindingListTest, ALimitedHostIsToldWhereToRunARemedy) {
   EXPECT_THAT(List().at(0).remedy, HasSubstr("not in a limited group"));
 }
 
+TEST_F(FindingListTest, AWorkingDatabaseIsNotBlamedForAnotherHostsConnection) {
+  status_.store.url = "postgres://10.0.0.9:5432/app";
+  for (const char* code : {"DB_REFUSED", "DB_TIMEOUT"}) {
+    Reports(1, {code});
+    EXPECT_THAT(List().at(0).remedy, HasSubstr("firewall, route, DNS and store.url of n1"));
+  }
+  Warn("DB_TIMEOUT");
+  EXPECT_THAT(List().at(0).remedy, HasSubstr("Repair the database"));
+}
+
 TEST_F(FindingListTest, AProblemOfThisHostNamesIt) {
   view_->standing.minority = true;
   Warn("STORE_OTHER_CLUSTER");
