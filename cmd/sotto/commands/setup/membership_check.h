@@ -13,7 +13,7 @@ namespace sotto::cli {
 // Whether the running sottod is an issuer, or reaches one over TLS.
 bool ReachesIssuer(const Config& config);
 
-// Waits until the running sottod reaches a member over TLS. Hosts that are locked out together still
+// Waits until the running sottod reaches a member over TLS. Hosts that are locked out together
 // reach each other, so only an issuer counts while a peer has another CA or cluster key.
 // Returns false after `within`, or if the node was evicted.
 bool AwaitMembership(const Config& config, std::chrono::seconds within);

@@ -232,7 +232,7 @@ absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
   return same;
 }
 
-// A boot script may always pass --rejoin. If the issuer is down, or the locks need this host's vote,
+// A boot script may always pass --rejoin. If the issuer is down or the locks need this host's vote,
 // `failure` is therefore only a warning on a host that proves to work with its present files.
 absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHost& host,
                                            const SetupRequest& request,
