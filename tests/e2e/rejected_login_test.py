@@ -93,4 +93,4 @@ class LateSchemaTest(unittest.TestCase):
                   "ON GenerationSealing = Generation")
         wait_for("a uses the new key", lambda: server.query(in_use) == ["2", new], 30,
                  interval_s=0.3)
-        self.assertIn("sotto store schema", output)
+        self.assertRegex(output, "sotto store schema --store '?postgres://sotto@")

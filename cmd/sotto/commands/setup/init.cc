@@ -208,7 +208,7 @@ void WarnIfTablesCannotBeCreated(Context& context, const Config& config, Databas
       "Warning: the database user may not create sotto's tables. The cluster can run without them, "
       "but it cannot rotate its key. Have the database owner run the SQL that this command prints: "
       "sotto store schema --store " +
-      ShellQuote(RedactStoreUrl(config.store.url)));
+      ShellQuote(config.store.url));  // The grants need the user. A valid URL has no password.
 }
 
 absl::Status PrepareKeyRow(Context& context, const Config& config,
