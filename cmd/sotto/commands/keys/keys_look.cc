@@ -172,7 +172,7 @@ int RunVerify(Context& context, bool repair) {
       if (row.ok) continue;
       if (row.code == codes::kRowChanged) {
         view.footer.emplace_back(
-            "A rotation to the key in the row is pending. Run `sotto keys status --wait`, then "
+            "The key in the row is not active yet. Run `sotto keys status --wait`, then "
             "verify again.");
         break;
       }

@@ -232,6 +232,12 @@ absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
   return same;
 }
 
+bool IsIssuerUnavailable(const absl::Status& answer) {
+  const std::string code = ErrorCode(answer);
+  return code == codes::kJoinUnreachable || code == codes::kJoinBusy ||
+         code == codes::kIssuerNotSynced;
+}
+
 // A boot script may always pass --rejoin. If the issuer is down or the locks need this host's vote,
 // `failure` is therefore only a warning on a host that proves to work with its present files.
 absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHost& host,
@@ -282,7 +288,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
   if (has_used_token && IsStillJoined(host, flags, refusal)) return Repeat(context, host, request);
   const bool may_keep_files = has_used_token && !flags.new_ca;
-  if (may_keep_files && ErrorCode(refusal) == codes::kJoinUnreachable) {
+  if (may_keep_files && IsIssuerUnavailable(refusal)) {
     return RepeatIfWorking(context, host, request, refusal);
   }
   if (!is_forced && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
