@@ -33,6 +33,8 @@ void ExtensionHost::SendToSome(size_t count, const MemberEntry* except,
 
 void ExtensionHost::RequestDigest(MemberEntry& member) { prober_.StartProbe(member); }
 
+bool ExtensionHost::ReliesOnStreams() const { return prober_.ReliesOnStreams(); }
+
 const MemberEntry& ExtensionHost::PickSyncPeer() {
   return *members_.living()[ctx_.sync_rng.Below(members_.living().size())];
 }

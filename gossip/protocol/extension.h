@@ -98,6 +98,8 @@ class ExtensionHost {
   void SendToSome(size_t count, const MemberEntry* except, const StatementRef& statement);
   // Probes a living member, so that OnAck gets its current digest.
   void RequestDigest(MemberEntry& member);
+  // Whether only TCP probes succeed. Gossip then fails in at least one direction.
+  bool ReliesOnStreams() const;
 
   // ---- syncs
   // A random living member. There must be one.

@@ -70,6 +70,26 @@ TEST(TcpOnly, ChangesTravelBothWaysWithinTenSeconds) {
   });
 }
 
+TEST(TcpOnly, ChangesTravelWithinTenSecondsWhileBothSidesKeepWriting) {
+  for (const uint32_t nodes : {2u, 8u}) {
+    ForEachSeed(nodes, 5, [](World& world) {
+      SetLinksOfFirst(world, 1, {.drops_datagrams = true});
+      for (int second = 0; second < 10; ++second) {
+        world.SetState(0, {{"second", std::to_string(second)}});
+        world.SetState(1, {{"second", std::to_string(second)}});
+        world.RunFor(Duration::Seconds(1));
+      }
+      EXPECT_TRUE(world.documents(0).contains(world.name(1)));
+      EXPECT_TRUE(world.documents(1).contains(world.name(0)));
+      world.RunFor(kTenSeconds);
+      EXPECT_TRUE(AllHaveStateOf(world, 0) && AllHaveStateOf(world, 1));
+      world.counters() = {};
+      world.RunFor(kTenSeconds);
+      EXPECT_EQ(world.counters().state_syncs, 0u);
+    });
+  }
+}
+
 TEST(TcpOnly, AnyLostHostIsKnownWithinTenSeconds) {
   ForEachSeed(8, 14, [](World& world) {
     SetLinksOfFirst(world, 1, {.drops_datagrams = true});

@@ -38,6 +38,7 @@ class Prober {
 
   BrokenLinks& links() { return links_; }
   RoundTripMeter& meter() { return meter_; }
+  bool ReliesOnStreams() const { return health_.hearing().ReliesOnStreams(); }
 
   // ---- the schedule
   void Start();

@@ -159,7 +159,9 @@ void StateReplicator::OnAck(const MemberEntry& from, const Ack& ack) {
       const bool is_first = !readiness_.HasCompared(from) && repair_.NextDue() == Instant::Never();
       if (!ack.state_starting || is_first) repair_.Demand(host_.now(), from.number);
     } else if (!ack.state_starting) {
-      const bool is_urgent = store_.AwaitsRestartedMember() || host_.now() < urgent_until_;
+      // Without UDP, no gossip will remove the difference.
+      const bool is_urgent =
+          store_.AwaitsRestartedMember() || host_.now() < urgent_until_ || host_.ReliesOnStreams();
       repair_.NoteTheirs(host_.now(), from.number, ack.state, is_urgent);
     }
   }
