@@ -237,20 +237,6 @@ class CheckerTest(unittest.TestCase):
             self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL,
                                       add(Period(old, 0, State.OLD_RELEASE))), expected)
 
-    def test_only_the_old_member_may_pause_its_answers_at_its_first_contact(self):
-        def alone(records):
-            return [dataclasses.replace(record, alive={"h0"}, dead=MEMBERS - {"h0"})
-                    if isinstance(record, Lookup) and record.machine == "h0" and record.at < NOW
-                    else record for record in records]
-
-        def pause(seconds):
-            return change(Lookup, "h0", seconds, served=set(), served_by_tag={})
-
-        old = add(Period("h0", 0, State.OLD_RELEASE))
-        self.assertEqual(reported(old, alone, pause(0)), set())
-        for plants in (alone, pause(0)), (old, pause(0)), (old, alone, pause(4)):
-            self.assertEqual(reported(*plants), {"healthy_backends_are_served"})
-
     def test_patience_excuses_only_a_short_wrong_answer(self):
         self.assertEqual(reported(OMITS_H3, patience=2), set())
         self.assertEqual(reported(change(Lookup, "h0", 3, served=BUT_H3), patience=2),

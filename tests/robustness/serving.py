@@ -103,7 +103,7 @@ class _Series:
         self._node, self._backend, self._tag = node, backend, tag
         self._reason: Reason | None = None
         self._is_enforced = self._has_answered = False
-        self._deadline = self._right_since = self._wrong_since = self._first_contact_at = math.inf
+        self._deadline = self._right_since = self._wrong_since = math.inf
         self._healthy_at = self._stale_allowed_at = -math.inf
 
     def judge(self, moment: _Moment) -> Judgement:
@@ -112,14 +112,6 @@ class _Series:
             self._stale_allowed_at = lookup.until
         self._has_answered = not moment.state.has(self._node, State.STARTING) and (
             self._has_answered or bool(lookup.served))
-        if moment.state.has(self._node, State.STARTING):
-            self._first_contact_at = math.inf
-        if len(lookup.live) > 1:
-            self._first_contact_at = min(self._first_contact_at, now)
-        # 0.4.0 answers nothing from its first contact until the members' state arrives.
-        if (not lookup.served and moment.state.has(self._node, State.OLD_RELEASE)
-                and 0 <= now - self._first_contact_at <= _MARGIN_S):
-            return Judgement(lookup, self._tag, self._backend, None, False)
         reason, within_s = self._expect(moment)
         if reason != self._reason:
             self._is_enforced &= (self._reason, reason) == (Reason.HEALTHY, Reason.NOT_DEAD_YET)
