@@ -201,26 +201,24 @@ class LeaveAndReturn(Fixture):
         cluster.wait_for_members()
         cluster.run("a", "lock", "voters", "set", "w")
 
-        def expect_warning(code, *flags):
-            self.assertRegex(
-                cluster.local("w", "join", token, "--dir", "w", *flags, with_stderr=True),
-                f"warning: nothing was renewed: .*{code}")
+        def rejoin(*flags):
+            return cluster.local("w", "join", token, "--dir", "w", "--rejoin", *flags,
+                                 with_stderr=True)
 
         cluster.stop("w")
-        self.assertRaisesRegex(Failure, "CONFIRMATION_NEEDED", expect_warning, "", "--rejoin",
-                               "--no-start")
+        self.assertRaisesRegex(Failure, "CONFIRMATION_NEEDED", rejoin, "--no-start")
         # The next command starts a sottod that the fixture does not know.
         self.addCleanup(cluster.attempt, "w", "leave", "--yes", "--yes-stop-locks")
-        expect_warning("CONFIRMATION_NEEDED", "--rejoin")
+        self.assertRegex(rejoin(), "warning: nothing was renewed: .*CONFIRMATION_NEEDED")
         cluster.stop("a")
-        expect_warning("JOIN_UNREACHABLE", "--rejoin")
+        self.assertRegex(rejoin(), "warning: nothing was renewed: .*JOIN_UNREACHABLE")
 
         cluster.start("a")
         self.expect("w sees a", lambda: "a" in cluster.alive("w"))
         cluster.attempt("a", "ca", "rotate", "--yes", "--compromised", "--recovery", "second")
         self.expect("w rejects a",
                     lambda: "CERT_UNTRUSTED" in cluster.attempt("w", "status").stdout)
-        self.assertRaisesRegex(Failure, "JOIN_UNREACHABLE", expect_warning, "", "--rejoin")
+        self.assertRaisesRegex(Failure, "JOIN_UNREACHABLE", rejoin)
 
     def test_no_set_up_command_succeeds_on_an_evicted_host(self):
         cluster = self.cluster
