@@ -38,6 +38,8 @@ _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
 _CONTENT_LENGTH = re.compile(rb"\ncontent-length: *(\d+)")
 _EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
+_RETRY_WAIT_S = 3.0  # how long a retry can replace the message of a publish() that raised
+_OPEN_PUBLISHERS: set["Publisher"] = set()
 _quote_topic = functools.lru_cache(maxsize=1024)(functools.partial(quote, safe=""))
 
 
@@ -210,8 +212,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
     """What Client.publisher() returns. One thread sends its queue in order and in batches."""
 
     def __init__(self, post: Callable[[str, bytes], None], topic: str, patience: float) -> None:
-        self._post, self._topic, self._patience = post, topic, patience
-        self._is_closed = False
+        self._post, self._topic, self._patience, self._is_closed = post, topic, patience, False
         self._conditions: dict[int, threading.Condition] = {}  # by process: fork() copies a lock
         self._start()
         _OPEN_PUBLISHERS.add(self)
@@ -220,6 +221,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
+        self._awaits_retry = False  # the last publish() raised, and its message is still queued
         self._taken = self._finished = 0.0  # counts of messages
         self._error: SottoError | None = None
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -236,8 +238,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         message = payload if topic is None and self._topic else (_checked_topic(topic), payload)
         self._room -= len(payload) + (256 if topic else 16)  # a topic may need its own request
         if self._room < 0 or not self._is_sending:
-            if len(payload) > _MESSAGE_BYTES_MAX:
-                raise _too_large(payload)
+            _check_size(payload)
             self._check_open()
             with self._conditions.setdefault(os.getpid(), threading.Condition()):
                 if os.getpid() != self._pid:
@@ -248,7 +249,10 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         if not self._is_sending:
             with self._changed:
                 self._check_open()
-                self._is_sending = bool(self._queue)
+                if self._awaits_retry and self._queue[:2] == [message, message]:
+                    del self._queue[0]
+                self._awaits_retry = self._error is not None
+                self._is_sending = bool(self._queue) and not self._awaits_retry
                 self._changed.notify_all()
                 self._raise_error()
 
@@ -265,7 +269,8 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._is_closed |= and_close
         if os.getpid() == self._pid:
             with self._changed:
-                self._is_sending, queued = False, self._taken + len(self._queue)
+                self._is_sending = self._awaits_retry = False
+                queued = self._taken + len(self._queue)
                 self._changed.notify_all()
                 if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
                     raise SottoError("DAEMON_TIMEOUT", "sottod did not accept them in time")
@@ -282,7 +287,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             raise ValueError("this publisher is closed")
 
     def _take(self) -> list[Any]:
-        taken = self._queue[:]
+        taken, self._awaits_retry = self._queue[:], False
         del self._queue[:len(taken)]
         self._taken, self._room = self._taken + len(taken), _MESSAGE_BYTES_MAX
         return taken
@@ -293,6 +298,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._is_sending, self._finished = False, self._taken
                 changed.notify_all()
                 changed.wait_for(lambda: self._queue or self._is_closed)
+                changed.wait_for(lambda: not self._awaits_retry, _RETRY_WAIT_S)
                 if os.getpid() != pid:
                     return
                 self._is_sending = self._error is None and not self._is_closed
@@ -320,9 +326,6 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                     yield from ((topic, batch) for batch in _batches(data for _, data in pairs))
             else:
                 yield from ((self._topic, batch) for batch in _batches(run))
-
-
-_OPEN_PUBLISHERS: set[Publisher] = set()
 
 
 def _after_fork() -> None:
@@ -495,12 +498,10 @@ class Lease:
 
     def __init__(self, client: "Client", granted: Any, sent: float, ttl: float) -> None:
         self.token: int = granted["token"]  # give it to the resource with each write
-        self._client, self._ttl = client, ttl
+        self._client, self._ttl, self._pid = client, ttl, os.getpid()
         self._handle: str = granted["handle"]
         self._deadline: float = sent + granted["valid_s"]
-        self._pid = os.getpid()
-        self._lock = threading.Lock()
-        self._is_released = threading.Event()
+        self._lock, self._is_released = threading.Lock(), threading.Event()
         threading.Thread(target=self._renew, args=(sent,), daemon=True).start()
 
     def remaining(self) -> float:
@@ -720,7 +721,7 @@ class Client:
             body = {"name": name, "ttl_s": ttl, "wait_s": min(1.0, max(0.0, give_up - sent))}
             try:
                 connection = self._open("POST", "/v1/leases/acquire", body, self._timeout + ttl)
-                granted = connection.read_json()["data"]
+                lease = Lease(self, connection.read_json()["data"], sent, ttl)
                 break
             except SottoError as error:
                 # Once it waits, it also waits through restarts of sottod and through repairs.
@@ -728,7 +729,6 @@ class Client:
                 if not is_waiting or _uptime() >= give_up:
                     raise
                 time.sleep(0 if error.code == "LOCK_HELD" else 0.2)
-        lease = Lease(self, granted, sent, ttl)
         try:
             yield lease
         finally:
@@ -853,9 +853,10 @@ def _checked_topic(topic: str | None) -> str:
     return topic
 
 
-def _too_large(data: bytes) -> SottoError:
-    return SottoError("MESSAGE_TOO_LARGE", f"a message has {len(data)} bytes",
-                      "the limit is 1 MiB", "split the message, or send a reference")
+def _check_size(data: bytes) -> None:
+    if len(data) > _MESSAGE_BYTES_MAX:
+        raise SottoError("MESSAGE_TOO_LARGE", f"a message has {len(data)} bytes",
+                         "the limit is 1 MiB", "split the message, or send a reference")
 
 
 def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
@@ -864,8 +865,7 @@ def _batches(payloads: Iterable[str | bytes]) -> Iterator[bytes]:
         data = each if type(each) is bytes or not isinstance(each, str) else each.encode()
         batch += b"%d\n%b\n" % (len(data), data)
         if len(batch) >= _BATCH_BYTES:
-            if len(data) > _MESSAGE_BYTES_MAX:
-                raise _too_large(data)
+            _check_size(data)
             yield bytes(batch)
             batch.clear()
     if batch:

@@ -13,6 +13,7 @@ import subprocess
 import sys
 import threading
 import unittest
+from unittest import mock
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
@@ -135,16 +136,30 @@ class RealDaemon(unittest.TestCase):
         with self.client.publisher() as publisher:
             self.assertRaisesRegex(TypeError, "no default topic", publisher.publish, "x")
 
-    def test_an_old_error_discards_no_new_message(self):
+    def publisher_that_raised_for(self, payload):
         link = self.enterContext(temporary_directory()) + "/link"
-        with Client(link).publisher(patience=0) as publisher:
-            publisher.publish("lost", self.topic)
-            wait_for("the failure", lambda: publisher._error)
-            os.symlink(self.path, link)
-            with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE") as caught:
-                publisher.publish("new", self.topic)
-        self.assertEqual(self.received(), [b"new"])
+        publisher = self.enterContext(Client(link).publisher(patience=0))
+        publisher.publish("lost", self.topic)
+        wait_for("the failure", lambda: publisher._error)
+        os.symlink(self.path, link)
+        with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE") as caught:
+            publisher.publish(payload, self.topic)
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, "DAEMON_UNREACHABLE")
+        return publisher
+
+    def test_an_old_error_discards_no_new_message(self):
+        with self.publisher_that_raised_for("new") as publisher:
+            self.assertEqual(next(self.items).payload, b"new")
+            publisher.publish("new", self.topic)
+        self.assertEqual(self.received(), [b"new"])
+
+    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
+    def test_a_retry_after_an_old_error_sends_the_message_once(self):
+        for later, expected in (("", b"a"), ("a", b"a"), ("aa", b"aa"), ("ba", b"aba")):
+            with self.publisher_that_raised_for("a") as publisher:
+                for payload in later:
+                    publisher.publish(payload, self.topic)
+            self.assertEqual(b"".join(self.received()), expected, later)
 
     def test_an_exception_from_a_signal_handler_loses_nothing(self):
         def interrupt(*_):
