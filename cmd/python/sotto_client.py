@@ -38,7 +38,7 @@ _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
 _CONTENT_LENGTH = re.compile(rb"\ncontent-length: *(\d+)")
 _EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
-_RETRY_WAIT_S = 3.0  # how long a retry can replace the message of a publish() that raised
+_RETRY_WAIT_S = 3.0  # how long the message of a publish() that raised waits for a retry
 _OPEN_PUBLISHERS: set["Publisher"] = set()
 _quote_topic = functools.lru_cache(maxsize=1024)(functools.partial(quote, safe=""))
 
@@ -221,7 +221,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
-        self._awaits_retry = False  # the last publish() raised, and its message is still queued
+        self._held: object = None  # the last message of the queue, if its publish() raised
         self._taken = self._finished = 0.0  # counts of messages
         self._error: SottoError | None = None
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -243,16 +243,17 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             with self._conditions.setdefault(os.getpid(), threading.Condition()):
                 if os.getpid() != self._pid:
                     self._start()
+                if self._held == message:  # the caller repeats the call that raised
+                    self._held = None
+                    return self._changed.notify_all()
                 self._changed.wait_for(
-                    lambda: self._room >= 0 or not self._queue or self._is_closed)
+                    lambda: self._room >= 0 or not self._queue or self._held or self._is_closed)
         self._queue.append(message)
         if not self._is_sending:
             with self._changed:
                 self._check_open()
-                if self._awaits_retry and self._queue[:2] == [message, message]:
-                    del self._queue[0]
-                self._awaits_retry = self._error is not None
-                self._is_sending = bool(self._queue) and not self._awaits_retry
+                self._held = message if self._error and self._queue[-1:] == [message] else None
+                self._is_sending = bool(self._queue) and self._held is None
                 self._changed.notify_all()
                 self._raise_error()
 
@@ -269,7 +270,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._is_closed |= and_close
         if os.getpid() == self._pid:
             with self._changed:
-                self._is_sending = self._awaits_retry = False
+                self._is_sending, self._held = False, None
                 queued = self._taken + len(self._queue)
                 self._changed.notify_all()
                 if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
@@ -287,7 +288,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             raise ValueError("this publisher is closed")
 
     def _take(self) -> list[Any]:
-        taken, self._awaits_retry = self._queue[:], False
+        taken, self._held = self._queue[:], None
         del self._queue[:len(taken)]
         self._taken, self._room = self._taken + len(taken), _MESSAGE_BYTES_MAX
         return taken
@@ -298,7 +299,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 self._is_sending, self._finished = False, self._taken
                 changed.notify_all()
                 changed.wait_for(lambda: self._queue or self._is_closed)
-                changed.wait_for(lambda: not self._awaits_retry, _RETRY_WAIT_S)
+                changed.wait_for(lambda: self._held is None, _RETRY_WAIT_S)
                 if os.getpid() != pid:
                     return
                 self._is_sending = self._error is None and not self._is_closed
@@ -774,14 +775,13 @@ class Client:
 
 
 def _retry(attempt: Callable[[], None], codes: tuple[str, ...], seconds: float) -> None:
-    deadline, pause = time.monotonic() + seconds, 0.0
+    deadline, pause, pid = time.monotonic() + seconds, 0.0, os.getpid()
     while True:
         try:
             return attempt()
         except SottoError as error:
             if error.code not in codes or time.monotonic() >= deadline:
                 raise
-            pid = os.getpid()
             time.sleep(pause)
             if os.getpid() != pid:  # gevent continues the parent's call in a child
                 raise

@@ -155,11 +155,12 @@ class RealDaemon(unittest.TestCase):
 
     @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
     def test_a_retry_after_an_old_error_sends_the_message_once(self):
-        for later, expected in (("", b"a"), ("a", b"a"), ("aa", b"aa"), ("ba", b"aba")):
-            with self.publisher_that_raised_for("a") as publisher:
-                for payload in later:
-                    publisher.publish(payload, self.topic)
-            self.assertEqual(b"".join(self.received()), expected, later)
+        for size in (1, 600_000):
+            for later, expected in (("", b"a"), ("a", b"a"), ("aa", b"aa"), ("ba", b"aba")):
+                with self.publisher_that_raised_for("a" * size) as publisher:
+                    for letter in later:
+                        publisher.publish(letter * size, self.topic)
+                self.assertEqual(bytes(each[0] for each in self.received()), expected, later)
 
     def test_an_exception_from_a_signal_handler_loses_nothing(self):
         def interrupt(*_):
