@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+#include <chrono>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -23,6 +25,17 @@
 
 namespace sotto::cli {
 namespace {
+
+// Caps the extra time that a far server gets, but never shortens the default deadline. A long
+// timeout does not become the deadline, because a silent server in a list would use up its share.
+void ApplyTimeout(const Context& context, StoreOptions* options) {
+  constexpr double kLongTimeoutS = 30;
+  const double timeout_s = context.TimeoutOr(kLongTimeoutS);
+  if (timeout_s >= kLongTimeoutS) return;
+  const std::chrono::milliseconds timeout(static_cast<int64_t>(timeout_s * 1000));
+  options->deadline = std::max(options->deadline, timeout);
+  options->is_deadline_strict = true;
+}
 
 // A host without a certificate yet cannot have been evicted.
 absl::Status CheckHostNotEvicted(const Config& config, const StoreTarget& target) {
@@ -116,11 +129,7 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
   }
   StoreOptions existing = target.options;
   existing.create = false;
-  if (const double timeout_s = context.TimeoutOr(0);
-      timeout_s > 0 && parsed.dialect != SqlDialect::kSqlite) {
-    target.options.deadline = std::chrono::milliseconds(static_cast<int64_t>(timeout_s * 1000));
-    target.options.is_deadline_strict = true;
-  }
+  if (parsed.dialect != SqlDialect::kSqlite) ApplyTimeout(context, &target.options);
   // With both flags, the command does not use this host's configuration.
   if (flags.accepts_other_cluster || (!flags.store.empty() && !flags.cluster.empty()))
     return target;
