@@ -201,13 +201,18 @@ class LeaveAndReturn(Fixture):
         cluster.wait_for_members()
         cluster.run("a", "lock", "voters", "set", "w")
 
-        def rejoin(*flags):
-            return cluster.local("w", "join", token, "--dir", "w", "--rejoin", *flags,
+        def rejoin(*flags, node="w"):
+            return cluster.local(node, "join", token, "--dir", node, "--rejoin", *flags,
                                  with_stderr=True)
+
+        cluster.kill("v")
+        # A rejoin starts a sottod that the fixture does not know.
+        self.addCleanup(cluster.attempt, "v", "leave", "--yes")
+        self.assertRegex(rejoin(node="v"), "warning: nothing was renewed: .*NAME_TAKEN")
+        self.expect("v sees the others", lambda: cluster.alive("v") == set("avw"))
 
         cluster.stop("w")
         self.assertRaisesRegex(Failure, "CONFIRMATION_NEEDED", rejoin, "--no-start")
-        # The next command starts a sottod that the fixture does not know.
         self.addCleanup(cluster.attempt, "w", "leave", "--yes", "--yes-stop-locks")
         self.assertRegex(rejoin(), "warning: nothing was renewed: .*CONFIRMATION_NEEDED")
         cluster.stop("a")

@@ -232,14 +232,15 @@ absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
   return same;
 }
 
-bool IsIssuerUnavailable(const absl::Status& answer) {
+// The issuer is unavailable, or it still reserves the name for this host after a crash.
+bool IsExpectedAtBoot(const absl::Status& answer) {
   const std::string code = ErrorCode(answer);
   return code == codes::kJoinUnreachable || code == codes::kJoinBusy ||
-         code == codes::kIssuerNotSynced;
+         code == codes::kIssuerNotSynced || code == codes::kNameTaken;
 }
 
-// A boot script may always pass --rejoin. If the issuer is down or the locks need this host's vote,
-// `failure` is therefore only a warning on a host that proves to work with its present files.
+// A boot script may always pass --rejoin. `failure` is therefore only a warning on a host that
+// proves to work with its present files.
 absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHost& host,
                                            const SetupRequest& request,
                                            const absl::Status& failure) {
@@ -288,7 +289,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
   if (has_used_token && IsStillJoined(host, flags, refusal)) return Repeat(context, host, request);
   const bool may_keep_files = has_used_token && !flags.new_ca;
-  if (may_keep_files && IsIssuerUnavailable(refusal)) {
+  if (may_keep_files && IsExpectedAtBoot(refusal)) {
     return RepeatIfWorking(context, host, request, refusal);
   }
   if (!is_forced && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
