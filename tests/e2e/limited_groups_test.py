@@ -208,7 +208,7 @@ class LeaveAndReturn(Fixture):
         cluster.kill("v")
         # A rejoin starts a sottod that the fixture does not know.
         self.addCleanup(cluster.attempt, "v", "leave", "--yes")
-        self.assertRegex(rejoin(node="v"), "warning: nothing was renewed: .*NAME_TAKEN")
+        self.assertRegex(rejoin(node="v"), "warning: nothing was renewed: the issuer reserves")
         self.expect("v sees the others", lambda: cluster.alive("v") == set("avw"))
 
         cluster.stop("w")

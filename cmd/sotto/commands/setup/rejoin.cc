@@ -232,11 +232,21 @@ absl::StatusOr<JoinedHost> Repeat(Context& context, const ConfiguredHost& host,
   return same;
 }
 
-// The issuer is unavailable, or it still reserves the name for this host after a crash.
-bool IsExpectedAtBoot(const absl::Status& answer) {
+bool IsIssuerUnavailable(const absl::Status& answer) {
   const std::string code = ErrorCode(answer);
   return code == codes::kJoinUnreachable || code == codes::kJoinBusy ||
-         code == codes::kIssuerNotSynced || code == codes::kNameTaken;
+         code == codes::kIssuerNotSynced;
+}
+
+// The issuer's own advice is meant for a new host.
+absl::Status NameReserved(const absl::Status& refusal, const std::string& name) {
+  absl::Status status =
+      CodedError(refusal.code(), codes::kNameTaken, "the issuer reserves the name " + name);
+  status = WithLine(std::move(status), "why",
+                    "This host did not stop cleanly, or another host has taken its name.");
+  return WithLine(std::move(status), "do",
+                  "If no other host has the name, rejoin with a token from `sotto invite " + name +
+                      "` on an issuer.");
 }
 
 // A boot script may always pass --rejoin. `failure` is therefore only a warning on a host that
@@ -254,6 +264,15 @@ absl::StatusOr<JoinedHost> RepeatIfWorking(Context& context, const ConfiguredHos
                 << " (" << ErrorCode(failure)
                 << "). This host works with its present certificate and keys.\n";
   return same;
+}
+
+absl::Status InstallAndWipe(const Config& config, const PendingKey& key, Joined* joined) {
+  UseAnsweringAddress(joined);
+  const absl::Status installed = InstallIdentity(config, *joined, key.pem());
+  WipeGift(joined);
+  if (installed.ok()) return absl::OkStatus();
+  return WithLine(WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."),
+                  "do", "Fix the cause, then run the same command again.");
 }
 
 }  // namespace
@@ -289,8 +308,11 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   absl::StatusOr<Joined> offer = Check(host, token, flags, &key, previous_key, &refusal);
   if (has_used_token && IsStillJoined(host, flags, refusal)) return Repeat(context, host, request);
   const bool may_keep_files = has_used_token && !flags.new_ca;
-  if (may_keep_files && IsExpectedAtBoot(refusal)) {
+  if (may_keep_files && IsIssuerUnavailable(refusal)) {
     return RepeatIfWorking(context, host, request, refusal);
+  }
+  if (may_keep_files && ErrorCode(refusal) == codes::kNameTaken) {
+    return RepeatIfWorking(context, host, request, NameReserved(refusal, config.node.name));
   }
   if (!is_forced && IsOfOwnCluster(host, token, refusal) && IsMember(host)) {
     context.Note(
@@ -320,14 +342,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   }
   SOTTO_RETURN_IF_ERROR(allowed);
   SOTTO_ASSIGN_OR_RETURN(joined, StopAndAsk(context, host, token, &key, previous_key));
-  UseAnsweringAddress(&joined);
-  const absl::Status installed = InstallIdentity(config, joined, key.pem());
-  WipeGift(&joined);
-  if (!installed.ok()) {
-    return WithLine(
-        WithLine(installed, "state", "sottod is stopped, and the rejoin is incomplete."), "do",
-        "Fix the cause, then run the same command again.");
-  }
+  SOTTO_RETURN_IF_ERROR(InstallAndWipe(config, key, &joined));
   NoteUnusedSettings(context, host, request, joined);
   SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
   if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
