@@ -29,7 +29,7 @@ namespace {
 // Caps the extra time that a far server gets, but never shortens the default deadline. A long
 // timeout does not become the deadline, because a silent server in a list would use up its share.
 void ApplyTimeout(const Context& context, StoreOptions* options) {
-  constexpr double kLongTimeoutS = 30;
+  constexpr double kLongTimeoutS = 10;
   const double timeout_s = context.TimeoutOr(kLongTimeoutS);
   if (timeout_s >= kLongTimeoutS) return;
   const std::chrono::milliseconds timeout(static_cast<int64_t>(timeout_s * 1000));
