@@ -333,6 +333,8 @@ def check_all(older: str, newer: str) -> None:
         check_completion(cluster)
         check_upgrade(cluster, systemctl, newer)
         print("upgraded under load, without a loss", flush=True)
+        check_manual(host)
+        check_completion(cluster)
         check_way_back(cluster, older, newer)
         print("went back to the older version, and forth", flush=True)
         check_removal(cluster, systemctl, newer)
