@@ -139,10 +139,11 @@ class IssuersWithClock : public Issuers {
 #ifdef SOTTO_SANITIZER
     GTEST_SKIP() << "the sanitizer's runtime and libfaketime both need to be loaded first";
 #endif
-    ASSERT_TRUE(HasProgram("faketime")) << "tools/setup ci installs faketime";
+    const std::string faketime = FaketimeLibrary();
+    ASSERT_NE(faketime, "") << "tools/setup ci installs faketime";
     SetDay(0);
     LabOptions options;
-    options.env = {{"LD_PRELOAD", FaketimeLibrary()},
+    options.env = {{"LD_PRELOAD", faketime},
                    {"DONT_FAKE_MONOTONIC", "1"},
                    {"FAKETIME_TIMESTAMP_FILE", folder_.File("clock")},
                    {"FAKETIME_CACHE_DURATION", "1"}};

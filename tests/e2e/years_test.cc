@@ -22,12 +22,13 @@ class Years : public DaemonTest {
 #ifdef SOTTO_SANITIZER
     GTEST_SKIP() << "the sanitizer's runtime has to be loaded first, and so has the clock's";
 #endif
-    ASSERT_TRUE(HasProgram("faketime")) << "tools/setup ci installs faketime";
+    const std::string faketime = FaketimeLibrary();
+    ASSERT_NE(faketime, "") << "tools/setup ci installs faketime";
     SetDay(0);
     LabOptions options;
     options.sotto = std::filesystem::current_path().string() + "/cmd/sotto/sotto";
     options.relay = false;
-    options.env = {{"LD_PRELOAD", FaketimeLibrary()},
+    options.env = {{"LD_PRELOAD", faketime},
                    {"DONT_FAKE_MONOTONIC", "1"},
                    {"FAKETIME_TIMESTAMP_FILE", ClockFile()},
                    {"FAKETIME_CACHE_DURATION", "1"}};

@@ -30,7 +30,9 @@ inline bool HasProgram(const std::string& name) { return FindProgram(name) != na
 
 // The LD_PRELOAD value for the thread-safe libfaketime. It is empty if faketime is not installed.
 inline std::string FaketimeLibrary() {
-  FILE* const output = popen("faketime -m -f +0 printenv LD_PRELOAD", "r");
+  // faketime fails if a killed process with the same pid has left its semaphore behind.
+  FILE* const output =
+      popen("for _ in $(seq 200); do faketime -m -f +0 printenv LD_PRELOAD && break; done", "r");
   if (output == nullptr) return "";
   std::array<char, 4096> buffer{};
   const std::string text(buffer.data(), std::fread(buffer.data(), 1, buffer.size(), output));
