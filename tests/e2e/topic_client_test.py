@@ -162,6 +162,12 @@ class RealDaemon(unittest.TestCase):
                         publisher.publish(letter * size, self.topic)
                 self.assertEqual(bytes(each[0] for each in self.received()), expected, later)
 
+    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
+    def test_the_next_publish_ends_the_wait_for_a_retry(self):
+        for later in "ab":
+            self.publisher_that_raised_for("a").publish(later, self.topic)
+            self.assertEqual(next(self.items).payload, b"a")
+
     def test_an_exception_from_a_signal_handler_loses_nothing(self):
         def interrupt(*_):
             raise TimeoutError("from the application")
