@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 LIMIT_S = 60  # for the daemons' join, and for the detection of a mass failure
-BATCH_HOSTS = 360  # the default of --hosts
+BATCH_HOSTS = 200  # the default of --hosts
 TUNED = "memberlist-tuned"
 TOLERANT = "sotto-tolerant"
 TOLERANCE_S = 5
