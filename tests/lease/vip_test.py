@@ -53,6 +53,8 @@ class VipTest(NamespaceCase):
     def test_any_member_lists_the_addresses(self):
         def row():
             return self.sotto(2, "vip", "ls", "-o", "tsv", "--no-headers").split()
+        # A starting node refuses reads until it has fetched the members' state.
+        self.expect(lambda: self.system.cluster.attempt(2, "state", "ls").returncode == 0)
         first = self.compete(0)
         self.expect_holders(0)
         self.compete(1)
