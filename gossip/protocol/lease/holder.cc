@@ -123,6 +123,7 @@ void Holder::Attempt(Session& session) {
 void Holder::Ask(Session& session, Kind kind, const VoterList& list) {
   const Grant& grant = session.grant;
   session.is_backing_off = false;
+  session.was_freed = false;
   session.reported.clear();
   session.rival_priority = 0;
   session.rival_round_trip = {};
@@ -269,6 +270,8 @@ void Holder::OnFailedRound(Session& session) {
   if (result.outcome != Outcome::kHeld && result.outcome != Outcome::kWaiting) {
     pause = session.is_held || result.outcome == Outcome::kNoMajority ? Duration() : kPollInterval;
   }
+  // The refusals may be older than the release, and a voter sends its notice only once.
+  if (result.outcome == Outcome::kHeld && session.was_freed) pause = Duration();
   session.is_queued = result.outcome == Outcome::kHeld && !session.is_held;
   // If all rivals gave up after a split vote, nobody would get a free lease.
   const bool is_split = session.is_queued && !HasFoundHolder(session);
@@ -334,8 +337,9 @@ void Holder::Report(Session& session, Result result, bool is_last) {
 
 void Holder::OnFreed(const std::string& name) {
   for (auto& [operation, session] : sessions_) {
-    if (session.is_held || !session.is_backing_off || session.grant.name != name) continue;
-    if (session.has_deferred) continue;
+    if (session.is_held || session.grant.name != name) continue;
+    session.was_freed = session.round.request().kind == Kind::kQuery;
+    if (!session.is_backing_off || session.has_deferred) continue;
     session.round.set_end(
         std::min(session.round.end(), ctx_.now + ctx_.rng.Between(Duration(), kJitter)));
   }

@@ -60,6 +60,7 @@ class Holder {
     Duration rival_round_trip;    // the longest between a voter and its preferred waiter
     bool is_queued = false;       // the last attempt found the lease held
     bool has_deferred = false;    // to a rival that should go first
+    bool was_freed = false;       // a voter has reported a release since this query began
   };
 
   Session* Add(uint64_t operation, const Grant& grant);

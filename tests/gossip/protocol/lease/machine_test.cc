@@ -96,6 +96,35 @@ TEST_F(LeaseMachineTest, AWaiterTakesOverAtOnceAfterARelease) {
   EXPECT_LT(second->since - released, Duration::Millis(100));
 }
 
+// Voter a refuses and then reports the release. Voter b misses the release, and refuses later.
+TEST_F(LeaseMachineTest, AWaiterTakesOverAfterAReleaseDuringItsQuery) {
+  NameThree();
+  const auto holder = AcquireAndRenew(4);
+  world_.SetRoundTrip(3, 1, Duration::Millis(60));
+  world_.SetRoundTrip(3, 2, Duration::Millis(90));
+  world_.network().cuts.insert({4, 1});
+  world_.After(Duration::Millis(10), [&] { Drop(4, *holder); });
+  const Instant start = world_.now();
+  EXPECT_EQ(Acquire(3, "job", kSecond * 5).outcome, Outcome::kOk);
+  EXPECT_LT(world_.now() - start, Duration::Millis(400));
+}
+
+TEST_F(LeaseMachineTest, AReleaseNoticeForAHeldLeaseCostsOneMoreQuery) {
+  NameThree();
+  AcquireAndRenew(4);
+  int queries = 0;
+  world_.network().drops = [&](size_t, size_t to, const Message& message) {
+    if (to == 0 && message.kind == Kind::kQuery) ++queries;
+    return false;
+  };
+  world_.Do(3, [](Machine& m, uint64_t op) {
+    m.holder().Acquire(op, "job", kTtlMin, kTtlMax);
+    m.OnMessage("a", {.kind = Kind::kFreed, .name = "job"});
+  });
+  world_.RunFor(Duration::Millis(900));
+  EXPECT_EQ(queries, 2);
+}
+
 TEST_F(LeaseMachineTest, AWaiterTakesOverSoonAfterTheTtlOfALostHost) {
   NameThree();
   const auto first = AcquireAndRenew(0), second = AcquireAndRenew(1);
