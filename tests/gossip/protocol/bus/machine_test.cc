@@ -324,6 +324,76 @@ TEST_F(BusMachineTest, ASubscriberWithANewBootIdDoesNotGetTheBacklogAgain) {
   EXPECT_LT(machine_.QueuedBytes(), 1'024u);
 }
 
+// A publisher in its start phase, with one member.
+class BusBacklogTest : public BusMachineTest {
+ protected:
+  BusBacklogTest() { machine_.SetJoinState(JoinState::kSearching); }
+
+  void Publish(std::string_view payload) { machine_.Publish("t", {&payload, 1}); }
+
+  StreamId Open() {
+    const StreamId stream = Step<DialStream>().at(0).stream;
+    machine_.OnOpened(stream, 1);
+    return stream;
+  }
+
+  StreamId AnswerWithoutSubscriptions() {
+    machine_.SetMembers({Living(1)});
+    const StreamId stream = Open();
+    machine_.OnFrame(stream, Ack{1, 0, false});
+    return stream;
+  }
+
+  StreamId SubscribeWithANewBootId() {
+    const Member renewed{"n1", Living(2).boot_id, true};
+    machine_.SetMembers({renewed});
+    AddSubscriber(renewed, "t");
+    return Open();
+  }
+
+  std::string PullPayloads(StreamId stream) {
+    std::vector<Frame> frames;
+    while (machine_.Pull(stream, &frames)) continue;
+    std::string payloads;
+    for (const Frame& frame : frames) {
+      const auto* batch = std::get_if<BatchRef>(&frame);
+      if (batch == nullptr) continue;
+      (*batch)->ForEach([&](std::string_view, std::string_view payload) { payloads += payload; });
+    }
+    return payloads;
+  }
+};
+
+TEST_F(BusBacklogTest, ALateSubscriberGetsNoMessageTwiceAfterANewBootId) {
+  Publish("a");
+  const StreamId first = AnswerWithoutSubscriptions();
+  AddSubscriber(Living(1), "t");
+  Publish("b");
+  EXPECT_EQ("b", PullPayloads(first));
+  const StreamId second = SubscribeWithANewBootId();
+  Publish("c");
+  EXPECT_EQ("c", PullPayloads(second));
+}
+
+TEST_F(BusBacklogTest, AMemberThatSubscribedWhileDeadGetsNoMessageTwiceAfterANewBootId) {
+  Publish("a");
+  machine_.SetMembers({{"n1", Living(1).boot_id, false}});
+  AddSubscriber(Living(1), "t");
+  machine_.SetMembers({Living(1)});
+  Publish("b");
+  EXPECT_EQ("b", PullPayloads(Open()));
+  const StreamId second = SubscribeWithANewBootId();
+  Publish("c");
+  EXPECT_EQ("c", PullPayloads(second));
+}
+
+TEST_F(BusBacklogTest, AMemberThatFirstSubscribesAfterARestartGetsTheBacklog) {
+  Publish("a");
+  AnswerWithoutSubscriptions();
+  Publish("b");
+  EXPECT_EQ("ab", PullPayloads(SubscribeWithANewBootId()));
+}
+
 TEST_F(BusMachineTest, AnOlderMemberIsARepeatedGapForPrefixesOnly) {
   Member old = Living(1);
   old.serves_prefixes = false;
