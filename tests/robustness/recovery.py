@@ -97,8 +97,9 @@ class Recovery:
         """The most basic remedy comes first."""
         operators, names = self._operators, {member.name for member in self._members}
         worker = self._members[WORKER] if "worker" in self._deployment.features else None
+        # In a split pair, the host that was wiped or removed must return to the other one.
         best = max((machine for machine in views if machine is not worker),
-                   key=lambda machine: len(views[machine].alive))
+                   key=lambda host: (len(views[host].alive), not host.is_in(State.RETURNING)))
         findings = {code for view in views.values() for code in view.findings}
         waited_s = self._history.now() - self._repairable_since
         has_waited = waited_s > _SELF_REPAIR_S * self._history.patience
