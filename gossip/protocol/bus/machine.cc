@@ -298,8 +298,9 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
 void Machine::Receive(Peer& peer, Interest interest) {
   peer.in.ack_at = now_;
   const bool is_first = !std::exchange(peer.is_interest_known, true);
-  // A late subscriber also uses up its backlog, which holds the messages that it gets from now on.
-  const TopicLog* backlog = start_.TakeBacklogFor(now_, peer.name);
+  // The backlog also keeps delivered messages, so a member that has subscribed cannot get it later.
+  const TopicLog* backlog =
+      interest.topics.empty() ? nullptr : start_.TakeBacklogFor(now_, peer.name);
   if (!is_first || !peer.takes_messages()) backlog = nullptr;
   publisher_.OnInterest(now_, peer, std::move(interest), backlog);
 }

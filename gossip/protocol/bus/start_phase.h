@@ -34,7 +34,7 @@ class StartPhase {
   // Whether something was published in this phase. A node that does not publish asks nobody.
   bool is_asking() const { return is_asking_; }
   // Everything that this process has published, or null once any of it was dropped.
-  // Each name gets it once, because a clock jump gives a running subscriber a new boot id.
+  // Each name gets it at most once, because a clock jump gives a running subscriber a new boot id.
   const TopicLog* TakeBacklogFor(Instant now, const std::string& member);
   // Whether publishers should wait, because another message would drop the backlog.
   bool IsFull(Instant now, Duration round_trip) const;
@@ -52,7 +52,7 @@ class StartPhase {
   Instant ends_at_;
   bool is_asking_ = false;
   std::optional<TopicLog> backlog_ = TopicLog();
-  std::set<std::string> receivers_;  // of the backlog
+  std::set<std::string> receivers_;  // the members that have subscribed in this phase
 };
 
 }  // namespace sotto::bus

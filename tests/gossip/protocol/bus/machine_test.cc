@@ -351,6 +351,7 @@ class BusBacklogTest : public BusMachineTest {
     return Open();
   }
 
+  // A "?" stands for the notice that lets the subscriber detect a gap.
   std::string PullPayloads(StreamId stream) {
     std::vector<Frame> frames;
     while (machine_.Pull(stream, &frames)) continue;
@@ -358,6 +359,7 @@ class BusBacklogTest : public BusMachineTest {
     for (const Frame& frame : frames) {
       const auto* batch = std::get_if<BatchRef>(&frame);
       if (batch == nullptr) continue;
+      if ((*batch)->last_published) payloads += "?";
       (*batch)->ForEach([&](std::string_view, std::string_view payload) { payloads += payload; });
     }
     return payloads;
@@ -369,10 +371,10 @@ TEST_F(BusBacklogTest, ALateSubscriberGetsNoMessageTwiceAfterANewBootId) {
   const StreamId first = AnswerWithoutSubscriptions();
   AddSubscriber(Living(1), "t");
   Publish("b");
-  EXPECT_EQ("b", PullPayloads(first));
+  EXPECT_EQ("?b", PullPayloads(first));
   const StreamId second = SubscribeWithANewBootId();
   Publish("c");
-  EXPECT_EQ("c", PullPayloads(second));
+  EXPECT_EQ("?c", PullPayloads(second));
 }
 
 TEST_F(BusBacklogTest, AMemberThatSubscribedWhileDeadGetsNoMessageTwiceAfterANewBootId) {
@@ -381,15 +383,17 @@ TEST_F(BusBacklogTest, AMemberThatSubscribedWhileDeadGetsNoMessageTwiceAfterANew
   AddSubscriber(Living(1), "t");
   machine_.SetMembers({Living(1)});
   Publish("b");
-  EXPECT_EQ("b", PullPayloads(Open()));
+  EXPECT_EQ("?b", PullPayloads(Open()));
   const StreamId second = SubscribeWithANewBootId();
   Publish("c");
-  EXPECT_EQ("c", PullPayloads(second));
+  EXPECT_EQ("?c", PullPayloads(second));
 }
 
 TEST_F(BusBacklogTest, AMemberThatFirstSubscribesAfterARestartGetsTheBacklog) {
   Publish("a");
   AnswerWithoutSubscriptions();
+  // The member asks for subscriptions in its own start phase.
+  machine_.OnFrame(machine_.Accept("n1", Living(1).boot_id, 1).value().stream, Interest{});
   Publish("b");
   EXPECT_EQ("ab", PullPayloads(SubscribeWithANewBootId()));
 }
