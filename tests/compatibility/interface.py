@@ -44,7 +44,7 @@ READS = (
     "kek ls", "certs", "certs ls --dir ca", "certs show ca/ca.crt", "ca status", "invite --list",
     "state ls", "state get color", "services", "services local", "owner key --service web",
     "lock ls", "lock voters", "config show", "config check", "explain", "explain CERT_EXPIRED",
-    "version", "invite --rules", "state set color blue")
+    "version", "invite --rules", "state set color blue", "vip ls")
 # These can fail for a moment on a busy machine, so they repeat until they succeed.
 PROBES = ("status", "reach", "ping b --count 1", "query load", "keys status")
 FAILURES = (

@@ -232,11 +232,6 @@ class CheckerTest(unittest.TestCase):
         for excuse in cut_off, started:
             self.assertEqual(reported(silent, excuse), {"healthy_backends_are_served"})
 
-    def test_only_the_old_member_may_keep_its_stale_policy(self):
-        for old, expected in ("h0", set()), ("h3", {"dead_backends_are_not_served"}):
-            self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL,
-                                      add(Period(old, 0, State.OLD_RELEASE))), expected)
-
     def test_patience_excuses_only_a_short_wrong_answer(self):
         self.assertEqual(reported(OMITS_H3, patience=2), set())
         self.assertEqual(reported(change(Lookup, "h0", 3, served=BUT_H3), patience=2),

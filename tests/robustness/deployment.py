@@ -31,9 +31,7 @@ def _create_network(schedule: Schedule) -> HostNetwork:
     network = SiteNetwork(["outside"] * (DATABASE + 1))
     for (site, other), round_trip_ms in zip(SITE_LINKS, schedule.round_trips_ms):
         network.set_link(site, other, Link(round_trip_ms))
-    # 0.4.0 runs at the last position, and cannot use a distant database.
-    beside = size_of(schedule.features) - 1 if "old_release" in schedule.features else 0
-    network.move(DATABASE, SITES[beside])
+    network.move(DATABASE, SITES[0])
     return network
 
 

@@ -36,7 +36,6 @@ class State(enum.Enum):
     WIPED = "the operator replaces the state directory"
     RETURNING = "the machine was wiped or removed, and has not seen all members since"
     EVICTED = "the machine is evicted"
-    OLD_RELEASE = "the machine runs the previous release"
     VOTER_RESET = "the operator resets the voters"
     LIMITED = "the machine is in a limited group"
     REMOVAL_LOST = "a restore undid an access removal, so the database gets no key"

@@ -175,10 +175,6 @@ class Machine:
 
     def install(self, old_release: Programs | None) -> None:
         self.host.programs = old_release
-        if old_release:
-            self.enter(State.OLD_RELEASE)
-        else:
-            self.leave(State.OLD_RELEASE)
 
     # The backend
 

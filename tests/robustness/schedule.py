@@ -52,7 +52,6 @@ COMMANDS = BACKGROUND_COMMANDS + FOREGROUND_COMMANDS
 _SHARE_WITH_SITES = 0.25
 _ROUND_TRIPS_MS = (2, 20, 80, 150, 250, 400, 600)
 _LONGEST_ROUND_TRIPS_MS = (80, 250, 600, 600)
-_OLD_RELEASE_ROUND_TRIP_MS = 250  # at 600 ms, 0.4.0 reports working voters as unreachable
 _STEPS = 22
 _PAUSES_S = (0, 0.05, 0.1, 0.2, 0.5, 0.5, 1, 1, 2, 4)
 _LONG_PAUSE_S = 20  # members are declared dead, and the exemptions of earlier faults expire
@@ -71,8 +70,6 @@ def _draw_sites(seed: int, features: Collection[str], with_sites: bool | None) -
     if not (is_drawn if with_sites is None else with_sites):
         return ()
     longest = rng.choice(_LONGEST_ROUND_TRIPS_MS)
-    if "old_release" in features:
-        longest = min(longest, _OLD_RELEASE_ROUND_TRIP_MS)
     links = [longest, *rng.choices([ms for ms in _ROUND_TRIPS_MS if ms <= longest], k=2)]
     if "pair" not in features:  # a pair uses only the first link
         rng.shuffle(links)

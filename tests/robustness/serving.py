@@ -86,9 +86,7 @@ class _Moment:
         return self.has_majority and not self.alive.isdisjoint(self.lookup.answer(tag))
 
     def needs_stale(self, tag: str) -> bool:
-        # 0.4.0 counts instances instead of members, unless it is alone.
-        is_old = self.state.has(self.lookup.machine, State.OLD_RELEASE)
-        return self.has_minority and (not is_old or len(self.lookup.live) == 1) or not (
+        return self.has_minority or not (
             self.lookup.answer(tag) & (self.lookup.live | self.following.live))
 
 
@@ -166,7 +164,7 @@ class _Series:
         state, node, backend, lookup = moment.state, self._node, self._backend, moment.lookup
         if backend in lookup.left:
             return Expectation(Reason.LEFT, 0)
-        if moment.needs_no_stale(self._tag) and not state.has(node, State.OLD_RELEASE):
+        if moment.needs_no_stale(self._tag):
             return Expectation(Reason.NOT_NEEDED, max(
                 0, self._stale_allowed_at + _STALE_AFTER_RETURN_S - lookup.at))
         if self._refuses(self._timeline.throughout(moment.since, lookup.until)):
