@@ -8,6 +8,7 @@ For lookups and locks, serving.py and votes.py derive what the state of the clus
 import collections
 import itertools
 import os
+import signal
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
@@ -275,13 +276,22 @@ def withdrawn_backends_are_not_served(history: History) -> Iterator[Violation]:
     return _wrong_answers(history, Reason.DRAINED, Reason.LEFT)
 
 
+def _silent_since(history: History, stop: Period) -> float:
+    """After a restart signal, a daemon answers until it has flushed its topics, or for 15 s."""
+    flushed = [min(end.at, stop.at + 15) for end in history.all(Exit)
+               if end.machine == stop.machine and end.signal == signal.SIGUSR1
+               and stop.at <= end.at <= stop.until]
+    return min(flushed, default=stop.at)
+
+
 @invariant({})
 def stopped_daemons_are_declared_dead(history: History) -> Iterator[Violation]:
     """The invariants above trust the member list. Without a majority, a verdict takes longer."""
     timeline, lookups = Timeline(history), history.all(Lookup)
     limit_s = 12 + history.limit(3, round_trips.DETECTION)
-    stops = [period for period in history.all(Period) if period.state == State.DOWN]
-    for stop, lookup in itertools.product(stops, lookups):
+    stops = [(period, _silent_since(history, period)) for period in history.all(Period)
+             if period.state == State.DOWN]
+    for (stop, silent_since), lookup in itertools.product(stops, lookups):
         if stop.machine not in lookup.live or lookup.until >= stop.until:
             continue
         state, node = timeline.between(lookup.at - limit_s, lookup.until), lookup.machine
@@ -291,7 +301,7 @@ def stopped_daemons_are_declared_dead(history: History) -> Iterator[Violation]:
         start = lookup.at - (limit_s if has_majority else 4 * limit_s)
         state = timeline.between(start, lookup.until)
         # A daemon can run while it starts, and while `sotto leave` waits.
-        if (stop.at < start and not state.has(stop.machine, State.STARTING, State.WITHDRAWN)
+        if (silent_since < start and not state.has(stop.machine, State.STARTING, State.WITHDRAWN)
                 and not state.has(node, State.DOWN, State.EVICTED)):
             yield Violation.of(lookup, f"still lists {stop.machine} as live")
 

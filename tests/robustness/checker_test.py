@@ -1,6 +1,7 @@
 """Plants one fault at a time in a correct history. Only the matching invariant may report it."""
 
 import dataclasses
+import signal
 import unittest
 
 import checker
@@ -231,6 +232,13 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(silent, cut_off, started), set())
         for excuse in cut_off, started:
             self.assertEqual(reported(silent, excuse), {"healthy_backends_are_served"})
+
+    def test_a_restarting_daemon_may_be_listed_only_while_it_flushes(self):
+        invariant = checker.stopped_daemons_are_declared_dead
+        listed, = FAULTS[invariant]
+        self.assertEqual(reported(listed, add(Exit("h3", 64, 0, signal.SIGUSR1))), set())
+        for end in Exit("h3", 51, 0, signal.SIGUSR1), Exit("h3", 64, 0, signal.SIGKILL):
+            self.assertEqual(reported(listed, add(end)), {invariant.__name__})
 
     def test_patience_excuses_only_a_short_wrong_answer(self):
         self.assertEqual(reported(OMITS_H3, patience=2), set())
