@@ -182,7 +182,8 @@ check_autoscaling() {
 check_leases() {
   tests "the lease model, 10,000 seeds, sotto vip and the crontab line" 7200 --config=manual \
     --test_env=SOTTO_LONG=1 //tests/lease:{model,simulation,vip,cron}_test
-  step "locks and the virtual IP under faults" 1800 tools/bench/locks
+  build "build the programs, optimised" --config=opt --force_pic //cmd/sotto //cmd/sottod &&
+    step "locks and the virtual IP under faults" 1800 tools/bench/locks
 }
 
 check_sites() {
