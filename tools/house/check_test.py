@@ -10,7 +10,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = ("tools/check", "tools/check_parts.sh")
-COPIED = (".ci/run", *SCRIPTS, "tools/house/count_tests.py")
+COPIED = (".ci/run", *SCRIPTS, "tools/house/count_tests.py", "tools/house/slowest_tests.py")
 CI_ONLY = {"tools/lint", "tools/reference --check", "tests/examples/out_of_tree.py"}
 SHELL = '#!/bin/sh\necho "${0#$PWD/bin/}" "$@" >>calls\n'
 BAZEL = SHELL + """for word; do
@@ -75,6 +75,15 @@ class Check(unittest.TestCase):
         self.assertEqual(self.suites(), ["default", "extended", "manual"])
         self.assertLessEqual(CI_ONLY, set(self.calls[self.calls.index("tools/setup ci"):]))
         self.assertNotIn("leaves out", self.output)
+
+    def test_it_lists_the_ten_slowest_tests(self) -> None:
+        results = [json.dumps({"id": {"testResult": {"label": f"//slow:{n}"}}, "testResult": {
+            "testAttemptDurationMillis": f"{n}000", "cachedLocally": n == 12}})
+            for n in (*range(1, 13), 7)]
+        self.write("events", "\n".join([*results, (self.tree / "events").read_text()]))
+        self.totals("tools/check")
+        self.assertEqual(re.findall(r"//slow:(\d+)", self.output), "7 11 10 9 8 6 5 4 3 2".split())
+        self.assertIn(" 14 s  //slow:7\n", self.output)
 
     def test_all_includes_ci(self) -> None:
         self.totals(".ci/run", "--all")
