@@ -2,7 +2,8 @@
 """Builds programs that embed sotto as strangers would, and runs them. A step of .ci/run.
 
 From Debian's packages, unpacked in a folder: the program of docs/library.md, docs/examples and a
-program with an io_context of its own, by pkg-config, with g++ and clang++, with and without RTTI.
+program with an io_context of its own, by pkg-config. The last one is built with g++ and clang++,
+with and without RTTI. The others are spread over these four variants.
 From a prefix of tools/install: CMake and Bazel build the watcher. Each joins a daemon of that
 installation.
 
@@ -16,6 +17,7 @@ import argparse
 import concurrent.futures
 import functools
 import glob
+import itertools
 import os
 import re
 import shutil
@@ -92,11 +94,14 @@ VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOL
             Variant("clang", CLANG, (GOLD,)),
             Variant("clang-plain", CLANG, ("-fno-rtti", GOLD)))
 SHIPPED_BYTES_MAX = 8_000_000  # of the package sotto
-PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test", "embedder")
+PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test")
+# Only the embedder shares Asio objects with the library, so it needs every variant.
+BUILDS = (*(("embedder", variant) for variant in VARIANTS),
+          *zip(PROGRAMS, itertools.cycle(VARIANTS)))
 
 
 class Programs:
-    """Every program in every variant, from one installation."""
+    """The programs of BUILDS, from one installation."""
 
     def __init__(self, prefix: str, folder: str) -> None:
         self.prefix, self.folder = prefix, folder
@@ -138,17 +143,17 @@ class Programs:
     def build_all(self) -> None:
         self.make_protobuf()
         with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-            for done in [pool.submit(self.build, variant, program)
-                         for program in PROGRAMS for variant in VARIANTS]:
+            for done in [pool.submit(self.build, variant, program) for program, variant in BUILDS]:
                 done.result()
+
+    def path(self, program: str, preferred: Variant) -> str:
+        variant = preferred if (program, preferred) in BUILDS else dict(BUILDS)[program]
+        return f"{self.folder}/{program}.{variant.name}"
 
 
 def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
     """All of its programs are members at one time, and speak with each other. No name comes before
     the daemon's, the leader."""
-    told = run(f"{programs.folder}/failover_test.{variant.name}")
-    if "[  PASSED  ] 3 tests." not in told:
-        raise Failure(f"failover_test.{variant.name}: {told}")
     _, contact = cluster.members()["daemon"]
     start = functools.partial(Member, cluster)
 
@@ -156,7 +161,7 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
         return f"{program}.{variant.name}"
 
     def place(program: str) -> str:
-        return f"{programs.folder}/{name(program)}"
+        return programs.path(program, variant)
 
     with start(name("main"), place("main"), contact) as first, \
          start(name("second"), place("main"), contact) as second, \
@@ -254,7 +259,10 @@ def check_packages(work: str, config: str) -> None:
     clock.tell("packages: built and unpacked")
     programs = Programs(prefix, f"{work}/programs")
     programs.build_all()
-    clock.tell(f"{len(PROGRAMS)} programs: built in {len(VARIANTS)} variants")
+    clock.tell(f"{len(BUILDS)} programs: built")
+    output = run(programs.path("failover_test", VARIANTS[0]))
+    if "[  PASSED  ] 3 tests." not in output:
+        raise Failure(f"failover_test: {output}")
     cluster = Cluster(prefix, f"{work}/packages-cluster")
     try:
         cluster.add("daemon")
