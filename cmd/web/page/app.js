@@ -1,7 +1,7 @@
 // The frame of the web UI: navigation, connection state and theme. It draws the current view.
 
-import {attention, clusterVerdict, inState, keyProblems, lockProblems, nodeLevel, services}
-  from "./assess.js";
+import {attention, clusterVerdict, keyProblems, lockProblems, nodeLevel} from "./assess.js";
+import {inState, services} from "./levels.js";
 import {h, render} from "./dom.js";
 import {count, dateTime, sentence} from "./format.js";
 import {href, route} from "./router.js";

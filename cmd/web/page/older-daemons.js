@@ -1,7 +1,7 @@
 // Derives the problems for releases up to 0.4.0, whose status has no list of findings.
 
 import {NOTE_LEVELS, byLevel, memberProblems, namesOf, nextExpiry, serviceProblem, services,
-  usesLocks, voterLevel} from "./assess.js";
+  usesLocks, voterLevel} from "./levels.js";
 import {nameList, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
 import {currentLocks, part} from "./store.js";

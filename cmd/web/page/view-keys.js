@@ -1,6 +1,7 @@
 // The cluster key and its rotation, certificates, issuers and evictions.
 
-import {byLevel, keyProblems} from "./assess.js";
+import {keyProblems} from "./assess.js";
+import {byLevel} from "./levels.js";
 import {h} from "./dom.js";
 import {NONE, count, date, dateTime, duration, nameList, plural, sentence, words}
   from "./format.js";

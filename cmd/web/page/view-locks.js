@@ -1,6 +1,7 @@
 // The locks with their holders, the virtual IP addresses, and the voters.
 
-import {lockProblems, usesLocks, voterLevel} from "./assess.js";
+import {lockProblems} from "./assess.js";
+import {usesLocks, voterLevel} from "./levels.js";
 import {h} from "./dom.js";
 import {clock, duration, words} from "./format.js";
 import {currentLocks, currentVips, part} from "./store.js";

@@ -1,6 +1,6 @@
 // The member list.
 
-import {expiryLevel, inState} from "./assess.js";
+import {expiryLevel, inState} from "./levels.js";
 import {h} from "./dom.js";
 import {NONE, capitalize, date, duration, roundTrip} from "./format.js";
 import {hrefWith} from "./router.js";

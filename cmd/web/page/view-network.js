@@ -1,7 +1,7 @@
 // The membership timeline, the reachability matrix, and the traffic charts.
 
 import {history, lineChart, rangeChoice, timeline} from "./charts.js";
-import {inState, namesOf} from "./assess.js";
+import {inState, namesOf} from "./levels.js";
 import {h} from "./dom.js";
 import {clock, compareText, count, nameList, plural, sentence, words} from "./format.js";
 import {lastEvent, members, nodes, outage, part, partError, reachSummary, resource}

@@ -1,7 +1,7 @@
 // The state of the cluster at a glance, and what needs attention.
 
-import {attention, byLevel, clusterVerdict, inState, isPartitioned, membershipViews, namesOf,
-  nextExpiry, nodeLevel, services} from "./assess.js";
+import {attention, clusterVerdict, isPartitioned, membershipViews, nodeLevel} from "./assess.js";
+import {byLevel, inState, namesOf, nextExpiry, services} from "./levels.js";
 import {history, lineChart} from "./charts.js";
 import {h} from "./dom.js";
 import {NONE, count, date, duration, nameList, plural} from "./format.js";

@@ -1,6 +1,6 @@
 // The service list, and the instances of one service.
 
-import {byLevel, instanceState, services} from "./assess.js";
+import {byLevel, instanceState, services} from "./levels.js";
 import {h} from "./dom.js";
 import {NONE, capitalize, count, nameList, plural, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
