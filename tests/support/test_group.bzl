@@ -4,9 +4,11 @@ Most of a test file's compile time goes to headers and templates that its neighb
 group of thirteen files compiles four times faster than the files do one by one.
 """
 
-load("@rules_cc//cc:defs.bzl", "cc_binary")
+load("@rules_cc//cc:defs.bzl", "cc_binary", "cc_library")
 load("//tools:copts.bzl", "SOTTO_COPTS")
 load(":command_test.bzl", "command_test", "suite_tags")
+
+_TESTS = ["//tests:__subpackages__"]
 
 # Each file's unnamed namespace gets an inner namespace, so two files can define the same name.
 _JOIN = """
@@ -26,6 +28,29 @@ def joined_tests(name, tests):
         srcs = [test + ".cc" for test in tests],
         outs = [name + ".cc"],
         cmd = _JOIN,
+        visibility = _TESTS,
+    )
+
+def test_program(name, groups):
+    """One program for small groups of several packages. Each group names it as its `program`."""
+    native.genrule(
+        name = name + "_source",
+        testonly = True,
+        srcs = [group + ".cc" for group in groups],
+        outs = [name + ".cc"],
+        cmd = "cat $(SRCS) >$@",
+    )
+    _program(name, deps = groups)
+
+def _program(name, deps, data = []):
+    cc_binary(
+        name = name,
+        testonly = True,
+        srcs = [name + ".cc"],
+        copts = SOTTO_COPTS,
+        data = data,
+        visibility = _TESTS,
+        deps = deps + ["//tests/support", "//tests/support:group_main"],
     )
 
 def test_group(
@@ -38,7 +63,8 @@ def test_group(
         shards = {},
         data = [],
         tags = [],
-        tagged = {}):
+        tagged = {},
+        program = None):
     """Each test runs in its own process. A test that replaces a library function needs a cc_test.
 
     The target of `dir/x_test.cc` is `dir/x_test`. A file that an earlier target of the package is
@@ -55,6 +81,7 @@ def test_group(
       data: the files that the tests read or run.
       tags: the tags of all tests (command_test.bzl).
       tagged: maps a further tag to the tests that have it.
+      program: the absolute label of the test_program that compiles this group, if any.
     """
     tests = [file[:-len(".cc")] for file in native.glob(files, exclude, allow_empty = False)]
     tests = [test for test in tests if not native.existing_rule(test)]
@@ -63,20 +90,18 @@ def test_group(
             if test not in tests:
                 fail("%s.cc is not a file of the group %s" % (test, name))
     joined_tests(name, tests)
-    cc_binary(
-        name = name,
-        testonly = True,
-        srcs = [name + ".cc"],
-        copts = SOTTO_COPTS,
-        data = data,
-        deps = deps + ["//tests/support", "//tests/support:group_main"],
-    )
+    if program:
+        cc_library(name = name, testonly = True, data = data, visibility = _TESTS, deps = deps)
+    else:
+        _program(name, deps, data)
+        program = "//%s:%s" % (native.package_name(), name)
+    path = program.lstrip("/").replace(":", "/")
     for test in tests:
         command_test(
             name = test,
             size = "large" if test in large else "medium" if test in medium else "small",
-            command = "exec {0}/{1} --source={0}/{2}.cc".format(native.package_name(), name, test),
-            data = [name],
+            command = "exec %s --source=%s/%s.cc" % (path, native.package_name(), test),
+            data = [program],
             shard_count = shards.get(test),
             tags = suite_tags(tags + [tag for tag in tagged if test in tagged[tag]]),
         )
