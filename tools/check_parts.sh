@@ -30,8 +30,8 @@ describe_left_out() {
   is_selected default || echo "  tools/check            the larger tests of the default suite"
   cat <<'END'
   tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the web UI,
-                         the demo, most commands of the CLI, sottod's DNS, services and handlers,
-                         the key, CA, bus and lease simulators, fuzz inputs, examples and tools
+                         the demo, most commands of the CLI, the key, CA, bus and lease simulators,
+                         fuzz inputs, examples and tools
   .ci/run                both suites, lint and the packages
   tools/check --all      also the sanitizers, long simulations and other systems (takes hours)
 END
