@@ -571,15 +571,6 @@ std::string_view ToString(FindingLevel level) {
   return "error";
 }
 
-ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
-                           const std::string& problem, std::string fix) {
-  return {.code = std::string(code),
-          .where = std::move(where),
-          .message = absl::StrCat(std::string(setting), ": ", problem),
-          .fix = std::move(fix),
-          .setting = std::string(setting)};
-}
-
 std::string ToString(const ConfigFinding& finding) {
   // Errors about a file already start with its path.
   if (finding.message.starts_with(finding.where + ": ")) return finding.message;

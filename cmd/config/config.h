@@ -99,10 +99,6 @@ struct ConfigFinding {
   std::string setting;  // the setting whose value was refused, if `where` does not name it
 };
 
-// An error in the value of `setting`. Its message is "SETTING: PROBLEM".
-ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
-                           const std::string& problem, std::string fix = "");
-
 // Of a file that is wrong from end to end, the first ones will do.
 inline constexpr size_t kFindingsMax = 20;
 size_t CountFindings(const std::vector<ConfigFinding>& findings, FindingLevel level);

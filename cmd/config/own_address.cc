@@ -18,6 +18,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/config/address_flags.h"
 #include "cmd/config/schema.h"
+#include "cmd/config/settings.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"

@@ -454,4 +454,13 @@ Settings ReadOverrides(const std::vector<std::pair<std::string, std::string>>& o
   return result;
 }
 
+ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
+                           const std::string& problem, std::string fix) {
+  return {.code = std::string(code),
+          .where = std::move(where),
+          .message = absl::StrCat(std::string(setting), ": ", problem),
+          .fix = std::move(fix),
+          .setting = std::string(setting)};
+}
+
 }  // namespace sotto

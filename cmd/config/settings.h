@@ -36,6 +36,10 @@ std::string SettingMeantBy(std::string_view variable);
 // --set section.key=value.
 Settings ReadOverrides(const std::vector<std::pair<std::string, std::string>>& overrides);
 
+// An error in the value of `setting`. Its message is "SETTING: PROBLEM".
+ConfigFinding SettingError(std::string_view setting, std::string_view code, std::string where,
+                           const std::string& problem, std::string fix = "");
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_CONFIG_SETTINGS_H_
