@@ -7,7 +7,13 @@ import os
 import re
 from typing import Callable
 
-SOURCES_MAX = 40
+SOURCES_MAX = 60
+# The headers of these directories declare names that other sources use for something else.
+# All other sources are grouped by their top-level directory.
+_SEPARATE = ("cmd/agent/", "cmd/server/", "cmd/sotto/", "cmd/sottod/", "cmd/web/",
+             "tests/cmd/agent/", "tests/cmd/sotto/", "tests/cmd/sottod/", "tests/cmd/",
+             "tests/crypto/", "tests/e2e/", "tests/fuzz/", "tests/gossip/protocol/",
+             "tests/gossip/", "tests/sim/agent/", "tests/sim/")
 
 # clang-format starts each namespace-level definition in the first column.
 _DEFINITION = re.compile(
@@ -25,8 +31,17 @@ def file_local_names(text: str) -> set[str]:
     return defined_names("".join(_UNNAMED_NAMESPACE.findall(text)))
 
 
+def _identifier(path: str) -> str:
+    return re.sub(r"\W+", "_", path).strip("_").lower()
+
+
 def _isolate(path: str, text: str, wrap: Callable[[str], str]) -> str:
-    """Applies `wrap` to each unnamed namespace that holds the tests of a test file."""
+    """Applies `wrap` to each unnamed namespace that holds the tests of a test file.
+
+    A fuzzer's entry point gets a unique name instead.
+    """
+    if path.endswith("_fuzz.cc"):
+        return text.replace("LLVMFuzzerTestOneInput", _identifier(path))
     if not path.endswith("_test.cc"):
         return text
     return _UNNAMED_NAMESPACE.sub(lambda m: wrap(m[1]) if "\nTEST" in m[0] else m[0], text)
@@ -34,13 +49,12 @@ def _isolate(path: str, text: str, wrap: Callable[[str], str]) -> str:
 
 def isolated(path: str, text: str) -> str:
     """Gives a test's file-local names their own namespace, as tests/support/test_group.bzl does."""
-    name = re.sub(r"\W+", "_", path).strip("_").lower()
+    name = _identifier(path)
     return _isolate(path, text, lambda body: f"namespace {{ namespace {name} {{\n{body}}} }}")
 
 
-def _module(path: str) -> list[str]:
-    depth = 1 if path.startswith("crypto/") else 3 if path.startswith("tests/") else 2
-    return os.path.dirname(path).split("/")[:depth]
+def _module(path: str) -> str:
+    return next(filter(path.startswith, _SEPARATE), path.split("/")[0])
 
 
 def batches(texts: dict[str, str]) -> list[list[str]]:
