@@ -56,15 +56,15 @@ Peer& Machine::AddPeer(const std::string& name, const BootId& boot_id) {
   peer.round_trip = round_trip_to_(name);
   peer.session = next_id_++;
   peer.must_see_session = removed_subscribers_.erase(boot_id) > 0 || has_forgotten_subscribers_;
-  peer.is_interest_known = peer.must_see_session;  // it must not get the backlog twice
+  peer.start.is_interest_known = peer.must_see_session;  // it must not get the backlog twice
   peer.in.quiet_since = now_;
   Activate(peer);
   return peer;
 }
 
 void Machine::RemovePeer(Peer& peer) {
-  EndStream(peer, peer.out.stream);
-  EndStream(peer, peer.in.stream);
+  EndStream(peer, peer.out.stream.id);
+  EndStream(peer, peer.in.stream.id);
   Finish(peer, peer.out.sends.FailAll(), "the member or this node has restarted");
   if (peer.must_see_session || !peer.in.interest.topics.empty()) {
     has_forgotten_subscribers_ |= removed_subscribers_.size() == kRemovedSubscribersKept;
@@ -86,7 +86,7 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
     return;
   }
   ReportGap(peer, GapReason::kSenderGone);
-  EndStream(peer, peer.out.stream);
+  EndStream(peer, peer.out.stream.id);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
   Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
 }
@@ -158,11 +158,11 @@ bool Machine::NoteSession(Peer& peer, uint64_t session) {
   const uint64_t previous = std::exchange(peer.remote_session, session);
   if (previous == 0 || previous == session) return true;
   // The peer cannot recognise a duplicate any more, so nothing may be repeated.
-  if (peer.out.is_open) EndStream(peer, peer.out.stream);
+  if (peer.out.stream.is_open) EndStream(peer, peer.out.stream.id);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
   Finish(peer, peer.out.sends.FailWritten(), "the member has reset the connection");
   peer.out.interest_acknowledged = 0;
-  EndStream(peer, peer.in.stream);
+  EndStream(peer, peer.in.stream.id);
   publisher_.Forget(peer);
   peer.in = {.quiet_since = now_};
   return true;
@@ -297,7 +297,7 @@ void Machine::Deliver(Peer& peer, const BatchRef& batch) {
 
 void Machine::Receive(Peer& peer, Interest interest) {
   peer.in.ack_at = now_;
-  const bool is_first = !std::exchange(peer.is_interest_known, true);
+  const bool is_first = !std::exchange(peer.start.is_interest_known, true);
   // The backlog also keeps delivered messages, so a member that has subscribed cannot get it later.
   const TopicLog* backlog =
       interest.topics.empty() ? nullptr : start_.TakeBacklogFor(now_, peer.name);
@@ -306,8 +306,8 @@ void Machine::Receive(Peer& peer, Interest interest) {
 }
 
 bool Machine::IsAwaited(const Peer& peer) const {
-  return start_.is_asking() && peer.status == Peer::kLiving && !peer.is_interest_known &&
-         now_ < peer.awaited_until;
+  return start_.is_asking() && peer.status == Peer::kLiving && !peer.start.is_interest_known &&
+         now_ < peer.start.awaited_until;
 }
 
 bool Machine::AwaitsSubscriptions() const {
@@ -330,7 +330,7 @@ Instant Machine::StepStart() {
   if (!start_.is_asking()) return Instant::Never();
   Instant next = start_.Step(now_, AwaitsSubscriptions(), round_trip_to_({}));
   for (const auto& [boot_id, peer] : peers_) {
-    if (IsAwaited(peer)) next = std::min(next, peer.awaited_until);
+    if (IsAwaited(peer)) next = std::min(next, peer.start.awaited_until);
   }
   return next;
 }
@@ -365,10 +365,11 @@ void Machine::Receive(Peer& peer, Ack ack) {
   if (has_settled || out.log.empty()) out.excused_until = now_;
   NoteSignOfLife(peer);
   if (!IsAwaited(peer)) return;
-  peer.has_answered = true;
-  peer.is_interest_known = !ack.subscribes.value_or(true);
+  peer.start.has_answered = true;
+  peer.start.is_interest_known = !ack.subscribes.value_or(true);
   if (ack.subscribes.has_value()) return;
-  peer.awaited_until = std::min(peer.awaited_until, now_ + kOldReleaseWait.At(peer.round_trip));
+  peer.start.awaited_until =
+      std::min(peer.start.awaited_until, now_ + kOldReleaseWait.At(peer.round_trip));
 }
 
 // One batch can take many round trips in slow start or after a loss. A near member gains no time.
@@ -500,21 +501,21 @@ std::optional<Machine::Accepted> Machine::Accept(const std::string& name, const 
   Peer& peer = AddPeer(name, boot_id);
   if (peer.status == Peer::kUnlisted) SetRule(peer, std::move(rule));
   if (!NoteSession(peer, session)) return std::nullopt;
-  EndStream(peer, peer.in.stream);
-  peer.in.stream = next_id_++;
+  EndStream(peer, peer.in.stream.id);
+  peer.in.stream.id = next_id_++;
   peer.in.quiet_since = now_;
-  streams_[peer.in.stream] = &peer;
+  streams_[peer.in.stream.id] = &peer;
   Activate(peer);
-  return Accepted{peer.in.stream, peer.session};
+  return Accepted{peer.in.stream.id, peer.session};
 }
 
 void Machine::OnOpened(StreamId stream, uint64_t session) {
   Peer* peer = FindPeer(stream);
-  if (peer == nullptr || stream != peer->out.stream || peer->out.is_open) return;
+  if (peer == nullptr || stream != peer->out.stream.id || peer->out.stream.is_open) return;
   if (!NoteSession(*peer, session)) return FailOutbound(*peer);
   --dialing_;
   peer->must_see_session = false;
-  peer->out.is_open = true;
+  peer->out.stream.is_open = true;
   peer->out.quiet_since = now_;
   peer->round_trip = round_trip_to_(peer->name);
   peer->out.log.NoteSlowStart(now_);
@@ -524,15 +525,15 @@ void Machine::OnOpened(StreamId stream, uint64_t session) {
 void Machine::OnClosed(StreamId stream, const std::string& why) {
   Peer* peer = FindPeer(stream);
   if (peer == nullptr) return;
-  if (stream == peer->in.stream) return EndStream(*peer, stream);
+  if (stream == peer->in.stream.id) return EndStream(*peer, stream);
   // Messages outlast a broken stream, but not a failed dial.
-  if (!peer->out.is_open) Finish(*peer, peer->out.sends.FailAll(), why);
+  if (!peer->out.stream.is_open) Finish(*peer, peer->out.sends.FailAll(), why);
   FailOutbound(*peer);
 }
 
 void Machine::FailOutbound(Peer& peer) {
   Outbound& out = peer.out;
-  EndStream(peer, out.stream);
+  EndStream(peer, out.stream.id);
   const Duration delay = std::min(kRetryMin * ((int64_t{1} << out.failures) - 1), kRetryMax);
   out.retry_at = now_ + delay;
   if (delay < kRetryMax) ++out.failures;
@@ -541,17 +542,13 @@ void Machine::FailOutbound(Peer& peer) {
 void Machine::EndStream(Peer& peer, StreamId stream) {
   if (streams_.erase(stream) == 0) return;
   actions_.emplace_back(CloseStream{stream});
-  if (stream == peer.in.stream) {
-    peer.in.stream = 0;
-    peer.in.has_spoken = false;
+  if (stream == peer.in.stream.id) {
+    peer.in.stream = {};
     return;
   }
   Outbound& out = peer.out;
-  if (!std::exchange(out.is_open, false)) --dialing_;
-  out.stream = 0;
-  out.has_carried_data = false;
-  out.interest_written = 0;
-  out.has_asked = false;
+  if (!out.stream.is_open) --dialing_;
+  out.stream = {};
   out.log.Rewind();
   out.sends.Rewind();
 }
@@ -561,21 +558,21 @@ void Machine::OnFrame(StreamId stream, Frame frame) {
   if (peer == nullptr) return;
   const bool is_reply =
       std::holds_alternative<Ack>(frame) || std::holds_alternative<Receipt>(frame);
-  if (is_reply != (stream == peer->out.stream)) return OnClosed(stream, "an unexpected frame");
+  if (is_reply != (stream == peer->out.stream.id)) return OnClosed(stream, "an unexpected frame");
   if (is_reply) {
     peer->out.quiet_since = peer->out.unanswered_since = now_;
   } else {
     peer->in.quiet_since = now_;
-    peer->in.has_spoken = true;
+    peer->in.stream.has_spoken = true;
   }
   std::visit([&](auto& body) { Receive(*peer, std::move(body)); }, frame);
 }
 
 void Machine::OnPartialFrame(StreamId stream) {
   Peer* peer = FindPeer(stream);
-  if (peer == nullptr || stream != peer->in.stream) return;
+  if (peer == nullptr || stream != peer->in.stream.id) return;
   peer->in.quiet_since = peer->in.ack_at = now_;
-  peer->in.has_spoken = true;
+  peer->in.stream.has_spoken = true;
 }
 
 void Machine::OnPathTrouble(StreamId stream) {
@@ -590,12 +587,14 @@ bool Machine::NeedsInterest(const Peer& peer) const {
          (peer.out.was_interest_written || !subscriptions_.empty());
 }
 
-bool Machine::MustAsk(const Peer& peer) const { return IsAwaited(peer) && !peer.has_answered; }
+bool Machine::MustAsk(const Peer& peer) const {
+  return IsAwaited(peer) && !peer.start.has_answered;
+}
 
 // The question of the start phase is an Interest, because every release acknowledges one at once.
 bool Machine::HasUnwrittenInterest(const Peer& peer) const {
-  return (NeedsInterest(peer) && peer.out.interest_written < subscriptions_.version()) ||
-         (MustAsk(peer) && !peer.out.has_asked);
+  return (NeedsInterest(peer) && peer.out.stream.interest_written < subscriptions_.version()) ||
+         (MustAsk(peer) && !peer.out.stream.has_asked);
 }
 
 bool Machine::HasTopicWork(const Peer& peer) const {
@@ -633,8 +632,8 @@ Instant Machine::StepOutbound(Peer& peer) {
   }
   UpdateKept(peer);
   const bool needs_stream = has_work || out.is_kept;
-  if (out.is_open) {
-    const bool lingers = out.has_carried_data || streams_.size() <= kManyStreams;
+  if (out.stream.is_open) {
+    const bool lingers = out.stream.has_carried_data || streams_.size() <= kManyStreams;
     const Duration idle_timeout = lingers ? kIdleTimeout : Duration();
     const Instant closes_at =
         out.quiet_since + (needs_stream ? kSilenceWait.At(peer.round_trip) : idle_timeout);
@@ -643,21 +642,21 @@ Instant Machine::StepOutbound(Peer& peer) {
       if (heartbeat > now_) next = std::min(next, heartbeat);
       if (heartbeat <= now_ || HasUnwrittenInterest(peer) || out.log.has_unwritten() ||
           out.sends.CanPull()) {
-        writable_.push_back(out.stream);
+        writable_.push_back(out.stream.id);
       }
       return std::min(next, closes_at);
     }
-    EndStream(peer, out.stream);
+    EndStream(peer, out.stream.id);
   }
-  if (!needs_stream || out.stream != 0) return next;
+  if (!needs_stream || out.stream.id != 0) return next;
   const bool is_eager = has_work || out.failures < kIdleFailuresMax;
   const Instant retry_at = is_eager ? out.retry_at : out.retry_at + kIdleRetry;
   if (retry_at > now_) return std::min(next, retry_at);
   if (dialing_ < kDialsMax) {
     ++dialing_;
-    out.stream = next_id_++;
-    streams_[out.stream] = &peer;
-    actions_.emplace_back(DialStream{out.stream, peer.boot_id, peer.session});
+    out.stream.id = next_id_++;
+    streams_[out.stream.id] = &peer;
+    actions_.emplace_back(DialStream{out.stream.id, peer.boot_id, peer.session});
   }
   return next;
 }
@@ -666,12 +665,12 @@ Instant Machine::StepInbound(Peer& peer) {
   Inbound& in = peer.in;
   const Instant closes_at = in.quiet_since + kInboundTimeout;
   if (closes_at <= now_) {
-    EndStream(peer, in.stream);
+    EndStream(peer, in.stream.id);
     return Instant::Never();
   }
-  if (in.stream == 0 && peer.status != Peer::kUnlisted) return Instant::Never();
-  if (!in.has_spoken) return closes_at;
-  if (in.ack_at <= now_ || !in.unwritten_receipts.empty()) writable_.push_back(in.stream);
+  if (in.stream.id == 0 && peer.status != Peer::kUnlisted) return Instant::Never();
+  if (!in.stream.has_spoken) return closes_at;
+  if (in.ack_at <= now_ || !in.unwritten_receipts.empty()) writable_.push_back(in.stream.id);
   return in.ack_at > now_ ? std::min(in.ack_at, closes_at) : closes_at;
 }
 
@@ -715,7 +714,7 @@ Instant Machine::Step() {
     if (peer.status == Peer::kUnlisted && inbound == Instant::Never()) {
       if (peer.has_missed) ReportGap(peer, GapReason::kSenderGone);
       RemovePeer(peer);
-    } else if (wake == Instant::Never() && peer.out.stream == 0 && !peer.out.is_kept &&
+    } else if (wake == Instant::Never() && peer.out.stream.id == 0 && !peer.out.is_kept &&
                !HasWork(peer)) {
       active_.erase(peer.session);
     }
@@ -727,7 +726,7 @@ Instant Machine::Step() {
 bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
   Peer* peer = FindPeer(stream);
   if (peer == nullptr) return false;
-  if (Inbound& in = peer->in; stream == in.stream) {
+  if (Inbound& in = peer->in; stream == in.stream.id) {
     for (const uint64_t id : in.unwritten_receipts) {
       frames->emplace_back(Receipt{id, in.outcomes.at(id)});
     }
@@ -745,12 +744,12 @@ bool Machine::Pull(StreamId stream, std::vector<Frame>* frames) {
     out.heartbeat_at = now_;
   }
   if (HasUnwrittenInterest(*peer)) {
-    out.has_asked = MustAsk(*peer);
+    out.stream.has_asked = MustAsk(*peer);
     frames->emplace_back(subscriptions_.AsInterest());
-    out.interest_written = subscriptions_.version();
+    out.stream.interest_written = subscriptions_.version();
     out.was_interest_written = true;
   }
-  out.has_carried_data |= out.sends.CanPull() || out.log.has_unwritten();
+  out.stream.has_carried_data |= out.sends.CanPull() || out.log.has_unwritten();
   out.sends.Pull(frames);
   const size_t first_batch = frames->size();
   out.log.Pull(limits_.write_bytes, frames);

@@ -26,36 +26,48 @@ using StreamId = uint64_t;  // 0: none
 // Whether a member may publish to a topic and receive its messages. Null allows every topic.
 using TopicRule = std::function<bool(std::string_view topic)>;
 
-// The stream that this node dials.
-struct Outbound {
-  StreamId stream = 0;
+// The stream that this node dials. Its end resets every field.
+struct OutboundStream {
+  StreamId id = 0;
   bool is_open = false;
   bool has_carried_data = false;  // more than an Interest
-  bool is_busy = false;           // it had work at the last step
-  Instant quiet_since;            // the last frame from the peer, or the last change of is_busy
-  Instant unanswered_since;       // the same, but a new stream does not reset it
-  int failures = 0;               // streams that ended since the last progress
+  bool has_asked = false;         // it has carried the start phase's question
+  uint64_t interest_written = 0;  // a version of this node's Interest
+};
+
+// What this node sends to the peer.
+struct Outbound {
+  OutboundStream stream;
+
+  // These last for one session of the peer. A new session fails what may have been delivered.
+  TopicLog log;
+  SendQueue sends;
+  uint64_t interest_acknowledged = 0;  // a version of this node's Interest
+
+  // These last as long as the Peer.
+  bool is_busy = false;      // it had work at the last step
+  Instant quiet_since;       // the last frame from the peer, or the last change of is_busy
+  Instant unanswered_since;  // the same, but a new stream does not reset it
+  int failures = 0;          // streams that ended since the last progress
   Instant retry_at;
   Instant next_notice_at;      // the earliest time for another notice that the peer is unreachable
   Instant excused_until;       // a sign of life postpones the stall until then
   bool is_kept = false;        // the stream stays open while it is idle
   bool has_published = false;  // this node has queued a topic message for the peer
   Instant heartbeat_at;        // when the last one was written
-
-  TopicLog log;
-  SendQueue sends;
-  // Versions of this node's Interest.
-  uint64_t interest_written = 0;  // on the current stream
-  uint64_t interest_acknowledged = 0;
   bool was_interest_written = false;
-  bool has_asked = false;  // the start phase's question is on the current stream
 };
 
-// The stream that the peer dials.
-struct Inbound {
-  StreamId stream = 0;
+// The stream that the peer dials. Its end resets every field.
+struct InboundStream {
+  StreamId id = 0;
   bool has_spoken = false;  // nothing may be written before the dialer has written
-  bool is_idle = false;     // it has sent nothing for kIdleTimeout; only set while unlisted
+};
+
+// What this node receives from the peer. A new session of the peer resets every field.
+struct Inbound {
+  InboundStream stream;
+  bool is_idle = false;  // it has sent nothing for kIdleTimeout; only set while unlisted
   Instant quiet_since;
   Instant ack_at = Instant::Never();
   size_t unacknowledged_bytes = 0;
@@ -67,6 +79,14 @@ struct Inbound {
   Interest interest;
 };
 
+// What this node's start phase has learned from the peer.
+struct StartProgress {
+  bool has_answered = false;
+  bool is_interest_known = false;
+  Instant awaited_until = Instant::Never();
+};
+
+// Lasts for one process of the member, or until this node forgets that process.
 struct Peer {
   enum Status : uint8_t {
     kUnlisted,  // it has dialed this node, and is not in the member list yet
@@ -87,10 +107,7 @@ struct Peer {
   // An earlier Peer had its subscriptions. It repeats them when it sees the new session.
   bool must_see_session = false;
   bool has_missed = false;  // its batches were discarded while it was not living
-  // For the start phase.
-  bool has_answered = false;
-  bool is_interest_known = false;
-  Instant awaited_until = Instant::Never();
+  StartProgress start;
   std::set<std::string, std::less<>> heard_topics;  // of the current subscriptions
   Outbound out;
   Inbound in;
