@@ -8,6 +8,7 @@
 #include "cmd/agent/diagnostics/cluster_health.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/finding_kinds.h"
+#include "cmd/agent/findings/network.h"
 #include "gossip/base/error_codes.h"
 #include "store/tables/local_server.h"
 
@@ -90,6 +91,11 @@ const HealthFinding& RootCauseOf(const HealthFinding& finding, const FindingList
   return *root;
 }
 
+// The kernel refuses to send from an address that the host has lost.
+bool FollowsLostAddress(const AgentStatus& status, const HealthFinding& finding) {
+  return finding.is_local && finding.code == codes::kSendsRefused && HasLostAddress(status);
+}
+
 // A split names the other side, but its command is for a host with the old key.
 HealthNote CommandTargetOf(const AgentStatus& status, HealthNote note) {
   if (note.code != codes::kKeySplit) return note;
@@ -125,6 +131,9 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
         "This node reaches the database, so check the firewall, route, DNS and store.url of " +
         NameList(finding.members) + ". For the usual causes";
     finding.command = "sotto explain " + finding.code;
+  } else if (finding.code == findings::kAddressLost.code && HasLostAddress(status)) {
+    finding.remedy = findings::kAddressLostRemedy;
+    finding.command = findings::kAddressLostCommand;
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =
@@ -152,11 +161,13 @@ FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote
   std::ranges::stable_sort(list, {},
                            [](const HealthFinding& one) { return FindingRank(one.code); });
   FindingList causes = list;
-  std::erase_if(causes,
-                [](const HealthFinding& one) { return FindingKindOf(one.code).causes == 0; });
+  std::erase_if(causes, [&](const HealthFinding& one) {
+    return FindingKindOf(one.code).causes == 0 || FollowsLostAddress(status, one);
+  });
   for (HealthFinding& finding : list) {
     const HealthFinding& root = RootCauseOf(finding, causes);
     if (root.code != finding.code) finding.cause = root.code;
+    if (FollowsLostAddress(status, finding)) finding.cause = findings::kAddressLost.code;
     finding.layer = FindingKindOf(finding.code).layer;
     AddRemedy(status, finding);
   }

@@ -116,8 +116,7 @@ bool IsAlone(const NodeView& view) {
 void AddInbound(const AgentStatus& s, Notes& notes) {
   const Standing& standing = s.view->standing;
   if (standing.isolated || standing.left || standing.name_conflict) return;
-  // Why they don't reach it is known already.
-  if (HasNote(notes, codes::kAdvertiseUnreached)) return;
+  if (HasLostAddress(s)) return;
   const std::string address = AdvertisedOf(*s.view);
   if (standing.inbound == Inbound::kNothing) {
     notes.push_back(findings::kNoInboundTraffic.Note(address));
@@ -344,6 +343,11 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
   }
   return (has_newer_key ? findings::kSplitWithNewerKey : findings::kSplitWithOtherKey)
       .NoteAbout(names, NameList(names));
+}
+
+// The other cases of this code follow from the view, so they are never lasting notes.
+bool HasLostAddress(const AgentStatus& status) {
+  return HasNote(status.lasting_notes, findings::kAddressLost.code);
 }
 
 bool HasMetOthers(const NodeView& view) {

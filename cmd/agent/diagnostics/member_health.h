@@ -28,6 +28,9 @@ bool HasMetOthers(const NodeView& view);
 // Whether the node has a seed address other than its own.
 bool HasContacts(const NodeView& view);
 
+// Whether this host no longer has an address that the node advertises.
+bool HasLostAddress(const AgentStatus& status);
+
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_DIAGNOSTICS_MEMBER_HEALTH_H_

@@ -99,7 +99,9 @@ inline constexpr FindingKind kAdvertiseUnreachedKind = {
     .layer = "network",
     .causes = kRejected | kCutOff | kHostDown,
     .sentence = "inbound gossip traffic to $0 is blocked",
-    .remedy = "Allow inbound UDP and TCP to the gossip address of $0. To test all paths",
+    .remedy =
+        "Allow inbound UDP and TCP to the gossip address of $0, and check that the address has not "
+        "changed. To test all paths",
     .command = "sotto reach"};
 inline constexpr auto kNoInboundTraffic =
     Case<1>(kAdvertiseUnreachedKind,
@@ -121,6 +123,10 @@ inline constexpr auto kAddressLost =
         "this node advertises $0, but interface $1 no longer has that address. It now has $2. If "
         "gossip.bind or gossip.advertise contains the old address, correct it. Then restart sottod")
         .At(kRed);
+// These replace the kind's remedy, because no firewall rule brings an address back.
+inline constexpr char kAddressLostRemedy[] =
+    "Restore the old address, or correct gossip.bind and gossip.advertise and restart sottod";
+inline constexpr char kAddressLostCommand[] = "systemctl restart sottod";
 
 inline constexpr FindingKind kIsolatedKind = {.code = codes::kIsolated,
                                               .layer = "network",

@@ -9,6 +9,7 @@
 
 #include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/network.h"
 
 namespace sotto {
 namespace {
@@ -185,6 +186,24 @@ TEST_F(FindingListTest, AProblemOfThisHostNamesIt) {
   Warn("STORE_OTHER_CLUSTER");
   ASSERT_THAT(Lines(), ElementsAre("MINORITY", "STORE_OTHER_CLUSTER"));
   for (const HealthFinding& one : List()) EXPECT_THAT(one.members, ElementsAre("n0"));
+}
+
+TEST_F(FindingListTest, AChangedAddressExplainsRefusedSends) {
+  view_->standing.sends_refused = 2;
+  view_->standing.isolated = true;
+  EXPECT_THAT(Lines(), ElementsAre("SENDS_REFUSED", "ISOLATED from SENDS_REFUSED"));
+  status_.lasting_notes = {findings::kAddressLost.Note("10.0.0.1:7950", "eth0", "10.0.0.2:7950")};
+  ASSERT_THAT(Lines(), ElementsAre("ADVERTISE_UNREACHED", "SENDS_REFUSED from ADVERTISE_UNREACHED",
+                                   "ISOLATED from ADVERTISE_UNREACHED"));
+  EXPECT_THAT(List()[0].remedy, HasSubstr("correct gossip.bind"));
+  EXPECT_EQ(List()[1].remedy, "");
+}
+
+TEST_F(FindingListTest, AFirewallStaysTheCauseIfTheAddressIsUnchanged) {
+  view_->standing.sends_refused = 2;
+  view_->standing.inbound = Inbound::kNothing;
+  ASSERT_THAT(Lines(), ElementsAre("SENDS_REFUSED", "ADVERTISE_UNREACHED"));
+  EXPECT_THAT(List()[1].remedy, HasSubstr("Allow inbound"));
 }
 
 TEST_F(FindingListTest, LogsEachFindingAndAnnouncesOnlyLastingOwnCauses) {
