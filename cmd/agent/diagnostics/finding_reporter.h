@@ -1,4 +1,5 @@
-// Logs each finding as it starts and ends, and tells the members about this node's own problems.
+// Logs each finding as it starts and ends on each host, and tells the members about this node's
+// own problems.
 //
 // Threads: one at a time. Errors: a failed announcement is repeated at the next update.
 #ifndef SOTTO_CMD_AGENT_DIAGNOSTICS_FINDING_REPORTER_H_
@@ -38,6 +39,11 @@ class FindingReporter {
   static Key KeyOf(const HealthFinding& one) {
     return {one.code, one.subject, one.level, one.is_local};
   }
+  // Splits this node's part of a finding from that of other hosts, and merges equal keys.
+  std::vector<HealthFinding> GroupForLog(const std::vector<HealthFinding>& findings) const;
+  // Logs the part of `finding` that `others` does not have.
+  void LogDifference(const HealthFinding& finding, const std::map<Key, Active>& others,
+                     bool has_started) const;
   bool IsShared(const HealthFinding& finding, Instant now) const;
 
   const std::string node_;

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cmd/agent/diagnostics/finding_reporter.h"
@@ -230,6 +231,58 @@ TEST_F(FindingListTest, LogsEachFindingAndAnnouncesOnlyLastingOwnCauses) {
   EXPECT_THAT(sent, ElementsAre(Words{"DISK_FULL"}, Words{}));
   EXPECT_THAT(log, ElementsAre("finding_started DISK_FULL", "finding_started DB_FULL",
                                "finding_ended DB_FULL", "finding_ended DISK_FULL"));
+}
+
+class FindingLogTest : public FindingListTest {
+ protected:
+  // The event, scope and members of each new record.
+  Words Update() {
+    reporter_.Update(Instant(), List());
+    return std::exchange(log_, {});
+  }
+  void Record(const LogRecord& record) {
+    log_.push_back(record.event);
+    for (const auto& [name, value] : record.fields) {
+      if (name == "scope" || name == "members") log_.back() += " " + value;
+    }
+  }
+
+  Words log_;
+  FindingReporter reporter_{"n0", [this](const LogRecord& record) { Record(record); },
+                            [](const Words&) { return true; }};
+};
+
+TEST_F(FindingLogTest, NamesEachHostThatEntersOrLeavesAFinding) {
+  Reports(1, {"DISK_FULL"});
+  EXPECT_THAT(Update(), ElementsAre("finding_started cluster n1"));
+  Reports(2, {"DISK_FULL"});
+  Reports(3, {"DISK_FULL"});
+  EXPECT_THAT(Update(), ElementsAre("finding_started cluster n2,n3"));
+  EXPECT_THAT(Update(), IsEmpty());
+  Warn("DISK_FULL");
+  EXPECT_THAT(Update(), ElementsAre("finding_started node n0"));
+  Reports(1, {});
+  EXPECT_THAT(Update(), ElementsAre("finding_ended cluster n1"));
+  status_.lasting_notes.clear();
+  EXPECT_THAT(Update(), ElementsAre("finding_ended node n0"));
+  Reports(2, {});
+  Reports(3, {});
+  EXPECT_THAT(Update(), ElementsAre("finding_ended cluster n2,n3"));
+}
+
+TEST_F(FindingLogTest, NamesAllHostsOfManyNotesWithOneCode) {
+  for (char name = 'a'; name <= 'q'; ++name) status_.flapping.emplace_back(1, name);
+  EXPECT_THAT(Update(), ElementsAre("finding_started node a,b,c,d,e,f,g,h,i,j,k,l,m,n,o",
+                                    "finding_started node p,q"));
+  EXPECT_THAT(Update(), IsEmpty());
+}
+
+TEST_F(FindingLogTest, LogsAFindingWithoutHostsOnce) {
+  Warn("KEY_EXPOSED");
+  EXPECT_THAT(Update(), ElementsAre("finding_started node"));
+  EXPECT_THAT(Update(), IsEmpty());
+  status_.lasting_notes.clear();
+  EXPECT_THAT(Update(), ElementsAre("finding_ended node"));
 }
 
 }  // namespace
