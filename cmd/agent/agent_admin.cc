@@ -303,6 +303,7 @@ AgentStatus AgentAdmin::Status() const {
   }
   if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);
   if (parts_.node) out.cluster_state = parts_.node->State();
+  out.failing_services = parts_.failing_services;
   out.show_dead = parts_.config.gossip.protocol.show_dead;
   if (parts_.leases) DescribeLockVoters(parts_, &out);
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;

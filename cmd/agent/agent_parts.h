@@ -24,6 +24,7 @@
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
 #include "cmd/agent/diagnostics/disk_check.h"
+#include "cmd/agent/diagnostics/failing_services.h"
 #include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/disk_queue.h"
 #include "cmd/agent/document/document_file.h"
@@ -148,6 +149,7 @@ struct AgentParts {
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;
   std::unique_ptr<DiskCheck> disk;
+  std::shared_ptr<FailingServices> failing_services = std::make_shared<FailingServices>();
   std::unique_ptr<FindingReporter> findings;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "cmd/agent/certs/certificate_summary.h"
+#include "cmd/agent/diagnostics/failing_services.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/agent/keys/unmet.h"
 #include "cmd/agent/lease/lock_statistics.h"
@@ -56,6 +57,8 @@ struct AgentStatus {
   std::vector<std::string> flapping;  // members that repeatedly die and return
   bool is_first_node = false;         // it has the CA key and knew no peer when it started
   ClusterStateRef cluster_state = std::make_shared<const ClusterState>();
+  // A cache for `cluster_state`, which all statuses of one agent share.
+  std::shared_ptr<FailingServices> failing_services = std::make_shared<FailingServices>();
   Duration show_dead = Duration::Hours(72);
   std::vector<std::string> voters;
   std::vector<std::string> failed_voters;

@@ -6,11 +6,9 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/finding_kinds.h"
 #include "cmd/agent/findings/locks.h"
-#include "cmd/agent/findings/services.h"
 #include "cmd/agent/hosts/member_list.h"
 #include "cmd/agent/lease/vip_survey.h"
 #include "gossip/base/error_codes.h"
@@ -66,39 +64,6 @@ void AddUnheldAddresses(const AgentStatus& status, std::vector<HealthNote>& note
   }
 }
 
-void AddFailingServices(const AgentStatus& status, std::vector<HealthNote>& notes) {
-  struct Tally {
-    size_t instances = 0, served = 0;
-    std::set<std::string> failing;
-    std::set<std::string> reasons;
-  };
-  const auto instances = status.cluster_state->Instances("", InstanceFilter::kAll);
-  if (!instances.ok()) return;
-  std::map<std::string, Tally> services;
-  for (const ServiceInstance& one : *instances) {
-    const bool is_dead = one.member_state == MemberState::kDead;
-    if (!is_dead && !IsLiving(one.member_state)) continue;
-    Tally& tally = services[one.service.name];
-    ++tally.instances;
-    tally.served += one.served;
-    if (one.served || one.service.status == ServiceStatus::kDraining ||
-        one.service.reason == ServiceReason::kStarting) {
-      continue;
-    }
-    tally.failing.insert(one.member);
-    if (!is_dead && one.service.reason == ServiceReason::kNone) continue;
-    tally.reasons.emplace(is_dead ? "member dead" : ToString(one.service.reason));
-  }
-  for (const auto& [name, tally] : services) {
-    if (tally.failing.empty()) continue;
-    const std::vector<std::string> names(tally.failing.begin(), tally.failing.end());
-    const std::string reasons =
-        tally.reasons.empty() ? "" : " (" + absl::StrJoin(tally.reasons, ", ") + ")";
-    notes.push_back(findings::kServiceFailing.WithSubject(name).NoteAbout(
-        names, name, NameList(names), reasons, tally.served, tally.instances));
-  }
-}
-
 bool IsSpareVoter(const AgentStatus& status, const MemberInfo& member) {
   return member.state == MemberState::kAlive && member.owner != nullptr &&
          (member.claims->capabilities & kCapabilityLeases) != 0 &&
@@ -118,7 +83,8 @@ std::vector<HealthNote> DiagnoseCluster(const AgentStatus& status) {
   AddMemberReports(status, notes);
   if (std::optional<HealthNote> split = FindKeySplit(status)) notes.push_back(*std::move(split));
   AddUnheldAddresses(status, notes);
-  AddFailingServices(status, notes);
+  const auto services = status.failing_services->NotesFor(*status.cluster_state);
+  notes.insert(notes.end(), services->begin(), services->end());
   return notes;
 }
 

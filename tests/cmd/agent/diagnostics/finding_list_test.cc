@@ -11,6 +11,8 @@
 #include "cmd/agent/diagnostics/finding_reporter.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/network.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/state/state_update.h"
 
 namespace sotto {
 namespace {
@@ -105,6 +107,37 @@ TEST_F(FindingListTest, StoppedLocksOfOneCandidateExplainAnAddressWithoutAHolder
   EXPECT_THAT(Lines(), ElementsAre("LOCK_NO_MAJORITY", "VIP_NO_HOLDER"));
   report_stopped_locks(1);
   EXPECT_THAT(Lines(), ElementsAre("LOCK_NO_MAJORITY", "VIP_NO_HOLDER from LOCK_NO_MAJORITY"));
+}
+
+TEST_F(FindingListTest, ServiceFindingsAreRecomputedOnlyAfterAChange) {
+  StateDocument document;
+  document.member = "n1";
+  document.visible = true;
+  document.address = *ParseEndpoint("10.0.0.1:7950");
+  Service web{.name = "web", .port = 80};
+  const auto publish = [&](const StateEntries& keys) {
+    document.entries =
+        std::make_shared<const StateEntries>(ApplyStateUpdate(keys, {.offer = {web}}).value());
+    status_.cluster_state = status_.cluster_state->With({{"n1", document}}, /*ready=*/true);
+    return status_.failing_services->NotesFor(*status_.cluster_state);
+  };
+  web.status = ServiceStatus::kFailing;
+  const auto failing = publish({});
+  EXPECT_THAT(Lines(), ElementsAre("SERVICE_FAILING"));
+  EXPECT_EQ(publish({{"unrelated", "key"}}).get(), failing.get());
+
+  web.status = ServiceStatus::kPassing;
+  publish({});
+  EXPECT_THAT(Lines(), IsEmpty());
+
+  document.visible = false;
+  document.member_state = MemberState::kDead;
+  publish({});
+  EXPECT_THAT(List().at(0).text, HasSubstr("web fails on n1 (member dead)"));
+
+  document.member_state = MemberState::kLeft;
+  publish({});
+  EXPECT_THAT(Lines(), IsEmpty());
 }
 
 TEST_F(FindingListTest, DoesNotSayThatLocksWorkAfterTheyHaveStopped) {
