@@ -130,6 +130,18 @@ void AddClusterFindings(const std::vector<HealthFinding>& findings, const std::s
   }
 }
 
+// Every node reports a failing service. This tells the alerts which hosts it fails on.
+void AddLocalSubjects(const std::vector<HealthFinding>& findings, Families& out) {
+  out.Gauge("sotto_health_finding_subject",
+            "1 for each service or lock that a warning or critical finding of this node is about");
+  std::set<std::tuple<std::string, std::string>> added;
+  for (const HealthFinding& one : findings) {
+    if (!one.is_local || one.level == NoteLevel::kNote || one.subject.empty()) continue;
+    if (added.emplace(one.code, one.subject).second)
+      out.Add({{"code", one.code}, {"subject", one.subject}}, 1);
+  }
+}
+
 void AddNode(const DaemonSnapshot& s, Families& out) {
   const Standing& standing = s.view->standing;
   out.Gauge("sotto_build_info", "Version of sottod, as a label; the value is always 1")
@@ -148,7 +160,9 @@ void AddNode(const DaemonSnapshot& s, Families& out) {
     out.Add({{"level", std::string(ToString(level))}}, findings[static_cast<size_t>(level)]);
   }
   AddFindings(notes, s.unmet, out);
-  AddClusterFindings(ListFindings(s, notes), s.node, out);
+  const std::vector<HealthFinding> listed = ListFindings(s, notes);
+  AddLocalSubjects(listed, out);
+  AddClusterFindings(listed, s.node, out);
   out.Gauge("sotto_local_health_score",
             "Local health score, from 0 (healthy) to 8 (this node is slow or is losing packets)")
       .Add({}, standing.health_score);

@@ -7,6 +7,8 @@
 #include <string>
 
 #include "cmd/sottod/admin/metrics.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/state/state_update.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/cmd/sottod/matched_names.h"
 #include "tests/support/read_file.h"
@@ -54,6 +56,28 @@ TEST(Metrics, ManyClusterFindingsDoNotHideThisNodesProblem) {
   EXPECT_THAT(text, HasSubstr("subject=\"v100\""));
   EXPECT_THAT(text, Not(HasSubstr("subject=\"v399\"")));
   EXPECT_THAT(text, HasSubstr("\nsotto_cluster_finding{code=\"NODE_UNRESPONSIVE\""));
+}
+
+TEST(Metrics, NameTheServicesThatFailOnThisNode) {
+  DaemonSnapshot s = MakeSnapshot();
+  const auto fail = [&](const std::string& member, const std::string& name) {
+    Service service{.name = name, .port = 80};
+    service.status = ServiceStatus::kFailing;
+    StateDocument document;
+    document.member = member;
+    document.visible = true;
+    document.address = *ParseEndpoint("10.0.0.1:7950");
+    document.entries =
+        std::make_shared<const StateEntries>(ApplyStateUpdate({}, {.offer = {service}}).value());
+    s.cluster_state = s.cluster_state->With({{member, document}}, /*ready=*/true);
+  };
+  fail(s.node, "web");
+  fail("another-host", "db");
+  s.lasting_notes.push_back({"SERVICE_FAILING", NoteLevel::kYellow, "text"});
+  const std::string text = MetricsText(s);
+  EXPECT_THAT(text, HasSubstr("subject=\"db\""));
+  EXPECT_THAT(MatchedNames(text, "\nsotto_health_finding_subject(.*)"),
+              testing::ElementsAre("{code=\"SERVICE_FAILING\",subject=\"web\"} 1"));
 }
 
 TEST(Metrics, ACandidateKeepsItsLockVisible) {
