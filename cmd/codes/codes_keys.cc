@@ -348,7 +348,8 @@ constexpr CodeInfo kKeysPages[] = {
      "The disk is full or stalled, or the state directory or a file in it is missing, read-only or "
      "owned by another user.",
      "Check the type, owner and mode of the files in the state directory. Check `df -h "
-     "/var/lib/sotto`. "
+     "/var/lib/sotto`. If `findmnt -T /var/lib/sotto` shows `ro`, look for disk errors in the "
+     "kernel log, and then run `mount -o remount,rw MOUNTPOINT`. "
      "Create or repair the directory with `install -d -m 0700 -o sotto /var/lib/sotto`."},
     {"STORE_COPY_DIFFERS",
      "The data in the destination database does not match the source after the copy.",

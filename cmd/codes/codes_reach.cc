@@ -8,7 +8,7 @@ constexpr CodeInfo kReachPages[] = {
     {"ADVERTISE_UNREACHED", "Other members cannot reach this node at its advertised address.",
      "A firewall blocks inbound traffic, or the node is behind NAT or in a container and "
      "advertises its internal address. Outbound traffic works, so this node sees the others as "
-     "alive while they see it as dead.",
+     "alive while they see it as dead. The host's IP address may also have changed.",
      "Set gossip.advertise to the HOST:PORT that the other nodes can reach, and restart sottod. "
      "Test it from another host with `nc -vz HOST 7950`. UDP must be open on the same port."},
     {"CONTACTS_UNREACHED",
