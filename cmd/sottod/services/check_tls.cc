@@ -30,7 +30,8 @@ CheckContext NewCheckContext() {
   // cannot handle. A server can still ask for that group. Older OpenSSL versions reject this list,
   // and keep their default.
   std::string groups =
-      "*X25519:P-256:X448:P-521:P-384:ffdhe2048:ffdhe3072:ffdhe4096:X25519MLKEM768";
+      "*X25519:P-256:X448:P-521:P-384:ffdhe2048:ffdhe3072:ffdhe4096:ffdhe6144:ffdhe8192:"
+      "X25519MLKEM768";
   SSL_CTX_set1_groups_list(context.get(), groups.data());
   ERR_clear_error();
   return context;
