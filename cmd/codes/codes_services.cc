@@ -44,7 +44,7 @@ constexpr CodeInfo kServicePages[] = {
      "members or fewer, or no live member has a passing instance of that service or tag.",
      "Repair the network, or start sottod on those members. If a member is gone for good, run "
      "`sotto forget NAME`. To turn this off for a service, list it in catalog.never_stale."},
-    {"SERVICE_STARTING", "A new service instance has not passed its health check yet.",
+    {"SERVICE_STARTING", "A new or undrained instance has not passed its health check yet.",
      "An instance is served after `rise` successful checks, or after the first report to a TTL "
      "check.",
      "Wait for a few check intervals. For a TTL check, run `sotto services pass ID`."},

@@ -8,10 +8,13 @@
 
 namespace sotto {
 
-CheckThread::CheckThread(Step step) {
+CheckThread::CheckThread(Step step, std::unique_ptr<CheckThread> previous)
+    : previous_(std::move(previous)) {
+  if (previous_ != nullptr) previous_->Stop();
   try {
     thread_ = std::thread([this, run = std::move(step)] {
       NameThread("sotto-check");
+      previous_.reset();
       while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_);
       has_ended_ = true;
     });

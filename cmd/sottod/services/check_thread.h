@@ -8,6 +8,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <thread>
 
 #include "cmd/sottod/handlers/handler_process.h"
@@ -19,8 +20,9 @@ class CheckThread {
   // Runs the check once, and returns the time of the next run.
   using Step = std::function<std::chrono::steady_clock::time_point(const CheckThread&)>;
 
-  // The first run begins at once.
-  explicit CheckThread(Step step);
+  // Stops `previous`, which may be null. The first run begins as soon as that thread has ended, so
+  // that the checks of one instance do not overlap.
+  CheckThread(Step step, std::unique_ptr<CheckThread> previous);
   ~CheckThread();
   CheckThread(const CheckThread&) = delete;
   CheckThread& operator=(const CheckThread&) = delete;
@@ -32,9 +34,10 @@ class CheckThread {
   bool is_stopped() const { return is_stopped_; }
   const StopSignal& stop_signal() const { return stop_; }
   // Whether the destructor would return at once.
-  bool has_ended() const { return has_ended_; }
+  bool has_ended() const { return has_ended_ && (previous_ == nullptr || previous_->has_ended()); }
 
  private:
+  std::unique_ptr<CheckThread> previous_;  // until the thread has joined it
   StopSignal stop_;
   std::atomic<bool> is_stopped_{false};
   std::atomic<bool> has_ended_{false};

@@ -3,6 +3,13 @@
 #include <utility>
 
 namespace sotto {
+namespace {
+
+bool HasProbe(const ServiceConfig& service) {
+  return service.check && service.KindOfCheck() != CheckKind::kTtl;
+}
+
+}  // namespace
 
 void LocalService::Define(ServiceConfig next) {
   const bool is_same_backend =
@@ -13,8 +20,18 @@ void LocalService::Define(ServiceConfig next) {
     detail.clear();
   }
   if (!next.check) failure = ServiceReason::kNone;
+  if (!is_same_backend || !HasProbe(next)) is_rechecking = false;
   config = std::move(next);
   if (IsFromConfig()) owner.reset();
+}
+
+void LocalService::EndDrain() {
+  if (!std::exchange(draining, false) || !HasProbe(config)) return;
+  if (failure != ServiceReason::kNone && !is_rechecking) return;
+  failure = ServiceReason::kStarting;
+  detail.clear();
+  is_rechecking = true;
+  ++rechecks;
 }
 
 void LocalService::Count(ServiceReason result) {
@@ -22,7 +39,8 @@ void LocalService::Count(ServiceReason result) {
   const bool passes = failure == ServiceReason::kNone;
   const bool agrees = passes == (result == ServiceReason::kNone);
   const int64_t fall = std::exchange(is_restored, false) ? 1 : config.check->Fall();
-  if (!agrees && ++streak < (passes ? fall : config.check->Rise())) return;
+  const int64_t rise = std::exchange(is_rechecking, false) ? 1 : config.check->Rise();
+  if (!agrees && ++streak < (passes ? fall : rise)) return;
   streak = 0;
   failure = result;
 }

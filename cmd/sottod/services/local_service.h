@@ -29,11 +29,16 @@ struct LocalService {
   bool is_restored = false;
   Duration ttl_left;             // carries a TTL over a restart; zero otherwise
   AppUser owner = std::nullopt;  // the user that added it
+  // It passed when its drain ended. The result of one new check decides whether it is served.
+  bool is_rechecking = false;
+  uint64_t rechecks = 0;  // counts the rechecks, so that the registry can discard an older result
 
   bool Admits(AppUser user) const { return !user || user == owner; }
   bool IsFromConfig() const { return !config.origin.empty(); }
   // Replaces the definition. The health is kept if clients would reach the same backend.
   void Define(ServiceConfig next);
+  // The backend may have restarted during the drain, so a passing probe needs a recheck.
+  void EndDrain();
   // Counts a result against the check's `rise` or `fall`. kNone is a success.
   void Count(ServiceReason result);
   // What the other members receive.

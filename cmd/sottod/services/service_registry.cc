@@ -281,7 +281,7 @@ absl::Status ServiceRegistry::DrainHost() {
 
 absl::Status ServiceRegistry::UndrainHost() {
   const auto undrain = [](LocalServices& next) {
-    for (auto& [id, service] : next) service.draining = false;
+    for (auto& [id, service] : next) service.EndDrain();
   };
   std::unique_lock lock(mutex_);
   const uint64_t drains_before = drains_;
@@ -331,7 +331,7 @@ absl::StatusOr<LocalService> ServiceRegistry::Undrain(const LocalService& servic
         found->second.owner != service.owner) {
       return;
     }
-    found->second.draining = false;
+    found->second.EndDrain();
   }));
   SOTTO_ASSIGN_OR_RETURN(LocalService result, Find(id));
   if (!result.draining) return result;
@@ -466,7 +466,7 @@ ServiceRegistry::Clock::time_point ServiceRegistry::Probe(const ServiceConfig& s
   CountResult(local, result);
   const auto interval = ToChrono(service.check.value_or(ServiceCheck()).Interval());
   if (local.failure == ServiceReason::kNone) return start + interval;
-  // After a reboot, the backend often starts later than sottod.
+  // After a reboot or a drain, the backend is often still starting.
   const Clock::duration age = start - checks_[service.id].started;
   const Clock::duration pause = std::max<Clock::duration>(kStartingInterval, age / 10);
   return start + std::min<Clock::duration>(interval, pause);
@@ -542,6 +542,8 @@ absl::Status ServiceRegistry::Commit(const Edit& edit) {
   }
   for (const auto& [id, service] : next) {
     const auto old = services_.find(id);
+    // The recheck publishes its result, so the others never see a healthy instance as failing.
+    if (old != services_.end() && old->second.rechecks != service.rechecks) continue;
     const bool is_changed = old == services_.end() || old->second.Record() != service.Record();
     // An instance that does not fit must not block the change of another.
     if (is_changed && !unpublished_.contains(id)) update.offer.push_back(service.Record());
@@ -592,6 +594,7 @@ void ServiceRegistry::Offer(const LocalService& service) {
 }
 
 // Stops the threads of checks that are gone or changed, and starts those that are missing.
+// A recheck replaces the thread, which cancels the probe in progress.
 void ServiceRegistry::SyncChecks() {
   for (auto check = checks_.begin(); check != checks_.end();) {
     const auto service = services_.find(check->first);
@@ -606,16 +609,20 @@ void ServiceRegistry::SyncChecks() {
   }
   for (auto& [id, service] : services_) {
     const ServiceConfig& config = service.config;
-    if (is_stopped_ || !config.check || checks_.contains(id)) continue;
+    if (is_stopped_ || !config.check) continue;
     RunningCheck& check = checks_[id];
+    if (check.thread != nullptr && check.rechecks == service.rechecks) continue;
     check.config = config;
+    check.started = Clock::now();
+    check.rechecks = service.rechecks;
     const Duration left = std::exchange(service.ttl_left, Duration());
     check.expiry =
         Clock::now() + ToChrono(left > Duration() ? std::min(left, TtlOf(config)) : TtlOf(config));
-    check.thread = std::make_unique<CheckThread>([this, config](const CheckThread& thread) {
+    const auto step = [this, config](const CheckThread& thread) {
       return config.KindOfCheck() == CheckKind::kTtl ? Expire(config.id, TtlOf(config), thread)
                                                      : Probe(config, thread);
-    });
+    };
+    check.thread = std::make_unique<CheckThread>(step, std::move(check.thread));
     if (!check.thread->started()) {
       CountResult(service, {ServiceReason::kError, "sottod cannot start a thread for the check"});
     }

@@ -64,6 +64,7 @@ class ServiceRegistry {
   // A drain waits at most 2 s for the disk. If the flag is not stored by then, it still takes
   // effect, and the error says so. An undrain fails if a drain arrives while it waits for the disk.
   // An application cannot end the operator's drain, even by removing and adding the instance.
+  // An undrain starts a recheck (LocalService::EndDrain), and does not wait for its result.
   absl::StatusOr<LocalService> SetDraining(const std::string& id, bool draining, AppUser user = {});
   // The same for all instances. Between the two calls, new instances start drained, and only an
   // operator can undrain one.
@@ -86,6 +87,7 @@ class ServiceRegistry {
     Clock::time_point expiry;  // of a TTL check
     std::unique_ptr<CheckThread> thread;
     Clock::time_point started = Clock::now();
+    uint64_t rechecks = 0;  // of the instance, when the thread started
 
     // When the instance is removed unless a report arrives.
     Clock::time_point Removal() const;

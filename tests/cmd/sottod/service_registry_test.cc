@@ -54,9 +54,10 @@ class Backend {
   }
   int64_t port() const { return port_; }
   void Listen() { EXPECT_EQ(listen(fd_.get(), 1024), 0); }
+  Descriptor Accept() { return Descriptor(accept(fd_.get(), nullptr, nullptr)); }
   // Returns the request.
   std::string Reply(const std::string& response) {
-    const Descriptor client(accept(fd_.get(), nullptr, nullptr));
+    const Descriptor client = Accept();
     std::array<char, 2048> request{};
     EXPECT_GT(recv(client.get(), request.data(), request.size() - 1, 0), 0);
     send(client.get(), response.data(), response.size(), MSG_NOSIGNAL);
@@ -142,6 +143,29 @@ TEST(LocalService, ChangesOnlyAfterRiseOrFallResultsInARow) {
   EXPECT_EQ(service.Record().status, ServiceStatus::kPassing) << "the same backend";
   service.Define(Named("web", 81, ServiceCheck{.http = "/"}));
   EXPECT_EQ(service.Record().reason, kStarting);
+}
+
+TEST(LocalService, OneResultDecidesAfterADrainOnlyIfItsProbePassed) {
+  const ServiceCheck tcp{.tcp = true, .rise = 3, .fall = 3};
+  const auto undrained = [](const std::optional<ServiceCheck>& check, ServiceReason failure) {
+    LocalService service{.config = Named("web", 80, check), .failure = failure, .draining = true};
+    service.EndDrain();
+    return service;
+  };
+  for (const ServiceReason result : {kNone, kRefused}) {
+    LocalService service = undrained(tcp, kNone);
+    service.Define(service.config);  // the restarted application registers again
+    EXPECT_EQ(service.Record().reason, kStarting);
+    service.Count(result);
+    service.EndDrain();  // has no effect without a drain
+    EXPECT_EQ(service.Record().reason, result);
+  }
+  LocalService failing = undrained(tcp, kRefused);
+  failing.Count(kNone);
+  EXPECT_EQ(failing.Record().reason, kRefused);
+  EXPECT_EQ(undrained(std::nullopt, kNone).Record().status, ServiceStatus::kPassing);
+  EXPECT_EQ(undrained(ServiceCheck{.ttl = Duration::Hours(1)}, kNone).Record().status,
+            ServiceStatus::kPassing);
 }
 
 // The registry publishes into a document with the node's rules.
@@ -272,6 +296,28 @@ TEST_F(Registry, AHostDrainCoversLaterInstancesAndSurvivesARestart) {
   EXPECT_THAT(Findings(), IsEmpty());
   Start({Configured(Named("new"))});
   for (const char* id : {"new", "web"}) EXPECT_EQ(Seen(id), "passing");
+}
+
+TEST_F(Registry, AnUndrainIgnoresACheckThatBeganEarlier) {
+  Backend backend;
+  backend.Listen();
+  const std::string ok = "HTTP/1.1 200 OK\r\n\r\n";
+  const ServiceCheck http{.http = "/", .interval = Duration::Hours(1), .rise = 1};
+  Start({Configured(Named("web", backend.port(), http))});
+  backend.Reply(ok);
+  ASSERT_TRUE(Becomes("web", "passing"));
+  SOTTO_ASSERT_OK(registry_->SetDraining("web", true));
+  SOTTO_ASSERT_OK(registry_->SetDraining("web", false));
+  ASSERT_EQ(Seen("web"), "draining");
+  const Descriptor earlier = backend.Accept();
+  SOTTO_ASSERT_OK(registry_->DrainHost());
+  SOTTO_ASSERT_OK(registry_->UndrainHost());
+  send(earlier.get(), ok.data(), ok.size(), MSG_NOSIGNAL);
+  backend.Reply("HTTP/1.1 503 Starting\r\n\r\n");
+  EXPECT_TRUE(Becomes("web", "http_status"));
+  EXPECT_EQ(registry_->Summary().checks_passed, 1U);
+  backend.Reply(ok);  // the retry does not wait for the interval
+  EXPECT_TRUE(Becomes("web", "passing"));
 }
 
 TEST_F(Registry, StoresNothingUntilItIsUsed) {
