@@ -640,6 +640,24 @@ int HttpStatusOf(const absl::Status& status) {
 
 }  // namespace
 
+bool RefreshUndrainReply(const ApiRequest& request, const StateAdmin& state, ApiReply& reply) {
+  const bool is_host = request.target.route == &api::kPostHostUndrain;
+  api::ServiceIdRequest named;
+  if (!is_host && !api::ParseRequest(request.target, request.body, &named).ok()) return true;
+  const AppUser user = request.is_application ? AppUser(request.peer_uid) : std::nullopt;
+  std::vector<api::LocalInstance> list;
+  bool is_final = true;
+  for (const auto& [id, service] : state.services->List()) {
+    if (!is_host && (id != named.id || !service.Admits(user))) continue;
+    list.push_back(ToApi(service));
+    is_final &= service.draining || !service.is_rechecking;
+  }
+  if (list.empty()) return true;  // a later request has removed them
+  reply.body = is_host ? Respond(api::kPostHostUndrain, StateObserver(state), list)
+                       : Respond(api::kPostServiceUndrain, StateObserver(state), list.front());
+  return is_final;
+}
+
 ApiReply Problem(const absl::Status& status, const RealValues& values) {
   const int http_status = HttpStatusOf(status);
   return {http_status, "application/problem+json", ProblemJson(http_status, status, values), ""};

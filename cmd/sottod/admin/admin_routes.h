@@ -34,6 +34,10 @@ using ApiReply = HttpResponse;
 ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const EventRing& events,
                        const RealValues& own = {});
 
+// For a successful undrain: writes the present status of its instances into `reply`. Returns false
+// while one of them waits for its recheck. It does not wait for the disk.
+bool RefreshUndrainReply(const ApiRequest& request, const StateAdmin& state, ApiReply& reply);
+
 // A status as an answer.
 ApiReply Problem(const absl::Status& status, const RealValues& values = {});
 ApiReply Problem(int http_status, std::string_view code, std::string_view message);

@@ -36,6 +36,12 @@ constexpr HttpLimits kMonitorLimits{.streams_max = 0, .body_bytes_max = 1024};
 constexpr std::chrono::seconds kReachKept{10};
 // Answers of queries that a slow client has not taken yet; beyond, it is cut off.
 constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
+constexpr std::chrono::seconds kRecheckWaitMax{3};
+constexpr std::chrono::milliseconds kRecheckPollInterval{20};
+
+bool IsUndrainRoute(const api::Route* route) {
+  return route == &api::kPostServiceUndrain || route == &api::kPostHostUndrain;
+}
 
 HttpResponse NoThread() {
   return Problem(503, codes::kApiBusy,
@@ -200,6 +206,7 @@ class AdminServer::Impl final {
     events_->SetListener(nullptr);
     // A restart must not wait for clients that wait for a lease.
     http_.loop()->Post([this] {
+      is_stopping_ = true;
       lease_calls_.clear();
       operators_.topics.Stop();
       applications_.topics.Stop();
@@ -247,6 +254,8 @@ class AdminServer::Impl final {
   // `after` is called on the server's thread, ahead of the answer; may be null.
   using After = std::function<void(const HttpResponse& reply)>;
   void RunOn(WorkerPool& pool, ApiRequest request, Call call, After after = nullptr);
+  void AwaitRechecks(const ApiRequest& request, Call call, HttpResponse reply,
+                     std::chrono::steady_clock::time_point deadline);
   void RunQuery(WorkerPool& pool, QueryParams params, const ApiRequest& request, Call call);
 
   Options options_;
@@ -265,6 +274,7 @@ class AdminServer::Impl final {
   // The calls that wait for the voters. They stay on the server's thread, and end before it.
   std::map<uint64_t, Call> lease_calls_;
   uint64_t last_lease_call_ = 0;
+  bool is_stopping_ = false;  // used only on the server's thread
   Clients operators_{this, api::Permission::kOwner, options_.admin_subscribers};
   Clients applications_{this, api::Permission::kApp, options_.app_subscribers};
   Clients viewers_{this, api::Permission::kRead, std::make_shared<SubscriberPool>(0)};
@@ -387,8 +397,7 @@ WorkerPool* AdminServer::Impl::OwnPoolOf(const api::Route* route) {
   if (route == &api::kGetState || route == &api::kGetServices) return &state_reads_;
   if (route == &api::kPostServicePass || route == &api::kPostServiceFail) return &heartbeats_;
   const bool writes = route == &api::kPostState || route == &api::kPostService ||
-                      route == &api::kPostServiceRemove || route == &api::kPostServiceUndrain ||
-                      route == &api::kPostHostUndrain;
+                      route == &api::kPostServiceRemove || IsUndrainRoute(route);
   return writes ? &state_writes_ : nullptr;
 }
 
@@ -456,17 +465,42 @@ void AdminServer::Impl::RunOn(WorkerPool& pool, ApiRequest request, Call call, A
   const bool is_taken = pool.Post([this, request = std::move(request), call, after]() mutable {
     HttpResponse reply = AnswerRequest(request, *backend_, *events_, options_.real_values);
     --running_;
-    http_.loop()->Post(
-        [call = std::move(call), reply = std::move(reply), after = std::move(after)] {
-          if (after) after(reply);
-          call->Answer(reply);
-        });
+    http_.loop()->Post([this, request = std::move(request), call = std::move(call),
+                        reply = std::move(reply), after = std::move(after)] {
+      if (after) after(reply);
+      if (reply.http_status != 200 || !IsUndrainRoute(request.target.route)) {
+        return call->Answer(reply);
+      }
+      AwaitRechecks(request, call, reply, std::chrono::steady_clock::now() + kRecheckWaitMax);
+    });
   });
   if (is_taken) return;
   --running_;
   const HttpResponse busy = NoThread();
   if (after) after(busy);
   call->Answer(busy);
+}
+
+// Answers an undrain once its rechecks have a result. It holds no thread in the meantime, so a
+// check that hangs delays no other request.
+void AdminServer::Impl::AwaitRechecks(const ApiRequest& request, Call call, HttpResponse reply,
+                                      std::chrono::steady_clock::time_point deadline) {
+  if (is_stopping_) return call->Answer(reply);
+  ++running_;
+  const bool is_taken = heartbeats_.Post([this, request, call, reply, deadline]() mutable {
+    const bool is_final = RefreshUndrainReply(request, *backend_->state(), reply);
+    --running_;
+    const auto next = std::chrono::steady_clock::now() + kRecheckPollInterval;
+    if (is_final || next >= deadline) {
+      return http_.loop()->Post([call = std::move(call), reply] { call->Answer(reply); });
+    }
+    http_.loop()->PostAt(next, [this, request, call = std::move(call), reply, deadline] {
+      AwaitRechecks(request, call, reply, deadline);
+    });
+  });
+  if (is_taken) return;
+  --running_;
+  call->Answer(reply);
 }
 
 void AdminServer::Impl::RunQuery(WorkerPool& pool, QueryParams params, const ApiRequest& request,
