@@ -95,6 +95,35 @@ class ThreeHosts(DiscoveryCase):
         self.assertEqual({name: client.failures for name, client in clients.items()},
                          dict.fromkeys(clients, []))
 
+    def test_an_undrain_answers_with_the_result_of_a_new_check(self):
+        cluster, port = self.cluster, self.webs[0].port
+        cluster.run(0, "services", "add", "web", str(port), "--http", "/", "--interval", "1h",
+                    "--rise", "1")
+        for target in ("web", "--all"):
+            cluster.run(0, "services", "drain", target)
+            self.assertIn("'passing'", str(cluster.data(0, "services", "undrain", target)))
+            self.assertIn(self.host, cluster.resolve(0, "web"))
+        self.assertNotIn("service_failing", cluster.run(0, "events"))
+        cluster.run(0, "services", "drain", "web")
+        self.webs[0].close()
+        with socket.create_server((self.host, port)):  # it never answers
+            self.assertEqual(cluster.data(0, "services", "undrain", "web")["reason"], "starting")
+            self.assertNotIn(self.host, cluster.resolve(0, "web"))
+        self.addCleanup(WebServer("n1", self.host, port).close)
+        cluster.wait_for_addresses("web", ALL)
+
+    def test_a_tls_check_offers_the_largest_finite_field_groups(self):
+        key = f"{self.folder}/tls.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj=/CN=a",
+                        "-keyout", key, "-out", key], check=True, capture_output=True)
+        for group in ("ffdhe6144", "ffdhe8192"):
+            port = str(free_port(self.host))
+            self.spawn(group, ["openssl", "s_server", "-www", "-tls1_3", "-groups", group,
+                               "-cert", key, "-accept", f"{self.host}:{port}"])
+            self.cluster.run(0, "services", "add", group, port, "--tls", "--tls-skip-verify",
+                             *FAST_CHECK)
+            self.cluster.wait_for_addresses(group, [0])
+
     def test_dig_and_prometheus_follow_a_killed_backend(self):
         pathlib.Path(f"{self.folder}/prometheus.yml").write_text(json.dumps({"scrape_configs": [{
             "job_name": "web", "http_sd_configs": [{
