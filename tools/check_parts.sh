@@ -89,6 +89,7 @@ check_packages() {
   step "routine work behind a virtual IP address" 7200 tests/package/routine_work.py
   tests "earlier releases and DNS resolvers" 7200 --config=manual //tests/e2e:released_test \
     //tests/discovery:resolvers_test
+  tests "the rolling deploy" 1800 --config=manual //tests/discovery:deploy_test
   tests "incidents on real daemons" 1800 --config=manual //tests/web:incidents_test
   tests "the interactive demo" 1800 --config=manual //tests/e2e:demo_menu_test
 }
