@@ -18,6 +18,12 @@ class Pip(unittest.TestCase):
     def test_the_source_tree_installs(self) -> None:
         self.check_install("--no-build-isolation", ROOT / "cmd/python")
 
+    def test_a_source_package_installs(self) -> None:
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        subprocess.run([sys.executable, "-m", "hatchling", "build", "--target", "sdist",
+                        "--directory", directory], cwd=ROOT / "cmd/python", check=True)
+        self.check_install("--no-build-isolation", "--no-cache-dir", *Path(directory).iterdir())
+
     def test_the_wheel_of_the_release_installs(self) -> None:
         entry = python_wheel.entry(str(ROOT))
         wheel = Path(self.enterContext(tempfile.TemporaryDirectory()), Path(entry.path).name)
