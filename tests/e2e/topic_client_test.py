@@ -147,6 +147,7 @@ class RealDaemon(unittest.TestCase):
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, "DAEMON_UNREACHABLE")
         return publisher
 
+    @mock.patch("sotto_client._RETRY_WAIT_S", 0)
     def test_an_old_error_discards_no_new_message(self):
         with self.publisher_that_raised_for("new") as publisher:
             self.assertEqual(next(self.items).payload, b"new")
@@ -163,10 +164,23 @@ class RealDaemon(unittest.TestCase):
                 self.assertEqual(bytes(each[0] for each in self.received()), expected, later)
 
     @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
-    def test_the_next_publish_ends_the_wait_for_a_retry(self):
-        for later in "ab":
-            self.publisher_that_raised_for("a").publish(later, self.topic)
-            self.assertEqual(next(self.items).payload, b"a")
+    def test_the_message_of_a_call_that_raised_does_not_wait_for_a_retry(self):
+        with self.publisher_that_raised_for("a") as publisher:
+            self.assertEqual(self.items.read(timeout=LIMIT_S).payload, b"a")
+            publisher.publish("a", self.topic)
+        self.assertEqual(self.received(), [])
+
+    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
+    def test_a_retry_is_sent_if_the_first_copy_failed(self):
+        link = self.enterContext(temporary_directory()) + "/link"
+        with Client(link).publisher(patience=0) as publisher:
+            publisher.publish("lost", self.topic)
+            wait_for("the failure", lambda: publisher._error)
+            self.assertRaises(SottoError, publisher.publish, "a", self.topic)
+            wait_for("the second failure", lambda: publisher._error)
+            os.symlink(self.path, link)
+            self.assertRaises(SottoError, publisher.publish, "a", self.topic)
+        self.assertEqual(self.received(), [b"a"])
 
     def test_an_exception_from_a_signal_handler_loses_nothing(self):
         def interrupt(*_):
