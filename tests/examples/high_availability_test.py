@@ -195,6 +195,15 @@ class HighAvailabilityTest(unittest.TestCase):
             self.start_server(other)
         self.expect_invalidations()
 
+    def write_during_a_read(self):
+        """A reader that has opened a file must get the whole old value."""
+        for host in HOSTS:
+            item = self.store / LANGUAGES[host]
+            old = item.read_text()
+            with item.open() as reader:
+                self.write(host, item.name)
+                self.assertEqual(reader.read(), old, item.name)
+
     def restart_each_daemon(self):
         for host in HOSTS:
             with self.traffic():
@@ -254,6 +263,7 @@ class HighAvailabilityTest(unittest.TestCase):
         self.expect_peers()
         self.write_without_invalidation()
         self.expect_invalidations()
+        self.write_during_a_read()
         self.restart_each_daemon()
         for host in HOSTS:
             self.kill_the_leaders_daemon(host)

@@ -4,6 +4,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -165,11 +166,17 @@ func put(key string, body io.Reader) error {
 	if err != nil {
 		return err
 	}
+	var id [8]byte
+	rand.Read(id[:])
+	staged := fmt.Sprintf("%s/.staged-%x", store, id) // no reader may see a partial value
+	if err := os.WriteFile(staged, value, 0o666); err != nil {
+		return err
+	}
 	mu.Lock()
 	defer mu.Unlock()
 	delete(cache, key)
 	defer changed.Store(key, true) // after the write, so that other servers reload the new value
-	return os.WriteFile(store+"/"+key, value, 0o666)
+	return os.Rename(staged, store+"/"+key)
 }
 
 func serve(w http.ResponseWriter, r *http.Request) {

@@ -1,4 +1,5 @@
 // A highly available server. docs/high-availability.md describes its routes and settings.
+import { randomUUID } from 'node:crypto';
 import fs from 'node:fs/promises';
 import http from 'node:http';
 import { buffer, json } from 'node:stream/consumers';
@@ -125,7 +126,9 @@ async function get(key) {
 }
 
 async function put(key, value) {
-  await fs.writeFile(`${store}/${key}`, value);
+  const staged = `${store}/.staged-${randomUUID()}`; // no reader may see a partial value
+  await fs.writeFile(staged, value);
+  await fs.rename(staged, `${store}/${key}`);
   cache?.delete(key);
   changed.add(key); // after the write, so that other servers reload the new value
 }

@@ -103,8 +103,10 @@ class Shop:
             return value + b" (from the store)\n"
 
     def put(self, key: str, value: bytes) -> None:
+        staged = STORE / f".staged-{os.urandom(8).hex()}"  # no reader may see a partial value
+        staged.write_bytes(value)
         with self.lock:
-            (STORE / key).write_bytes(value)
+            staged.replace(STORE / key)
             self.cache.pop(key, None)
             self.changed.add(key)  # after the write, so that other servers reload the new value
 
