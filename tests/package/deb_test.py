@@ -121,6 +121,10 @@ class Packages(unittest.TestCase):
                 paths = re.findall(r"/usr/share/[\w./-]+", file.read())
             self.assertTrue(paths and all(os.path.isfile(place + path) for path in paths), paths)
 
+    def test_the_examples_are_not_compressed(self) -> None:
+        self.assertIn("server.go",
+                      os.listdir(f"{self.folder.name}/tool/usr/share/doc/sotto/docs/examples/shop"))
+
     def test_the_units_are_hardened(self) -> None:
         for folder, unit in (("tool", "sottod"), ("web", "sotto-web")):
             told = run("systemd-analyze", "security", "--offline=true", "--no-pager",

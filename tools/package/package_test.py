@@ -29,6 +29,17 @@ class Contents(unittest.TestCase):
             with open(os.path.join(ROOT, path), encoding="utf-8") as file:
                 self.assertNotRegex(file.read(), r"(?m)^(Wants|Requires|BindsTo|Upholds)=.*sottod")
 
+    def test_the_manual_comes_with_the_examples_that_it_links_to(self) -> None:
+        place = self.enterContext(tempfile.TemporaryDirectory())
+        staging.stage_tree(place)
+        linked = []
+        for page in glob.glob(f"{place}/**/*.md", recursive=True):
+            with open(page, encoding="utf-8") as file:
+                links = re.findall(r"\]\(((?:\.\./|docs/)*examples/[^)#]*)", file.read())
+            linked += [os.path.join(os.path.dirname(page), link) for link in links]
+        self.assertTrue(linked)
+        self.assertEqual([path for path in linked if not os.path.exists(path)], [])
+
     def test_public_headers_reach_headers_of_ours_and_no_heavy_ones(self):
         for library in contents.LIBRARIES:
             for header in library.headers:

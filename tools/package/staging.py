@@ -100,13 +100,23 @@ def _write(path: str, data: bytes, mode: int = 0o644) -> None:
     os.chmod(path, mode)
 
 
-def _stage_tool(place: str, built: str, machine: Machine) -> None:
-    for entry in (*build.program_entries(built), python_wheel.entry(build.ROOT)):
-        _write(f"{place}/usr/{entry.path}", entry.data, entry.mode)
+def stage_tree(place: str) -> None:
+    """Copies the files that need no build. The examples go where the manual's links point."""
     for pattern, folder in TREE:
         for path in glob.glob(os.path.join(build.ROOT, pattern)):
             if os.path.isfile(path):
                 _write(f"{place}/{folder}/{os.path.basename(path)}", build.read(path))
+    for directory, _, names in os.walk(os.path.join(build.ROOT, "docs/examples")):
+        for name in names:
+            path = os.path.relpath(f"{directory}/{name}", build.ROOT)
+            if path != "docs/examples/BUILD.bazel" and not path.endswith(".pyc"):
+                _write(f"{place}/usr/share/doc/sotto/{path}", build.read(f"{directory}/{name}"))
+
+
+def _stage_tool(place: str, built: str, machine: Machine) -> None:
+    for entry in (*build.program_entries(built), python_wheel.entry(build.ROOT)):
+        _write(f"{place}/usr/{entry.path}", entry.data, entry.mode)
+    stage_tree(place)
     for shell, path in COMPLETIONS.items():
         script = output(*machine.emulator, f"{place}/usr/bin/sotto", "completion", shell)
         _write(f"{place}/{path}", script.encode())
