@@ -6,8 +6,8 @@ import unittest
 from find_program import find_program, postgres_directory
 
 PROGRAMS = """chromedriver chromium cmake dig faketime go gunicorn haproxy ip ld.lld make mariadbd
-nft nginx node openssl prometheus promtool ps setfacl spin sqlite3 strace systemd-analyze tcpdump
-valgrind""".split()
+nft nginx node openssl prometheus prometheus-alertmanager promtool ps setfacl spin sqlite3 strace
+systemd-analyze tcpdump valgrind""".split()
 MODULES = ["msgpack", "selenium", "yaml"]
 
 

@@ -57,7 +57,7 @@ tests:
       - eval_time: 9m
         alertname: SottoMemberDead
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge}
+          - exp_labels: {severity: warning, job: sotto, cluster: edge}
             exp_annotations:
               summary: "Cluster edge has 1 dead member(s)"
               description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
@@ -203,7 +203,7 @@ tests:
       - eval_time: 20m
         alertname: SottoMemberDead
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: prod, exported_cluster: core}
+          - exp_labels: {severity: warning, job: sotto, cluster: prod, exported_cluster: core}
             exp_annotations:
               summary: "Cluster core has 1 dead member(s)"
               description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
@@ -244,7 +244,7 @@ tests:
       - eval_time: 5m
         alertname: SottoServiceDown
         exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: a, cluster: edge, service: web}
+          - exp_labels: {severity: critical, job: sotto, instance: a, cluster: edge, service: web, subject: web}
             exp_annotations:
               summary: "Service web has no served instance"
               description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
@@ -277,7 +277,7 @@ tests:
       - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
       - {eval_time: 5m, alertname: SottoRevocationListEnds, exp_alerts: []}
 
-  - name: a dead voter raises one alert
+  - name: a dead voter raises no alert about locks
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
@@ -295,8 +295,9 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="SottoMemberDead", subject="c"}', value: 1}
+          - {labels: '{alertname="SottoNotScraped"}', value: 1}
 
-  - name: an isolated voter raises one alert
+  - name: an isolated voter raises alerts only about itself
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
@@ -313,8 +314,9 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="SottoUnhealthy", subject="b"}', value: 1}
+          - {labels: '{alertname="SottoMemberDead", subject="b"}', value: 1}
 
-  - name: four incidents raise four alerts, and a note raises none
+  - name: four incidents raise their own alerts, and a note raises none
     interval: 1m
     input_series:
       - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x40"}
@@ -336,9 +338,11 @@ tests:
         eval_time: 35m
         exp_samples:
           - {labels: '{alertname="SottoWarnings", subject="b"}', value: 1}
-          - {labels: '{alertname="SottoDatabaseDown", subject="several members"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", subject="a"}', value: 1}
+          - {labels: '{alertname="SottoDatabaseDown", subject="b"}', value: 1}
           - {labels: '{alertname="SottoLockHasNoHolder", lock="front"}', value: 1}
-          - {labels: '{alertname="SottoServiceDown", service="web"}', value: 1}
+          - {labels: '{alertname="SottoServiceDown", service="web", subject="web"}', value: 2}
+          - {labels: '{alertname="SottoWarnings", subject="web"}', value: 2}
 
   - name: the last node of a cluster reports the dead member and the locks
     interval: 1m
@@ -414,145 +418,6 @@ tests:
           - {labels: '{alertname="SottoWarnings", subject="a", job="sotto", instance="a:7951"}', value: 1}
           - {labels: '{alertname="SottoWarnings", subject="web", job="sotto", instance="a:7951"}', value: 1}
 
-  - name: hosts with the same lasting problem share an alert that names them
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a:7951", cluster="edge", node="a"}', values: "1x40"}
-      - {series: 'sotto_node_info{job="sotto", instance="b:7951", cluster="edge", node="b"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="a", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DISK_FULL", subject="b", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a:7951", code="DB_REFUSED", subject="b", level="yellow"}', values: "_ 1x39"}
-    alert_rule_test:
-      - {eval_time: 10m, alertname: SottoDatabaseDown, exp_alerts: []}
-      - eval_time: 11m
-        alertname: SottoDatabaseDown
-        exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: "a:7951", cluster: edge, subject: several members}
-            exp_annotations:
-              summary: "a, b cannot use the database"
-              description: "The cluster keeps working with its current keys, but key rotation is paused."
-      - eval_time: 30m
-        alertname: SottoWarnings
-        exp_alerts:
-          - exp_labels: {severity: warning, job: sotto, instance: "a:7951", cluster: edge, subject: several members, code: DISK_FULL, level: yellow}
-            exp_annotations:
-              summary: "DISK_FULL on a, b"
-              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
-
-  - name: an alert keeps one target's labels while that target restarts
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x40"}
-      - {series: 'sotto_start_time_seconds{job="sotto", instance="a", team="team-a"}', values: "2000x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="DISK_FULL", subject="a", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="KEY_EXPOSED", subject="the cluster", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x40"}
-      - {series: 'sotto_unmet_blocked_by{job="sotto", instance="a", team="team-a", code="KEY_EXPOSED", member="c"}', values: "1x40"}
-      - {series: 'sotto_served_instances{job="sotto", instance="a", team="team-a", service="sotto", exported_service="web"}', values: "0x40"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1x32 stale 1x6"}
-      - {series: 'sotto_start_time_seconds{job="sotto", instance="b", team="team-b"}', values: "1000x32 stale 3000x6"}
-      - {series: 'up{job="sotto", instance="b", team="team-b"}', values: "1x32 0 1x6"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DISK_FULL", subject="a", level="yellow"}', values: "1x32 stale 1x6"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="KEY_EXPOSED", subject="the cluster", level="yellow"}', values: "1x32 stale 1x6"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x32 stale 1x6"}
-      - {series: 'sotto_unmet_blocked_by{job="sotto", instance="b", team="team-b", code="KEY_EXPOSED", member="c"}', values: "1x32 stale 1x6"}
-      - {series: 'sotto_served_instances{job="sotto", instance="b", team="team-b", service="sotto", exported_service="web"}', values: "0x32 stale 0x6"}
-    promql_expr_test:
-      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
-        eval_time: 33m
-        exp_samples:
-          - {labels: '{alertname="SottoWarnings", instance="a", team="team-a"}', value: 1}
-          - {labels: '{alertname="SottoKeyExposed", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoDatabaseDown", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoKeyChangeBlocked", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoServiceDown", instance="b", team="team-b"}', value: 1}
-      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
-        eval_time: 35m
-        exp_samples:
-          - {labels: '{alertname="SottoWarnings", instance="a", team="team-a"}', value: 1}
-          - {labels: '{alertname="SottoKeyExposed", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoDatabaseDown", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoKeyChangeBlocked", instance="b", team="team-b"}', value: 1}
-          - {labels: '{alertname="SottoServiceDown", instance="b", team="team-b"}', value: 1}
-      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
-        eval_time: 50m
-        exp_samples: []
-
-  - name: dead members share an alert, although one of them flaps
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x70"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "_ 1 stale 1 stale 1"}
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: SottoMemberDead
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge, subject: several members}
-            exp_annotations:
-              summary: "Cluster edge has lost b, c"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
-
-  - name: the lost targets of a large partition share an alert
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="many members", level="yellow"}', values: "_ 1x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="b", team="team-b"}', values: "1 0x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="c", team="team-c", cluster="edge", node="c"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="c", team="team-c"}', values: "1 0x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="d", team="team-d", cluster="edge", node="d"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="d", team="team-d"}', values: "1 0x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="e", team="team-e", cluster="edge", node="e"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="e", team="team-e"}', values: "1 0x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="f", team="team-f", cluster="edge", node="f"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="f", team="team-f"}', values: "1 0x9"}
-      - {series: 'sotto_node_info{job="sotto", instance="g", team="team-g", cluster="edge", node="g"}', values: "1 stale"}
-      - {series: 'up{job="sotto", instance="g", team="team-g"}', values: "1 0x9"}
-    promql_expr_test:
-      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
-        eval_time: 5m
-        exp_samples:
-          - {labels: '{alertname="SottoMemberDead"}', value: 1}
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: SottoMemberDead
-        exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge, subject: several members}
-            exp_annotations:
-              summary: "Cluster edge has lost b, c, d, e, f and others"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
-
-  - name: a partition with both sides scraped raises one alert
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", team="team-a", cluster="edge", node="a"}', values: "1x70"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", team="team-b", cluster="edge", node="b"}', values: "1x70"}
-      - {series: 'sotto_start_time_seconds{job="sotto", instance="b", team="team-b"}', values: "2000x9"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x70"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", team="team-b", code="MINORITY", subject="b", level="red"}', values: "1x70"}
-      - {series: 'sotto_health_findings{job="sotto", instance="b", team="team-b", level="red"}', values: "1x70"}
-      - {series: 'sotto_node_info{job="sotto", instance="c", team="team-c", cluster="edge", node="c"}', values: "1x70"}
-      - {series: 'sotto_start_time_seconds{job="sotto", instance="c", team="team-c"}', values: "1000x9"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", team="team-a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "1x70"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="c", team="team-c", code="MINORITY", subject="c", level="red"}', values: "1x70"}
-      - {series: 'sotto_health_findings{job="sotto", instance="c", team="team-c", level="red"}', values: "1x70"}
-    promql_expr_test:
-      - expr: count by (alertname, instance, team) (ALERTS{alertstate="firing"})
-        eval_time: 5m
-        exp_samples:
-          - {labels: '{alertname="SottoUnhealthy", instance="c", team="team-c"}', value: 1}
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: SottoUnhealthy
-        exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: c, team: team-c, cluster: edge, code: MINORITY, level: red, subject: several members}
-            exp_annotations:
-              summary: "MINORITY on b, c"
-              description: "Run `sotto status` on an affected host to see the problem and how to fix it."
-
   - name: each host with a critical finding has its own alert
     interval: 1m
     input_series:
@@ -572,90 +437,6 @@ tests:
           - {labels: '{subject="b"}', value: 1}
           - {labels: '{subject="c"}', value: 1}
 
-  - name: a dead member's alert fires until the shared alert does
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="c", level="yellow"}', values: "_x5 1x9"}
-    promql_expr_test:
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 5m
-        exp_samples:
-          - {labels: '{subject="b"}', value: 1}
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 6m
-        exp_samples:
-          - {labels: '{subject="b"}', value: 1}
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 7m
-        exp_samples:
-          - {labels: '{subject="b"}', value: 1}
-          - {labels: '{subject="several members"}', value: 1}
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 8m
-        exp_samples:
-          - {labels: '{subject="several members"}', value: 1}
-
-  - name: an isolated member's alert fires until the shared alert does
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISOLATED", subject="a", level="red"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="ISOLATED", subject="b", level="red"}', values: "_x5 1x9"}
-    promql_expr_test:
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 5m
-        exp_samples:
-          - {labels: '{subject="a"}', value: 1}
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 6m
-        exp_samples:
-          - {labels: '{subject="a"}', value: 1}
-          - {labels: '{subject="several members"}', value: 1}
-      - expr: count by (subject) (ALERTS{alertstate="firing"})
-        eval_time: 7m
-        exp_samples:
-          - {labels: '{subject="several members"}', value: 1}
-
-  - name: an alert leaves a target that no longer reports the incident
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
-      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "0x5 1x9"}
-      - {series: 'sotto_served_instances{job="sotto", instance="b", service="web"}', values: "1 0x15"}
-    promql_expr_test:
-      - expr: count by (instance) (ALERTS{alertstate="firing"})
-        eval_time: 5m
-        exp_samples:
-          - {labels: '{instance="a"}', value: 1}
-      - expr: count by (instance) (ALERTS{alertstate="firing"})
-        eval_time: 9m
-        exp_samples:
-          - {labels: '{instance="b"}', value: 1}
-
-  - name: a shared alert leaves a recovered host that still reports the others
-    interval: 1m
-    input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="a", level="yellow"}', values: "1x14 stale"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="b", level="yellow"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="b", level="yellow"}', values: "_x12 1x8"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="c", level="yellow"}', values: "_x12 1x8"}
-    promql_expr_test:
-      - expr: count by (instance) (ALERTS{alertstate="firing"})
-        eval_time: 14m
-        exp_samples:
-          - {labels: '{instance="a"}', value: 1}
-      - expr: count by (instance) (ALERTS{alertstate="firing"})
-        eval_time: 17m
-        exp_samples:
-          - {labels: '{instance="b"}', value: 1}
-
   - name: an isolated node does not turn a failed scrape into a lost member
     interval: 1m
     input_series:
@@ -671,34 +452,269 @@ tests:
           - {labels: '{alertname="SottoUnhealthy"}', value: 1}
           - {labels: '{alertname="SottoNotScraped"}', value: 1}
 
-  - name: a summary mentions the members that have no name
+  - name: forged packets alert after a restart
     interval: 1m
     input_series:
-      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x20"}
-      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x5 stale"}
-      - {series: 'up{job="sotto", instance="b"}', values: "1x5 0x9"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="many members", level="yellow"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="many members", level="red"}', values: "1x20"}
-      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="a", level="red"}', values: "1x20"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="a"}', values: "0 30x30"}
+      - {series: 'sotto_frames_dropped_total{job="sotto", instance="a", reason="bad_tag"}', values: "0+3x30"}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="SottoFramesForged"}', value: 1}
+
+  # From here on, each value is the number of minutes for which the alert has fired.
+  - name: a crashed host's alerts have its target labels
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a", team="db"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b", team="web"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="b", team="web"}', values: "1 0x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow", team="db"}', values: "_ 1x20"}
+    promql_expr_test:
+      - expr: sum by (alertname, job, instance, team) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="SottoNotScraped", job="sotto", instance="b", team="web"}', value: 10}
+          - {labels: '{alertname="SottoMemberDead", job="sotto", instance="b", team="web"}', value: 10}
+
+  - name: a deleted pod's alert has the labels of its last target
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="old", cluster="edge", node="b"}', values: "1 stale"}
+      - {series: 'sotto_node_info{job="sotto", instance="new", cluster="edge", node="b"}', values: "_ 1 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "_ _ 1x20"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{alertname="SottoMemberDead", instance="new", subject="b"}', value: 10}
+
+  - name: a firewalled host alerts steadily, although it flaps
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1 stale"}
+      - {series: 'up{job="sotto", instance="b"}', values: "1 0x20"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "_ 1 stale 1 stale 1 stale 1 stale 1 stale 1 stale"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="SottoNotScraped", instance="b"}', value: 10}
+
+  - name: a scraped host that flaps alerts steadily, and does not accuse the others
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", cluster="edge", node="c"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_FLAPS", subject="c", level="note"}', values: "1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="MEMBER_FLAPS", subject="c", level="note"}', values: "1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="c", code="MEMBER_FLAPS", subject="a", level="note"}', values: "1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2 1 stale _x2"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 24m
+        exp_samples:
+          - {labels: '{alertname="SottoMemberFlapping", instance="c", subject="c"}', value: 10}
     alert_rule_test:
+      - {eval_time: 14m, alertname: SottoMemberFlapping, exp_alerts: []}
+      - eval_time: 15m
+        alertname: SottoMemberFlapping
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, instance: c, cluster: edge, node: c, subject: c}
+            exp_annotations:
+              summary: "c keeps failing and returning"
+              description: "Run `sotto status` and `sotto reach` on that host."
+
+  - name: a fast and a slow crash loop alert steadily
+    interval: 1m
+    input_series:
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="fast"}', values: "0+60x50"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="slow"}', values: "0 stale _x3 300 stale _x3 600 stale _x3 900 stale _x3 1200 stale _x3 1500 stale _x3 1800 stale _x3 2100 stale _x3 2400 stale _x3 2700 stale _x3"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 49m
+        exp_samples:
+          - {labels: '{alertname="SottoKeepsRestarting", instance="fast"}', value: 46}
+          - {labels: '{alertname="SottoKeepsRestarting", instance="slow"}', value: 30}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: SottoKeepsRestarting, exp_alerts: []}
       - eval_time: 4m
-        alertname: SottoMemberDead
+        alertname: SottoKeepsRestarting
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+          - exp_labels: {severity: warning, job: sotto, instance: fast}
             exp_annotations:
-              summary: "Cluster edge has lost many members"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
-      - eval_time: 7m
-        alertname: SottoMemberDead
+              summary: "sottod on fast has restarted at least 4 times in 30 minutes"
+              description: "Run `journalctl -u sottod` on that host, or read the container's previous log, to see why."
+
+  - name: three planned restarts raise no alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sotto", instance="a"}', values: "1x2 0 1x1 0 1x1 0 1x30"}
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="a"}', values: "0x2 stale 200x1 stale 380x1 stale 560x30"}
+      - {series: 'sotto_frames_dropped_total{job="sotto", instance="a", reason="bad_tag"}', values: "0x2 stale 2x1 stale 1x1 stale 3x30"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 40m
+        exp_samples: []
+
+  - name: each failing service alerts on its own host
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", cluster="edge", node="c"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="SERVICE_FAILING", subject="db", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="SERVICE_FAILING", subject="db", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="c", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="c", code="SERVICE_FAILING", subject="db", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_health_finding{job="sotto", instance="b", code="SERVICE_FAILING"}', values: "1x50"}
+      - {series: 'sotto_health_finding_subject{job="sotto", instance="b", code="SERVICE_FAILING", subject="web"}', values: "1x50"}
+      - {series: 'sotto_health_finding{job="sotto", instance="c", code="SERVICE_FAILING"}', values: "1x50"}
+      - {series: 'sotto_health_finding_subject{job="sotto", instance="c", code="SERVICE_FAILING", subject="db"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 39m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="b", subject="web"}', value: 10}
+          - {labels: '{alertname="SottoWarnings", instance="c", subject="db"}', value: 10}
+
+  - name: a failing service alerts on its host, which runs 0.5.0
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="SERVICE_FAILING", subject="web", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_health_finding{job="sotto", instance="b", code="SERVICE_FAILING"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 39m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="b", subject="web"}', value: 10}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: SottoWarnings, exp_alerts: []}
+      - eval_time: 30m
+        alertname: SottoWarnings
         exp_alerts:
-          - exp_labels: {severity: warning, cluster: edge, subject: several members}
+          - exp_labels: {severity: warning, job: sotto, instance: b, cluster: edge, code: SERVICE_FAILING, level: yellow, subject: web}
             exp_annotations:
-              summary: "Cluster edge has lost b and others"
-              description: "Run `sotto members` to list the dead members. `sotto forget` removes one that is permanently lost."
-      - eval_time: 7m
-        alertname: SottoUnhealthy
-        exp_alerts:
-          - exp_labels: {severity: critical, job: sotto, instance: a, code: CERT_EXPIRED, level: red, cluster: edge, subject: several members}
-            exp_annotations:
-              summary: "CERT_EXPIRED on a and others"
+              summary: "b reports a failing instance of web"
               description: "Run `sotto status` on an affected host to see the problem and how to fix it."
+
+  - name: a target label node does not move an alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="b", exported_node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="worker", exported_node="b"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="b", level="yellow", node="b"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow", node="worker"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 39m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="b", subject="b"}', value: 10}
+
+  - name: a second sick host does not interrupt the first one's alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="a", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="b", level="yellow"}', values: "_x10 1x40"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="a", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow"}', values: "_x10 1x40"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 49m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="a", subject="a"}', value: 20}
+          - {labels: '{alertname="SottoWarnings", instance="b", subject="b"}', value: 10}
+
+  - name: a failed scrape neither delays nor interrupts a warning
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x19 stale 1x13 stale 1x9"}
+      - {series: 'up{job="sotto", instance="b"}', values: "1x19 0 1x13 0 1x9"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="b", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow"}', values: "1x19 stale 1x13 stale 1x9"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 39m
+        exp_samples:
+          - {labels: '{alertname="SottoWarnings", instance="b", subject="b"}', value: 10}
+
+  - name: an unscraped member's finding alerts on each target that reports it
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DB_REFUSED", subject="c", level="yellow"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="SottoDatabaseDown", instance="a", subject="c"}', value: 10}
+          - {labels: '{alertname="SottoDatabaseDown", instance="b", subject="c"}', value: 10}
+
+  - name: many members alert on a healthy host only if they lack their own alerts
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="c", cluster="edge", node="c"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="d", cluster="edge", node="d"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="e", cluster="edge", node="e"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="f", cluster="edge", node="f"}', values: "1x50"}
+      - {series: 'sotto_node_info{job="sotto", instance="g", cluster="edge", node="g"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="DISK_FULL", subject="many members", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="RELOAD_FAILED", subject="many members", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="DISK_FULL", subject="b", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="c", code="DISK_FULL", subject="c", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="d", code="DISK_FULL", subject="d", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="e", code="DISK_FULL", subject="e", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="f", code="DISK_FULL", subject="f", level="yellow"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="g", code="DISK_FULL", subject="g", level="yellow"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (code) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{code="DISK_FULL"}', value: 6}
+          - {labels: '{code="RELOAD_FAILED"}', value: 1}
+
+  - name: a sixth death does not interrupt the first one's alert
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x50"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="b", level="yellow"}', values: "1x4 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="MEMBER_DEAD", subject="many members", level="yellow"}', values: "_x5 1x20"}
+      - {series: 'sotto_member_state{job="sotto", instance="a", member="b", state="dead"}', values: "1x50"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance, subject) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="SottoMemberDead", subject="b"}', value: 10}
+          - {labels: '{alertname="SottoMemberDead", subject="many members"}', value: 5}
+
+  - name: a host's own report does not hide a graver one from another host
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x30"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISSUER_UNUSABLE", subject="b", level="red"}', values: "1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="ISSUER_UNUSABLE", subject="b", level="yellow"}', values: "1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="ISSUER_PENDING", subject="b", level="yellow"}', values: "1x30"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="ISSUER_PENDING", subject="b", level="note"}', values: "1x30"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", instance="a"}', value: 30}
+          - {labels: '{alertname="SottoWarnings", instance="a"}', value: 1}
+          - {labels: '{alertname="SottoWarnings", instance="b"}', value: 1}
