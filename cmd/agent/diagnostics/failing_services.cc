@@ -8,6 +8,7 @@
 #include "cmd/agent/findings/services.h"
 #include "cmd/agent/keys/unmet.h"
 #include "gossip/base/member.h"
+#include "gossip/protocol/event.h"
 
 namespace sotto {
 namespace {
