@@ -13,11 +13,11 @@ groups:
         expr: >-
           label_replace(label_replace(timestamp(sotto_node_info),
           "subject", "$1", "node", "(.+)"), "subject", "$1", "exported_node", "(.+)")
-      # The same, and the last target of each member that was scraped within a day.
+      # The same, and the last target of each member in the 3 days for which a dead member is listed.
       - record: target:member:known
         expr: >-
           target:member:scraped or on (cluster, exported_cluster, subject)
-          topk by (cluster, exported_cluster, subject) (1, last_over_time(target:member:scraped[1d]))
+          topk by (cluster, exported_cluster, subject) (1, last_over_time(target:member:scraped[3d]))
 
       # Each finding of `sotto status`, once for each target that reports it.
       - record: target:finding:reported
@@ -35,14 +35,20 @@ groups:
           or target:finding:causes and on (job, instance, code, subject) sotto_health_finding_subject
           or (target:finding:causes{code="SERVICE_FAILING"} and on (job, instance, code) sotto_health_finding
           unless on (job, instance) sotto_health_finding_subject)
-      # A cause alerts on the affected target, and a warning outlasts a failed scrape there.
-      # Without an affected target, it alerts on each target that reports it.
+      # While a target cannot be scraped, its warnings continue for 3 minutes.
+      # A finding that other nodes still report continues for a day.
+      - record: target:finding:unscraped
+        expr: >-
+          (last_over_time(target:finding:own{level="yellow"}[3m])
+          or last_over_time(target:finding:own{code!="SERVICE_FAILING"}[1d])
+          and on (cluster, exported_cluster, code, subject, level) cluster:finding:causes)
+          and on (job, instance) up == 0
+      # A cause alerts on the affected target. Without one, it alerts on each target that reports it.
       # "many members" stands for more than five, and is left out if that many have their own alerts.
       # The last clause keeps a cause that is critical only for another host.
       - record: target:finding:alerting
         expr: >-
-          target:finding:own
-          or last_over_time(target:finding:own{level="yellow"}[3m]) and on (job, instance) up == 0
+          target:finding:own or target:finding:unscraped
           or on (cluster, exported_cluster, code, subject) target:finding:causes{subject!="many members"}
           or (target:finding:causes{subject="many members"} unless on (cluster, exported_cluster, code)
           count by (cluster, exported_cluster, code) (target:finding:own) > 5)
@@ -59,6 +65,7 @@ groups:
           or label_join(sotto_member_state{state="dead"}, "subject", "", "member") * on (job, instance)
           group_left (cluster, exported_cluster) target:finding:causes{code="MEMBER_DEAD", subject="many members"})
       # A flapping node sees all others flap, so half of the scraped nodes must agree.
+      # With only two nodes, both can get the alert.
       - record: cluster:member:flapping
         expr: >-
           count by (job, cluster, exported_cluster, subject)

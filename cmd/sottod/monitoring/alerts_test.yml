@@ -718,3 +718,18 @@ tests:
           - {labels: '{alertname="SottoUnhealthy", instance="a"}', value: 30}
           - {labels: '{alertname="SottoWarnings", instance="a"}', value: 1}
           - {labels: '{alertname="SottoWarnings", instance="b"}', value: 1}
+
+  - name: a host that cannot be scraped keeps its alert while others report its finding
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x15"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge", node="b"}', values: "1x2 stale"}
+      - {series: 'up{job="sotto", instance="b"}', values: "1x2 0x12"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="CERT_EXPIRED", subject="b", level="red"}', values: "1x10 stale"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="b", code="CERT_EXPIRED", subject="b", level="red"}', values: "1x2 stale"}
+    promql_expr_test:
+      - expr: sum by (alertname, instance) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SottoUnhealthy", instance="b"}', value: 10}
+          - {labels: '{alertname="SottoNotScraped", instance="b"}', value: 11}
