@@ -107,10 +107,21 @@ class ThreeHosts(DiscoveryCase):
         cluster.run(0, "services", "drain", "web")
         self.webs[0].close()
         with socket.create_server((self.host, port)):  # it never answers
-            self.assertEqual(cluster.data(0, "services", "undrain", "web")["reason"], "starting")
+            for timeout in "2s", "30s":
+                undrained = cluster.data(0, "--timeout", timeout, "services", "undrain", "web")
+                self.assertEqual(undrained["reason"], "starting")
             self.assertNotIn(self.host, cluster.resolve(0, "web"))
         self.addCleanup(WebServer("n1", self.host, port).close)
         cluster.wait_for_addresses("web", ALL)
+
+    def test_an_undrain_waits_for_a_slower_check(self):
+        with open(self.cluster.config(0), "a") as config:
+            config.write('\n[[service]]\nname = "slow"\nport = 80\n'
+                         'check = { run = ["/bin/sleep", "0.8"] }\n')
+        self.cluster.run(0, "reload")
+        self.cluster.wait_for_addresses("slow", [0])
+        self.cluster.run(0, "services", "drain", "slow")
+        self.assertEqual(self.cluster.data(0, "services", "undrain", "slow")["status"], "passing")
 
     def test_a_tls_check_offers_the_largest_finite_field_groups(self):
         key = f"{self.folder}/tls.pem"

@@ -36,7 +36,8 @@ constexpr HttpLimits kMonitorLimits{.streams_max = 0, .body_bytes_max = 1024};
 constexpr std::chrono::seconds kReachKept{10};
 // Answers of queries that a slow client has not taken yet; beyond, it is cut off.
 constexpr size_t kQueryBacklogBytesMax = size_t{4} << 20;
-constexpr std::chrono::seconds kRecheckWaitMax{3};
+// An application with one thread cannot answer its check until its own undrain returns.
+constexpr std::chrono::milliseconds kRecheckWaitMax{500};
 constexpr std::chrono::milliseconds kRecheckPollInterval{20};
 
 bool IsUndrainRoute(const api::Route* route) {

@@ -3,11 +3,14 @@
 
 #include <algorithm>
 #include <boost/json/object.hpp>
+#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -330,15 +333,40 @@ void WarnIfApplicationStaysDrained(Context& context, const api::LocalInstance& i
                 << Escape(instance.id) << "`.\n";
 }
 
+// An undrain returns before a slow check ends. Updates `instances` with the results that follow.
+void AwaitCheckResults(Context& context, std::span<api::LocalInstance> instances,
+                       std::chrono::steady_clock::time_point start) {
+  constexpr double kWaitMaxS = 3;
+  constexpr std::chrono::milliseconds kPause{100};
+  const std::chrono::duration<double> limit(std::min(kWaitMaxS, context.TimeoutOr(kWaitMaxS)));
+  const auto lacks_result = [](const api::LocalInstance& one) {
+    return one.reason == "starting" && one.check != "ttl";
+  };
+  while (std::ranges::any_of(instances, lacks_result) &&
+         std::chrono::steady_clock::now() + kPause - start < limit) {
+    std::this_thread::sleep_for(kPause);
+    const auto local = CallStateRoute(context, api::kGetLocalServices);
+    if (!local.ok()) return;  // the undrain itself has succeeded
+    for (api::LocalInstance& instance : instances) {
+      const auto current = std::ranges::find(local->data, instance.id, &api::LocalInstance::id);
+      if (current == local->data.end()) continue;
+      instance.status = current->status;
+      instance.reason = current->reason;
+      instance.detail = current->detail;
+    }
+  }
+}
+
 int ChangeHost(Context& context, bool drains, const char* done) {
-  const auto response =
-      CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
+  const auto start = std::chrono::steady_clock::now();
+  auto response = CallStateRoute(context, drains ? api::kPostHostDrain : api::kPostHostUndrain);
   if (ErrorCode(response.status()) == codes::kDaemonTooOld) {
     return context.Fail(CodedError(
         absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
         "the running sottod is an older release without --all; name each instance instead"));
   }
   if (!response.ok()) return context.Fail(response.status());
+  if (!drains) AwaitCheckResults(context, response->data, start);
   std::vector<std::string> ids;
   std::set<std::string> services;
   for (const api::LocalInstance& instance : response->data) {
@@ -390,8 +418,12 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           }
           const bool drains = change.route == &api::kPostServiceDrain;
           if (flags->all) return ChangeHost(context, drains, change.done);
-          const auto response = CallStateRoute(context, *change.route, {flags->id});
+          const auto start = std::chrono::steady_clock::now();
+          auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
+          if (change.route == &api::kPostServiceUndrain) {
+            AwaitCheckResults(context, {&response->data, 1}, start);
+          }
           const bool is_gone = change.route == &api::kPostServiceRemove;
           if (is_gone) WarnIfVipHasNoSuccessor(context, response->data.service);
           if (drains) WarnIfApplicationStaysDrained(context, response->data);
