@@ -1,5 +1,7 @@
 #include "gossip/lease/lease_text.h"
 
+#include <algorithm>
+#include <array>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -14,34 +16,45 @@ using lease::Verdict;
 
 constexpr size_t kProblemsShown = 8;
 
+// In the order of VoterState.
+constexpr std::array<std::string_view, static_cast<size_t>(VoterState::kUnknown)> kVoterStateNames =
+    {"voting", "waiting", "unreachable", "lost_state", "changing", "resetting", "disk_failed"};
+
 struct VoterWords {
-  std::string_view state;
+  VoterState state;
   const char* problem = nullptr;
 };
 
 VoterWords WordsOf(Verdict verdict) {
   switch (verdict) {
     case Verdict::kSilent:
-      return {"unreachable", "does not answer"};
+      return {VoterState::kUnreachable, "does not answer"};
     case Verdict::kNotVoter:
-      return {"lost_state", "has lost its voter state"};
+      return {VoterState::kLostState, "has lost its voter state"};
     case Verdict::kChanging:
     case Verdict::kStaleBallot:
-      return {"changing", "is in an unfinished change of the voters"};
+      return {VoterState::kChanging, "is in an unfinished change of the voters"};
     case Verdict::kResetting:
-      return {"resetting", "is in an unfinished reset"};
+      return {VoterState::kResetting, "is in an unfinished reset"};
     case Verdict::kDiskFailed:
-      return {"disk_failed", "cannot write to its disk in time"};
+      return {VoterState::kDiskFailed, "cannot write to its disk in time"};
     case Verdict::kWaiting:
-      return {"waiting"};
+      return {VoterState::kWaiting};
     default:
-      return {"voting"};
+      return {VoterState::kVoting};
   }
 }
 
 }  // namespace
 
-std::string_view VoterStateOf(Verdict verdict) { return WordsOf(verdict).state; }
+std::string_view VoterStateOf(Verdict verdict) {
+  return kVoterStateNames[static_cast<size_t>(WordsOf(verdict).state)];
+}
+
+VoterState ParseVoterState(std::string_view name) {
+  return static_cast<VoterState>(std::ranges::find(kVoterStateNames, name) -
+                                 kVoterStateNames.begin());
+}
 
 std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters) {
   std::vector<std::string> problems;

@@ -17,8 +17,19 @@ namespace sotto {
 // `name` is the lease's, or empty for an operation on the voters.
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name);
 
-// "voting", "waiting", "unreachable", "lost_state", "changing", "resetting" or "disk_failed".
+enum class VoterState : uint8_t {
+  kVoting,
+  kWaiting,
+  kUnreachable,
+  kLostState,
+  kChanging,
+  kResetting,
+  kDiskFailed,
+  kUnknown,  // from a newer release
+};
+// The state's name in the API, such as "lost_state".
 std::string_view VoterStateOf(lease::Verdict verdict);
+VoterState ParseVoterState(std::string_view name);
 // "gw-2 does not answer, gw-3 cannot write to its disk". Voters without a problem are left out.
 std::string DescribeVoterProblems(std::span<const lease::VoterStatus> voters);
 

@@ -3,6 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/findings/costs.h"
 #include "cmd/agent/keys/unmet.h"
+#include "gossip/lease/lease_text.h"
 
 namespace sotto {
 namespace {
@@ -18,23 +19,24 @@ bool DeletesVoterState(VoterLoss loss) {
 }
 
 VoterCounts::VoterCounts(const VoterRemoval& removal) : majority(removal.states.size() / 2 + 1) {
-  for (const auto& [name, state] : removal.states) {
-    const bool is_busy = state == "waiting" || state == "changing";
-    const bool works = is_busy || state == "voting";
+  for (const auto& [name, state_name] : removal.states) {
+    const VoterState state = ParseVoterState(state_name);
+    const bool is_busy = state == VoterState::kWaiting || state == VoterState::kChanging;
+    const bool works = is_busy || state == VoterState::kVoting;
     if (works) ++working;
     if (works && name != removal.member) ++others_working;
     // Renewals need no disk, so a voter with a failed disk still keeps the holders running.
-    if (works || state == "disk_failed") ++renewing;
-    if (state == "lost_state") ++lost;
+    if (works || state == VoterState::kDiskFailed) ++renewing;
+    if (state == VoterState::kLostState) ++lost;
     if (is_busy) ++busy;
   }
 }
 
 bool DestroysVoterMajority(const VoterRemoval& removal, VoterLoss loss) {
   const VoterCounts counts(removal);
-  const std::string& state = removal.states.at(removal.member);
-  if (counts.others_working >= counts.majority || state == "lost_state") return false;
-  if (counts.renewing >= counts.majority && state != "unreachable") return true;
+  const VoterState state = ParseVoterState(removal.states.at(removal.member));
+  if (counts.others_working >= counts.majority || state == VoterState::kLostState) return false;
+  if (counts.renewing >= counts.majority && state != VoterState::kUnreachable) return true;
   // Locks have already stopped, but this voter's state may be needed to resume without a reset.
   if (loss == VoterLoss::kEviction) {
     return counts.lost > 0 && removal.states.size() - counts.lost == counts.majority;

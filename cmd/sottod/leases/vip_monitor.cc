@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -28,6 +30,17 @@ using renders::VipCandidate;
 // If several hosts restart together, another host's holder needs this node's vote for that long.
 constexpr Duration kShortestHandover = Duration::Seconds(1);
 constexpr int kHandoverTrips = 4;  // renew, release, query and acquire
+
+std::optional<VipCandidate::State> ReportedState(const api::VipReport& report) {
+  constexpr std::pair<std::string_view, VipCandidate::State> kStates[] = {
+      {"holder", VipCandidate::HOLDER},
+      {"standby", VipCandidate::STANDBY},
+      {"fault", VipCandidate::FAULT}};
+  for (const auto& [name, state] : kStates) {
+    if (report.state == name) return state;
+  }
+  return std::nullopt;
+}
 
 api::VipStatus ToVipStatus(const api::VipReport& report, const VipCandidates& candidates,
                            bool is_complete) {
@@ -65,7 +78,7 @@ std::string FindAddressConflict(Node& node, const api::VipReport& report) {
       const std::string lock = key.substr(prefix.size());
       VipCandidate other;
       if (lock == report.lock || !other.ParseFromString(record)) continue;
-      const bool goes_first = report.state == "holder"
+      const bool goes_first = ReportedState(report) == VipCandidate::HOLDER
                                   ? other.state() == VipCandidate::HOLDER && lock < report.lock
                                   : other.state() != VipCandidate::FAULT;
       const auto shared = std::find_first_of(report.addresses.begin(), report.addresses.end(),
@@ -93,7 +106,7 @@ Duration FarthestOf(const NodeView& view, const std::vector<std::string>& names)
 
 absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) {
   if (!lease::IsValidLeaseName(report.lock)) return api::BadRequest("\"lock\" is not a lock name");
-  if (report.state != "holder" && report.state != "standby" && report.state != "fault") {
+  if (!ReportedState(report)) {
     return api::BadRequest("\"state\" must be holder, standby or fault");
   }
   SOTTO_RETURN_IF_ERROR(reports_.SetVip(report, Clock::now()));
@@ -185,11 +198,11 @@ StateEntries VipMonitor::OwnRecords() {
   StateEntries records;
   for (const auto& [lock, report] : reports_.Vips(Clock::now())) {
     VipCandidate candidate;
-    if (report.state == "holder") {
+    if (ReportedState(report) == VipCandidate::HOLDER) {
       candidate.set_state(VipCandidate::HOLDER);
     } else if (!Shutdown().empty()) {
       candidate.set_problem("sottod is shutting down");
-    } else if (report.state == "fault") {
+    } else if (ReportedState(report) == VipCandidate::FAULT) {
       candidate.set_problem(report.problem);
     } else if (!CanGrantLease(leases_)) {
       candidate.set_problem("no majority of the voters can store a grant");
