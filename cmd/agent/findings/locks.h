@@ -61,6 +61,10 @@ inline constexpr auto kLockVotersEphemeral =
 inline constexpr auto kVipCandidatesFail = Case<2>(kLockFamily, "some hosts cannot take over $0$1")
                                                .WithCode(codes::kLockNotEligible)
                                                .At(kNote);
+inline constexpr auto kVipWithheld =
+    Case<2>(kLockFamily, "this node holds only some addresses of $0: $1")
+        .WithCode(codes::kLockNotEligible)
+        .At(kNote);
 
 inline constexpr FindingKind kVipNoHolderKind = {
     .code = codes::kVipNoHolder,
@@ -73,6 +77,8 @@ inline constexpr auto kVipNoHolder =
     Case<2>(kVipNoHolderKind, "no host holds the addresses of $0 (configured on $1)");
 inline constexpr auto kLocalVipNoHolder =
     Case<2>(kVipNoHolderKind, "no host reports holding the addresses of $0$1");
+inline constexpr auto kWithheldVipNoHolder =
+    Case<3>(kVipNoHolderKind, "no host reports holding $0, which this node leaves out of $1: $2");
 
 inline constexpr FindingKind kVipNoStandbyKind = {
     .code = codes::kVipNoStandby,
