@@ -11,9 +11,11 @@ from local_cluster import call_api
 
 PAIR = (systems.ADDRESS, "fd77::100")
 GROUP = (f"{PAIR[0]}/24@eth0", f"{PAIR[1]}/64@eth0")
+LAN_PAIR = ("192.168.1.100", "fd78::100")
+LAN_GROUP = (f"{LAN_PAIR[0]}/24@lan", f"{LAN_PAIR[1]}/64@lan")
 
 
-class VipTest(NamespaceCase):
+class VipCase(NamespaceCase):
     def setUp(self):
         self.start_system(systems.SottoVip)
 
@@ -30,13 +32,23 @@ class VipTest(NamespaceCase):
                                  'echo "<$SOTTO_LOCK_STATE>"')
         return self.system.spawn(host, argv, "contender")
 
-    def expect_holders(self, *hosts):
+    def expect_holders(self, *hosts, of=PAIR):
         self.expect(lambda: all(tuple(span.host for span in spans if span.is_open) == hosts
-                                for spans in map(self.system.spans, PAIR)))
+                                for spans in map(self.system.spans, of)))
 
     def expect_log(self, host, text):
         self.expect(lambda: text in (self.folder / f"contender-{host}.log").read_text())
 
+    def findings(self, host):
+        status = json.loads(self.system.cluster.attempt(host, "-o", "json", "status").stdout)
+        return "\n".join(f"{note['level']} {note['code']} {note['text']}"
+                         for note in status["data"]["notes"])
+
+    def expect_finding(self, host, pattern):
+        self.expect(lambda: re.search(pattern, self.findings(host)))
+
+
+class VipTest(VipCase):
     def test_the_group_follows_health_priority_and_drains(self):
         for host in (0, 1):
             self.sotto(host, "services", "add", "web", "80", "--ttl", "1h")
@@ -134,14 +146,6 @@ class VipTest(NamespaceCase):
         self.assertEqual(holder.wait(60), 0)
         self.assertIn("10.78.0.7/", self.on(0, "ip", "address"))
 
-    def findings(self, host):
-        status = json.loads(self.system.cluster.attempt(host, "-o", "json", "status").stdout)
-        return "\n".join(f"{note['level']} {note['code']} {note['text']}"
-                         for note in status["data"]["notes"])
-
-    def expect_finding(self, host, pattern):
-        self.expect(lambda: re.search(pattern, self.findings(host)))
-
     def leases(self):
         listing = json.loads(self.system.cluster.attempt(2, "-o", "json", "lock", "ls").stdout)
         return [(lease["member"], lease["ttl_s"]) for lease in listing["data"]["leases"]]
@@ -238,6 +242,111 @@ class VipTest(NamespaceCase):
         self.expect_holders(2)  # the broken host must fail without waiting for the lock
         self.assertIn(f"cannot add {PAIR[1]}", self.sotto(1, "vip", "vip", *GROUP, code=1))
         self.assertNotIn(PAIR[0], self.on(1, "ip", "address"))
+
+
+class TwoLocksTest(VipCase):
+    """Two locks name the same addresses. The hosts gossip on eth0."""
+
+    def hold(self, host, lock, *addresses):
+        argv = self.system.sotto(host, "vip", lock, *addresses, "--ttl", "10s")
+        return self.system.spawn(host, argv, "contender")
+
+    def expect_listed(self, host, pattern):
+        self.expect(lambda: re.search(pattern, self.system.cluster.attempt(host, "vip", "ls").stdout))
+
+    def connect(self, *switches):
+        """Gives each host the device `lan`. The switches are in the client's namespace."""
+        for switch in set(switches):
+            self.on(systems.CLIENT, "ip", "link", "add", switch, "up", "type", "bridge")
+        for host, switch in enumerate(switches):
+            self.on(systems.CLIENT, "ip", "link", "add", f"port{host}", "up", "master", switch,
+                    "type", "veth", "peer", "name", "lan", "netns", str(self.system.daemon_pid(host)))
+            self.on(host, "ip", "link", "set", "lan", "up")
+            self.on(host, "ip", "address", "add", f"192.168.1.{host + 1}/24", "dev", "lan")
+            self.on(host, "ip", "address", "add", f"fd78::{host + 1}/64", "dev", "lan", "nodad")
+
+    def history(self, addresses):
+        """For each address, the hosts that have added it so far."""
+        return [[span.host for span in self.system.spans(address)] for address in addresses]
+
+    def test_only_the_shared_addresses_wait(self):
+        own = ["10.77.0.101", "fe80::2"]
+        merged = [*GROUP, "fe80::1/64@eth0", "10.77.0.101/24@eth0", "fe80::2/64@eth0"]
+        old = self.hold(0, "old", *GROUP, "fe80::1/64@eth0")
+        self.expect_listed(1, "old .* n1")
+        same_host = self.hold(0, "merged", *merged)
+        self.expect_holders(0, of=own)
+        self.hold(1, "merged", *merged)
+        same_host.terminate()
+        self.assertEqual(same_host.wait(60), 0)
+        self.expect_holders(1, of=own)
+        self.system.cluster.stop_for_restart(1)
+        self.system.cluster.start(1)
+        self.expect_finding(1, "note LOCK_NOT_ELIGIBLE .*n1 uses 10.77.0.100 under the lock old")
+        self.expect_listed(2, r"merged +10.77.0.101 +n2")
+        old.terminate()
+        self.expect_holders(1, of=[*PAIR, "fe80::1"])
+        self.assertEqual(self.history([*PAIR, "fe80::1", *own]), [[0, 1]] * 5)
+
+    def test_a_conflict_does_not_excuse_the_hosts_own_address(self):
+        self.connect("east", "west")
+        self.hold(0, "east", "192.168.1.2/24@lan")
+        self.expect_listed(1, "east .* n1")
+        self.hold(1, "west", "192.168.1.2/24@lan", *GROUP)
+        self.expect_log(1, "Waiting: 192.168.1.2 is already configured")
+
+    def test_each_link_has_its_own_holder_until_the_links_are_joined(self):
+        self.connect("west", "east", "east")
+        self.hold(0, "west", *LAN_GROUP)
+        self.expect_listed(1, "west .* n1")
+        first = self.hold(1, "east", *LAN_GROUP)
+        self.expect_holders(0, 1, of=LAN_PAIR)
+        self.hold(2, "east", *LAN_GROUP)
+        self.expect_listed(1, "east .* n2 +n3")
+        self.sotto(1, "wait", "--healthy", "--timeout", "60s")
+        first.terminate()
+        self.expect_holders(0, 2, of=LAN_PAIR)
+        self.assertEqual(self.history(LAN_PAIR), [[0, 1, 2]] * 2)
+        self.on(systems.CLIENT, "ip", "link", "set", "port0", "master", "east")
+        self.expect_holders(2, of=LAN_PAIR)
+        self.on(systems.CLIENT, "ip", "link", "set", "port0", "master", "west")
+        self.expect_holders(2, 0, of=LAN_PAIR)
+
+    def test_a_shared_link_without_gossip_has_one_holder(self):
+        self.connect("east", "east", "east")
+        first = self.hold(0, "old", *LAN_GROUP)
+        self.expect_holders(0, of=LAN_PAIR)
+        second = self.hold(1, "old", *LAN_GROUP)
+        self.expect_listed(2, "old .* n1 +n2")
+        self.hold(2, "new", *LAN_GROUP)
+        self.expect_finding(2, "yellow VIP_NO_HOLDER .*another host answers .* the lock old")
+        first.kill()  # the link is silent until the lease expires
+        self.expect_holders(1, of=LAN_PAIR)
+        second.terminate()
+        self.expect_holders(2, of=LAN_PAIR)
+        self.assertEqual(self.history(LAN_PAIR), [[0, 1, 2]] * 2)
+
+    def test_holders_that_start_together_agree_on_one(self):
+        self.connect("east", "east")
+        for host in (0, 1):
+            self.hold(host, f"lock{host}", *LAN_GROUP, "10.77.0.99/24@eth0", f"10.77.0.5{host}@eth0")
+        self.expect(lambda: "only some addresses" in self.findings(0) + self.findings(1))
+        self.expect(lambda: all(sum(span.is_open for span in self.system.spans(address)) == 1
+                                for address in (*LAN_PAIR, "10.77.0.99")))
+        self.assertEqual(self.history(["10.77.0.50", "10.77.0.51"]), [[0], [1]])
+
+    def test_an_address_waits_if_either_side_cannot_probe(self):
+        self.connect("east", "west", "west")
+        call_api(self.system.cluster.socket_path(0), "vips/report",  # as from 0.5.0
+                 {"lock": "older", "state": "standby", "ttl_s": 60, "addresses": LAN_PAIR})
+        self.expect_listed(1, "older")
+        self.hold(1, "newer", *LAN_GROUP, "192.168.1.101/24@lan")
+        self.expect_finding(1, "yellow VIP_NO_HOLDER .*holding 192.168.1.100, fd78::100, which")
+        self.expect_listed(2, "newer .* n2")
+        self.on(2, "ip", "link", "set", "lan", "arp", "off")
+        self.hold(2, "no-arp", "192.168.1.101/24@lan")
+        self.expect_log(2, "Waiting: n2 uses 192.168.1.101")
+        self.assertEqual(self.history([*LAN_PAIR, "192.168.1.101"]), [[], [], [1]])
 
 
 class FullDiskTest(NamespaceCase):

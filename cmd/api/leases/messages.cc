@@ -50,11 +50,16 @@ SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
               SOTTO_FIELD(prepared_for, kOptional, {.bytes_max = 16}),
               SOTTO_FIELD(ttl_s, kOmitIfEmpty,
                           {.minimum = 1, .maximum = 60, .complaint = "must be from 1 to 60"}),
-              SOTTO_FIELD(addresses, kOmitIfEmpty, {.bytes_max = 45, .items_max = 64}));
+              SOTTO_FIELD(addresses, kOmitIfEmpty, {.bytes_max = 45, .items_max = 64}),
+              SOTTO_FIELD(devices, kOmitIfEmpty, {.bytes_max = 64, .items_max = 64}),
+              SOTTO_FIELD(withheld, kOmitIfEmpty, {.bytes_max = 45, .items_max = 64}));
+
+SOTTO_MESSAGE(VipConflict, "vip_conflict", SOTTO_FIELD(address), SOTTO_FIELD(reason),
+              SOTTO_FIELD(may_probe));
 
 SOTTO_MESSAGE(VipNotice, "", SOTTO_FIELD(shutdown, kNullIfEmpty), SOTTO_FIELD(can_grant),
               SOTTO_FIELD(has_successor), SOTTO_FIELD(round_trip_s, kOptional),
-              SOTTO_FIELD(conflict, kOmitIfEmpty));
+              SOTTO_FIELD(conflict, kOmitIfEmpty), SOTTO_FIELD(conflicts, kOmitIfEmpty));
 
 SOTTO_MESSAGE(VipsRequest, "", SOTTO_FIELD(all, kOmitIfEmpty));
 

@@ -96,12 +96,22 @@ struct LeaseOverview {
 struct VipReport {
   std::string lock;
   std::string state;
-  std::string problem;          // why the state is "fault"
+  std::string problem;          // why the state is "fault", or why a holder withholds an address
   std::string service;          // of --while-service
   uint64_t process = 0;         // distinguishes two candidates for one lock
   std::string prepared_for;     // the VipNotice::shutdown that the candidate has acted on
   std::optional<double> ttl_s;  // absent: the candidate exits
   Strings addresses;            // in canonical form, without link-local ones
+  Strings devices{};   // one for each address, if the candidate acts on VipNotice::conflicts
+  Strings withheld{};  // the addresses that the candidate leaves to another lock
+  static const Type& Describe();
+};
+
+// Another lock has precedence for one address.
+struct VipConflict {
+  std::string address;
+  std::string reason;
+  bool may_probe = false;  // the candidate may hold the address if nothing answers on its link
   static const Type& Describe();
 };
 
@@ -111,7 +121,8 @@ struct VipNotice {
   bool can_grant = false;      // a majority of the voters can store a new grant
   bool has_successor = false;  // a standby can get the lock, and keep it without this node
   double round_trip_s = 0;     // to the farthest voter or standby
-  std::string conflict;        // why the candidate must leave an address to another lock
+  std::string conflict;        // the first reason in `conflicts`; sottod 0.5.0 sends only this
+  std::vector<VipConflict> conflicts{};
   static const Type& Describe();
 };
 

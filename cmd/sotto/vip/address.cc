@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <net/if.h>
 
+#include <array>
+
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
 
@@ -27,6 +29,12 @@ std::optional<VirtualAddress> VirtualAddress::Parse(const std::string& text) {
 bool VirtualAddress::is_link_local() const {
   return is_v6() ? bytes[0] == 0xfe && (bytes[1] & 0xc0) == 0x80
                  : bytes[0] == 169 && bytes[1] == 254;
+}
+
+std::string VirtualAddress::CanonicalIp() const {
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  inet_ntop(is_v6() ? AF_INET6 : AF_INET, bytes.data(), text.data(), text.size());
+  return text.data();
 }
 
 bool VirtualAddress::ConflictsWith(const VirtualAddress& other) const {

@@ -16,10 +16,13 @@ struct VirtualAddress {
   static std::optional<VirtualAddress> Parse(const std::string& text);
   bool is_v6() const { return bytes.size() == 16; }
   bool is_link_local() const;
+  // The form in which hosts compare addresses.
+  std::string CanonicalIp() const;
   // A link-local address belongs to its device. Any other belongs to the whole host.
   bool ConflictsWith(const VirtualAddress& other) const;
   // Whether the device, the prefix length and the network are equal.
   bool SharesSubnetWith(const VirtualAddress& other) const;
+  bool operator==(const VirtualAddress&) const = default;
 
   std::string ip;
   std::vector<uint8_t> bytes;  // 4 or 16

@@ -11,8 +11,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/lease/boot_clock.h"
-#include "cmd/sotto/vip/announcer.h"
+#include "cmd/sotto/vip/address_selector.h"
 #include "cmd/sotto/vip/interfaces.h"
+#include "cmd/sotto/vip/neighbours.h"
 #include "cmd/sotto/vip/netlink.h"
 #include "cmd/sotto/vip/reporter.h"
 #include "gossip/base/coded_error.h"
@@ -68,7 +69,8 @@ class AddressHolder {
         addresses_(addresses),
         ttl_(flags.ttl()),
         candidate_(context, flags, std::move(client)),
-        reporter_(candidate_.client(), flags, addresses) {}
+        reporter_(candidate_.client(), flags, addresses),
+        selector_(addresses) {}
 
   // Returns OK after a signal.
   absl::Status Run() {
@@ -116,6 +118,7 @@ class AddressHolder {
       if (result.signal != 0 || result.status.ok()) return result;
     }
     has_restart_ttl_ = false;
+    selector_.Reset();
     terms.check = [this] {
       if (!reporter_.notice().shutdown.empty()) return NotEligibleError("sottod is shutting down");
       return CheckAddressesAreFree();
@@ -153,36 +156,30 @@ class AddressHolder {
     return absl::OkStatus();
   }
 
-  // An address that exists may be the host's own. Taking it over would later remove it.
   absl::Status CheckAddressesAreFree() {
     SOTTO_RETURN_IF_ERROR(CheckCarriers());
     for (const VirtualAddress& address : addresses_) {
       if (address.is_v6()) SOTTO_RETURN_IF_ERROR(CheckIpv6Enabled(address));
-      if (!host_.Has(address)) continue;
-      return NotEligibleError(address.ip +
-                              " is already configured on this host, and the holder adds it too. If "
-                              "it stays, remove it with `ip address delete`");
     }
-    return CheckNoOtherLock();
-  }
-
-  absl::Status CheckNoOtherLock() const {
-    const std::string& conflict = reporter_.notice().conflict;
-    return conflict.empty() ? absl::OkStatus() : NotEligibleError(conflict);
+    SOTTO_RETURN_IF_ERROR(selector_.CheckNotConfigured(reporter_.notice(), host_));
+    return selector_.CheckAnyAvailable(reporter_.notice(), host_);
   }
 
   // Returns why the addresses must go. OK: a signal, or a planned release that sets retake_.
   absl::Status Hold() {
-    expires_ = refresh_at_ = announce_at_ = BootNow();
-    repeat_ = kFirstRepeat;
+    expires_ = refresh_at_ = BootNow();
+    selection_ = {};
     deadline_after_restart_ = Instant::Never();
     devices_at_start_ = host_.devices;
     std::ranges::for_each(addresses_, KeepSecondaryAddresses);
-    SOTTO_RETURN_IF_ERROR(Refresh());
-    context_.Note(absl::StrCat("Holding the addresses with token ", candidate_.token(), "."));
+    SOTTO_RETURN_IF_ERROR(UpdateAddresses());
     while (true) {
       AnnounceIfDue();
-      candidate_.notifier().Enter("holder");
+      if (!selection_.held.empty()) {
+        candidate_.notifier().Enter("holder");
+      } else if (!selection_.problem.empty()) {
+        candidate_.notifier().Enter("fault");
+      }
       const Instant wake =
           std::min({candidate_.NextStep(), expires_, BootNow() + LockCandidate::kCheckInterval});
       if (candidate_.signals().Take(wake - BootNow() + Duration::Millis(1)) != 0) return {};
@@ -190,11 +187,41 @@ class AddressHolder {
       const std::string reason = candidate_.ReasonToYield(expires_);
       if (!reason.empty()) return NotEligibleError(reason);
       candidate_.RenewIfDue(expires_);
-      SOTTO_RETURN_IF_ERROR(Refresh());
-      retake_ = reporter_.ReportHolding(expires_) ? PlanForShutdown() : PlanAfterRestart();
+      SOTTO_RETURN_IF_ERROR(UpdateAddresses());
+      retake_ =
+          reporter_.ReportHolding(selection_, expires_) ? PlanForShutdown() : PlanAfterRestart();
       if (retake_) return {};
-      SOTTO_RETURN_IF_ERROR(CheckNoOtherLock());
+      SOTTO_RETURN_IF_ERROR(selector_.CheckAnyAvailable(reporter_.notice(), host_));
     }
+  }
+
+  // Removes the addresses that must be left to another lock, and adds or refreshes the others.
+  absl::Status UpdateAddresses() {
+    AddressSelection next = selector_.Select(reporter_.notice(), host_, BootNow());
+    for (const VirtualAddress& address : selection_.held) {
+      if (std::ranges::count(next.held, address) > 0) continue;
+      SOTTO_RETURN_IF_ERROR(RemoveKernelAddress(address));
+    }
+    const AddressSelection previous = std::exchange(selection_, std::move(next));
+    if (selection_.held != previous.held) {
+      refresh_at_ = announce_at_ = BootNow();
+      repeat_ = kFirstRepeat;
+    }
+    SOTTO_RETURN_IF_ERROR(Refresh());
+    PrintChangesSince(previous);
+    return absl::OkStatus();
+  }
+
+  void PrintChangesSince(const AddressSelection& previous) {
+    if (!selection_.problem.empty() && selection_.problem != previous.problem) {
+      context_.err() << "warning: withholding an address, because " << selection_.problem << ".\n"
+                     << std::flush;
+    }
+    const size_t count = selection_.held.size();
+    if (count == 0 || selection_.held == previous.held) return;
+    const std::string share = count == addresses_.size() ? "" : absl::StrCat(count, " of ");
+    context_.Note(
+        absl::StrCat("Holding ", share, "the addresses with token ", candidate_.token(), "."));
   }
 
   std::optional<Retake> PlanForShutdown() {
@@ -229,8 +256,8 @@ class AddressHolder {
   absl::Status Refresh() {
     const Instant now = BootNow();
     if (now < refresh_at_) return absl::OkStatus();
-    int64_t lifetime_s = 0;
-    for (const VirtualAddress& address : addresses_) {
+    int64_t lifetime_s = SafeLifetime(candidate_.deadline());
+    for (const VirtualAddress& address : selection_.held) {
       SOTTO_RETURN_IF_ERROR(DemoteIfPrimary(address));
       lifetime_s = SafeLifetime(candidate_.deadline());  // each call can block, so read the clock
       if (lifetime_s < 1) break;
@@ -247,7 +274,7 @@ class AddressHolder {
   void AnnounceIfDue() {
     if (BootNow() < announce_at_) return;
     absl::Status status;
-    for (const VirtualAddress& address : addresses_) {
+    for (const VirtualAddress& address : selection_.held) {
       status.Update(announcer_.Announce(address, host_.devices[address.device]));
     }
     // A new IPv6 address can be unusable for a moment, so the first failure is only retried.
@@ -260,10 +287,11 @@ class AddressHolder {
 
   absl::Status RemoveAll() {
     absl::Status status;
-    for (const VirtualAddress& address : addresses_) status.Update(RemoveKernelAddress(address));
+    for (const VirtualAddress& address : selection_.held)
+      status.Update(RemoveKernelAddress(address));
     SOTTO_RETURN_IF_ERROR(status);
     SOTTO_ASSIGN_OR_RETURN(host_, HostInterfaces::Read());
-    for (VirtualAddress address : addresses_) {
+    for (VirtualAddress address : selection_.held) {
       const int index = devices_at_start_[address.device].index;
       for (const auto& [name, device] : host_.devices) {  // the device may have been renamed
         if (index != 0 && device.index == index) address.device = name;
@@ -278,6 +306,8 @@ class AddressHolder {
   const Duration ttl_;
   LockCandidate candidate_;
   VipReporter reporter_;
+  AddressSelector selector_;
+  AddressSelection selection_;  // of this lease
   AddressAnnouncer announcer_;
   HostInterfaces host_;
   std::map<std::string, HostInterfaces::Device> devices_at_start_;  // of this lease
@@ -287,7 +317,7 @@ class AddressHolder {
   Instant expires_;  // the kernel keeps the addresses at least until then
   Instant refresh_at_;
   Instant announce_at_;
-  Duration repeat_;
+  Duration repeat_ = kFirstRepeat;
 };
 
 }  // namespace

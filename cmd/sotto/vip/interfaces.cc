@@ -42,13 +42,14 @@ VirtualAddress AddressOfEntry(const ifaddrs& entry) {
           label.substr(0, label.find(':'))};
 }
 
-bool IsVirtualIpv4(const VirtualAddress& address) {
+}  // namespace
+
+bool IsConfiguredAsVirtual(const VirtualAddress& address) {
   return std::ranges::any_of(ReadFlaggedAddresses().virtual_ips, [&](const Endpoint& ip) {
-    return IsV4(ip) && std::equal(address.bytes.begin(), address.bytes.end(), ip.ip.end() - 4);
+    return IsV4(ip) != address.is_v6() &&
+           std::equal(address.bytes.rbegin(), address.bytes.rend(), ip.ip.rbegin());
   });
 }
-
-}  // namespace
 
 absl::StatusOr<HostInterfaces> HostInterfaces::Read() {
   ifaddrs* first = nullptr;
@@ -58,6 +59,7 @@ absl::StatusOr<HostInterfaces> HostInterfaces::Read() {
   for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
     Device& device = host.devices[entry->ifa_name];
     device.has_carrier = (entry->ifa_flags & kCarrierFlag) != 0;
+    device.has_arp = (entry->ifa_flags & IFF_NOARP) == 0;
     const sockaddr* const any = entry->ifa_addr;
     if (any == nullptr) continue;
     if (any->sa_family == AF_INET || any->sa_family == AF_INET6) {
@@ -82,7 +84,7 @@ bool HostInterfaces::DisplacesOwnAddress(const VirtualAddress& address) const {
   if (address.is_v6() || primary == addresses.end() || primary->bytes != address.bytes)
     return false;
   return std::any_of(primary + 1, addresses.end(), [&](const auto& other) {
-    return is_in_subnet(other) && !IsVirtualIpv4(other);
+    return is_in_subnet(other) && !IsConfiguredAsVirtual(other);
   });
 }
 

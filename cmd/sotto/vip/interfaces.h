@@ -18,6 +18,7 @@ struct HostInterfaces {
   struct Device {
     int index = 0;
     bool has_carrier = false;
+    bool has_arp = false;      // or neighbour discovery
     std::vector<uint8_t> mac;  // empty unless it is an Ethernet device
   };
 
@@ -31,6 +32,9 @@ struct HostInterfaces {
   std::map<std::string, Device> devices;
   std::vector<VirtualAddress> addresses;  // all of them, in the kernel's order and without `ip`
 };
+
+// Whether this host has the address with the lifetimes that `sotto vip` sets.
+bool IsConfiguredAsVirtual(const VirtualAddress& address);
 
 }  // namespace sotto::cli
 

@@ -1,10 +1,8 @@
 #include "cmd/sotto/vip/reporter.h"
 
-#include <arpa/inet.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/api/client/older_daemons.h"
@@ -33,9 +31,8 @@ VipReporter::VipReporter(const ApiClient& client, const CandidateFlags& flags,
               .ttl_s = kVipReportTtlS} {
   for (const VirtualAddress& address : addresses) {
     if (address.is_link_local()) continue;  // each link may have its own holder
-    std::array<char, INET6_ADDRSTRLEN> text{};
-    inet_ntop(address.is_v6() ? AF_INET6 : AF_INET, address.bytes.data(), text.data(), text.size());
-    addresses_.emplace_back(text.data());
+    report_.addresses.push_back(address.CanonicalIp());
+    report_.devices.push_back(EscapeToAscii(address.device));
   }
 }
 
@@ -45,10 +42,15 @@ VipReporter::~VipReporter() {
   Send(kWithdrawalTimeout);
 }
 
-bool VipReporter::ReportHolding(Instant limit) {
-  if (report_.state == "holder" && BootNow() < repeat_at_) return false;
-  report_.state = "holder";
-  report_.problem.clear();
+bool VipReporter::ReportHolding(const AddressSelection& selection, Instant limit) {
+  const std::string state = selection.held.empty() ? "fault" : "holder";
+  if (report_.state == state && report_.withheld == selection.withheld && BootNow() < repeat_at_)
+    return false;
+  report_.state = state;
+  report_.withheld = selection.withheld;
+  report_.problem = selection.problem.empty() && !selection.withheld.empty()
+                        ? "`sotto vip` is probing for another holder"
+                        : EscapeToAscii(selection.problem).substr(0, kVipProblemBytesMax);
   Send(std::clamp(limit - BootNow(), Duration::Millis(1), kVipReportTimeout));
   return !notice_.shutdown.empty() && notice_.shutdown != report_.prepared_for;
 }
@@ -59,6 +61,9 @@ void VipReporter::ReportRefusal(const absl::Status& refusal) {
   report_.problem =
       is_standby ? ""
                  : EscapeToAscii(std::string(refusal.message())).substr(0, kVipProblemBytesMax);
+  report_.withheld.clear();
+  for (const api::VipConflict& conflict : notice_.conflicts)
+    report_.withheld.push_back(conflict.address);
   Send(kVipReportTimeout);
 }
 
@@ -69,21 +74,33 @@ void VipReporter::FetchNotice() {
   report_.ttl_s = kVipReportTtlS;
 }
 
+api::VipReport VipReporter::CompatibleReport() const {
+  api::VipReport report = report_;
+  if (fields_ == Fields::kAll) return report;
+  // After a rollback, sottod would publish a claim to the withheld addresses too.
+  if (!report.withheld.empty()) report.state = "fault";
+  report.devices.clear();
+  report.withheld.clear();
+  if (fields_ == Fields::kWithoutAddresses) report.addresses.clear();
+  return report;
+}
+
 void VipReporter::Send(Duration timeout) {
   if (client_.socket_path() == app_socket_) return;
   report_.prepared_for = notice_.shutdown;
   const auto call = [this, give_up = BootNow() + timeout] {
-    report_.addresses = omits_addresses_ ? api::Strings() : addresses_;
     const Duration left = std::max(give_up - BootNow(), Duration::Millis(1));
-    return ApiClient(client_.socket_path(), ToSeconds(left)).Call(api::kPostVipReport, report_);
+    return ApiClient(client_.socket_path(), ToSeconds(left))
+        .Call(api::kPostVipReport, CompatibleReport());
   };
   auto response = call();
-  if (api::IsUnknownOption(response.status())) {
-    omits_addresses_ = true;
+  if (ErrorCode(response.status()) == codes::kDaemonUnreachable ||
+      (response.ok() && response->data.shutdown.empty() && !notice_.shutdown.empty())) {
+    fields_ = Fields::kAll;  // a restart may be an upgrade
+  }
+  while (api::IsUnknownOption(response.status()) && fields_ != Fields::kWithoutAddresses) {
+    fields_ = fields_ == Fields::kAll ? Fields::kWithoutDevices : Fields::kWithoutAddresses;
     response = call();
-  } else if (ErrorCode(response.status()) == codes::kDaemonUnreachable ||
-             (response.ok() && response->data.shutdown.empty() && !notice_.shutdown.empty())) {
-    omits_addresses_ = false;  // a restart may be an upgrade
   }
   repeat_at_ = BootNow() + kHolderReportInterval;
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
@@ -92,7 +109,9 @@ void VipReporter::Send(Duration timeout) {
   } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
     // An older sottod does not know the route, and cannot tell whether the voters can write.
     const bool is_older = ErrorCode(response.status()) == codes::kApiUnknownCall;
-    notice_ = {.can_grant = is_older, .conflict = is_older ? "" : notice_.conflict};
+    notice_ = is_older
+                  ? api::VipNotice{.can_grant = true}
+                  : api::VipNotice{.conflict = notice_.conflict, .conflicts = notice_.conflicts};
   }
 }
 

@@ -4,12 +4,14 @@
 #ifndef SOTTO_CMD_SOTTO_VIP_REPORTER_H_
 #define SOTTO_CMD_SOTTO_VIP_REPORTER_H_
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "cmd/sotto/lock/candidate.h"
 #include "cmd/sotto/vip/address.h"
+#include "cmd/sotto/vip/address_selector.h"
 
 namespace sotto::cli {
 
@@ -24,7 +26,7 @@ class VipReporter {
 
   // Each report tells sottod that the caller has acted on the previous notice.
   // This one blocks until `limit` at most. It returns true if a shutdown has just been announced.
-  bool ReportHolding(Instant limit);
+  bool ReportHolding(const AddressSelection& selection, Instant limit);
   void ReportRefusal(const absl::Status& refusal);
   // Gets the first notice, without publishing a state.
   void FetchNotice();
@@ -32,14 +34,17 @@ class VipReporter {
   const api::VipNotice& notice() const { return notice_; }
 
  private:
+  // sottod rejects the fields that its release does not know.
+  enum class Fields : uint8_t { kAll, kWithoutDevices, kWithoutAddresses };
+
+  api::VipReport CompatibleReport() const;
   void Send(Duration timeout);
 
   const ApiClient& client_;
-  std::vector<std::string> addresses_;
   api::VipReport report_;
   api::VipNotice notice_;
-  std::string app_socket_;        // it takes no reports
-  bool omits_addresses_ = false;  // sottod 0.4.0 rejects them
+  std::string app_socket_;  // it takes no reports
+  Fields fields_ = Fields::kAll;
   Instant repeat_at_;
 };
 

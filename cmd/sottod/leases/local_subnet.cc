@@ -40,14 +40,18 @@ bool SubnetContains(const ifaddrs& device, const Endpoint& address) {
 
 }  // namespace
 
-bool IsInLocalSubnet(const Endpoint& address) {
+std::set<std::string> DevicesInSubnetOf(std::span<const Endpoint> addresses) {
   ifaddrs* devices = nullptr;
-  if (getifaddrs(&devices) != 0) return false;
+  if (getifaddrs(&devices) != 0) return {};
   const absl::Cleanup release = [devices] { freeifaddrs(devices); };
+  std::set<std::string> names;
   for (const ifaddrs* device = devices; device != nullptr; device = device->ifa_next) {
-    if (SubnetContains(*device, address)) return true;
+    const std::string label = device->ifa_name;  // such as eth0:1
+    for (const Endpoint& address : addresses) {
+      if (SubnetContains(*device, address)) names.insert(label.substr(0, label.find(':')));
+    }
   }
-  return false;
+  return names;
 }
 
 }  // namespace sotto

@@ -3,12 +3,17 @@
 #ifndef SOTTO_CMD_SOTTOD_LEASES_LOCAL_SUBNET_H_
 #define SOTTO_CMD_SOTTOD_LEASES_LOCAL_SUBNET_H_
 
+#include <set>
+#include <span>
+#include <string>
+
 #include "gossip/base/member.h"
 
 namespace sotto {
 
-// Tunnels do not count, because they can connect sites. False if the interfaces cannot be read.
-bool IsInLocalSubnet(const Endpoint& address);
+// The devices that have a subnet with one of the addresses. Devices without ARP do not count,
+// because such tunnels can connect sites. Empty if the interfaces cannot be read.
+std::set<std::string> DevicesInSubnetOf(std::span<const Endpoint> addresses);
 
 }  // namespace sotto
 

@@ -12,7 +12,7 @@
 #include "cmd/agent/lease/vip_candidate.pb.h"
 #include "cmd/agent/lease/vip_survey.h"
 #include "cmd/sottod/leases/lease_routes.h"
-#include "cmd/sottod/leases/local_subnet.h"
+#include "cmd/sottod/leases/vip_conflicts.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
@@ -53,45 +53,17 @@ api::VipStatus ToVipStatus(const api::VipReport& report, const VipCandidates& ca
   return status;
 }
 
-bool MayMemberHold(const NodeView& view, const std::string& name, const std::string& lock) {
-  const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
-  if (member == view.members.end() || member->owner == nullptr) return view.rules.empty();
-  const GroupRule* rule = view.rules.RuleOf(member->owner->group);
-  return rule == nullptr || rule->Allows(Permission::kLock, lock);
-}
-
-// Two sites may hold the same address on purpose, as for anycast.
-bool SharesSubnet(const NodeView& view, const std::string& name) {
-  const auto member = std::ranges::find(view.members, name, &MemberInfo::name);
-  return member != view.members.end() &&
-         (member->is_self || std::ranges::any_of(member->claims->addresses, IsInLocalSubnet));
-}
-
-// A lock keeps its addresses while it has a holder or a standby, so also during a takeover. If two
-// locks already have holders, the lower name keeps them. Returns "" if there is no conflict.
-std::string FindAddressConflict(Node& node, const api::VipReport& report) {
-  const ClusterStateRef state = node.State();
-  const std::string prefix(kVipKeyPrefix);
-  for (const StateDocument* document : state->Documents()) {
-    if (!document->visible) continue;
-    for (const auto& [key, record] : SelectStateKeys(*document->entries, prefix)) {
-      const std::string lock = key.substr(prefix.size());
-      VipCandidate other;
-      if (lock == report.lock || !other.ParseFromString(record)) continue;
-      const bool goes_first = ReportedState(report) == VipCandidate::HOLDER
-                                  ? other.state() == VipCandidate::HOLDER && lock < report.lock
-                                  : other.state() != VipCandidate::FAULT;
-      const auto shared = std::find_first_of(report.addresses.begin(), report.addresses.end(),
-                                             other.addresses().begin(), other.addresses().end());
-      if (!goes_first || shared == report.addresses.end()) continue;
-      if (!SharesSubnet(*node.View(), document->member)) continue;
-      // A limited host must not be able to stop a lock that its rule does not name.
-      if (!MayMemberHold(*node.View(), document->member, report.lock)) continue;
-      return absl::StrCat(document->member, " uses ", Escape(*shared), " under the lock ",
-                          Escape(lock), ". Use one lock name for this address on all hosts");
-    }
+// For a holder that withholds addresses. That is harmless while other locks' holders have them.
+HealthNote WithheldAddressNote(const ClusterState& state, const api::VipReport& report) {
+  std::vector<std::string> unheld = report.withheld;
+  for (const auto& [lock, vip] : SurveyVips(state, {})) {
+    if (vip.holder.empty()) continue;
+    for (const std::string& address : vip.addresses) std::erase(unheld, address);
   }
-  return "";
+  const std::string reason = Escape(report.problem);
+  if (unheld.empty() || !state.ready()) return findings::kVipWithheld.Note(report.lock, reason);
+  return findings::kWithheldVipNoHolder.WithSubject(report.lock)
+      .Note(Escape(absl::StrJoin(unheld, ", ")), report.lock, reason);
 }
 
 Duration FarthestOf(const NodeView& view, const std::vector<std::string>& names) {
@@ -109,18 +81,24 @@ absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) 
   if (!ReportedState(report)) {
     return api::BadRequest("\"state\" must be holder, standby or fault");
   }
+  if (!report.devices.empty() && report.devices.size() != report.addresses.size()) {
+    return api::BadRequest("\"devices\" must have one entry for each address");
+  }
   SOTTO_RETURN_IF_ERROR(reports_.SetVip(report, Clock::now()));
   PublishIfChanged(OwnRecords());
   reported_.notify_all();
   const api::VipStatus others = ObserveOthers(report);
   std::vector<std::string> involved = leases_.health().list.Names();
   involved.insert(involved.end(), others.standbys.begin(), others.standbys.end());
+  const std::vector<api::VipConflict> conflicts = FindVipConflicts(
+      *node_.State(), *node_.View(), report, ReportedState(report) == VipCandidate::HOLDER);
   return api::VipNotice{
       .shutdown = Shutdown(),
       .can_grant = CanGrantLease(leases_),
       .has_successor = CanGrantLease(leases_, leases_.name()) && !others.standbys.empty(),
       .round_trip_s = ToSeconds(FarthestOf(*node_.View(), involved)),
-      .conflict = FindAddressConflict(node_, report)};
+      .conflict = conflicts.empty() ? "" : conflicts.front().reason,
+      .conflicts = conflicts};
 }
 
 std::vector<api::VipStatus> VipMonitor::List() {
@@ -182,6 +160,10 @@ void VipMonitor::AddNotes(const std::vector<api::VipStatus>& vips,
       notes->push_back(findings::kVipCandidatesFail.Note(vip.lock, causes));
     }
   }
+  for (const auto& [lock, report] : reports_.Vips(Clock::now())) {
+    if (ReportedState(report) != VipCandidate::HOLDER || report.withheld.empty()) continue;
+    notes->push_back(WithheldAddressNote(*node_.State(), report));
+  }
 }
 
 absl::Status VipMonitor::CheckApplicationMayHold(const std::string& lock) {
@@ -209,7 +191,13 @@ StateEntries VipMonitor::OwnRecords() {
     } else {
       candidate.set_state(VipCandidate::STANDBY);
     }
-    for (const std::string& address : report.addresses) candidate.add_addresses(address);
+    for (const std::string& address : report.addresses) {
+      // A faulty candidate's record blocks no other lock, so it can list all addresses.
+      const bool is_withheld = std::ranges::count(report.withheld, address) > 0;
+      if (!is_withheld || candidate.state() == VipCandidate::FAULT)
+        candidate.add_addresses(address);
+    }
+    candidate.set_can_probe(!report.devices.empty());
     records[lock] = candidate.SerializeAsString();
   }
   return records;
