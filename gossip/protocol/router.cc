@@ -401,7 +401,8 @@ MemberInfo ProtocolRouter::Describe(const MemberEntry& member) {
   if (info.owner) info.incarnation = info.owner->incarnation;
   if (member.alive) info.claims = {member.alive, &*member.alive->alive};
   info.rtt = member.rtt;
-  info.round_trip = members.RoundTripTo(&member);
+  // Nobody waits for a dead member. Only the attempts to reconnect to it keep its estimate.
+  if (IsLiving(member.state)) info.round_trip = members.RoundTripTo(&member);
   if (&member == &members.own()) {
     local.Describe(info);
     return info;

@@ -92,6 +92,30 @@ TEST_F(SimClusterLeaseTest, AResetDoesNotSkipASuspectVoter) {
   EXPECT_EQ(SetVoters({"n0"}, 5, {"n2"}), "LOCK_INVALID");
 }
 
+TEST_F(SimClusterLeaseTest, AFarVoterLengthensNoWaitWhileItIsDead) {
+  ASSERT_EQ(SetVoters({"n0", "n1", "n2"}), "");
+  const auto round_trip_once = [&](MemberState state) {
+    EXPECT_TRUE(cluster_.RunUntil([&] { return cluster_.StateAt(0, "n2") == state; }, 120s));
+    return cluster_.View(0)->members[2].round_trip.millis();
+  };
+  for (const auto round_trip : {800ms, 1800ms}) {
+    for (const uint32_t near : {0U, 1U, 3U}) cluster_.SetRoundTrip(near, 2, round_trip);
+    cluster_.RunFor(40s);
+  }
+  cluster_.Partition({{2}, {0, 1, 3}});
+  EXPECT_GE(round_trip_once(MemberState::kSuspect), 1800);
+  EXPECT_EQ(round_trip_once(MemberState::kDead), 0);
+  cluster_.RunFor(20s);
+
+  cluster_.SetRoundTrip(0, 1, 10ms);  // each rival gets its own vote first
+  const auto first = cluster_.leases(0).Request("job", {}).value();
+  const auto second = cluster_.leases(1).Request("job", {}).value();
+  EXPECT_TRUE(cluster_.RunUntil([&] { return first->Token() || second->Token(); }, 2s));
+
+  cluster_.Heal();
+  EXPECT_GE(round_trip_once(MemberState::kAlive), 1800);
+}
+
 TEST_F(SimClusterLeaseTest, InvalidRequestsAreRefused) {
   EXPECT_EQ(ErrorCode(Request(0)->LastFailure()), "LOCK_NO_VOTERS");
   EXPECT_EQ(SetVoters({"n0", "n1"}), "LOCK_INVALID");
