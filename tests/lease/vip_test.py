@@ -252,7 +252,8 @@ class TwoLocksTest(VipCase):
         return self.system.spawn(host, argv, "contender")
 
     def expect_listed(self, host, pattern):
-        self.expect(lambda: re.search(pattern, self.system.cluster.attempt(host, "vip", "ls").stdout))
+        cluster = self.system.cluster
+        self.expect(lambda: re.search(pattern, cluster.attempt(host, "vip", "ls").stdout))
 
     def connect(self, *switches):
         """Gives each host the device `lan`. The switches are in the client's namespace."""
@@ -260,7 +261,8 @@ class TwoLocksTest(VipCase):
             self.on(systems.CLIENT, "ip", "link", "add", switch, "up", "type", "bridge")
         for host, switch in enumerate(switches):
             self.on(systems.CLIENT, "ip", "link", "add", f"port{host}", "up", "master", switch,
-                    "type", "veth", "peer", "name", "lan", "netns", str(self.system.daemon_pid(host)))
+                    "type", "veth", "peer", "name", "lan",
+                    "netns", str(self.system.daemon_pid(host)))
             self.on(host, "ip", "link", "set", "lan", "up")
             self.on(host, "ip", "address", "add", f"192.168.1.{host + 1}/24", "dev", "lan")
             self.on(host, "ip", "address", "add", f"fd78::{host + 1}/64", "dev", "lan", "nodad")
@@ -329,11 +331,23 @@ class TwoLocksTest(VipCase):
     def test_holders_that_start_together_agree_on_one(self):
         self.connect("east", "east")
         for host in (0, 1):
-            self.hold(host, f"lock{host}", *LAN_GROUP, "10.77.0.99/24@eth0", f"10.77.0.5{host}@eth0")
+            self.hold(host, f"lock{host}", *LAN_GROUP, "10.77.0.99/24@eth0",
+                      f"10.77.0.5{host}@eth0")
         self.expect(lambda: "only some addresses" in self.findings(0) + self.findings(1))
         self.expect(lambda: all(sum(span.is_open for span in self.system.spans(address)) == 1
                                 for address in (*LAN_PAIR, "10.77.0.99")))
         self.assertEqual(self.history(["10.77.0.50", "10.77.0.51"]), [[0], [1]])
+
+    def test_a_holder_whose_probes_fail_yields_to_a_standby(self):
+        self.connect("west", "east", "east")
+        self.hold(0, "west", LAN_GROUP[1])
+        self.expect_listed(1, "west .* n1")
+        self.on(1, "nft", "add table ip6 t; "
+                "add chain ip6 t c { type filter hook output priority 0; policy drop; }")
+        self.hold(1, "east", LAN_GROUP[1])
+        self.expect_finding(1, "VIP_NO_HOLDER .*cannot probe for fd78::100")
+        self.hold(2, "east", LAN_GROUP[1])
+        self.expect(lambda: self.history(LAN_PAIR) == [[], [0, 2]])
 
     def test_an_address_waits_if_either_side_cannot_probe(self):
         self.connect("east", "west", "west")

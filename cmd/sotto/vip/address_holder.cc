@@ -192,6 +192,10 @@ class AddressHolder {
           reporter_.ReportHolding(selection_, expires_) ? PlanForShutdown() : PlanAfterRestart();
       if (retake_) return {};
       SOTTO_RETURN_IF_ERROR(selector_.CheckAnyAvailable(reporter_.notice(), host_));
+      if (selection_.held.empty() && selection_.has_probe_failure &&
+          reporter_.notice().has_successor) {
+        return NotEligibleError(selection_.problem);
+      }
     }
   }
 

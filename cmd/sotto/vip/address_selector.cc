@@ -78,13 +78,17 @@ AddressSelection AddressSelector::Select(const api::VipNotice& notice, const Hos
     if (conflict && conflict->may_probe) {
       problem = ContinueProbes(entry, host.devices.at(address.device), answers, now);
       if (!problem.empty()) absl::StrAppend(&problem, ", and ", conflict->reason);
+      selection.has_probe_failure |= entry.probes.HaveFailed();
       awaits_probes = !entry.is_held && entry.probes.link == Link::kUnknown;
     } else {
       entry.probes = {};
       if (conflict) problem = conflict->reason;
     }
-    if (problem.empty() && !entry.is_held && host.Has(address))
-      problem = DescribeConfiguredAddress(address);
+    if (problem.empty() && !entry.is_held && host.Has(address)) {
+      problem = IsConfiguredAsVirtual(address)
+                    ? "another `sotto vip` on this host has added " + address.ip
+                    : DescribeConfiguredAddress(address);
+    }
     entry.is_held = problem.empty() && !awaits_probes;
     if (entry.is_held) {
       selection.held.push_back(address);
@@ -98,6 +102,10 @@ AddressSelection AddressSelector::Select(const api::VipNotice& notice, const Hos
 
 void AddressSelector::Reset() {
   for (Entry& entry : entries_) entry = {entry.address};
+}
+
+bool AddressSelector::Probes::HaveFailed() const {
+  return link == Link::kUnknown && unsent == kFirstProbes;
 }
 
 // The probes never end, because two hosts can find the link silent at the same time.
@@ -120,8 +128,7 @@ std::string AddressSelector::ContinueProbes(Entry& entry, const HostInterfaces::
   if (probes.link == Link::kAnswered) {
     return "another host answers for " + entry.address.ip + " on " + entry.address.device;
   }
-  const bool cannot_probe = probes.link == Link::kUnknown && probes.unsent == kFirstProbes;
-  return cannot_probe ? absl::StrCat("this host ", probes.error.message()) : "";
+  return probes.HaveFailed() ? absl::StrCat("this host ", probes.error.message()) : "";
 }
 
 }  // namespace sotto::cli

@@ -23,6 +23,7 @@ struct AddressSelection {
   std::vector<VirtualAddress> held;
   std::vector<std::string> withheld;  // as in VipReport
   std::string problem;                // why an address is withheld; empty during the first probes
+  bool has_probe_failure = false;     // this host cannot send probes, but another may
 };
 
 class AddressSelector {
@@ -47,6 +48,8 @@ class AddressSelector {
     int unsent = 0;      // in a row
     absl::Status error;  // of the last attempt to send
     Instant next;
+
+    bool HaveFailed() const;
   };
   struct Entry {
     VirtualAddress address;

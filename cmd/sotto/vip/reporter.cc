@@ -106,6 +106,11 @@ void VipReporter::Send(Duration timeout) {
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
   if (response.ok()) {
     notice_ = response->data;
+    // An older sottod also reports no conflict while it is still fetching the members' state.
+    if (fields_ != Fields::kAll && !report_.withheld.empty() && notice_.conflict.empty()) {
+      notice_.conflict =
+          "the running sottod is an older release, which cannot withhold one address";
+    }
   } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
     // An older sottod does not know the route, and cannot tell whether the voters can write.
     const bool is_older = ErrorCode(response.status()) == codes::kApiUnknownCall;
