@@ -77,6 +77,7 @@ struct MemberInfo {
   bool is_self = false;
   // The estimate from which this node derives its waits for the member. One slow reply does not
   // raise it. Until the member is measured, it is that of the farthest member, or zero.
+  // It is zero unless the member is alive or suspect.
   Duration round_trip;
 };
 
