@@ -140,14 +140,17 @@ HostFate Roster::FateLocked(const std::string& name) const {
   return history->second.FateOf(host == hosts_.end() ? 0 : host->second.readmitted_ms + 1);
 }
 
+// The admission times of the members that are being reset, or whose names are revoked.
 // Calls `admitted_at` without the lock, because the node calls OnRecord while it holds its own.
-std::map<std::string, int64_t> Roster::AdmissionsOfRevoked(const NodeView& view,
-                                                           const AdmittedAt& admitted_at) const {
+std::map<std::string, int64_t> Roster::NeededAdmissions(const NodeView& view,
+                                                        const AdmittedAt& admitted_at) const {
   std::map<std::string, int64_t> admitted;
   std::unique_lock lock(mutex_);
   for (const MemberInfo& member : view.members) {
     if (member.is_self || member.state == MemberState::kForgotten) continue;
-    if (IsRevokedLocked(member.name)) admitted.emplace(member.name, 0);
+    if (IsRevokedLocked(member.name) || resetting_.contains(member.name)) {
+      admitted.emplace(member.name, 0);
+    }
   }
   lock.unlock();
   for (auto& [name, admitted_ms] : admitted) admitted_ms = admitted_at(name);
@@ -156,7 +159,7 @@ std::map<std::string, int64_t> Roster::AdmissionsOfRevoked(const NodeView& view,
 
 void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
                     const std::map<std::string, int64_t>& ephemeral_s) {
-  const std::map<std::string, int64_t> admitted = AdmissionsOfRevoked(view, admitted_at);
+  const std::map<std::string, int64_t> admitted = NeededAdmissions(view, admitted_at);
   const std::lock_guard lock(mutex_);
   // Another thread may have brought a newer view.
   if (view.now < updated_) return;
@@ -171,7 +174,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
     if (member.is_self) continue;
     if (const auto at = admitted.find(member.name);
-        at != admitted.end() &&
+        at != admitted.end() && IsRevokedLocked(member.name) &&
         histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {
       hosts_[member.name].readmitted_ms = at->second - 1;
     }
@@ -202,7 +205,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_dropped = !is_shown && (IsRevokedLocked(name) || HasExpired(host));
     entry = is_dropped ? hosts_.erase(entry) : std::next(entry);
   }
-  ApplyResets(view);
+  ApplyResets(view, admitted);
   std::erase_if(newcomers_, [this](const auto& entry) { return !IsStillNew(entry.second); });
   for (auto& [name, tombstone] : tombstones_) tombstone.age_ms += elapsed_ms;
   std::erase_if(tombstones_,
@@ -214,7 +217,7 @@ void Roster::NoteReset(const MemberInfo& member) {
   resetting_[member.name] = {member.incarnation.boot_number(), member.claims->boot_id};
 }
 
-void Roster::ApplyResets(const NodeView& view) {
+void Roster::ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted) {
   for (const auto& [name, process] : std::exchange(resetting_, {})) {
     const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
     const auto host = hosts_.find(name);
@@ -225,7 +228,10 @@ void Roster::ApplyResets(const NodeView& view) {
       resetting_[name] = process;
       continue;
     }
-    AddTombstone(name, host->second, 0, options_.unix_ms());
+    // An admission can be dated in the future. If the tombstone were older, the host would count
+    // as a newcomer, and a CA replacement would wait for it.
+    const int64_t admitted_ms = admitted.contains(name) ? admitted.at(name) : 0;
+    AddTombstone(name, host->second, 0, std::max(options_.unix_ms(), admitted_ms));
     host->second.state = State::kForgotten;
     reset_hosts_.insert(name);
   }

@@ -197,12 +197,12 @@ class Roster {
                     int64_t forgotten_unix_ms);
   std::optional<Verdict> VerdictOnHost(const std::string& name, const Host& host) const;
   void See(const MemberInfo& member, Host& host);
-  void ApplyResets(const NodeView& view);
+  void ApplyResets(const NodeView& view, const std::map<std::string, int64_t>& admitted);
   bool IsGone(const std::string& name, const Host& host) const;
   HostFate FateLocked(const std::string& name) const;
   bool IsRevokedLocked(const std::string& name) const { return IsRevoked(FateLocked(name)); }
-  std::map<std::string, int64_t> AdmissionsOfRevoked(const NodeView& view,
-                                                     const AdmittedAt& admitted_at) const;
+  std::map<std::string, int64_t> NeededAdmissions(const NodeView& view,
+                                                  const AdmittedAt& admitted_at) const;
   bool HasExpired(const Host& host) const;
   bool IsStillNew(const Newcomer& host) const;
   bool ForgetNewcomer(const std::string& name);

@@ -165,6 +165,23 @@ class KnownHostsTest : public testing::Test {
   FakeNode a_{"a"}, b_{"b"};
 };
 
+TEST_F(KnownHostsTest, AResetCoversAnAdmissionThatIsDatedInTheFuture) {
+  Roster& roster = *a_.roster;
+  const int64_t admitted_ms = a_.UnixMs() + kAdmissionMarginMs;
+  roster.AddNewcomer({"new", admitted_ms, "ca"});
+  a_.table["new"] = MakeMember("new", kAlive, a_.now);
+  roster.NoteReset(a_.table["new"]);
+  a_.table["new"].state = MemberState::kLeft;
+  roster.Update(*a_.View(), [&](const std::string&) { return admitted_ms; });
+  EXPECT_THAT(roster.Down(), IsEmpty());
+  EXPECT_THAT(roster.Newcomers(), IsEmpty());
+
+  roster.AddNewcomer({"new", admitted_ms, "ca"});  // a late report from another issuer
+  EXPECT_THAT(roster.Newcomers(), IsEmpty());
+  roster.AddNewcomer({"new", admitted_ms + 1, "ca"});  // a successor
+  EXPECT_EQ(roster.Newcomers().size(), 1u);
+}
+
 TEST_F(KnownHostsTest, WaitsOnlyForTheHostsThatWereLive) {
   a_.delays_s["ephemeral"] = 60;
   a_.See("ephemeral", kAlive);
