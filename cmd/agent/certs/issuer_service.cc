@@ -24,6 +24,8 @@ namespace sotto {
 namespace {
 
 constexpr std::chrono::seconds kSpreadTimeout{2};
+// Some members never confirm. They get the record at their next TLS connection.
+constexpr int kSpreadAttemptsMax = 3;
 // A node that has a CA key or a renewed certificate checks those files at every tick. Other nodes
 // check this often whether one has appeared.
 constexpr Duration kFileCheckInterval = Duration::Seconds(30);
@@ -122,7 +124,7 @@ bool IssuerService::NeedsMaintenance() const {
 
 bool IssuerService::IsDue() {
   if (context_.is_evicted() || !env_.IsResponsive()) return false;
-  return has_ca_key_ || must_spread_ || keeper_.UsesRenewed() || env_.Now() >= next_check_ ||
+  return has_ca_key_ || spreads_left_ > 0 || keeper_.UsesRenewed() || env_.Now() >= next_check_ ||
          NeedsMaintenance();
 }
 
@@ -132,10 +134,18 @@ bool IssuerService::Step() {
   const std::string former = std::exchange(fingerprint_, Fingerprint());
   if (fingerprint_ != former || NeedsMaintenance()) Maintain();
   if (fingerprint_ != former && env_.Now() - started_ > kFindMembersTime) rounds_.Wake();
-  // A member that misses this gets the record at its next TLS connection.
-  if (must_spread_.exchange(false)) env_.SpreadRecord("", kSpreadTimeout).IgnoreError();
+  SpreadOwnEntry();
   if (has_ca_key_) SendToReceivers();
   return false;
+}
+
+void IssuerService::SpreadOwnEntry() {
+  // A node cannot send queries before it has announced itself.
+  if (spreads_left_ == 0 || !env_.View()->standing.announced) return;
+  int left = --spreads_left_;
+  const absl::StatusOr<RecordSpread> spread = env_.SpreadRecord("", kSpreadTimeout);
+  // An entry that was made meanwhile keeps its attempts.
+  if (spread.ok() && spread->pending.empty()) spreads_left_.compare_exchange_strong(left, 0);
 }
 
 void IssuerService::OnMemberAlive() {
@@ -194,7 +204,7 @@ absl::Status IssuerService::Announce(const Credentials* authority) {
     env_.Log({LogLevel::kInfo,
               authority != nullptr ? "issuer_announced" : "issuer_withdrawn",
               {{"node", context_.name}}});
-    must_spread_ = true;
+    spreads_left_ = kSpreadAttemptsMax;
   }
   return written;
 }

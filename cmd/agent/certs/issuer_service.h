@@ -68,6 +68,7 @@ class IssuerService final : public Reconciler {
   IssuerFacts ContactFacts() const;
   bool NeedsMaintenance() const;
   std::string Fingerprint() const;
+  void SpreadOwnEntry();
   void SendToReceivers();
   void Maintain() ABSL_LOCKS_EXCLUDED(maintain_mutex_);
   absl::Status Announce(const Credentials* authority)
@@ -86,7 +87,7 @@ class IssuerService final : public Reconciler {
   mutable WatchedCertificates watched_;
   std::atomic<bool> has_ca_key_{false};
   std::atomic<bool> has_ca_key_file_{false};
-  std::atomic<bool> must_spread_{false};
+  std::atomic<int> spreads_left_{0};  // attempts to tell the members of a new issuer entry
 
   // As of the last step.
   std::string fingerprint_;
