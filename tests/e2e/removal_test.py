@@ -180,6 +180,21 @@ class Removal(unittest.TestCase):
         self.cluster.start("x")
         self.cluster.wait_for_members()
 
+    def test_a_reset_host_can_still_be_forgotten(self):
+        cluster = self.cluster
+        cluster.join("worker", cluster.invite("a", "--group", "workers", "--valid", "1d",
+                                              "--ephemeral", "1h"))
+        cluster.wait_for_members()
+        for node in ("worker", "x"):
+            cluster.local(node, "reset", "--dir", str(cluster.home(node)), "--yes")
+        self.restart_a()
+        cluster.run("a", "forget", "x", "worker")
+        cluster.join("new", cluster.invite("a"))
+        cluster.wait_for_members("a", "new")
+        cluster.run("new", "forget", "x")
+        for node in ("a", "new", "a"):
+            self.assertIn("MEMBER_UNKNOWN", cluster.attempt(node, "forget", "y").stderr)
+
     def evict_the_only_voter(self):
         self.cluster.run("a", "lock", "voters", "set", "x")
         wait_for("a stores the list", (self.cluster.home("a") / "state/lock-voters").exists)

@@ -170,16 +170,15 @@ absl::StatusOr<bool> ForgetStored(const Evictor::Parts& parts, const std::string
   return *had_row || was_listed;
 }
 
-}  // namespace
-
-absl::Status Evictor::Forget(const std::string& name) {
-  const bool was_counted = parts_.roster.Get().Knows(name);
-  const absl::Status status = env_.Forget(name);
+// With `is_known`, it is no error if nothing was left to remove.
+absl::Status ForgetHost(AgentEnv& env, const Evictor::Parts& parts, const std::string& name,
+                        bool is_known) {
+  const absl::Status status = env.Forget(name);
   // A host that the member table lacks may still have a row that keeps a key in use.
   if (!status.ok() && ErrorCode(status) != codes::kMemberUnknown) return status;
-  const absl::StatusOr<bool> had_row = ForgetStored(parts_, name);
-  const bool was_awaited = parts_.stop_awaiting(name);
-  if (!status.ok() && !was_counted) {
+  const absl::StatusOr<bool> had_row = ForgetStored(parts, name);
+  const bool was_awaited = parts.stop_awaiting(name);
+  if (!status.ok() && !is_known) {
     return was_awaited || (had_row.ok() && *had_row) ? absl::OkStatus() : status;
   }
   if (!had_row.ok()) {
@@ -191,12 +190,22 @@ absl::Status Evictor::Forget(const std::string& name) {
   return absl::OkStatus();
 }
 
+}  // namespace
+
+absl::Status Evictor::Forget(const std::string& name) {
+  return ForgetHost(env_, parts_, name, parts_.roster.Get().Knows(name));
+}
+
 absl::StatusOr<bool> Evictor::ForgetEverywhere(const std::string& name) {
   const std::shared_ptr<const NodeView> view = env_.View();
   const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
   const bool is_alive =
       member != view->members.end() && (member->is_self || member->state == MemberState::kAlive);
-  absl::Status status = Forget(name);
+  // A host that was reset is already forgotten, which must not fail the operator's command.
+  const Roster::Census census = parts_.roster.Get();
+  const bool is_known =
+      census.Knows(name) || census.gone.contains(name) || parts_.roster.VerdictOn(name).has_value();
+  absl::Status status = ForgetHost(env_, parts_, name, is_known);
   KnownHosts::Announced announced;
   if (!is_alive && IsValidMemberName(name)) announced = parts_.hosts.AnnounceForgotten(name);
   if (status.ok() || (announced.was_known && ErrorCode(status) == codes::kMemberUnknown)) {

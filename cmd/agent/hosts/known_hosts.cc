@@ -255,7 +255,7 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
     result.is_understood &= !answer.empty();
     for (const HostVerdict& theirs : DecodeVerdicts(answer)) {
       if (theirs.name != name) continue;
-      result.was_known |= theirs.kind != HostVerdict::kForgotten;
+      result.was_known = true;
       // The member may know a later boot, which the tombstone must cover.
       Merge({name, theirs.boot, HostVerdict::kForgotten, env_.UnixMs()}, member, *env_.View());
     }

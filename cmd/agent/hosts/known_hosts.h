@@ -72,7 +72,7 @@ class KnownHosts final : public Reconciler {
   // The same answer, without adopting the sender's verdicts.
   std::string Report(const std::string& body) const;
   struct Announced {
-    bool was_known = false;     // another member counted the host
+    bool was_known = false;     // a member counted the host, or had already forgotten it
     bool is_understood = true;  // false: it was not sent, or a member runs an earlier release
   };
   // Tells the live members that an operator has forgotten a host that is down. It waits for them.
