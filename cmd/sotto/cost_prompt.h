@@ -14,7 +14,7 @@
 
 namespace sotto::cli {
 
-// Like Context::Confirm, but true without a terminal.
+// Like Context::Confirm, but true without a terminal, and with JSON, JSON Lines or TSV output.
 bool ConfirmOnTerminal(Context& context, std::string_view question);
 
 class CostPrompt {

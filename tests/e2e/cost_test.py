@@ -126,6 +126,16 @@ class CostTest(unittest.TestCase):
             self.assertIn("sotto join", self.terminal(command, answer, 0))
         self.assertRegex(self.script("invite ls"), "^warning: ")
 
+    def test_a_machine_format_only_warns_on_a_terminal(self):
+        self.join("bc")
+        self.script("lock voters set a b c")
+        for command in ("lock voters set a -o json", "event log -o jsonl", "invite ls -o tsv"):
+            output = self.terminal(command, "n", 0)
+            self.assertIn("warning: ", output)
+            self.assertNotIn("[y/N]", output)
+        for command in ("invite ls -o wide", "evict b -o json"):
+            self.assertIn("[y/N]", self.terminal(command, "n", 5))
+
     def test_only_the_local_list_shows_the_target_of_a_check(self):
         output = self.cluster.run("a", *"services add web 1 --http /?pw=hunter2 -o json".split())
         for shown in (self.cluster.run("a", "services", "local"),
