@@ -54,12 +54,6 @@ absl::Status MayNotRead(const std::string& path, std::string_view code) {
       "do", "Run the command with sudo, or pass the socket with --target unix:PATH.");
 }
 
-// `sotto run` creates its lock file at once, and the configuration only after the node has joined.
-bool IsAwaitingJoin(const std::string& path) {
-  const std::string lock = path.substr(0, path.rfind('/') + 1) + kRunLockFile;
-  return access(path.c_str(), F_OK) != 0 && access(lock.c_str(), F_OK) == 0;
-}
-
 absl::Status NotJoinedYet(const std::string& path) {
   const absl::Status status = CodedError(absl::StatusCode::kFailedPrecondition,
                                          codes::kConfigInvalid, path + ": no such file");
@@ -83,7 +77,7 @@ bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
 absl::StatusOr<std::string> SocketOfConfig(const std::string& given) {
   const std::string path = given.empty() ? std::string(kDefaultConfigPath) : given;
   if (!given.empty() && IsClosed(path)) return MayNotRead(path, codes::kConfigInvalid);
-  if (!given.empty() && IsAwaitingJoin(path)) return NotJoinedYet(path);
+  if (IsAwaitingJoin(given)) return NotJoinedYet(path);
   const ConfigResult result = LoadConfig({given, SottoEnvironment(), {}});
   const bool is_set = result.OriginOf("admin.socket") != "default";
   const bool is_in_doubt =

@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
+#include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 
@@ -201,6 +202,19 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
   return context.Fail(complaint);
 }
 
+// The configuration names the socket, and a new container does not have that file yet.
+void AwaitConfiguration(Context& context, double timeout_s) {
+  const GlobalFlags& flags = context.flags();
+  const auto end = Clock::now() + std::chrono::duration<double>(timeout_s);
+  const std::string text = "waiting for `sotto run` to join or create a cluster";
+  Progress progress(context);
+  while (flags.target.empty() && IsAwaitingJoin(flags.config) &&
+         Clock::now() + kPollInterval < end) {
+    progress.Update(text, {{"step", "wait"}, {"missing", json::array()}, {"text", text}});
+    std::this_thread::sleep_for(kPollInterval);
+  }
+}
+
 int RunWait(Context& context, WaitFlags flags) {
   if (flags.service.empty() && (flags.instances != 1 || !flags.tag.empty())) {
     Complaint complaint{kExitUsage, codes::kUsage, "--instances and --tag need --service NAME", {}};
@@ -215,11 +229,12 @@ int RunWait(Context& context, WaitFlags flags) {
                         {}};
     return context.Fail(complaint.Add("do", "sotto wait --members 3 --views-agree --timeout 60s"));
   }
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
   const double timeout_s = context.TimeoutOr(60);
   const auto begin = Clock::now();
   const auto elapsed = [&] { return std::chrono::duration<double>(Clock::now() - begin).count(); };
+  AwaitConfiguration(context, timeout_s);
+  auto client = context.Client();
+  if (!client.ok()) return context.Fail(client.status());
   Progress progress(context);
   Views views;
   Standing standing;
