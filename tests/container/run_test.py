@@ -23,7 +23,8 @@ from pathlib import Path
 from typing import Any, Callable
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
-from local_cluster import Cluster, loopback_addresses, temporary_directory  # noqa: E402
+from local_cluster import (Cluster, loopback_addresses, skip_without_root,  # noqa: E402
+                           temporary_directory)
 from side_by_side import load_tests  # noqa: E402, F401
 from source_tree import ROOT, program  # noqa: E402
 from waiting import wait_for  # noqa: E402
@@ -32,6 +33,7 @@ SOTTO = program("sotto")
 LIMIT_S = 90
 PORT = 17950
 NODES = ("a", "b", "c", "m", "n")
+AS_PID_1 = ("unshare", "--pid", "--kill-child", "--mount-proc")
 # Runs its arguments under a seccomp filter that answers ENOSYS to pidfd_open and close_range.
 OLD_KERNEL = """
 import ctypes, os, struct, sys
@@ -162,6 +164,35 @@ class RunTest(unittest.TestCase):
         code, text = self.sotto(self.node("a") | self.issuer("a"), "run", "--timeout", "500ms")
         self.assertEqual(code, 6, text)
         self.assertIn("error CLUSTER_NOT_CREATED", text)
+
+    def reset_in_container(self, name: str) -> subprocess.CompletedProcess[str]:
+        init, = self.children(self.cluster.pid(name))
+        done = self.cluster.execute(["nsenter", f"--target={init}", "--pid", "--mount",
+                                     SOTTO, "reset", "--yes"], self.node(name))
+        self.processes[name].wait(LIMIT_S)
+        return done
+
+    def test_a_reset_finishes_before_the_container_ends(self) -> None:
+        skip_without_root()
+        self.start_single_issuer()
+        self.start("b", self.issuer("ab"), *AS_PID_1)
+        self.wait_for_cluster("a", "ab")
+        done = self.reset_in_container("b")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertEqual(os.listdir(self.directory / "b"), ["run.lock"])
+        self.start("b", self.issuer("ab"))
+        self.wait_for_cluster("a", "ab")
+        self.assertEqual(self.stop("b"), 0)
+        self.assertEqual(self.log("b").count("Waiting for the command"), 1)
+
+    def test_a_reset_that_cannot_finish_keeps_the_ca_key(self) -> None:
+        skip_without_root()
+        self.cluster.init("a", start=False)
+        self.cluster.spawn("a", [*AS_PID_1, *self.cluster.argv("a")])
+        self.wait_for_cluster("a", "a")
+        done = self.reset_in_container("a")
+        self.assertTrue((self.directory / "a/state/authority/ca.key").exists())
+        self.assertIn("sottod is PID 1", done.stderr)
 
     def test_a_lost_list_of_registered_secrets_is_reported(self) -> None:
         self.start_single_issuer()
@@ -377,6 +408,17 @@ class RunTest(unittest.TestCase):
         self.sotto(self.node("a"), "issuer", "add", "m", "--yes")
         self.wait_for("m is ready as an issuer", lambda: probe("/readyz/issuer") == 200)
         self.assertTrue((obstacle / "ca.key").exists())
+
+    def test_wait_waits_for_the_bootstrap(self) -> None:
+        wait = ("wait", "--ready", "--progress", "plain", "--timeout")
+        self.assertEqual(self.sotto(self.node("a"), *wait, "1h")[0], 78)
+        self.start("a", self.issuer("a"))
+        self.wait_for("a waits", lambda: "CLUSTER_NOT_CREATED" in self.log("a"))
+        self.assertEqual(self.sotto(self.node("a"), *wait, "300ms")[0], 78)
+        waiting = self.cluster.spawn("wait", [SOTTO, *wait, "1h"], self.node("a"))
+        self.wait_for("the command has started", lambda: self.log("wait"))
+        self.assertEqual(self.sotto(self.issuer("a"), "bootstrap")[0], 0)
+        self.assertEqual(waiting.wait(LIMIT_S), 0, self.log("wait"))
 
     def test_invite_works_in_the_environment_of_an_issuer(self) -> None:
         variables = self.issuer("a", SOTTO_FORGET_MEMBERS_AFTER="1m")

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
@@ -15,6 +16,7 @@
 #include <ostream>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <vector>
 
 #include "absl/strings/str_join.h"
@@ -249,6 +251,24 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
                     "cannot execute " + words.front() + ": " + std::strerror(errno));
 }
 
+// A command such as `sotto reset` locks the directory, stops sottod and then changes the files.
+// If this process exited at once, the container would end and kill that command halfway.
+void AwaitRunningCommand(Context& context, const std::string& directory) {
+  constexpr std::chrono::seconds kFinishWithin{20};
+  constexpr std::chrono::seconds kExitWithin{1};  // the command unlocks just before it exits
+  const auto is_locked = [&directory] {
+    const Descriptor fd(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    return fd.ok() && flock(fd.get(), LOCK_SH | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+  };
+  if (!is_locked()) return;
+  context.Note("Waiting for the command that is changing " + directory + ".");
+  const auto end = std::chrono::steady_clock::now() + kFinishWithin;
+  while (is_locked() && std::chrono::steady_clock::now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+  }
+  std::this_thread::sleep_for(kExitWithin);
+}
+
 absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
   if (!flags.member_allow.empty() && flags.member_allow != MemberRuleOption::kUnlimited) {
     SOTTO_RETURN_IF_ERROR(CheckRuleOption("--member-allow", flags.member_allow));
@@ -264,6 +284,7 @@ absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
   if (watch.is_needed()) wants_restart = [&] { return is_locked_out = watch.ShouldRejoin(); };
   const auto child = [&] { return context.Fail(SetUpAndExecute(context, flags, is_locked_out)); };
   SOTTO_ASSIGN_OR_RETURN(const int code, Supervise(child, wants_restart));
+  AwaitRunningCommand(context, flags.host.dir);
   // The advice in sottod's own errors needs a shell on the node, and the container has exited.
   if (code == kExitBadConfig && FileExists(flags.host.dir + "/sottod.toml")) {
     context.Note(

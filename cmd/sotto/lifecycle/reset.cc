@@ -107,11 +107,16 @@ std::string IssuerWarning(const Host& host) {
          "or make sure that you have the recovery file.";
 }
 
+// The exit of PID 1 kills this command before it deletes a file. The node then keeps its identity,
+// so it must keep its CA key too.
+bool EndsWithDaemon(const Host& host) { return host.daemon.pid == 1; }
+
 // Without an answer from sottod, the result assumes that the cluster still counts the node.
 api::Left AnnounceDeparture(const Host& host) {
   if (host.daemon.pid != 0) {
     const ApiClient client(host.config.admin.socket, 4 * kLeaveWithinS);
-    auto left = client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS, .reset = true});
+    auto left =
+        client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS, .reset = !EndsWithDaemon(host)});
     // Releases up to 0.4.0 reject the field.
     if (api::IsUnknownOption(left.status())) {
       left = client.Call(api::kPostLeave, {.timeout_s = kLeaveWithinS});
@@ -220,6 +225,11 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   const Config::Node& node = host->config.node;
   const std::string warning = IssuerWarning(*host);
   if (!warning.empty()) context.err() << "warning: " << warning << '\n';
+  if (EndsWithDaemon(*host)) {
+    context.err() << "warning: sottod is PID 1, so the container will end before any file is "
+                     "deleted. To finish the reset, run this command again in a one-off container "
+                     "with the same volume.\n";
+  }
   if (IsStoredLockVoter(node.state_dir, node.name)) {
     const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
       return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);
@@ -233,6 +243,7 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
                        " will be deleted. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
+  // `sotto run` keeps its container running while this lock is held.
   const AuthorityLock one_command_at_a_time(host->place.folder);
   const absl::StatusOr<api::Left> left = StopNode(*host);
   if (!left.ok()) return context.Fail(left.status());
