@@ -65,7 +65,8 @@ std::string TimeoutAdvice(DaemonSetup setup) {
 }
 
 std::string LeaveAdvice(DaemonSetup setup) {
-  const std::string reset = " To remove it for good, use `sotto reset`.";
+  const std::string reset =
+      " To remove it for good, run `sotto reset` here and `sotto forget NAME` on a member.";
   if (setup != DaemonSetup::kService) {
     return "The node can rejoin the cluster when sottod starts again." + reset;
   }

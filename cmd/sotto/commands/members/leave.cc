@@ -52,8 +52,9 @@ void AddLeave(Verb& root) {
   Verb verb = root.Sub("leave", "Leave the cluster gracefully and stop sottod")
                   .Details(
                       "The node keeps its files. The systemd service no longer starts at boot, "
-                      "until you start it to rejoin. To delete the node's files as well, use "
-                      "`sotto reset`. The exit status is 3 if no member confirmed the leave.");
+                      "until you start it to rejoin. To remove the node for good, use "
+                      "`sotto reset` instead. After a leave, that also needs `sotto forget NAME` "
+                      "on a member. The exit status is 3 if no member confirmed the leave.");
   const auto may_stop_locks = std::make_shared<bool>();
   AddStopLocksFlag(verb, may_stop_locks.get());
   verb.Example("sotto leave --yes", "Leave without a confirmation prompt")
