@@ -263,7 +263,12 @@ void AwaitRunningCommand(Context& context, const std::string& directory) {
   if (!is_locked()) return;
   context.Note("Waiting for the command that is changing " + directory + ".");
   const auto end = std::chrono::steady_clock::now() + kFinishWithin;
-  while (is_locked() && std::chrono::steady_clock::now() < end) {
+  while (is_locked()) {
+    if (std::chrono::steady_clock::now() >= end) {
+      context.err() << "warning: that command did not finish in time. If it ends with the "
+                       "container, run it again.\n";
+      return;
+    }
     std::this_thread::sleep_for(std::chrono::milliseconds(50));
   }
   std::this_thread::sleep_for(kExitWithin);

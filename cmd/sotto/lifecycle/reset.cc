@@ -228,7 +228,7 @@ int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
   if (EndsWithDaemon(*host)) {
     context.err() << "warning: sottod is PID 1, so the container will end before any file is "
                      "deleted. To finish the reset, run this command again in a one-off container "
-                     "with the same volume.\n";
+                     "with the same volume. Then run `sotto forget NAME` on a member.\n";
   }
   if (IsStoredLockVoter(node.state_dir, node.name)) {
     const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {

@@ -53,8 +53,9 @@ void AddLeave(Verb& root) {
                   .Details(
                       "The node keeps its files. The systemd service no longer starts at boot, "
                       "until you start it to rejoin. To remove the node for good, use "
-                      "`sotto reset` instead. After a leave, that also needs `sotto forget NAME` "
-                      "on a member. The exit status is 3 if no member confirmed the leave.");
+                      "`sotto reset` instead. If the node has already left, also run "
+                      "`sotto forget NAME` on a member. The exit status is 3 if no member "
+                      "confirmed the leave.");
   const auto may_stop_locks = std::make_shared<bool>();
   AddStopLocksFlag(verb, may_stop_locks.get());
   verb.Example("sotto leave --yes", "Leave without a confirmation prompt")
