@@ -328,7 +328,7 @@ void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.groups->AddNotes(&status->lasting_notes);
   parts_.group_audit->AddNotes(&status->lasting_notes);
   status->refusals = parts_.env->Refusals();
-  status->former_keys = FormerKeys(parts_.keys->ledger(), parts_.keys->keyring());
+  status->former_keys = parts_.keys->FormerKeys();
   if (std::optional<HealthNote> lockout = FindLockout(*status, status->former_keys);
       lockout && !parts_.issuers->has_ca_key_file()) {
     status->lasting_notes.push_back(*std::move(lockout));

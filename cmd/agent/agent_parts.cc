@@ -100,7 +100,7 @@ absl::StatusOr<FirstContacts> OpenStorage(bool accept_rollback, AgentParts& part
   if (IsServerStore(config) && !is_from_cache) {
     SOTTO_RETURN_IF_ERROR(CheckStoredEvictions(config, parts.tls->files(), *parts.database));
   }
-  parts.eviction_guard->GuardDatabase(&parts.keys->database(), &parts.keys->scheduler());
+  parts.eviction_guard->GuardDatabase(parts.database.get(), &parts.key_scheduler);
   parts.boot_number = parts.state->boot_number();  // OpenKeys has raised it
   const bool wants_hints = config.discovery.enabled && !is_from_cache;
   FirstContacts contacts =
@@ -122,8 +122,8 @@ void MakeAdmissions(AgentParts& parts) {
       [&parts] {
         KeyReconciler& keys = *parts.keys;
         keys.UpdateIdentity();
-        auto gift = CollectJoinSecrets(parts.config, keys.keyring(), *parts.database, keys.roster(),
-                                       &keys.access());
+        auto gift = CollectJoinSecrets(parts.config, keys.keyring(), *parts.database,
+                                       parts.roster(), &keys.access());
         // The new host recognizes the database by the current CA, which a restore may have erased.
         if (gift.ok() && IsRemoteStore(parts.config)) keys.RecordIdentity().IgnoreError();
         return gift;
@@ -273,7 +273,7 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
       Evictor::Parts{config.node.state_dir, parts.roster(), *parts.keys, *parts.hosts,
                      *parts.tokens, *parts.eviction_guard,
                      [&parts](const std::string& name) { return parts.ca->Forget(name); }});
-  parts.key_operations = std::make_unique<KeyOperations>(parts.keys.get());
+  parts.key_operations = std::make_unique<KeyOperations>(KeyOperations::PartsOf(*parts.keys));
   if (config.discovery.enabled) {
     const std::chrono::milliseconds interval(config.discovery.interval.millis());
     parts.discovery = std::make_unique<DiscoveryKeeper>(

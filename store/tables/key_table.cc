@@ -282,8 +282,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
   return Prepared{row.generation, row.id, false};
 }
 
-absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& params,
-                                uint64_t newest) {
+absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const TakeOverParams& params) {
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     if (const KeyRow* same = rows.Find(params.key->id())) {
@@ -292,11 +291,13 @@ absl::Status KeyTable::TakeOver(const KeyPolicy& policy, const PrepareParams& pa
           codes::kKeyReturns,
           absl::StrCat(Name(*same), " was removed, and a removed key cannot be used again"));
     }
-    if (rows.newest() != newest) {
+    if (rows.newest() != params.newest) {
       return CodedError(StatusCode::kAborted, codes::kRowChanged,
                         "a newer key was added to the database in the meantime");
     }
-    return AddPrepared(transaction, rows, policy, params, params.key).status();
+    const PrepareParams taken{params.key, params.automatic, kActorMember, /*is_separate=*/true,
+                              params.before_row};
+    return AddPrepared(transaction, rows, policy, taken, params.key).status();
   });
 }
 

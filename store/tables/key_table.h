@@ -124,10 +124,17 @@ class KeyTable {
   // A PREPARED key is given up; a RETIRED one is wiped once nobody needs it.
   absl::Status Remove(const RemoveParams& params);
 
+  struct TakeOverParams {
+    ClusterKeyRef key;  // never null
+    bool automatic = false;
+    uint64_t newest = 0;  // the highest generation that the caller has read
+    // As in PrepareParams.
+    std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
+  };
   // Adds a key that a member has handed over as the next generation, whatever is PREPARED already;
   // a key that is there stays as it is. KEY_RETURNS: it was REMOVED. ROW_CHANGED: the highest
   // generation is no longer `newest`, so that what was judged by it may be wrong.
-  absl::Status TakeOver(const KeyPolicy& policy, const PrepareParams& params, uint64_t newest);
+  absl::Status TakeOver(const KeyPolicy& policy, const TakeOverParams& params);
 
   // A raw UPDATE of the Systems row: whatever key it holds becomes PREPARED, and is activated by
   // itself; the ACTIVE one is OK. The codes of ParseClusterKey where it holds none; nothing has

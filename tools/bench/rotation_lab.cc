@@ -141,7 +141,8 @@ absl::Status RotationLab::Start() {
   lab_->Go();
   SOTTO_RETURN_IF_ERROR(Await("join", [this] { return AllCount(n()); }));
   if (options_.own_stores) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->keys.store().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
+                         keepers_[0]->keys.parts().store.Table());
   SOTTO_RETURN_IF_ERROR(Await("all in the table", [&] { return AllHold(*table, 1); }));
   const size_t end = n() - (options_.cut ? 1 : 0);
   for (size_t i = end - options_.without_database; i < end; ++i) *away_[i] = true;
@@ -161,7 +162,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
   ++rotations_;
   if (options_.own_stores) return RotateApart(number, key);
   KeyReconciler& keys = keepers_[0]->keys;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.store().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.parts().store.Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows before, table->Read());
   if (before.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const uint64_t old = before.active()->generation;
@@ -173,12 +174,13 @@ absl::StatusOr<double> RotationLab::Rotate() {
   Clock::time_point asked = begun - kAskAgain;
   const auto ask = [&](uint64_t generation) {
     if (Clock::now() - asked < kAskAgain) return;
-    keys.scheduler().Wake(KeyWake::kNow);
+    keys.parts().scheduler.Wake(KeyWake::kNow);
     const absl::StatusOr<ClusterRows> rows = table->Read();
     if (!rows.ok()) return;
-    KeyQuery query = keys.survey().QueryFor(*rows);
+    KeyQuery query = keys.parts().survey.QueryFor(*rows);
     query.generation = generation;
-    keys.survey().Await(keys.survey().Ask(query), keys.env().Now() + Duration::Seconds(12));
+    keys.parts().survey.Await(keys.parts().survey.Ask(query),
+                              keys.parts().env.Now() + Duration::Seconds(12));
     asked = Clock::now();
   };
   const absl::Status spread = Await(number + ", spreading", [&] {
@@ -191,7 +193,7 @@ absl::StatusOr<double> RotationLab::Rotate() {
     if (Counts(i)) params.must_hold.push_back(ClusterLab::NameOf(i));
   }
   SOTTO_RETURN_IF_ERROR(table->Activate(policy_, params));
-  keys.survey().NoteActivated(next.id);
+  keys.parts().survey.NoteActivated(next.id);
   SOTTO_RETURN_IF_ERROR(Await(number + ", sealing", [&] {
     ask(next.generation);
     return AllSeal(next.id) && NobodyNeeds(*table, old);
@@ -212,15 +214,15 @@ absl::StatusOr<double> RotationLab::Rotate() {
 absl::StatusOr<double> RotationLab::RotateApart(const std::string& number,
                                                 const ClusterKeyRef& key) {
   KeyReconciler& keys = keepers_[0]->keys;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.store().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keys.parts().store.Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   SOTTO_RETURN_IF_ERROR(Await(number + ", knowing all", [&] {
-    return keys.CheckReach(rows).ok() && keys.sharing().mode() == DatabaseMode::kSeparate;
+    return keys.CheckReach(rows).ok() && keys.parts().sharing.mode() == DatabaseMode::kSeparate;
   }));
   // As `sotto keys rotate`: the daemons do every step after this one.
   const Clock::time_point begun = Clock::now();
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared next,
-                         keys.driver().Prepare(*table, {key, true, kOperator}));
+                         keys.parts().driver.Prepare(*table, {key, true, kOperator}));
   SOTTO_RETURN_IF_ERROR(Await(number + ", sealing", [&] { return AllSeal(next.id); }));
   return Seconds(Clock::now() - begun);
 }
@@ -252,7 +254,7 @@ std::string RotationLab::OnRecord(KeyTable& table) const {
     absl::StrAppend(&out, " ", row.name, " ", row.held.value_or(0), " ", row.sealing.value_or(0),
                     " ", row.trouble, ";");
   }
-  const std::map<std::string, KeyAnswer> answers = keepers_[0]->keys.survey().Answers();
+  const std::map<std::string, KeyAnswer> answers = keepers_[0]->keys.parts().survey.Answers();
   for (const auto& [name, answer] : answers) {
     absl::StrAppend(&out, " ", name, " said ", answer.claim.held, ";");
   }
@@ -292,7 +294,8 @@ absl::Status RotationLab::Cut() {
 }
 
 absl::StatusOr<double> RotationLab::Heal() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, keepers_[0]->keys.store().Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table,
+                         keepers_[0]->keys.parts().store.Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table->Read());
   if (rows.active() == nullptr) return absl::InternalError("no key is ACTIVE");
   const KeyId active = rows.active()->id;

@@ -11,7 +11,6 @@
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/eviction/token_revocation.h"
-#include "cmd/agent/hosts/roster_inputs.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
@@ -43,16 +42,6 @@ absl::Status CheckLines(const std::string& lines, const std::string& name, const
   if (told.UntilMs(name) >= admitted_ms) return absl::OkStatus();
   return Invalid(absl::StrCat("the eviction is dated before ", name,
                               " joined. The clock of the host that signed it is behind"));
-}
-
-// Whether the host can read this node's key table. A server may be stalled, so it is not asked.
-bool SharesStore(KeyReconciler& keys, const std::string& name) {
-  // A missing row proves nothing on a remote server: `forget` or the host itself can delete it.
-  if (!keys.sharing().is_file()) return true;
-  if (keys.sharing().IsApart(name)) return false;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = keys.store().Table();
-  const absl::StatusOr<ClusterRows> rows = table.ok() ? (*table)->Read() : table.status();
-  return !rows.ok() || rows->FindMember(name) != nullptr;
 }
 
 // An eviction covers the admissions up to now, so a clock that is behind would revoke nothing.
@@ -90,7 +79,7 @@ absl::StatusOr<std::string> SignLines(AgentEnv& env, KeyReconciler& keys,
                            issuer.Evict({trust->cluster(), CertificateRole::kNode, order.name},
                                         env.AdmittedMsOf(order.name),
                                         env.UnixMs() + UnseenAdmissionMarginMs(env, order.name)));
-    removal.has_store_access = former.has_store_access || SharesStore(keys, order.name);
+    removal.has_store_access = former.has_store_access || keys.SharesStoreWith(order.name);
   }
   Evictions signed_now;
   signed_now.Add(lines, trust->cluster(), trust->authorities());
@@ -150,8 +139,7 @@ absl::StatusOr<EvictOutcome> RecordEviction(AgentEnv& env, KeyReconciler& keys,
     const bool is_live = IsLiving(member.state) && member.name != order.name;
     if (is_live && RunsEarlierRelease(member)) outcome.earlier_release.push_back(member.name);
   }
-  UpdateRoster(env, *view, &keys.roster());
-  outcome.down = keys.hosts().Down(ClusterRows());
+  outcome.down = keys.DownHosts(*view);
   const TrustStoreRef trust = env.Trust();
   const std::optional<Removal> removal = FindRemoval(trust->record(), order.name);
   outcome.has_store_access = removal && removal->has_store_access;

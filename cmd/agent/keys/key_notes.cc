@@ -53,10 +53,4 @@ std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring
   return notes;
 }
 
-std::set<KeyId> FormerKeys(const KeyLedger& ledger, const LocalKeyring& keyring) {
-  std::set<KeyId> former_keys = ledger.marks().With(KeyMark::kDestroyed);
-  for (const auto& [generation, id] : keyring.removed()) former_keys.insert(id);
-  return former_keys;
-}
-
 }  // namespace sotto

@@ -2,7 +2,6 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_NOTES_H_
 
-#include <set>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -16,9 +15,6 @@ namespace sotto {
 std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring& keyring,
                                  const KeyReport& report, const NodeView& view,
                                  std::vector<Unmet>* unmet);
-
-// The keys that this node has removed or destroyed, for FindLockout.
-std::set<KeyId> FormerKeys(const KeyLedger& ledger, const LocalKeyring& keyring);
 
 }  // namespace sotto
 

@@ -16,7 +16,6 @@
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
-#include "cmd/agent/keys/key_notes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -57,14 +56,13 @@ void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
 
 // No member would get a key from a node that is locked out. As in health, an issuer never counts as
 // locked out, because the other hosts can rejoin through it.
-absl::Status CheckNotLockedOut(KeyReconciler& keys) {
+absl::Status CheckNotLockedOut(const KeyOperations::Parts& parts) {
   AgentStatus status;
-  status.unix_ms = keys.env().UnixMs();
-  status.view = keys.env().View();
-  status.refusals = keys.env().Refusals();
-  const std::optional<HealthNote> lockout =
-      FindLockout(status, FormerKeys(keys.ledger(), keys.keyring()));
-  if (!lockout || MayHaveCaKey(keys.roster().options().state_dir)) return absl::OkStatus();
+  status.unix_ms = parts.env.UnixMs();
+  status.view = parts.env.View();
+  status.refusals = parts.env.Refusals();
+  const std::optional<HealthNote> lockout = FindLockout(status, parts.reconciler.FormerKeys());
+  if (!lockout || MayHaveCaKey(parts.roster.options().state_dir)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
 }
 
@@ -80,82 +78,91 @@ absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster
 }
 
 // Whether the Systems row has a value that the reconciler has neither imported nor rejected.
-bool HasUnseenUpdate(KeyReconciler& keys, const KeyRows& rows) {
-  if (rows.active() == nullptr || !rows.row_status.ok() || !keys.Report().status.ok()) return false;
+bool HasUnseenUpdate(const KeyOperations::Parts& parts, const KeyRows& rows) {
+  if (rows.active() == nullptr || !rows.row_status.ok() || !parts.reconciler.Report().status.ok())
+    return false;
   const absl::StatusOr<SystemsKey> found =
-      KeyInSystems(rows, keys.keyring().cluster(), keys.keyring().policy());
+      KeyInSystems(rows, parts.keyring.cluster(), parts.keyring.policy());
   if (!found.ok() || found->known == nullptr) return true;
   return found->known->state != KeyState::kActive && !found->known->automatic;
 }
 
 }  // namespace
 
+KeyOperations::Parts KeyOperations::PartsOf(KeyReconciler& reconciler) {
+  KeyParts& all = reconciler.parts();
+  return {all.options, all.env,     all.scheduler, all.database, all.roster, all.keyring,
+          all.ledger,  all.sharing, all.hosts,     all.store,    all.gossip, all.survey,
+          all.driver,  all.cleanup, all.repair,    all.probe,    reconciler};
+}
+
 bool KeyOperations::Ask(const KeyRows& rows, bool is_news, Instant deadline) {
   const MutexLock lock(ask_mutex_);
-  if (is_news) keys_.scheduler().Wake(KeyWake::kNow);
+  if (is_news) parts_.scheduler.Wake(KeyWake::kNow);
   const uint64_t active = rows.active() == nullptr ? 0 : rows.active()->generation;
   const std::pair table_state(active, rows.newest());
   // Answers from before a change of the table would show members as lagging.
   if (std::exchange(asked_about_, table_state) != table_state || is_news ||
-      env_.Now() - asked_ >= kAskAgain) {
-    KeyQuery query = keys_.survey().QueryFor(rows);
+      parts_.env.Now() - asked_ >= kAskAgain) {
+    KeyQuery query = parts_.survey.QueryFor(rows);
     // A generation makes the members that share the table read it.
     if (is_news && query.generation == 0) query.generation = active;
-    keys_.survey().Await(keys_.survey().Ask(query), deadline);
-    asked_ = env_.Now();
+    parts_.survey.Await(parts_.survey.Ask(query), deadline);
+    asked_ = parts_.env.Now();
     return true;
   }
-  const uint64_t open = keys_.survey().AnyOpen();
-  keys_.survey().Await(open, deadline);
+  const uint64_t open = parts_.survey.AnyOpen();
+  parts_.survey.Await(open, deadline);
   return open != 0;
 }
 
 void KeyOperations::AskAndRecord(KeyTable& table, bool is_news, Instant deadline) {
   ClusterRows rows = table.Read().value_or(ClusterRows());
   if (Ask(rows, is_news, deadline)) rows = table.Read().value_or(ClusterRows());
-  keys_.survey().RecordAnswers(rows, table);
+  parts_.survey.RecordAnswers(rows, table);
 }
 
 bool KeyOperations::AdmitReaders(KeyTable& table, Instant deadline, ClusterRows* rows) {
-  if (!keys_.probe().AdmitReaders(*rows, table, deadline)) return false;
+  if (!parts_.probe.AdmitReaders(*rows, table, deadline)) return false;
   absl::StatusOr<ClusterRows> now = table.Read();
   if (!now.ok()) return false;
   *rows = *std::move(now);
   Roster::Census census;
-  keys_.hosts().Observe(*rows, &census).IgnoreError();  // the next step reports a failed write
+  parts_.hosts.Observe(*rows, &census).IgnoreError();  // the next step reports a failed write
   return true;
 }
 
 // ---- the overview -------------------------------------------------------------------------------
 
 absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
-  const Instant deadline = env_.Now() + kAnswersWithin;
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
   KeyOverview out;
-  const std::shared_ptr<const NodeView> view = env_.View();
-  UpdateRoster(env_, *view, &keys_.roster());
-  out.cluster = keys_.keyring().cluster();
-  out.store_url = keys_.database().display_url();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  UpdateRoster(parts_.env, *view, &parts_.roster);
+  out.cluster = parts_.keyring.cluster();
+  out.store_url = parts_.database.display_url();
   out.leader = view->leader;
-  out.retire_after_s = keys_.settings().rotation.retire_after_ms / 1'000;
-  const KeyReport report = keys_.Report();
+  out.retire_after_s = parts_.settings.rotation.retire_after_ms / 1'000;
+  const KeyReport report = parts_.reconciler.Report();
   out.store = report.status;
   out.blocked = report.blocked;
 
-  const bool is_away = keys_.store().is_down() && !report.status.ok();
-  if (is_away) keys_.scheduler().Wake(KeyWake::kHint);
+  const bool is_away = parts_.store.is_down() && !report.status.ok();
+  if (is_away) parts_.scheduler.Wake(KeyWake::kHint);
   absl::StatusOr<std::shared_ptr<KeyTable>> table =
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
   // After an SQL UPDATE of the key, the overview would look settled until the next poll.
-  if (ask && rows.ok() && HasUnseenUpdate(keys_, *rows)) {
-    const Instant end = std::min(
-        deadline, env_.Now() + Duration::Millis(StepsWaitMs(keys_.database(), kImportWithinMs)));
+  if (ask && rows.ok() && HasUnseenUpdate(parts_, *rows)) {
+    const Instant end =
+        std::min(deadline, parts_.env.Now() +
+                               Duration::Millis(StepsWaitMs(parts_.database, kImportWithinMs)));
     do {
-      keys_.scheduler().Wake(KeyWake::kNotified);
-      if (!env_.Sleep(std::chrono::milliseconds(200))) break;
+      parts_.scheduler.Wake(KeyWake::kNotified);
+      if (!parts_.env.Sleep(std::chrono::milliseconds(200))) break;
       rows = ReadShared(**table);
-    } while (rows.ok() && HasUnseenUpdate(keys_, *rows) && env_.Now() < end);
-    out.store = keys_.Report().status;
+    } while (rows.ok() && HasUnseenUpdate(parts_, *rows) && parts_.env.Now() < end);
+    out.store = parts_.reconciler.Report().status;
   }
   const ClusterRows none;
   // The answers may name a key that was added during the wait.
@@ -171,7 +178,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   } else if (rows.ok()) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
-    out.next_rotation_ms = NextRotationAt(*rows, keys_.settings().rotation);
+    out.next_rotation_ms = NextRotationAt(*rows, parts_.settings.rotation);
     AddObstacles(*rows, report, &out);
   } else {
     out.store = rows.status();
@@ -183,11 +190,11 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
 }
 
 void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
-  out->unmet = keys_.FindUnmet(rows);
-  const KeyLedger& ledger = keys_.ledger();
-  const KeyAnswers answers = keys_.survey().Answers();
-  const std::set<std::string> programs = keys_.sharing().Get().programs;
-  const std::shared_ptr<const NodeView> view = env_.View();
+  out->unmet = parts_.reconciler.FindUnmet(rows);
+  const KeyLedger& ledger = parts_.ledger;
+  const KeyAnswers answers = parts_.survey.Answers();
+  const std::set<std::string> programs = parts_.sharing.Get().programs;
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   for (const MemberInfo& member : view->members) {
     if (!IsLiving(member.state)) continue;
     const auto answer = answers.find(member.name);
@@ -202,7 +209,7 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
       out->cannot_confirm.push_back(member.name);
     }
   }
-  if (ledger.HasLeak()) out->needing = keys_.cleanup().Needing(rows);
+  if (ledger.HasLeak()) out->needing = parts_.cleanup.Needing(rows);
   // The reconciler can destroy the keys during Needing(). The lock-out consent then expires, so the
   // list includes hosts that the operator agreed to lock out.
   out->has_leaked_keys = ledger.HasLeak();
@@ -210,7 +217,7 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
   const KeyLabels labels = ledger.labels();
   if (labels.leaks.size() > labels.OpenLeaks().size() ||
       !ledger.marks().With(KeyMark::kDestroyed).empty())
-    out->unconfirmed = keys_.cleanup().Unconfirmed(rows);
+    out->unconfirmed = parts_.cleanup.Unconfirmed(rows);
 }
 
 // Reports what would block the next rotation, even before it is due.
@@ -223,7 +230,7 @@ void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& repor
                              absl::StrCat(own_table.message(), "; ", ErrorCode(report.remark), ": ",
                                           report.remark.message()));
   }
-  absl::Status standing = keys_.CheckReach(rows);
+  absl::Status standing = parts_.reconciler.CheckReach(rows);
   if (standing.ok()) standing = own_table;
   if (standing.ok()) return;
   out->next_rotation_ms = 0;
@@ -231,8 +238,8 @@ void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& repor
 }
 
 void KeyOperations::AddKeys(const ClusterRows& rows, bool removed, KeyOverview* out) const {
-  const NodeKeys ring = keys_.keyring().ring();
-  const uint64_t sealed = env_.CountFrames().frames_sealed;
+  const NodeKeys ring = parts_.keyring.ring();
+  const uint64_t sealed = parts_.env.CountFrames().frames_sealed;
   for (auto row = rows.keys.rbegin(); row != rows.keys.rend(); ++row) {
     if (row->state == KeyState::kRemoved && !removed) continue;
     KeyRowView view;
@@ -256,7 +263,7 @@ void KeyOperations::AddKeys(const ClusterRows& rows, bool removed, KeyOverview* 
 
 // Without the table: what this node has.
 void KeyOperations::AddHeldKeys(KeyOverview* out) const {
-  const NodeKeys ring = keys_.keyring().ring();
+  const NodeKeys ring = parts_.keyring.ring();
   for (const NodeKey& held : ring.keys) {
     KeyRowView view;
     view.generation = held.key->generation();
@@ -267,14 +274,14 @@ void KeyOperations::AddHeldKeys(KeyOverview* out) const {
     view.kek = KekText(held.wrapped);
     view.algorithm = held.key->algorithm();
     view.held_here = true;
-    if (view.seals_here) view.frames_sealed = env_.CountFrames().frames_sealed;
+    if (view.seals_here) view.frames_sealed = parts_.env.CountFrames().frames_sealed;
     out->keys.push_back(std::move(view));
   }
 }
 
 // A member with another database has no row here, so its last answer is kept while it is down.
 KeyAnswers KeyOperations::Heard(const NodeView& view) {
-  const KeyAnswers answers = keys_.survey().Answers();
+  const KeyAnswers answers = parts_.survey.Answers();
   const MutexLock lock(heard_mutex_);
   for (const auto& [name, answer] : answers) heard_[name] = answer;
   std::set<std::string_view> known;
@@ -284,9 +291,9 @@ KeyAnswers KeyOperations::Heard(const NodeView& view) {
 }
 
 void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
-  const KeyClaim own = keys_.gossip().OwnClaim(env_.View()->sealing_key);
-  const Roster::Census census = keys_.roster().Get();
-  const int64_t now_ms = env_.UnixMs();
+  const KeyClaim own = parts_.gossip.OwnClaim(parts_.env.View()->sealing_key);
+  const Roster::Census census = parts_.roster.Get();
+  const int64_t now_ms = parts_.env.UnixMs();
   std::map<std::string, KeyHolderView> holders;
   for (const KeyMember& row : rows.members) {
     KeyHolderView& holder = holders[row.name];
@@ -296,7 +303,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     holder.seen_s_ago = std::max<double>(0, static_cast<double>(now_ms - row.last_seen_ms) / 1e3);
     holder.in_store = true;
   }
-  const std::shared_ptr<const NodeView> view = env_.View();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   const KeyAnswers heard = Heard(*view);
   for (const MemberInfo& member : view->members) {
     const bool is_gone =
@@ -309,7 +316,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     if (member.is_self) {
       claim = &own;
       holder.seen_s_ago = 0;
-      holder.key_drops = env_.CountFrames().key_drops;
+      holder.key_drops = parts_.env.CountFrames().key_drops;
       holder.answered = true;
     } else if (answer != heard.end()) {
       const int64_t age_ms = now_ms - answer->second.at_ms;
@@ -324,7 +331,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
-  for (const std::string& name : keys_.hosts().Down(rows)) holders[name];
+  for (const std::string& name : parts_.hosts.Down(rows)) holders[name];
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
@@ -334,27 +341,27 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
 // ---- the steps ----------------------------------------------------------------------------------
 
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
-  const absl::Status status = keys_.Report().status;
+  const absl::Status status = parts_.reconciler.Report().status;
   if (ErrorCode(status) == codes::kEvicted) return status;
-  const bool was_away = keys_.store().is_down() && IsRetryable(status, RetryWithin::kService);
-  if (was_away) keys_.scheduler().Wake(KeyWake::kNow);
-  const bool is_near_server = keys_.database().dialect() != SqlDialect::kSqlite &&
-                              keys_.database().round_trip() <= kProbedRoundTripMax;
+  const bool was_away = parts_.store.is_down() && IsRetryable(status, RetryWithin::kService);
+  if (was_away) parts_.scheduler.Wake(KeyWake::kNow);
+  const bool is_near_server = parts_.database.dialect() != SqlDialect::kSqlite &&
+                              parts_.database.round_trip() <= kProbedRoundTripMax;
   if (was_away || is_near_server) {
     // A short probe tells whether the server is down, without the usual retries.
     const absl::Status probe =
-        ReadSchemaVersion(keys_.database(), std::chrono::steady_clock::now() + kProbeWithin)
+        ReadSchemaVersion(parts_.database, std::chrono::steady_clock::now() + kProbeWithin)
             .status();
     if (was_away && !probe.ok()) return status;
     if (IsServerDown(probe)) return probe;
   }
-  return keys_.store().Table();
+  return parts_.store.Table();
 }
 
 absl::StatusOr<ClusterRows> KeyOperations::ReadShared(KeyTable& table) const {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
-  keys_.hosts().DropUncounted(&rows);
-  keys_.CorrectKeyTimes(&rows);
+  parts_.hosts.DropUncounted(&rows);
+  parts_.reconciler.CorrectKeyTimes(&rows);
   return rows;
 }
 
@@ -377,33 +384,34 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
-  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(keys_));
-  const Instant deadline = env_.Now() + kAnswersWithin;
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
   // The answers tell who cannot receive keys.
   Ask(rows, /*is_news=*/false, deadline);
-  if (!keys_.CheckReach(rows, order.skip).ok()) {
+  if (!parts_.reconciler.CheckReach(rows, order.skip).ok()) {
     Ask(rows, /*is_news=*/true, deadline);
     AdmitReaders(*table, deadline, &rows);
-    SOTTO_RETURN_IF_ERROR(keys_.CheckReach(rows, order.skip));
+    SOTTO_RETURN_IF_ERROR(parts_.reconciler.CheckReach(rows, order.skip));
   }
   const KeyRow* newest = rows.newest_usable();
-  const bool is_stale = newest != nullptr && keys_.ledger().Verdict(newest->id) != KeyMark::kNone;
+  const bool is_stale = newest != nullptr && parts_.ledger.Verdict(newest->id) != KeyMark::kNone;
   SOTTO_ASSIGN_OR_RETURN(
       const KeyTable::Prepared prepared,
-      is_stale ? keys_.driver().Replace(*table, order.actor, order.skip)
-               : keys_.driver().Prepare(*table, {nullptr, order.automatic, order.actor}));
+      is_stale ? parts_.driver.Replace(*table, order.actor, order.skip)
+               : parts_.driver.Prepare(*table, {nullptr, order.automatic, order.actor}));
   return Describe(prepared, *table, deadline);
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
-  const Instant deadline = env_.Now() + kAnswersWithin;
-  if (const absl::Status status = keys_.Report().status; ErrorCode(status) == codes::kEvicted) {
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
+  if (const absl::Status status = parts_.reconciler.Report().status;
+      ErrorCode(status) == codes::kEvicted) {
     return status;
   }
   if (order.leaked) {
-    SOTTO_RETURN_IF_ERROR(keys_.cleanup().Begin({order.lock_out.begin(), order.lock_out.end()}));
+    SOTTO_RETURN_IF_ERROR(parts_.cleanup.Begin({order.lock_out.begin(), order.lock_out.end()}));
   }
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   // One failed read ends the request, before further calls wait for their deadlines too.
@@ -412,12 +420,12 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
   Ask(rows, /*is_news=*/true, deadline);
   AdmitReaders(*table, deadline, &rows);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
-                         keys_.driver().Replace(*table, order.actor, order.skip));
+                         parts_.driver.Replace(*table, order.actor, order.skip));
   return Describe(prepared, *table, deadline);
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
-  const Instant deadline = env_.Now() + kAnswersWithin;
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, ReadShared(*table));
   RotationDriver::Activation activation{
@@ -425,20 +433,20 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
   if (order.retire_after_s) activation.retire_after_ms = *order.retire_after_s * 1'000;
   // If two databases got a key at the same time, the newer key wins.
   if (const KeyRow* next = rows.next();
-      next != nullptr && keys_.sharing().mode() == DatabaseMode::kSeparate) {
+      next != nullptr && parts_.sharing.mode() == DatabaseMode::kSeparate) {
     activation.generation = std::max(order.generation, next->generation);
   }
-  std::vector<LivingMember> living = keys_.survey().Living(rows);
-  while (keys_.driver().AwaitsMemberList(activation, rows, living) && env_.Now() < deadline &&
-         env_.Sleep(std::chrono::milliseconds(100))) {
-    living = keys_.survey().Living(rows);
+  std::vector<LivingMember> living = parts_.survey.Living(rows);
+  while (parts_.driver.AwaitsMemberList(activation, rows, living) && parts_.env.Now() < deadline &&
+         parts_.env.Sleep(std::chrono::milliseconds(100))) {
+    living = parts_.survey.Living(rows);
   }
   if (!Lacking(rows, living, activation.generation).empty()) {
     AskAndRecord(*table, /*is_news=*/false, deadline);
     SOTTO_ASSIGN_OR_RETURN(rows, ReadShared(*table));
-    living = keys_.survey().Living(rows);
+    living = parts_.survey.Living(rows);
   }
-  SOTTO_RETURN_IF_ERROR(keys_.driver().Activate(activation, rows, living, *table));
+  SOTTO_RETURN_IF_ERROR(parts_.driver.Activate(activation, rows, living, *table));
   Ask(table->ReadWith({}).value_or(KeyRows()), /*is_news=*/true, deadline);
   return absl::OkStatus();
 }
@@ -447,13 +455,13 @@ absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
 // they seal with.
 absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
                                               const RemoveOrder& order) const {
-  const KeyAnswers answers = keys_.survey().Answers();
+  const KeyAnswers answers = parts_.survey.Answers();
   std::vector<std::string> needed;
-  std::vector<std::string> known = keys_.hosts().Down(rows);
-  for (LivingMember& member : keys_.survey().Living(rows)) known.push_back(std::move(member.name));
+  std::vector<std::string> known = parts_.hosts.Down(rows);
+  for (LivingMember& member : parts_.survey.Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
   for (const std::string& name : known) {
-    const bool counts = name != keys_.settings().node && rows.FindMember(name) == nullptr;
+    const bool counts = name != parts_.settings.node && rows.FindMember(name) == nullptr;
     if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
     const auto answer = answers.find(name);
     const KeyRow* sealing =
@@ -469,7 +477,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
 
 absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order) {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
-  const std::set<std::string> uncounted = keys_.hosts().Uncounted(rows);
+  const std::set<std::string> uncounted = parts_.hosts.Uncounted(rows);
   rows.DropMembers(uncounted);
   const KeyRow* row = rows.Find(order.generation);
   const bool was_used = row != nullptr && row->activated_ms != 0;
@@ -479,14 +487,14 @@ absl::Status KeyOperations::TryRemove(KeyTable& table, const RemoveOrder& order)
   SOTTO_RETURN_IF_ERROR(table.Remove({order.generation, order.lock_out, order.actor, uncounted}));
   if (row == nullptr) return absl::OkStatus();
   // The schedule lets a host that was down trade this key for the new one. An operator ends that.
-  keys_.survey().NoteRemoved(row->id);
-  if (was_used || row->state == KeyState::kRetired) return keys_.cleanup().Destroy({row->id});
-  keys_.keyring().ForgetSecretOf(row->id);
+  parts_.survey.NoteRemoved(row->id);
+  if (was_used || row->state == KeyState::kRetired) return parts_.cleanup.Destroy({row->id});
+  parts_.keyring.ForgetSecretOf(row->id);
   return absl::OkStatus();
 }
 
 absl::Status KeyOperations::RemoveKey(const RemoveOrder& order) {
-  const Instant deadline = env_.Now() + kAnswersWithin;
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_RETURN_IF_ERROR(table->Read().status());
   // A live member's row may be older than what it does.
@@ -511,14 +519,15 @@ absl::StatusOr<std::vector<KeyEvent>> KeyOperations::KeyHistory(uint64_t limit) 
 // Members refuse this node for its key, and none takes it in: the store is not to be set to what is
 // held here.
 absl::Status KeyOperations::CheckNotSplit() const {
-  const std::shared_ptr<const NodeView> view = env_.View();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   const bool has_company = std::any_of(
       view->members.begin(), view->members.end(),
       [](const MemberInfo& member) { return !member.is_self && IsLiving(member.state); });
   if (has_company) return absl::OkStatus();
-  const std::vector<Refusal> refusals = env_.Refusals();
+  const std::vector<Refusal> refusals = parts_.env.Refusals();
   const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [&](const Refusal& refusal) {
-    return refusal.code == codes::kKeyMismatch && env_.UnixMs() - refusal.unix_ms < kMismatchMs;
+    return refusal.code == codes::kKeyMismatch &&
+           parts_.env.UnixMs() - refusal.unix_ms < kMismatchMs;
   });
   if (last == refusals.rend()) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyMismatch, last->message);
@@ -526,17 +535,17 @@ absl::Status KeyOperations::CheckNotSplit() const {
 
 absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                                                                 const std::string& actor) {
-  const Instant deadline = env_.Now() + kAnswersWithin;
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   bool repaired = false;
   const absl::Status not_split = CheckNotSplit();
   if (repair && not_split.ok()) {
-    const absl::Status status = keys_.repair().Restore(*table, actor);
+    const absl::Status status = parts_.repair.Restore(*table, actor);
     repaired = status.ok();
     if (!status.ok() && ErrorCode(status) != codes::kKeyState) return status;
     if (repaired) {
       AskAndRecord(*table, /*is_news=*/true, deadline);
-      AwaitMemberRows(env_, *table, keys_.survey());
+      AwaitMemberRows(parts_.env, *table, parts_.survey);
     }
   }
   // A member with another database reports its keys by id.
@@ -554,25 +563,25 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
                         : CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
                                      "the table ClusterKeys must have exactly one ACTIVE key"));
   add("the table is as new as this node's keys",
-      IsBehind(rows, keys_.keyring().generation_seen())
-          ? Rollback(rows, keys_.keyring().generation_seen())
+      IsBehind(rows, parts_.keyring.generation_seen())
+          ? Rollback(rows, parts_.keyring.generation_seen())
           : absl::OkStatus());
   for (const KeyRow& row : rows.keys) {
     if (row.state == KeyState::kRemoved) continue;
-    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), keys_.keyring().policy());
+    absl::StatusOr<ClusterKeyRef> key = KeyOfRow(row, table->cluster(), parts_.keyring.policy());
     absl::Status status = key.ok() ? SelfTestKey(**key) : key.status();
     add(absl::StrCat("generation ", row.generation, " (", ToString(row.id),
                      ") passes an encryption test"),
         std::move(status));
   }
   add(absl::StrCat("the row ", rows.row, " holds the ACTIVE key"),
-      CheckSystemsRow(rows, table->cluster(), keys_.keyring().policy()));
+      CheckSystemsRow(rows, table->cluster(), parts_.keyring.policy()));
   add("the keys were not moved to another store", CheckNotMoved(rows));
-  const std::vector<LivingMember> living = keys_.survey().Living(rows);
+  const std::vector<LivingMember> living = parts_.survey.Living(rows);
   // SQLite files are separate by design.
-  if (!keys_.sharing().is_file()) {
-    const absl::Status reach = keys_.CheckReach(rows);
-    checks.push_back(keys_.probe().Verify(living, NotSharing(rows, living), deadline));
+  if (!parts_.sharing.is_file()) {
+    const absl::Status reach = parts_.reconciler.CheckReach(rows);
+    checks.push_back(parts_.probe.Verify(living, NotSharing(rows, living), deadline));
     if (checks.back().status.ok() && !reach.ok()) checks.back() = {kSharedStoreCheck, reach};
   }
   add("every live member holds the ACTIVE key", [&]() -> absl::Status {

@@ -19,8 +19,28 @@ namespace sotto {
 
 class KeyOperations final : public KeyAdmin {
  public:
-  // The reconciler is borrowed.
-  explicit KeyOperations(KeyReconciler* keys) : keys_(*keys) {}
+  struct Parts {
+    const KeySettings& settings;
+    AgentEnv& env;
+    KeyScheduler& scheduler;
+    Database& database;
+    Roster& roster;
+    LocalKeyring& keyring;
+    const KeyLedger& ledger;
+    const SharingWatch& sharing;
+    KeyHosts& hosts;
+    KeyStore& store;
+    const KeyGossip& gossip;
+    KeySurvey& survey;
+    RotationDriver& driver;
+    LeakCleanup& cleanup;
+    TableRepair& repair;
+    StoreProbe& probe;
+    KeyReconciler& reconciler;
+  };
+  static Parts PartsOf(KeyReconciler& reconciler);
+
+  explicit KeyOperations(const Parts& parts) : parts_(parts) {}
 
   absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
   absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override;
@@ -56,8 +76,7 @@ class KeyOperations final : public KeyAdmin {
   // Fails quickly if this node is evicted or the database is known to be down.
   absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
 
-  KeyReconciler& keys_;
-  AgentEnv& env_ = keys_.env();
+  const Parts parts_;
   Mutex ask_mutex_;  // one question at a time
   Instant asked_ ABSL_GUARDED_BY(ask_mutex_);
   std::pair<uint64_t, uint64_t> asked_about_

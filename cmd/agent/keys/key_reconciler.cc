@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/hosts/roster_inputs.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -66,21 +67,21 @@ absl::Status AdoptSystemsKey(KeyTable& table, const LocalKeyring& keyring,
 
 KeyReconciler::KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster,
                              KeyScheduler* scheduler)
-    : options_(std::move(options)), env_(*env), roster_(*roster), scheduler_(*scheduler) {
-  ledger_.NoteDamage(roster_.damage());
-  ledger_.NoteDamage(sharing_.damage());
-  const std::string& state_dir = roster_.options().state_dir;
-  if (ledger_.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
-    ledger_.NoteDamage(
+    : options_(std::move(options)), env_(*env), parts_{options_, env_, *roster, *scheduler} {
+  parts_.ledger.NoteDamage(parts_.roster.damage());
+  parts_.ledger.NoteDamage(parts_.sharing.damage());
+  const std::string& state_dir = parts_.roster.options().state_dir;
+  if (parts_.ledger.had_history() && !state_dir.empty() && !Roster::Exists(state_dir)) {
+    parts_.ledger.NoteDamage(
         absl::DataLossError(StateDirectory(state_dir).PathOf(StateFile::kRoster) + " is missing"));
   }
   // From now on each of the files proves that the others existed. A step reports a failure.
-  if (ledger_.Save().ok()) roster_.Save().IgnoreError();
+  if (parts_.ledger.Save().ok()) parts_.roster.Save().IgnoreError();
   scheduler->Add(this);
   report_.status = options_.table_status;
   if (report_.status.ok()) report_.last_read_ms = env->UnixMs();  // the start has read the table
   report_.from_cache = options_.from_cache;
-  report_.kek = KekOf(keyring_.ring());
+  report_.kek = KekOf(parts_.keyring.ring());
 }
 
 KeyReport KeyReconciler::Report() const {
@@ -94,8 +95,8 @@ void KeyReconciler::Step() {
   const Instant begun = env_.Now();
   write_status_ = absl::OkStatus();
   UpdateIdentity();
-  refresh_due_ = ledger_.ApplyToKeyring() || refresh_due_;
-  const absl::StatusOr<std::shared_ptr<KeyTable>> table = store_.Table();
+  refresh_due_ = parts_.ledger.ApplyToKeyring() || refresh_due_;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = parts_.store.Table();
   absl::StatusOr<TableRead> loaded =
       table.ok() ? absl::StatusOr<TableRead>(ReadTable(**table)) : table.status();
   absl::Status status = loaded.ok() ? loaded->status : loaded.status();
@@ -104,36 +105,37 @@ void KeyReconciler::Step() {
   if (has_rows) {
     Reconcile(&*loaded, **table);
   } else {
-    sampler_.set_reads_all(false);  // no key can change
+    parts_.sampler.set_reads_all(false);  // no key can change
     const bool is_row_alone = IsNotAllowed(status);
     if (is_row_alone) status = ReadSystemsRowOnly();
-    keyring_.NoteTrouble(status);
-    if (options_.cache != nullptr) options_.cache->Prune(keyring_.ring(), status);
+    parts_.keyring.NoteTrouble(status);
+    if (options_.cache != nullptr) options_.cache->Prune(parts_.keyring.ring(), status);
     is_read = is_row_alone && status.ok();
     RefreshNode();
     // The key change after the confirmation needs a row of every member.
     if (loaded.ok() && ErrorCode(status) == codes::kStoreExposed)
       Acknowledge(loaded->rows, **table);
   }
-  store_.set_down(!is_read);
+  parts_.store.set_down(!is_read);
   if (has_rows || ErrorCode(status) == codes::kStoreOtherCluster) {
     identity_log_.Report(env_, "identity_not_recorded", RecordIdentity(), LogLevel::kInfo);
   }
   // This also stores what the node learned from members while the database was down.
-  absl::Status saved = ledger_.Save();
+  absl::Status saved = parts_.ledger.Save();
   if (options_.cache != nullptr) {
-    const bool is_withheld = !access_.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
-    options_.cache->SetWithheld(is_withheld, keyring_.ring());
+    const bool is_withheld =
+        !parts_.access.CheckNoneLost().ok() && ErrorCode(status) != codes::kEvicted;
+    options_.cache->SetWithheld(is_withheld, parts_.keyring.ring());
   }
-  saved.Update(access_.Save());
+  saved.Update(parts_.access.Save());
   state_log_.Report(env_, "state_not_kept", saved, LogLevel::kWarn);
   write_status_.Update(saved);
-  if (!write_status_.ok()) scheduler_.Wake(KeyWake::kHint);
+  if (!write_status_.ok()) parts_.scheduler.Wake(KeyWake::kHint);
   Publish(status, has_rows ? &loaded->rows : nullptr);
-  gossip_.AnswerHeld();
-  gossip_.SeekMissing();
+  parts_.gossip.AnswerHeld();
+  parts_.gossip.SeekMissing();
   std::vector<HealthNote> row_notes;
-  if (has_rows) row_notes = row_watch_.Observe(loaded->rows);
+  if (has_rows) row_notes = parts_.row_watch.Observe(loaded->rows);
   const MutexLock lock(mutex_);
   if (has_rows) report_.row_notes = std::move(row_notes);
   report_.read_time = std::chrono::microseconds((env_.Now() - begun).nanos() / 1'000);
@@ -144,30 +146,31 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
   using IfForeign = TableOrders::IfForeign;
   TableRead loaded;
   absl::StatusOr<KeyRows> rows =
-      orders_.AttachForOrders(table, IfForeign::kSkip).ReadWith(sampler_.NextQuery());
+      parts_.orders.AttachForOrders(table, IfForeign::kSkip).ReadWith(parts_.sampler.NextQuery());
   if (!rows.ok()) {
     loaded.status = rows.status();
     return loaded;
   }
-  sampler_.OnRead(*rows);
-  repair_.KeepOwnRow(&*rows, table);
-  if (orders_.is_table_behind()) {
+  parts_.sampler.OnRead(*rows);
+  parts_.repair.KeepOwnRow(&*rows, table);
+  if (parts_.orders.is_table_behind()) {
     ForgetRevoked(*rows, table);
     // A node that sees a majority knows every CA of the cluster.
-    const IfForeign if_foreign = hosts_.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
-    write_status_.Update(orders_.AttachForOrders(table, if_foreign).RunHook());
+    const IfForeign if_foreign =
+        parts_.hosts.SeesMajority() ? IfForeign::kDiscardOnce : IfForeign::kSkip;
+    write_status_.Update(parts_.orders.AttachForOrders(table, if_foreign).RunHook());
   } else {
-    evicted_rows_.Observe(*rows, roster_, env_.UnixMs());
+    parts_.evicted_rows.Observe(*rows, parts_.roster, env_.UnixMs());
   }
-  refresh_due_ = ledger_.ApplyToKeyring() || refresh_due_;
-  loaded.status = repair_.Check(*rows);
+  refresh_due_ = parts_.ledger.ApplyToKeyring() || refresh_due_;
+  loaded.status = parts_.repair.Check(*rows);
   if (!loaded.status.ok()) {
     loaded.rows = *std::move(rows);
     return loaded;
   }
-  loaded = keyring_.Judge(*std::move(rows));
+  loaded = parts_.keyring.Judge(*std::move(rows));
   // The key that was in use until now may be one that must be destroyed.
-  if (loaded.ring_changed) ledger_.ApplyToKeyring();
+  if (loaded.ring_changed) parts_.ledger.ApplyToKeyring();
   refresh_due_ = refresh_due_ || loaded.ring_changed;
   return loaded;
 }
@@ -176,7 +179,7 @@ TableRead KeyReconciler::LoadKeys(KeyTable& table) {
 void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
   std::vector<KeyMember> members = rows.seen_members();
   MemberQuery unread;
-  for (const std::string& name : evicted_rows_.Names()) {
+  for (const std::string& name : parts_.evicted_rows.Names()) {
     if (!rows.LookUpMember(name).has_value()) unread.names.insert(name);
   }
   if (!unread.names.empty()) {
@@ -184,74 +187,76 @@ void KeyReconciler::ForgetRevoked(const KeyRows& rows, KeyTable& table) {
     members.insert(members.end(), more.seen_members().begin(), more.seen_members().end());
   }
   for (const KeyMember& row : members) {
-    if (row.name != options_.node && IsRevoked(roster_.FateOf(row.name)))
+    if (row.name != options_.node && IsRevoked(parts_.roster.FateOf(row.name)))
       table.ForgetMember(row.name).IgnoreError();
   }
 }
 
 TableRead KeyReconciler::ReadTable(KeyTable& table) {
   TableRead loaded = LoadKeys(table);
-  if (repair_.AwaitsDataLoad(&loaded, table)) return loaded;
+  if (parts_.repair.AwaitsDataLoad(&loaded, table)) return loaded;
   const auto read_again = [&] { loaded = LoadKeys(table); };
   if (ErrorCode(loaded.status) == codes::kKeyTableEmpty) {
     loaded.read = false;
-    loaded.status = AdoptSystemsKey(table, keyring_, options_.node);
+    loaded.status = AdoptSystemsKey(table, parts_.keyring, options_.node);
     if (loaded.status.ok()) read_again();
   }
   // After the last confirmation all members repair at once, so another one may have been faster.
-  const bool is_confirmed = store_log_.code() == codes::kStoreExposed && access_.Lost().empty();
-  if (repair_.Run(loaded, table) || is_confirmed) read_again();
-  if (repair_.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
+  const bool is_confirmed =
+      store_log_.code() == codes::kStoreExposed && parts_.access.Lost().empty();
+  if (parts_.repair.Run(loaded, table) || is_confirmed) read_again();
+  if (parts_.repair.AwaitsConfirmation(&loaded) || !loaded.read) return loaded;
   ObserveMembers(loaded.rows);
-  if (sharing_.mode() != DatabaseMode::kShared && StoreTakenKeys(loaded.rows.newest(), table))
+  if (parts_.sharing.mode() != DatabaseMode::kShared && StoreTakenKeys(loaded.rows.newest(), table))
     read_again();
   const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded.rows);
-  if (loaded.read && all && survey_.RecordAnswers(*all, table)) read_again();
+  if (loaded.read && all && parts_.survey.RecordAnswers(*all, table)) read_again();
   if (loaded.read && loaded.status.ok()) {
-    const absl::StatusOr<bool> removed = cleanup_.RemoveDestroyed(loaded.rows, table);
+    const absl::StatusOr<bool> removed = parts_.cleanup.RemoveDestroyed(loaded.rows, table);
     write_status_.Update(removed.status());
     if (removed.value_or(false)) read_again();
   }
-  if (loaded.read && loaded.status.ok()) repair_.LogSkippedKeys(loaded.rows);
+  if (loaded.read && loaded.status.ok()) parts_.repair.LogSkippedKeys(loaded.rows);
   if (loaded.read && loaded.external) FollowSystemsRow(&loaded, table);
   return loaded;
 }
 
 void KeyReconciler::ObserveMembers(const KeyRows& rows) {
   Roster::Census census;
-  write_status_.Update(hosts_.Observe(rows, &census));
-  if (census.dead.empty()) ledger_.OnCaughtUp(census.live.empty() && census.left.empty());
+  write_status_.Update(parts_.hosts.Observe(rows, &census));
+  if (census.dead.empty()) parts_.ledger.OnCaughtUp(census.live.empty() && census.left.empty());
   // If every node asked at each join, every member would answer every other. So a node asks ahead
   // of a key change only where the rows do not show who shares its store, and asks members of
   // earlier releases whether they can receive keys.
-  const bool rows_tell = sharing_.is_file() && !sharing_.HasUnsure();
-  if (!rows_tell && sharing_.WantsAnswers(env_.SteadyMs())) survey_.Ask({});
+  const bool rows_tell = parts_.sharing.is_file() && !parts_.sharing.HasUnsure();
+  if (!rows_tell && parts_.sharing.WantsAnswers(env_.SteadyMs())) parts_.survey.Ask({});
   std::vector<std::string> unasked;
   for (const std::string& name : census.unasked) {
-    if (sharing_.IsApart(name)) unasked.push_back(name);
+    if (parts_.sharing.IsApart(name)) unasked.push_back(name);
   }
   if (unasked.empty()) return;
-  if (survey_.SinceLastAsk() >= 2 * kKeyQueryTimeoutMs) survey_.Ask({}, std::move(unasked));
-  scheduler_.Wake(KeyWake::kHint);
+  if (parts_.survey.SinceLastAsk() >= 2 * kKeyQueryTimeoutMs)
+    parts_.survey.Ask({}, std::move(unasked));
+  parts_.scheduler.Wake(KeyWake::kHint);
 }
 
 // A key from a member is in this store before the node reports that it holds the key.
 bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
   absl::Status status;
-  const std::vector<NodeKey> taken = keyring_.TakenKeys();
+  const std::vector<NodeKey> taken = parts_.keyring.TakenKeys();
   for (const NodeKey& key : taken) {
-    KeyTable::PrepareParams params{key.key, key.automatic, kActorMember, /*is_separate=*/true};
+    KeyTable::TakeOverParams params{key.key, key.automatic, newest++};
     params.before_row = [this, &key](const ClusterKey& /*stored*/) {
-      SOTTO_RETURN_IF_ERROR(keyring_.NoteStored(key));
-      return ledger_.Save();
+      SOTTO_RETURN_IF_ERROR(parts_.keyring.NoteStored(key));
+      return parts_.ledger.Save();
     };
-    status.Update(orders_.Attach(table, TableOrders::IfForeign::kSkip)
-                      .TakeOver(keyring_.policy(), params, newest++));
+    status.Update(parts_.orders.Attach(table, TableOrders::IfForeign::kSkip)
+                      .TakeOver(parts_.keyring.policy(), params));
   }
   if (ErrorCode(status) == codes::kKeyReturns) return false;  // the keyring drops such a key
   if (!status.ok()) {
-    keyring_.KeepTaken();
-    scheduler_.Wake(KeyWake::kHint);
+    parts_.keyring.KeepTaken();
+    parts_.scheduler.Wake(KeyWake::kHint);
   }
   taken_log_.Report(env_, "key_not_stored", UnlessRaced(status), LogLevel::kError);
   // The read of a moved table already reports STORE_MOVED, which has the right advice.
@@ -261,18 +266,18 @@ bool KeyReconciler::StoreTakenKeys(uint64_t newest, KeyTable& table) {
 
 // Somebody has written a new key into the Systems row.
 void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
-  if (sharing_.WantsAnswers(env_.SteadyMs())) survey_.Ask({});
+  if (parts_.sharing.WantsAnswers(env_.SteadyMs())) parts_.survey.Ask({});
   const std::optional<ClusterRows> all = ClusterRows::IfComplete(loaded->rows);
-  if (!all || survey_.AnyOpen() != 0) return;
+  if (!all || parts_.survey.AnyOpen() != 0) return;
   if (const absl::Status reach = CheckReach(*all); !reach.ok()) {
     loaded->status = WithContext(
         reach, absl::StrCat("the row ", loaded->rows.row, " holds a new key, which is not used"));
     return;
   }
   // The new value would otherwise block an urgent replacement, or a rotation that has begun.
-  const bool is_urgent =
-      loaded->rows.next() != nullptr || ledger_.Verdict(keyring_.ring().sealing) != KeyMark::kNone;
-  loaded->status = driver_.ImportSystemsKey(table, is_urgent);
+  const bool is_urgent = loaded->rows.next() != nullptr ||
+                         parts_.ledger.Verdict(parts_.keyring.ring().sealing) != KeyMark::kNone;
+  loaded->status = parts_.driver.ImportSystemsKey(table, is_urgent);
   if (!loaded->status.ok()) return;
   env_.Log({LogLevel::kInfo,
             "key_written_by_hand",
@@ -285,9 +290,9 @@ void KeyReconciler::FollowSystemsRow(TableRead* loaded, KeyTable& table) {
 absl::Status KeyReconciler::ReadSystemsRowOnly() {
   SystemsTable table(options_.database);
   SOTTO_ASSIGN_OR_RETURN(const StoredKey stored,
-                         LoadClusterKey(table, options_.cluster, keyring_.policy()));
-  ledger_.NoteRowKey(stored.key->id());
-  const NodeKeys ring = keyring_.ring();
+                         LoadClusterKey(table, options_.cluster, parts_.keyring.policy()));
+  parts_.ledger.NoteRowKey(stored.key->id());
+  const NodeKeys ring = parts_.keyring.ring();
   const NodeKey* key = ring.Find(ring.sealing);
   if (key != nullptr && key->key->secret() == stored.key->secret()) return absl::OkStatus();
   return CodedError(
@@ -301,27 +306,27 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   KeyRows* rows = &loaded->rows;
   DropExpiredRows(*rows, table);
   CorrectKeyTimes(rows);
-  const std::optional<KeyGossip::Sighting> in_use = gossip_.reports().in_use;
-  if (removals_.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
+  const std::optional<KeyGossip::Sighting> in_use = parts_.gossip.reports().in_use;
+  if (parts_.removals.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
     refresh_due_ = true;
   }
-  const std::optional<KeyGossip::Sighting> announced = gossip_.reports().announced;
-  if (announced && keyring_.DropUnnumbered(announced->id)) refresh_due_ = true;
+  const std::optional<KeyGossip::Sighting> announced = parts_.gossip.reports().announced;
+  if (announced && parts_.keyring.DropUnnumbered(announced->id)) refresh_due_ = true;
   // The node's generation is on disk before it encrypts with a newer key.
-  if (refresh_due_) write_status_.Update(ledger_.Save());
+  if (refresh_due_) write_status_.Update(parts_.ledger.Save());
   // A start rejects a cache that is older than that generation, so the cache also precedes the
   // switch. A key that is only added must not wait, because the other members wait for it.
   if (refresh_due_ && options_.cache != nullptr) {
-    const NodeKeys ring = keyring_.ring();
+    const NodeKeys ring = parts_.keyring.ring();
     if (ring.sealing != env_.View()->sealing_key) options_.cache->Note(ring);
   }
   RefreshNode();
-  if (options_.cache != nullptr) options_.cache->Note(keyring_.ring());
+  if (options_.cache != nullptr) options_.cache->Note(parts_.keyring.ring());
   if (!refresh_due_) Acknowledge(*rows, table);
-  probe_.Step(*rows, table);
+  parts_.probe.Step(*rows, table);
   const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
-  if (ledger_.ApplyToKeyring()) {
+  if (parts_.ledger.ApplyToKeyring()) {
     refresh_due_ = true;
     RefreshNode();
   }
@@ -340,33 +345,33 @@ std::optional<RotationPlan> KeyReconciler::DriveKeyChange(const TableRead& loade
                                                           KeyTable& table) {
   const KeyRows& rows = loaded.rows;
   const std::optional<ClusterRows> all = CountedRows(rows);
-  const bool drives = driver_.NeedsAllMembers(rows);
+  const bool drives = parts_.driver.NeedsAllMembers(rows);
   std::optional<RotationPlan> plan;
   if (all) {
-    plan = driver_.Drive(*all, table);
+    plan = parts_.driver.Drive(*all, table);
   } else if (!drives) {
-    plan = driver_.StandBy(rows);
+    plan = parts_.driver.StandBy(rows);
   }
-  const bool cleans = cleanup_.Finish(rows, all ? &*all : nullptr);
+  const bool cleans = parts_.cleanup.Finish(rows, all ? &*all : nullptr);
   // A malformed row stays reported, although the next page would not include it.
   const bool needs_all = drives || cleans || loaded.external || !rows.malformed.empty() ||
-                         survey_.HasAnswersToRecord();
-  sampler_.set_reads_all(needs_all);
-  if (needs_all && !all) scheduler_.Wake(KeyWake::kNow);
+                         parts_.survey.HasAnswersToRecord();
+  parts_.sampler.set_reads_all(needs_all);
+  if (needs_all && !all) parts_.scheduler.Wake(KeyWake::kNow);
   return plan;
 }
 
 // The rows without uncounted members. Nothing if some member rows were not read.
 std::optional<ClusterRows> KeyReconciler::CountedRows(const KeyRows& rows) const {
   std::optional<ClusterRows> all = ClusterRows::IfComplete(rows);
-  if (all) hosts_.DropUncounted(&*all);
+  if (all) parts_.hosts.DropUncounted(&*all);
   return all;
 }
 
 void KeyReconciler::CorrectKeyTimes(KeyRows* rows) {
   if (rows->active() == nullptr) return;
   const int64_t now_ms = env_.UnixMs();
-  const int64_t since_ms = ledger_.ActiveSince(*rows->active(), now_ms);
+  const int64_t since_ms = parts_.ledger.ActiveSince(*rows->active(), now_ms);
   bool was_clock_ahead = false;
   for (auto key = rows->keys.rbegin(); key != rows->keys.rend(); ++key) {
     if (key->state == KeyState::kRetired && was_clock_ahead) {
@@ -380,12 +385,12 @@ void KeyReconciler::CorrectKeyTimes(KeyRows* rows) {
 // The rows of hosts that are gone would otherwise keep old keys in a shared table indefinitely.
 void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
   const std::string& node = options_.node;
-  const int64_t keep_ms = std::max(roster_.options().keep_dead_ms, kRowLifeMs);
+  const int64_t keep_ms = std::max(parts_.roster.options().keep_dead_ms, kRowLifeMs);
   const auto is_expired = [&](const KeyMember& row) {
     return row.name != node && table.Now() - row.last_seen_ms > keep_ms;
   };
   if (env_.View()->leader != node || std::ranges::none_of(rows.seen_members(), is_expired)) return;
-  const Roster::Census census = roster_.Get();
+  const Roster::Census census = parts_.roster.Get();
   if (!census.has_met_member) return;
   for (const KeyMember& row : rows.seen_members()) {
     // On failure the next step tries again.
@@ -395,10 +400,10 @@ void KeyReconciler::DropExpiredRows(const KeyRows& rows, KeyTable& table) {
 
 void KeyReconciler::RefreshNode() {
   if (!refresh_due_) return;
-  const NodeKeys ring = keyring_.ring();
+  const NodeKeys ring = parts_.keyring.ring();
   const absl::Status status = env_.RefreshKeys();
   refresh_due_ = !status.ok();
-  if (!status.ok()) keyring_.NoteInstalled(env_.View()->keys);
+  if (!status.ok()) parts_.keyring.NoteInstalled(env_.View()->keys);
   LogRecord record{
       status.ok() ? LogLevel::kInfo : LogLevel::kError,
       "keys_changed",
@@ -414,10 +419,10 @@ void KeyReconciler::RefreshNode() {
 void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
   const MutexLock lock(row_mutex_);
   const int64_t now_ms = table.Now();
-  if (has_left_ || !keyring_.NeedsAck(rows, now_ms)) return;
-  const absl::Status written = table.Acknowledge(keyring_.Ack(now_ms));
+  if (has_left_ || !parts_.keyring.NeedsAck(rows, now_ms)) return;
+  const absl::Status written = table.Acknowledge(parts_.keyring.Ack(now_ms));
   ack_log_.Report(env_, "key_not_acknowledged", written, LogLevel::kWarn);
-  if (!written.ok() && sharing_.mode() != DatabaseMode::kShared) ++FailedWrites();
+  if (!written.ok() && parts_.sharing.mode() != DatabaseMode::kShared) ++FailedWrites();
   const MutexLock reporting(mutex_);
   report_.own_row = written;
 }
@@ -425,22 +430,22 @@ void KeyReconciler::Acknowledge(const KeyRows& rows, KeyTable& table) {
 // ---- reporting ----------------------------------------------------------------------------------
 
 void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
-  const NodeKeys ring = keyring_.ring();
+  const NodeKeys ring = parts_.keyring.ring();
   if (status.ok() && !store_log_.code().empty()) {
     env_.Log({LogLevel::kInfo, "store_ok", {{"key", ToString(ring.sealing)}}});
   }
   store_log_.Report(env_, "store_trouble", status, LogLevel::kError);
-  damage_log_.Report(env_, "state_recovered", ledger_.damage(), LogLevel::kWarn);
-  gossip_.SetWriteStatus(write_status_.ok()
-                             ? write_status_
-                             : CodedError(write_status_.code(), codes::kStateUnwritable,
-                                          std::string(write_status_.message())));
+  damage_log_.Report(env_, "state_recovered", parts_.ledger.damage(), LogLevel::kWarn);
+  parts_.gossip.SetWriteStatus(write_status_.ok()
+                                   ? write_status_
+                                   : CodedError(write_status_.code(), codes::kStateUnwritable,
+                                                std::string(write_status_.message())));
   std::vector<Unmet> unmet = rows != nullptr ? FindUnmet(*rows) : FindUnmet(ClusterRows());
   const MutexLock lock(mutex_);
   report_.status = status;
   report_.unmet = std::move(unmet);
   report_.kek = KekOf(ring);
-  if (!store_.is_down()) report_.from_cache = false;
+  if (!parts_.store.is_down()) report_.from_cache = false;
   if (status.ok()) report_.last_read_ms = env_.UnixMs();
   if (rows == nullptr) report_.waits_for.clear();
 }
@@ -448,54 +453,54 @@ void KeyReconciler::Publish(const absl::Status& status, const KeyRows* rows) {
 // A new host gets its key and the evictions from the issuer, and the key's label from the first
 // member that it reaches. Until then it cannot tell whether the key is newer than the evictions.
 bool KeyReconciler::AwaitsFirstLabel() const {
-  return sharing_.mode() != DatabaseMode::kShared &&
-         env_.SteadyMs() - started_ms_ < kFirstLabelWaitMs && !ledger_.has_new_evictions() &&
-         hosts_.IsJoining();
+  return parts_.sharing.mode() != DatabaseMode::kShared &&
+         env_.SteadyMs() - started_ms_ < kFirstLabelWaitMs && !parts_.ledger.has_new_evictions() &&
+         parts_.hosts.IsJoining();
 }
 
 std::vector<Unmet> KeyReconciler::FindUnmet(const KeyRows& rows) const {
   std::vector<Unmet> unmet;
-  const KeyGossip::Reports reports = gossip_.reports();
+  const KeyGossip::Reports reports = parts_.gossip.reports();
   const KeyReport report = Report();
-  const KeyId key = keyring_.ring().sealing;
+  const KeyId key = parts_.keyring.ring().sealing;
   // Without the member rows, the roster alone says which hosts are down.
   const ClusterRows counted = CountedRows(rows).value_or(ClusterRows());
   const KeyMark tolerated = AwaitsFirstLabel() ? KeyMark::kExposed : KeyMark::kNone;
-  if (const KeyMark mark = ledger_.Verdict(key); mark > tolerated) {
+  if (const KeyMark mark = parts_.ledger.Verdict(key); mark > tolerated) {
     unmet.push_back(KeyStillInUse(ToString(key), mark >= KeyMark::kLeaked,
                                   report.waits_for.empty() ? reports.waits_for : report.waits_for,
                                   report.blocked.ok() ? report.status : report.blocked));
-  } else if (ledger_.HasLeak()) {
-    const std::set<std::string> absent = cleanup_.DownAnywhere(counted);
+  } else if (parts_.ledger.HasLeak()) {
+    const std::set<std::string> absent = parts_.cleanup.DownAnywhere(counted);
     std::vector<std::string> down;
-    for (std::string& name : cleanup_.Needing(counted)) {
+    for (std::string& name : parts_.cleanup.Needing(counted)) {
       // A host with a row needs no old key, so only a complete read can name a host.
       if (rows.has_all_members() && absent.contains(name)) down.push_back(std::move(name));
     }
     // The lock-out consent expires if another thread destroys the keys during Needing().
-    if (!ledger_.HasLeak()) down.clear();
+    if (!parts_.ledger.HasLeak()) down.clear();
     std::vector<std::string> behind = reports.waits_for;
     std::erase(behind, options_.node);  // its own key is fresh
     std::erase_if(behind, [&](const std::string& name) { return absent.contains(name); });
     unmet.push_back(KeysStillNeeded(down, behind));
-  } else if (std::vector<std::string> names = cleanup_.Uninformed(counted); !names.empty()) {
+  } else if (std::vector<std::string> names = parts_.cleanup.Uninformed(counted); !names.empty()) {
     unmet.push_back(KeysNotConfirmed(std::move(names)));
   }
-  std::vector<std::string> writers = evicted_rows_.Writing(roster_);
+  std::vector<std::string> writers = parts_.evicted_rows.Writing(parts_.roster);
   // A node cannot load its own eviction, so this one has rejoined under an evicted name.
   std::erase(writers, options_.node);
-  if (auto hosts = access_.Lost(); !hosts.empty()) {
+  if (auto hosts = parts_.access.Lost(); !hosts.empty()) {
     unmet.push_back(StoreLoginsRestored(std::move(hosts)));
   }
   if (!writers.empty()) unmet.push_back(StoreUsedByEvicted(std::move(writers)));
-  if (auto hosts = evicted_rows_.WithAccess(); !hosts.empty()) {
+  if (auto hosts = parts_.evicted_rows.WithAccess(); !hosts.empty()) {
     unmet.push_back(StoreStillReadable(std::move(hosts)));
   }
   if (!reports.write_status.ok()) {
     unmet.push_back(StateNotWritten(options_.node, reports.write_status));
   }
-  if (const absl::Status damage = ledger_.damage(); !damage.ok()) {
-    const std::set<std::string> dead = roster_.Get().dead;
+  if (const absl::Status damage = parts_.ledger.damage(); !damage.ok()) {
+    const std::set<std::string> dead = parts_.roster.Get().dead;
     unmet.push_back(StateDamaged(damage, {dead.begin(), dead.end()}));
   }
   return unmet;
@@ -507,30 +512,51 @@ absl::Status KeyReconciler::CheckReach(const ClusterRows& rows,
                                        const std::vector<std::string>& skip) {
   // A member may have joined since the last step. That step reports a failed write.
   Roster::Census census;
-  hosts_.Observe(rows, &census).IgnoreError();
-  return CheckShared(rows, survey_.Living(rows), hosts_.Sharing(/*for_operator=*/true), skip);
+  parts_.hosts.Observe(rows, &census).IgnoreError();
+  return CheckShared(rows, parts_.survey.Living(rows), parts_.hosts.Sharing(/*for_operator=*/true),
+                     skip);
+}
+
+bool KeyReconciler::SharesStoreWith(const std::string& name) {
+  // A missing row proves nothing on a remote server: `forget` or the host itself can delete it.
+  if (!parts_.sharing.is_file()) return true;
+  if (parts_.sharing.IsApart(name)) return false;
+  const absl::StatusOr<std::shared_ptr<KeyTable>> table = parts_.store.Table();
+  const absl::StatusOr<ClusterRows> rows = table.ok() ? (*table)->Read() : table.status();
+  return !rows.ok() || rows->FindMember(name) != nullptr;
+}
+
+std::vector<std::string> KeyReconciler::DownHosts(const NodeView& view) {
+  UpdateRoster(env_, view, &parts_.roster);
+  return parts_.hosts.Down(ClusterRows());
+}
+
+std::set<KeyId> KeyReconciler::FormerKeys() const {
+  std::set<KeyId> former_keys = parts_.ledger.marks().With(KeyMark::kDestroyed);
+  for (const auto& [generation, id] : parts_.keyring.removed()) former_keys.insert(id);
+  return former_keys;
 }
 
 absl::Status KeyReconciler::DeleteOwnRow() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
   const MutexLock lock(row_mutex_);
   has_left_ = true;
   return table->ForgetMember(options_.node).status();
 }
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
-  const bool was_apart = sharing_.Forget(name);
-  scheduler_.Wake(KeyWake::kNow);
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
+  const bool was_apart = parts_.sharing.Forget(name);
+  parts_.scheduler.Wake(KeyWake::kNow);
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
   SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
   return had_row || was_apart;
 }
 
 void KeyReconciler::AwaitRepair() {
-  scheduler_.Wake(KeyWake::kNow);
-  scheduler_.Await(StepsWaitMs(database_, kRepairWithinMs), [this] {
+  parts_.scheduler.Wake(KeyWake::kNow);
+  parts_.scheduler.Await(StepsWaitMs(parts_.database, kRepairWithinMs), [this] {
     const absl::Status status = Report().status;
-    return status.ok() || status == access_.CheckNoneLost();
+    return status.ok() || status == parts_.access.CheckNoneLost();
   });
 }
 
@@ -538,32 +564,32 @@ void KeyReconciler::UpdateIdentity() const {
   if (options_.identity == nullptr) return;
   IdentityEvidence evidence;
   evidence.cas = env_.Trust()->authorities();
-  for (const KeyId id : keyring_.lineage().ids()) evidence.keys.insert(id);
-  for (const auto& [generation, id] : keyring_.removed()) evidence.keys.insert(id);
-  evidence.keys.insert(keyring_.ring().sealing);
-  evidence.generation = keyring_.generation_seen();
-  evidence.has_own_row = ledger_.has_own_row();
+  for (const KeyId id : parts_.keyring.lineage().ids()) evidence.keys.insert(id);
+  for (const auto& [generation, id] : parts_.keyring.removed()) evidence.keys.insert(id);
+  evidence.keys.insert(parts_.keyring.ring().sealing);
+  evidence.generation = parts_.keyring.generation_seen();
+  evidence.has_own_row = parts_.ledger.has_own_row();
   evidence.has_peers = !options_.sharing.known.empty() || env_.View()->members.size() > 1;
   options_.identity->SetEvidence(std::move(evidence));
 }
 
 absl::Status KeyReconciler::RecordIdentity(bool is_forced) const {
   if (options_.identity == nullptr) return absl::OkStatus();
-  return options_.identity->Record(database_, is_forced);
+  return options_.identity->Record(parts_.database, is_forced);
 }
 
 void KeyReconciler::SetKeks(const KekRingRef& keks, bool accept_plain) {
-  keyring_.SetKeks(keks, accept_plain);
+  parts_.keyring.SetKeks(keks, accept_plain);
   if (options_.cache != nullptr) options_.cache->SetKeks(keks);
-  scheduler_.Wake(KeyWake::kNow);
+  parts_.scheduler.Wake(KeyWake::kNow);
 }
 
 absl::Status KeyReconciler::ResetKey() {
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, store_.Table());
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(options_.cluster, 1));
   // The evictions in the table were signed by the former CA.
-  KeyTable attached = orders_.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(store_.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  KeyTable attached = parts_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
+  SOTTO_RETURN_IF_ERROR(parts_.store.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
   UpdateIdentity();
   RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);
@@ -572,18 +598,19 @@ absl::Status KeyReconciler::ResetKey() {
 absl::Status KeyReconciler::DestroyOlderKeys(KeyTable& table) {
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
   const KeyRow* active = rows.active();
-  scheduler_.Wake(KeyWake::kNow);
-  bool is_done =
-      active != nullptr && scheduler_.Await(StepsWaitMs(database_, kDestroyWithinMs),
-                                            [&] { return keyring_.ring().sealing == active->id; });
+  parts_.scheduler.Wake(KeyWake::kNow);
+  bool is_done = active != nullptr &&
+                 parts_.scheduler.Await(StepsWaitMs(parts_.database, kDestroyWithinMs), [&] {
+                   return parts_.keyring.ring().sealing == active->id;
+                 });
   if (is_done) {
-    const std::vector<KeyId> known = keyring_.lineage().ids();
+    const std::vector<KeyId> known = parts_.keyring.lineage().ids();
     std::set<KeyId> older(known.begin(), known.end());
-    for (const NodeKey& key : keyring_.ring().keys) older.insert(key.key->id());
+    for (const NodeKey& key : parts_.keyring.ring().keys) older.insert(key.key->id());
     older.erase(active->id);
-    SOTTO_RETURN_IF_ERROR(cleanup_.Destroy(older));
-    is_done = scheduler_.Await(StepsWaitMs(database_, kDestroyWithinMs),
-                               [&] { return env_.View()->keys.size() == 1; });
+    SOTTO_RETURN_IF_ERROR(parts_.cleanup.Destroy(older));
+    is_done = parts_.scheduler.Await(StepsWaitMs(parts_.database, kDestroyWithinMs),
+                                     [&] { return env_.View()->keys.size() == 1; });
   }
   if (is_done) return absl::OkStatus();
   return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kKeyNotDestroyed,

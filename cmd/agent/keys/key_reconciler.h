@@ -12,22 +12,12 @@
 #include <chrono>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "cmd/agent/keys/database/key_row_watch.h"
-#include "cmd/agent/keys/database/key_store.h"
-#include "cmd/agent/keys/database/member_sampler.h"
-#include "cmd/agent/keys/database/store_probe.h"
-#include "cmd/agent/keys/database/table_repair.h"
-#include "cmd/agent/keys/exchange/key_gossip.h"
-#include "cmd/agent/keys/exchange/key_survey.h"
-#include "cmd/agent/keys/key_hosts.h"
-#include "cmd/agent/keys/key_options.h"
-#include "cmd/agent/keys/legacy/key_removals.h"
-#include "cmd/agent/keys/revocation/leak_cleanup.h"
-#include "cmd/agent/keys/rotation/rotation_driver.h"
+#include "cmd/agent/keys/key_parts.h"
 #include "cmd/agent/keys/status_log.h"
 #include "cmd/agent/keys/unmet.h"
 #include "gossip/base/mutex.h"
@@ -53,7 +43,7 @@ struct KeyReport {
 class KeyReconciler {
  public:
   KeyReconciler(KeyOptions options, AgentEnv* env, Roster* roster, KeyScheduler* scheduler);
-  ~KeyReconciler() { scheduler_.Stop(); }
+  ~KeyReconciler() { parts_.scheduler.Stop(); }
 
   // The scheduler calls it at the start, every `poll`, and when it is woken.
   void Step();
@@ -65,6 +55,12 @@ class KeyReconciler {
   std::vector<Unmet> FindUnmet(const KeyRows& rows) const;
   // Whether a key made in this store reaches every live member except the programs in `skip`.
   absl::Status CheckReach(const ClusterRows& rows, const std::vector<std::string>& skip = {});
+  // Whether the host can read this node's key table. A server may be stalled, so it is not asked.
+  bool SharesStoreWith(const std::string& name);
+  // The known hosts that are not live in `view`, sorted.
+  std::vector<std::string> DownHosts(const NodeView& view);
+  // The keys that this node has removed or destroyed, for FindLockout.
+  std::set<KeyId> FormerKeys() const;
   // This node leaves the cluster: its row is deleted and not written again.
   absl::Status DeleteOwnRow();
   // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
@@ -84,24 +80,12 @@ class KeyReconciler {
   absl::Status RecordIdentity(bool is_forced = false) const;
 
   const KeySettings& settings() const { return options_; }
-  AgentEnv& env() { return env_; }
-  KeyScheduler& scheduler() { return scheduler_; }
-  Database& database() { return database_; }
-  Roster& roster() { return roster_; }
-  LocalKeyring& keyring() { return keyring_; }
-  KeyLedger& ledger() { return ledger_; }
-  AccessRemovals& access() { return access_; }
-  TableOrders& orders() { return orders_; }
-  SharingWatch& sharing() { return sharing_; }
-  KeyHosts& hosts() { return hosts_; }
-  KeyStore& store() { return store_; }
-  StoreProbe& probe() { return probe_; }
-  KeyGossip& gossip() { return gossip_; }
-  KeySurvey& survey() { return survey_; }
-  RotationDriver& driver() { return driver_; }
-  LeakCleanup& cleanup() { return cleanup_; }
-  MemberSampler& sampler() { return sampler_; }
-  TableRepair& repair() { return repair_; }
+  LocalKeyring& keyring() { return parts_.keyring; }
+  AccessRemovals& access() { return parts_.access; }
+  StoreProbe& probe() { return parts_.probe; }
+  KeyGossip& gossip() { return parts_.gossip; }
+  // For the code in this directory, and for tests. The rest of the agent uses the methods above.
+  KeyParts& parts() { return parts_; }
 
  private:
   TableRead LoadKeys(KeyTable& table);
@@ -123,31 +107,8 @@ class KeyReconciler {
 
   const KeyOptions options_;
   AgentEnv& env_;
-  Roster& roster_;
-  KeyScheduler& scheduler_;
-  Database& database_ = *options_.database;
-  LocalKeyring& keyring_ = *options_.keyring;
   const int64_t started_ms_ = env_.SteadyMs();
-
-  // Each part locks its own state, and borrows only parts that precede it.
-  KeyLedger ledger_{&keyring_, options_.state};
-  SharingWatch sharing_{options_.sharing};
-  // An SQLite file has no logins.
-  AccessRemovals access_{options_.cluster, sharing_.is_file() ? "" : options_.sharing.state_dir};
-  TableOrders orders_{&env_, options_.node, &database_, &keyring_, &ledger_, &access_};
-  EvictedRows evicted_rows_{&ledger_};
-  KeyHosts hosts_{{options_, env_, roster_, ledger_, sharing_}};
-  KeyStore store_{{options_, env_, options_.database, keyring_, ledger_}};
-  KeyRemovals removals_{{options_, env_, scheduler_, roster_, keyring_, ledger_, sharing_}};
-  KeyGossip gossip_{{options_, env_, scheduler_, roster_, keyring_, ledger_, access_, orders_,
-                     evicted_rows_, sharing_, hosts_, store_, removals_}};
-  KeySurvey survey_{{options_, env_, scheduler_, roster_, keyring_, ledger_, sharing_}};
-  RotationDriver driver_{{options_, env_, scheduler_, keyring_, ledger_, orders_, sharing_, hosts_,
-                          store_, gossip_, survey_}};
-  LeakCleanup cleanup_{{options_, env_, scheduler_, roster_, ledger_, sharing_, hosts_, survey_}};
-  TableRepair repair_{{options_, env_, scheduler_, roster_, keyring_, ledger_, access_, orders_,
-                       sharing_, hosts_, store_, survey_}};
-  StoreProbe probe_{{options_, env_, scheduler_, database_, roster_, sharing_, hosts_, survey_}};
+  KeyParts parts_;
 
   mutable Mutex mutex_;
   KeyReport report_ ABSL_GUARDED_BY(mutex_);
@@ -155,8 +116,6 @@ class KeyReconciler {
   bool has_left_ ABSL_GUARDED_BY(row_mutex_) = false;
 
   // Only the key thread uses these.
-  MemberSampler sampler_{{options_, env_, evicted_rows_, sharing_}};
-  KeyRowWatch row_watch_{{options_, env_, database_}};
   bool refresh_due_ = false;   // the node does not have the keyring's ring yet
   absl::Status write_status_;  // the first write of this step that failed
   StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_;

@@ -20,7 +20,7 @@ bool HasReadRemoval(const Host& host, const Host& evicted) {
   const NodeKeys ring = keys.keyring().ring();
   return removal && removal->rekey == evicted.access_removed_ms &&
          !ring.Find(ring.sealing)->provisional &&
-         keys.ledger().Verdict(ring.sealing) == KeyMark::kNone;
+         keys.parts().ledger.Verdict(ring.sealing) == KeyMark::kNone;
 }
 
 bool AsksForConfirmation(const Host& host) {

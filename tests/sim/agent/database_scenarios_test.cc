@@ -414,13 +414,13 @@ TEST(ManualActivation, RefusesAKeyThatIsLessSafeThanTheActiveOne) {
     Wait(world, 40);
     // The key has no label, so it may be older than the eviction.
     const KeyTable::Prepared key = a.node->table().Prepare(world.policy, {}).value();
-    const absl::Status status = a.node->reconciler()->driver().Activate(
+    const absl::Status status = a.node->reconciler()->parts().driver.Activate(
         {key.generation, "test"}, a.node->Rows().value(), {}, a.node->table());
     EXPECT_EQ(ErrorCode(status), "KEY_STATE");
     // A node that has not loaded the key cannot judge it yet.
-    const absl::Status early =
-        a.node->reconciler()->driver().Activate({key.generation, "test"}, a.node->Rows().value(),
-                                                {{a.name, key.generation - 1}}, a.node->table());
+    const absl::Status early = a.node->reconciler()->parts().driver.Activate(
+        {key.generation, "test"}, a.node->Rows().value(), {{a.name, key.generation - 1}},
+        a.node->table());
     EXPECT_EQ(ErrorCode(early), "KEY_NOT_SPREAD");
     EXPECT_TRUE(a.node->table().Remove({key.generation, {}, "test"}).ok());
   });
@@ -658,9 +658,9 @@ Host& JoinWithWithheldKey(World& world, Host& issuer) {
   AgentConfig config = AgentOf(issuer).config;
   Joined joined;
   joined.cluster = kCluster;
-  joined.gift =
-      CollectJoinSecrets(config, keys.keyring(), keys.database(), keys.roster(), &keys.access())
-          .value();
+  joined.gift = CollectJoinSecrets(config, keys.keyring(), keys.parts().database,
+                                   keys.parts().roster, &keys.access())
+                    .value();
   config.node.name = host.name;
   config.node.state_dir = host.directory;
   world.Require(StoreWithheldKey(config, joined), "storing the key");
@@ -685,8 +685,9 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
       RestartHost(world, b);
       Host& late = JoinWithWithheldKey(world, a);
       RotateOn(world, a);
-      EXPECT_EQ(ErrorCode(a.node->reconciler()->repair().Restore(a.node->table(), "operator")),
-                "STORE_EXPOSED");
+      EXPECT_EQ(
+          ErrorCode(a.node->reconciler()->parts().repair.Restore(a.node->table(), "operator")),
+          "STORE_EXPOSED");
       EvictOn(world, a, c);
       EvictOn(world, a, d, /*keeps_access=*/true);
       Wait(world, 90);

@@ -159,7 +159,7 @@ void DamageFile(World& world) {
   StartHost(world, *host);
   // The members and the key table replace these two without any loss.
   if (is_deleted && (file == "roster" || file == "node.state" || !was_writable)) return;
-  if (host->node && host->node->reconciler()->ledger().damage().ok()) {
+  if (host->node && host->node->reconciler()->parts().ledger.damage().ok()) {
     world.Fail(absl::StrCat("disk: ", host->name, " does not report the loss of ", file));
   }
 }

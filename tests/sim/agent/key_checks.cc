@@ -56,7 +56,7 @@ void CheckFreshKeys(SimNode& node) {
     const std::optional<Removal> removal = RemovalOf(node, other);
     if (!removal || (removal->has_store_access && Reports(node, "STORE_EXPOSED"))) continue;
     for (const KeyId id : other.had) {
-      if (node.reconciler()->ledger().Verdict(id) != KeyMark::kNone) continue;
+      if (node.reconciler()->parts().ledger.Verdict(id) != KeyMark::kNone) continue;
       world.Fail(absl::StrCat("eviction: ", node.host().name, " takes ", ToString(id),
                               " for fresh, but ", other.name, " had it"));
     }
@@ -109,12 +109,12 @@ void CheckAfterStart(SimNode& node) {
   if (HasLostRecord(node, confirmed)) {
     world.Fail("disk: " + host.name + " has lost a record entry that it confirmed");
   }
-  const KeyMarks marks = node.reconciler()->ledger().marks();
+  const KeyMarks marks = node.reconciler()->parts().ledger.marks();
   for (const KeyId id : confirmed.leaked) {
     if (marks.Of(id) >= KeyMark::kLeaked) continue;
     world.Fail(absl::StrCat("disk: ", host.name, " has lost the mark of ", ToString(id)));
   }
-  if (node.reconciler()->ledger().labels().Merge({0, confirmed.leaks, {}}, world.now_ms)) {
+  if (node.reconciler()->parts().ledger.labels().Merge({0, confirmed.leaks, {}}, world.now_ms)) {
     world.Fail("disk: " + host.name + " has lost a leak order that it confirmed");
   }
   const absl::StatusOr<KeyRows> rows = node.Rows();
@@ -200,9 +200,9 @@ void NoteClaim(SimNode& node, std::string_view claim) {
   if (!said) return node.world().Fail("a node's own claim cannot be decoded");
   Confirmed& confirmed = node.host().confirmed;
   if (!node.world().shared_database) confirmed.keys.insert(said->held_id);
-  const KeyLabels labels = node.reconciler()->ledger().labels();
+  const KeyLabels labels = node.reconciler()->parts().ledger.labels();
   if (said->orders_digest == labels.LeakDigest()) confirmed.leaks = labels.leaks;
-  const KeyMarks marks = node.reconciler()->ledger().marks();
+  const KeyMarks marks = node.reconciler()->parts().ledger.marks();
   if (said->leak_digest != marks.LeakDigest()) return;
   confirmed.leaked = marks.With(KeyMark::kLeaked);
   confirmed.leaked.merge(marks.With(KeyMark::kDestroyed));
@@ -282,9 +282,9 @@ std::string DescribeHosts(const World& world) {
     absl::StrAppend(&text, host.name, " encrypts with ", ToString(host.node->sealing()), ", knows");
     for (const KeyId id : keys.keyring().lineage().ids()) {
       absl::StrAppend(&text, " ", ToString(id), "#", keys.keyring().NumberOf(id), "/",
-                      static_cast<int>(keys.ledger().Verdict(id)));
+                      static_cast<int>(keys.parts().ledger.Verdict(id)));
     }
-    absl::StrAppend(&text, "\n", keys.ledger().marks().Text());
+    absl::StrAppend(&text, "\n", keys.parts().ledger.marks().Text());
   }
   return text;
 }

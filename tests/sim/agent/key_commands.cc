@@ -59,10 +59,10 @@ void GossipForever(World& world) {
 void AwaitDestruction(World& world, Host& commander, const std::set<KeyId>& older,
                       uint64_t losses) {
   if (!commander.is_honest() || commander.state_losses != losses) return;
-  bool is_done = commander.node && !commander.node->reconciler()->ledger().HasLeak();
+  bool is_done = commander.node && !commander.node->reconciler()->parts().ledger.HasLeak();
   if (is_done) {
     const absl::StatusOr<ClusterRows> rows = commander.node->Rows();
-    is_done = rows.ok() && commander.node->reconciler()->cleanup().Unconfirmed(*rows).empty();
+    is_done = rows.ok() && commander.node->reconciler()->parts().cleanup.Unconfirmed(*rows).empty();
   }
   if (!is_done) {
     return world.After(500, [&world, &commander, older, losses] {
@@ -87,7 +87,8 @@ Host* RotateNowAnywhere(World& world) {
   if (host == nullptr) return nullptr;
   const absl::StatusOr<ClusterRows> rows = host->node->Rows();
   std::vector<std::string> down;
-  if (rows.ok() && world.rng.Chance(1, 2)) down = host->node->reconciler()->hosts().Down(*rows);
+  if (rows.ok() && world.rng.Chance(1, 2))
+    down = host->node->reconciler()->parts().hosts.Down(*rows);
   RotateNowOn(world, *host, {down.begin(), down.end()});
   return host;
 }
@@ -254,7 +255,7 @@ void Rotate(World& world) {
 void RotateOn(World& world, Host& host) {
   const StorageScope scope(&host.storage);
   const auto prepared =
-      host.node->reconciler()->driver().Prepare(host.node->table(), {nullptr, true, kActor});
+      host.node->reconciler()->parts().driver.Prepare(host.node->table(), {nullptr, true, kActor});
   world.Note("rotate", host.name + " " + ErrorCode(prepared.status()));
 }
 
@@ -316,7 +317,7 @@ void RotateNowOn(World& world, Host& host, const std::set<std::string>& lock_out
   for (const auto& [id, key] : world.keys) older.insert(id);
   world.Note("rotate_now", absl::StrCat(host.name, " lock-out=", absl::StrJoin(lock_out, ",")));
   const StorageScope scope(&host.storage);
-  if (!node.reconciler()->cleanup().Begin(lock_out).ok()) return;
+  if (!node.reconciler()->parts().cleanup.Begin(lock_out).ok()) return;
   if (world.rng.Chance(2, 3)) node.After(world.Between(1, 50), ReplaceKey);
   AwaitDestruction(world, host, older, host.state_losses);
 }

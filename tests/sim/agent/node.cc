@@ -94,7 +94,7 @@ absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Datab
                          agent_->Open(std::exchange(host_.accepts_rollback, false)));
   contacts_ = first.join;
   // Half of the processes read only a part of the member rows, as in a large cluster.
-  if ((host_.index + host_.boots) % 2 == 1) reconciler()->sampler().set_page_rows(2);
+  if ((host_.index + host_.boots) % 2 == 1) reconciler()->parts().sampler.set_page_rows(2);
   for (Host& other : world_.hosts) {
     const std::string address = other.address();
     if (std::ranges::count(first.hints, address) + std::ranges::count(contacts_, address) > 0) {
@@ -103,7 +103,7 @@ absl::Status SimNode::OpenAgent(const AgentConfig& config, std::shared_ptr<Datab
   }
   SOTTO_RETURN_IF_ERROR(ReloadTls(ToMaterial(agent_->tls->files())));
   TellRecord(/*has_new_evictions=*/false);
-  is_withholding_keys_ = !reconciler()->orders().may_pass_keys();
+  is_withholding_keys_ = !reconciler()->parts().orders.may_pass_keys();
   SOTTO_RETURN_IF_ERROR(RefreshKeys());
   return agent_->Connect();
 }
@@ -116,7 +116,7 @@ void SimNode::Log(const LogRecord& record) {
 
 absl::StatusOr<ClusterRows> SimNode::Rows() const {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table_->Read());
-  reconciler()->hosts().DropUncounted(&rows);
+  reconciler()->parts().hosts.DropUncounted(&rows);
   return rows;
 }
 

@@ -137,7 +137,7 @@ void SimNode::Step() {
   step_due_ms_.reset();
   world_.Count("step");
   reconciler()->Step();
-  if (reconciler()->orders().may_pass_keys()) is_withholding_keys_ = false;
+  if (reconciler()->parts().orders.may_pass_keys()) is_withholding_keys_ = false;
   if (!host_.storage.is_database_away) read_ms_ = world_.now_ms;
   StepWithin(kPollMs);
   CheckAfterStep(*this);

@@ -13,7 +13,7 @@ void KeyThread::Begin(Node* node, const LogSink& log) {
   waker_.Resume();
   // A host that this node meets must be on disk before it can be gone again. On a database server
   // its row does that.
-  const bool must_store = keys_->sharing().is_kept();
+  const bool must_store = keys_->parts().sharing.is_kept();
   subscription_ = node->Watch([this, must_store](const WatchItem& item) {
     const Event* event = std::get_if<Event>(&item.body);
     if (event != nullptr && event->kind == EventKind::kJoined && must_store) Wake(KeyWake::kHint);
@@ -33,7 +33,7 @@ void KeyThread::Run() {
   const KeySettings& options = keys_->settings();
   auto last = KeyWaker::Clock::now() - options.poll;  // the first step comes at once
   while (true) {
-    waker_.Wait(last, options.poll, &keys_->database(), options.cluster);
+    waker_.Wait(last, options.poll, &keys_->parts().database, options.cluster);
     if (waker_.stopped()) return;
     last = KeyWaker::Clock::now();
     keys_->Step();

@@ -119,7 +119,9 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
 
   ClusterRows Rows() const { return table_->Read().value(); }
   KeyTable& table() { return *table_; }
-  KeyId Prepare() { return keys->driver().Prepare(*table_, {nullptr, true, "test"}).value().id; }
+  KeyId Prepare() {
+    return keys->parts().driver.Prepare(*table_, {nullptr, true, "test"}).value().id;
+  }
   // The members from `first` to before `end` answer that they hold the key, and then a step runs.
   void Hold(KeyId key, size_t first, size_t end) {
     const std::string claim = EncodeKeyClaim({.held = 2,
@@ -128,8 +130,8 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
                                               .sealing_id = Rows().keys[0].id,
                                               .takes_keys = true});
     for (size_t rank = first; rank < end; ++rank)
-      keys->survey().OnAnswer(last_query, NameOf(rank), claim);
-    keys->survey().OnEnd(last_query);
+      keys->parts().survey.OnAnswer(last_query, NameOf(rank), claim);
+    keys->parts().survey.OnEnd(last_query);
     keys->Step();
   }
   // Rotates the key, and returns the old one.
@@ -137,7 +139,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
     Hold(Prepare(), 0, view_->members.size());
     now_ms += 31'000;  // the activation is no longer announced
     keys->Step();      // records that this node uses the new key
-    keys->survey().OnEnd(last_query);
+    keys->parts().survey.OnEnd(last_query);
     return Rows().keys[0];
   }
   bool IsOldKeyRemoved() const { return Rows().keys[0].state == KeyState::kRemoved; }
@@ -169,7 +171,7 @@ class LargeCluster final : public NodeEnv, public KeyScheduler {
     rows_read_ = 0;
     for (int poll = 0; poll < 6; ++poll) {
       now_ms += 10'000;
-      keys->survey().OnEnd(last_query);
+      keys->parts().survey.OnEnd(last_query);
       keys->Step();
     }
     return rows_read_;
@@ -302,7 +304,7 @@ TEST(KeysAtScale, AMemberClaimsAKeyOnlyAfterItIsInstalled) {
   cluster.on_refresh = [&] {
     ASSERT_NE(cluster.keys->keyring().ring().Find(key), nullptr);
     EXPECT_EQ(claimed(), old);
-    EXPECT_EQ(cluster.keys->survey().Living(cluster.Rows())[1].held, 1U);
+    EXPECT_EQ(cluster.keys->parts().survey.Living(cluster.Rows())[1].held, 1U);
     EXPECT_EQ(cluster.Rows().FindMember(NameOf(1))->held, 1U);
     cluster.Receive(EncodeKeyQuery({.generation = 2, .hold = key}));
   };
@@ -316,25 +318,25 @@ TEST(KeysAtScale, TheLastMemberToAnswerCanStillRefuseKeys) {
   LargeCluster cluster(kLarge, 0);
   cluster.Hold(cluster.Rows().active()->id, 1, kLarge - 1);
   SOTTO_EXPECT_OK(cluster.keys->CheckReach(cluster.Rows()));
-  cluster.keys->survey().OnAnswer(cluster.last_query, NameOf(kLarge - 1),
-                                  EncodeKeyClaim({.held = 1, .sealing = 1}));
+  cluster.keys->parts().survey.OnAnswer(cluster.last_query, NameOf(kLarge - 1),
+                                        EncodeKeyClaim({.held = 1, .sealing = 1}));
   EXPECT_THAT(cluster.keys->CheckReach(cluster.Rows()), HasCode("STORE_NOT_SHARED"));
 }
 
 TEST(KeysAtScale, ExpiredAnswersAreDropped) {
   LargeCluster cluster(10, 0);
   cluster.Hold(cluster.Rows().active()->id, 1, 10);
-  EXPECT_THAT(cluster.keys->survey().Answers(), SizeIs(9));
+  EXPECT_THAT(cluster.keys->parts().survey.Answers(), SizeIs(9));
   cluster.now_ms += kKeyAnswerFreshMs;
-  cluster.keys->survey().OnEnd(cluster.last_query);
+  cluster.keys->parts().survey.OnEnd(cluster.last_query);
   cluster.now_ms -= kKeyAnswerFreshMs;  // answers that were only hidden would show again
-  EXPECT_THAT(cluster.keys->survey().Answers(), SizeIs(0));
+  EXPECT_THAT(cluster.keys->parts().survey.Answers(), SizeIs(0));
 }
 
 TEST(KeysAtScale, ALargeClusterIsNotAskedTheSameTwiceAtOnce) {
   for (const size_t members : {256, 257}) {
     const LargeCluster cluster(members, 0);
-    KeySurvey& survey = cluster.keys->survey();
+    KeySurvey& survey = cluster.keys->parts().survey;
     const uint64_t first = survey.Ask({.generation = 2, .waits_for = {"a"}});
     EXPECT_EQ(survey.Ask({.generation = 2}) == first, members == 257);
     EXPECT_NE(survey.Ask({.generation = 3}), first);
@@ -385,7 +387,7 @@ int SecondsUntilRemovalQuery(size_t members, size_t rank) {
   const int64_t expiry_ms = cluster.Rows().keys[0].retire_at_ms;
   EXPECT_GT(expiry_ms, cluster.now_ms);
   const uint64_t before = cluster.last_query;
-  cluster.keys->survey().OnEnd(before);
+  cluster.keys->parts().survey.OnEnd(before);
   int seconds = 0;
   for (; seconds < 60; ++seconds) {
     cluster.now_ms = expiry_ms + seconds * 1'000;
@@ -410,7 +412,7 @@ TEST(KeysAtScale, AnOrderedRemovalNeedsNeitherATurnNorAQuery) {
     cluster.keys->Step();
     EXPECT_TRUE(cluster.IsOldKeyRemoved());
     cluster.keys->Step();
-    EXPECT_EQ(cluster.keys->ledger().marks().Of(old.id), KeyMark::kDestroyed);
+    EXPECT_EQ(cluster.keys->parts().ledger.marks().Of(old.id), KeyMark::kDestroyed);
     EXPECT_EQ(cluster.last_query, before);
   }
 }
@@ -436,9 +438,9 @@ TEST(KeysAtScale, ADelayedAnswerDoesNotReplaceTheMembersNewerRow) {
     SOTTO_ASSERT_OK(cluster.table().Acknowledge({NameOf(1), 1, 1, "", cluster.now_ms}));
     cluster.keys->Step();
   }
-  ASSERT_TRUE(cluster.keys->sharing().MayRecord(*cluster.Rows().FindMember(NameOf(1))));
+  ASSERT_TRUE(cluster.keys->parts().sharing.MayRecord(*cluster.Rows().FindMember(NameOf(1))));
   const KeyId key = cluster.Prepare();
-  KeySurvey& survey = cluster.keys->survey();
+  KeySurvey& survey = cluster.keys->parts().survey;
   const auto answer_after_the_row = [&](uint64_t query) {
     cluster.now_ms += 100;
     survey.OnAnswer(
@@ -458,31 +460,31 @@ TEST(KeysAtScale, ADelayedAnswerDoesNotReplaceTheMembersNewerRow) {
 // `keys rotate --now` has destroyed the old key here, but member 1 never confirms. Member 2 is
 // down, and the operator has agreed to lock it out.
 void OrderWithoutConfirmation(LargeCluster& cluster) {
-  SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({NameOf(2)}));
+  SOTTO_ASSERT_OK(cluster.keys->parts().cleanup.Begin({NameOf(2)}));
   const KeyRow old = cluster.Rotate();
   const KeyId key = cluster.Rows().active()->id;
   cluster.Leave(2);
   cluster.now_ms += 1'000;
-  cluster.keys->survey().OnAnswer(
+  cluster.keys->parts().survey.OnAnswer(
       cluster.last_query, NameOf(1),
       EncodeKeyClaim(
           {.held = 2, .sealing = 2, .held_id = key, .sealing_id = key, .takes_keys = true}));
-  cluster.keys->survey().OnEnd(cluster.last_query);
+  cluster.keys->parts().survey.OnEnd(cluster.last_query);
   cluster.keys->Step();
-  ASSERT_EQ(cluster.keys->ledger().marks().Of(old.id), KeyMark::kDestroyed);
+  ASSERT_EQ(cluster.keys->parts().ledger.marks().Of(old.id), KeyMark::kDestroyed);
   cluster.keys->Step();
-  ASSERT_THAT(cluster.keys->cleanup().Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
+  ASSERT_THAT(cluster.keys->parts().cleanup.Unconfirmed(cluster.Rows()), ElementsAre(NameOf(1)));
 }
 
 // Each run destroys the keys at a later point of the status call.
 TEST(KeysAtScale, AStatusDuringKeyDestructionDoesNotAskForConsentAgain) {
   for (int point = 1, views = 1; point <= views; ++point) {
     LargeCluster cluster(3, 0);
-    SOTTO_ASSERT_OK(cluster.keys->cleanup().Begin({NameOf(2)}));
+    SOTTO_ASSERT_OK(cluster.keys->parts().cleanup.Begin({NameOf(2)}));
     cluster.Rotate();
     cluster.Leave(2);
     cluster.keys->Step();
-    KeyLedger& ledger = cluster.keys->ledger();
+    KeyLedger& ledger = cluster.keys->parts().ledger;
     ASSERT_TRUE(ledger.HasLeak());
     views = 0;
     cluster.on_view = [&] {
@@ -490,7 +492,8 @@ TEST(KeysAtScale, AStatusDuringKeyDestructionDoesNotAskForConsentAgain) {
       ledger.Destroy(ledger.Leaked());
       ledger.CloseLeaks(ledger.labels().OpenLeaks());
     };
-    const auto status = KeyOperations(cluster.keys.get()).Keys(/*ask=*/false, /*removed=*/false);
+    const auto status =
+        KeyOperations(KeyOperations::PartsOf(*cluster.keys)).Keys(/*ask=*/false, /*removed=*/false);
     SOTTO_ASSERT_OK(status);
     EXPECT_EQ(ledger.HasLeak(), views < point);
     EXPECT_THAT(status->needing, testing::Not(testing::Contains(NameOf(2)))) << point;
@@ -506,7 +509,7 @@ TEST(KeysAtScale, ALeakCoversLateKeysWithoutATimeLimitButNotTheNextRotation) {
   cluster.now_ms += 3'600'000;
   const KeyId next = cluster.Prepare();
   cluster.keys->Step();
-  const KeyLedger& ledger = cluster.keys->ledger();
+  const KeyLedger& ledger = cluster.keys->parts().ledger;
   EXPECT_EQ(ledger.Verdict(*ParseKeyId("1234-5678")), KeyMark::kDestroyed);
   EXPECT_EQ(ledger.Verdict(next), KeyMark::kNone);
   EXPECT_EQ(ledger.LockOutConsent(), std::nullopt) << "the consent ends with its order";
@@ -518,7 +521,7 @@ TEST(KeysAtScale, AnExposedOrLeakedKeyExpiresWithoutATurnOrAQuery) {
                                    {KeyMark::kLeaked, 0},
                                    {KeyMark::kLeaked, 299}}) {
     LargeCluster cluster(300, rank);
-    KeyLedger& ledger = cluster.keys->ledger();
+    KeyLedger& ledger = cluster.keys->parts().ledger;
     const KeyRow old = cluster.Rotate();
     KeyMarks marks;
     marks.Raise({old.id, mark, 1});
@@ -544,8 +547,8 @@ TEST(KeysAtScale, TheFirstMemberToAskEndsAnExpiryForTheOthers) {
   const std::string claim = EncodeKeyClaim(
       {.held = 2, .sealing = 2, .held_id = active, .sealing_id = active, .takes_keys = true});
   for (size_t rank = 1; rank < 300; ++rank)
-    first.keys->survey().OnAnswer(first.last_query, NameOf(rank), claim);
-  first.keys->survey().OnEnd(first.last_query);
+    first.keys->parts().survey.OnAnswer(first.last_query, NameOf(rank), claim);
+  first.keys->parts().survey.OnEnd(first.last_query);
   first.keys->Step();
   EXPECT_TRUE(first.IsOldKeyRemoved());
   EXPECT_EQ(DecodeKeyQuery(first.last_payload).settled, active);
@@ -571,7 +574,7 @@ TEST(SharedTableAtScale, AnIdleNodeReadsAtMostTwiceAsMuchAmongAHundredTimesTheMe
     LargeCluster small(50, rank, store), large(5'000, rank, store);
     EXPECT_LE(large.RunAMinute(), 2 * small.RunAMinute());
     EXPECT_EQ(large.last_query, 0u);
-    EXPECT_EQ(large.keys->sharing().mode(), DatabaseMode::kShared);
+    EXPECT_EQ(large.keys->parts().sharing.mode(), DatabaseMode::kShared);
     EXPECT_EQ(large.Rows().FindMember(NameOf(rank))->last_seen_ms, large.now_ms);
   }
 }
@@ -623,7 +626,7 @@ TEST(SharedTableAtScale, TheLeaderStaysIdleWhileAnotherProgramSuspendsTheSchedul
 
 TEST(SharedTableAtScale, ANewMemberWithAnotherDatabaseIsFoundByName) {
   LargeCluster cluster(300, 7, DatabaseKind::kLocalServer);
-  SharingWatch& sharing = cluster.keys->sharing();
+  SharingWatch& sharing = cluster.keys->parts().sharing;
   cluster.Join();
   const KeyClaim claim{.takes_keys = true};
   for (const size_t rank : {299, 300}) sharing.NoteAnswer(NameOf(rank), &claim);

@@ -1,0 +1,58 @@
+// The parts of key management, in dependency order.
+//
+// Ownership: KeyReconciler owns this struct, and the references are borrowed.
+// Threads and errors: each part states its own rules.
+#ifndef SOTTO_CMD_AGENT_KEYS_KEY_PARTS_H_
+#define SOTTO_CMD_AGENT_KEYS_KEY_PARTS_H_
+
+#include "cmd/agent/keys/database/key_row_watch.h"
+#include "cmd/agent/keys/database/key_store.h"
+#include "cmd/agent/keys/database/member_sampler.h"
+#include "cmd/agent/keys/database/store_probe.h"
+#include "cmd/agent/keys/database/table_repair.h"
+#include "cmd/agent/keys/exchange/key_gossip.h"
+#include "cmd/agent/keys/exchange/key_survey.h"
+#include "cmd/agent/keys/key_hosts.h"
+#include "cmd/agent/keys/key_options.h"
+#include "cmd/agent/keys/legacy/key_removals.h"
+#include "cmd/agent/keys/revocation/leak_cleanup.h"
+#include "cmd/agent/keys/rotation/rotation_driver.h"
+
+namespace sotto {
+
+struct KeyParts {
+  const KeyOptions& options;
+  AgentEnv& env;
+  Roster& roster;
+  KeyScheduler& scheduler;
+  Database& database = *options.database;
+  LocalKeyring& keyring = *options.keyring;
+
+  // Each part locks its own state, and borrows only parts that precede it.
+  KeyLedger ledger{&keyring, options.state};
+  SharingWatch sharing{options.sharing};
+  // An SQLite file has no logins.
+  AccessRemovals access{options.cluster, sharing.is_file() ? "" : options.sharing.state_dir};
+  TableOrders orders{&env, options.node, &database, &keyring, &ledger, &access};
+  EvictedRows evicted_rows{&ledger};
+  KeyHosts hosts{{options, env, roster, ledger, sharing}};
+  KeyStore store{{options, env, options.database, keyring, ledger}};
+  KeyRemovals removals{{options, env, scheduler, roster, keyring, ledger, sharing}};
+  KeyGossip gossip{{options, env, scheduler, roster, keyring, ledger, access, orders, evicted_rows,
+                    sharing, hosts, store, removals}};
+  KeySurvey survey{{options, env, scheduler, roster, keyring, ledger, sharing}};
+  RotationDriver driver{
+      {options, env, scheduler, keyring, ledger, orders, sharing, hosts, store, gossip, survey}};
+  LeakCleanup cleanup{{options, env, scheduler, roster, ledger, sharing, hosts, survey}};
+  TableRepair repair{{options, env, scheduler, roster, keyring, ledger, access, orders, sharing,
+                      hosts, store, survey}};
+  StoreProbe probe{{options, env, scheduler, database, roster, sharing, hosts, survey}};
+
+  // Only the key thread uses these.
+  MemberSampler sampler{{options, env, evicted_rows, sharing}};
+  KeyRowWatch row_watch{{options, env, database}};
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_AGENT_KEYS_KEY_PARTS_H_
