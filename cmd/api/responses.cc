@@ -195,7 +195,8 @@ SOTTO_MESSAGE(KeyHolder, "", SOTTO_FIELD(name), SOTTO_FIELD(state, kNullIfEmpty)
               SOTTO_FIELD(held_id, kNullIfEmpty | kOptional, kKeyId),
               SOTTO_FIELD(sealing_id, kNullIfEmpty | kOptional, kKeyId),
               SOTTO_FIELD(trouble, kNullIfEmpty), SOTTO_FIELD(seen_s), SOTTO_FIELD(in_store),
-              SOTTO_FIELD(answered), SOTTO_FIELD(key_drops), SOTTO_FIELD(keks));
+              SOTTO_FIELD(answered), SOTTO_FIELD(key_drops), SOTTO_FIELD(keks),
+              SOTTO_FIELD(has_schedule, kOptional));
 
 SOTTO_MESSAGE(Error, "", SOTTO_FIELD(code), SOTTO_FIELD(message));
 
@@ -211,7 +212,7 @@ SOTTO_MESSAGE(KeyStatus, "", SOTTO_FIELD(cluster), SOTTO_FIELD(store),
               SOTTO_FIELD(next_rotation_at, kNullIfEmpty, kTime),
               SOTTO_FIELD(retire_after_s, 0, {.minimum = 0}), SOTTO_FIELD(blocked, kNullIfEmpty),
               SOTTO_FIELD(remark, kNullIfEmpty | kOptional), SOTTO_FIELD(key_agreed),
-              SOTTO_FIELD(security, kOmitIfEmpty));
+              SOTTO_FIELD(security, kOmitIfEmpty), SOTTO_FIELD(notes, kOptional));
 
 SOTTO_MESSAGE(PreparedKey, "", SOTTO_FIELD(key, kInline), SOTTO_FIELD(active),
               SOTTO_FIELD(kek, kNullIfEmpty), SOTTO_FIELD(resumed));

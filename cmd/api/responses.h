@@ -471,6 +471,7 @@ struct KeyHolder {
   bool answered = false;              // it has just reported its keys
   std::optional<uint64_t> key_drops;  // frames that it dropped because of a key, since it started
   std::optional<Strings> keks;        // the ids of its loaded KEKs, if it answered
+  std::optional<bool> has_schedule = {};  // nothing: no answer, or a release before 0.6.0
   static const Type& Describe();
 };
 
@@ -510,6 +511,7 @@ struct KeyStatus {
   Error remark;  // a warning to read before the key is changed
   bool key_agreed = false;
   std::optional<KeySecurity> security;  // absent in earlier releases
+  std::vector<Error> notes = {};        // about the Systems row
   static const Type& Describe();
 };
 

@@ -390,6 +390,21 @@ absl::Status KeyTable::Activate(const KeyPolicy& policy, const ActivateParams& p
   });
 }
 
+absl::StatusOr<int64_t> KeyTable::SetRetention(uint64_t generation, int64_t retire_after_ms) {
+  const int64_t retire_at_ms = Now() + std::max(retire_after_ms, kFlightMs);
+  const auto change = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
+    SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
+    KeyRow* key = FindRow(rows, generation);
+    if (key == nullptr) return UnknownKey(generation);
+    if (key->state != KeyState::kRetired)
+      return Forbidden(codes::kKeyState, Name(*key) + " is not RETIRED");
+    key->retire_at_ms = retire_at_ms;
+    return InsertKeyRow(transaction, cluster_, *key);
+  };
+  SOTTO_RETURN_IF_ERROR(Locked(change));
+  return retire_at_ms;
+}
+
 absl::Status KeyTable::Remove(const RemoveParams& params) {
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));

@@ -113,6 +113,8 @@ class KeyTable {
     std::vector<std::string> without = {};  // living members that need not hold it: for the history
   };
   absl::Status Activate(const KeyPolicy& policy, const ActivateParams& params);
+  // Changes how much longer a RETIRED key is accepted, and returns its new `retire_at_ms`.
+  absl::StatusOr<int64_t> SetRetention(uint64_t generation, int64_t retire_after_ms);
 
   struct RemoveParams {
     uint64_t generation = 0;

@@ -14,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/health_note.h"
 #include "cmd/agent/keys/unmet.h"
 #include "crypto/keyring.h"
 #include "gossip/base/member.h"
@@ -50,6 +51,7 @@ struct KeyHolderView {
   bool answered = false;              // the record is what it has just said, not the row
   std::optional<uint64_t> key_drops;  // frames it has dropped for a key reason since its start
   std::vector<std::string> keks;      // ids of the KEKs that it has loaded; if it answered
+  std::optional<bool> has_schedule = {};  // nothing: no answer, or a release before 0.6.0
 };
 
 struct KeyOverview {
@@ -72,6 +74,8 @@ struct KeyOverview {
   std::vector<std::string> needing;
   std::vector<std::string> unconfirmed;     // live, and have not confirmed that keys are destroyed
   std::vector<std::string> cannot_confirm;  // live earlier releases, and programs with own keys
+
+  std::vector<HealthNote> notes = {};  // about the Systems row
 };
 
 struct PrepareOrder {

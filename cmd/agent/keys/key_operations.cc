@@ -19,6 +19,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 #include "store/cluster_key.h"
 #include "store/schema.h"
@@ -91,9 +92,9 @@ bool HasUnseenUpdate(const KeyOperations::Parts& parts, const KeyRows& rows) {
 
 KeyOperations::Parts KeyOperations::PartsOf(KeyReconciler& reconciler) {
   KeyParts& all = reconciler.parts();
-  return {all.options, all.env,     all.scheduler, all.database, all.roster, all.keyring,
-          all.ledger,  all.sharing, all.hosts,     all.store,    all.gossip, all.survey,
-          all.driver,  all.cleanup, all.repair,    all.probe,    reconciler};
+  return {all.options, all.env,     all.scheduler, all.database, all.roster,      all.keyring,
+          all.ledger,  all.sharing, all.hosts,     all.store,    all.gossip,      all.survey,
+          all.driver,  all.cleanup, all.repair,    all.probe,    all.shared_rows, reconciler};
 }
 
 bool KeyOperations::Ask(const KeyRows& rows, bool is_news, Instant deadline) {
@@ -146,6 +147,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   const KeyReport report = parts_.reconciler.Report();
   out.store = report.status;
   out.blocked = report.blocked;
+  out.notes = report.row_notes;
 
   const bool is_away = parts_.store.is_down() && !report.status.ok();
   if (is_away) parts_.scheduler.Wake(KeyWake::kHint);
@@ -223,7 +225,8 @@ void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
 // Reports what would block the next rotation, even before it is due.
 void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& report,
                                  KeyOverview* out) const {
-  const absl::Status own_table = CheckOwnTable(rows);
+  absl::Status own_table = CheckOwnTable(rows);
+  own_table.Update(CheckOtherTables(parts_.shared_rows.Hosts(rows, parts_.survey.Answers())));
   out->remark = own_table.ok() ? report.remark : own_table;
   if (!own_table.ok() && !report.remark.ok()) {
     out->remark = CodedError(own_table.code(), ErrorCode(own_table),
@@ -328,6 +331,10 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     }
     if (claim == nullptr) continue;
     AddClaim(*claim, rows, &holder);
+    holder.has_schedule = claim->has_schedule;
+    // A limited host cannot make the status promise that no rotation happens.
+    if (holder.has_schedule.has_value() && !member.is_self && IsLimitedMember(*view, member))
+      holder.has_schedule = true;
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }

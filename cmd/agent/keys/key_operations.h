@@ -36,6 +36,7 @@ class KeyOperations final : public KeyAdmin {
     LeakCleanup& cleanup;
     TableRepair& repair;
     StoreProbe& probe;
+    SharedRowReports& shared_rows;
     KeyReconciler& reconciler;
   };
   static Parts PartsOf(KeyReconciler& reconciler);

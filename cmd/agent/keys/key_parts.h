@@ -38,11 +38,12 @@ struct KeyParts {
   KeyHosts hosts{{options, env, roster, ledger, sharing}};
   KeyStore store{{options, env, options.database, keyring, ledger}};
   KeyRemovals removals{{options, env, scheduler, roster, keyring, ledger, sharing}};
+  SharedRowReports shared_rows{{options, env, roster, ledger, sharing}};
   KeyGossip gossip{{options, env, scheduler, roster, keyring, ledger, access, orders, evicted_rows,
-                    sharing, hosts, store, removals}};
-  KeySurvey survey{{options, env, scheduler, roster, keyring, ledger, sharing}};
-  RotationDriver driver{
-      {options, env, scheduler, keyring, ledger, orders, sharing, hosts, store, gossip, survey}};
+                    sharing, hosts, store, removals, shared_rows}};
+  KeySurvey survey{{options, env, scheduler, roster, keyring, ledger, sharing, shared_rows}};
+  RotationDriver driver{{options, env, scheduler, keyring, ledger, orders, sharing, hosts, store,
+                         gossip, survey, shared_rows}};
   LeakCleanup cleanup{{options, env, scheduler, roster, ledger, sharing, hosts, survey}};
   TableRepair repair{{options, env, scheduler, roster, keyring, ledger, access, orders, sharing,
                       hosts, store, survey}};

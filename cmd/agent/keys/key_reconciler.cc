@@ -305,6 +305,8 @@ absl::Status KeyReconciler::ReadSystemsRowOnly() {
 void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   KeyRows* rows = &loaded->rows;
   DropExpiredRows(*rows, table);
+  retention_log_.Report(env_, "retention_not_applied", parts_.driver.ApplyRetention(rows, table),
+                        LogLevel::kWarn);
   CorrectKeyTimes(rows);
   const std::optional<KeyGossip::Sighting> in_use = parts_.gossip.reports().in_use;
   if (parts_.removals.Apply(in_use ? std::optional(in_use->id) : std::nullopt, rows, table)) {
@@ -324,6 +326,7 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   if (options_.cache != nullptr) options_.cache->Note(parts_.keyring.ring());
   if (!refresh_due_) Acknowledge(*rows, table);
   parts_.probe.Step(*rows, table);
+  ReportSharedRow(*rows);
   const std::optional<RotationPlan> plan = DriveKeyChange(*loaded, table);
   // The node stops decrypting with a destroyed key before it confirms the destruction.
   if (parts_.ledger.ApplyToKeyring()) {
@@ -338,6 +341,14 @@ void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   report_.by_design = plan->by_design;
   report_.waits_for = plan->waits_for;
   report_.remark = RemarkOn(*rows);
+}
+
+void KeyReconciler::ReportSharedRow(const KeyRows& rows) {
+  const std::optional<SharedRowReports::Announcement> report = parts_.shared_rows.Observe(rows);
+  if (!report) return;
+  KeyQuery query;
+  query.is_row_shared = report->is_shared;
+  if (parts_.survey.Ask(query, report->members) != 0) parts_.shared_rows.NoteSent(*report);
 }
 
 // Work that needs every member row is left to the next step, if this one has read only some.
@@ -546,10 +557,11 @@ absl::Status KeyReconciler::DeleteOwnRow() {
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
   const bool was_apart = parts_.sharing.Forget(name);
+  const bool had_report = parts_.shared_rows.Forget(name);
   parts_.scheduler.Wake(KeyWake::kNow);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
   SOTTO_ASSIGN_OR_RETURN(const bool had_row, table->ForgetMember(name));
-  return had_row || was_apart;
+  return had_row || was_apart || had_report;
 }
 
 void KeyReconciler::AwaitRepair() {

@@ -101,6 +101,7 @@ class KeyReconciler {
   std::optional<RotationPlan> DriveKeyChange(const TableRead& loaded, KeyTable& table);
   std::optional<ClusterRows> CountedRows(const KeyRows& rows) const;
   void ForgetRevoked(const KeyRows& rows, KeyTable& table);
+  void ReportSharedRow(const KeyRows& rows);
   void ObserveMembers(const KeyRows& rows);
   void DropExpiredRows(const KeyRows& rows, KeyTable& table);
   void Publish(const absl::Status& status, const KeyRows* rows);
@@ -118,7 +119,8 @@ class KeyReconciler {
   // Only the key thread uses these.
   bool refresh_due_ = false;   // the node does not have the keyring's ring yet
   absl::Status write_status_;  // the first write of this step that failed
-  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_;
+  StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_,
+      retention_log_;
 };
 
 }  // namespace sotto

@@ -40,6 +40,17 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response) {
   return {response.data, response.observer, response.as_of};
 }
 
+std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status) {
+  std::vector<std::string> names;
+  for (const KeyHolder& member : status.members) {
+    const bool is_separate = status.store.ok && !member.in_store && member.name != status.observer;
+    // Both the field and the order came with 0.6.0.
+    if (is_separate && member.living && member.answered && !member.has_schedule.has_value())
+      names.push_back(member.name);
+  }
+  return names;
+}
+
 ApiKeyCalls::ApiKeyCalls(api::ApiClient client, double timeout_s) : client_(std::move(client)) {
   client_.set_timeout_s(timeout_s > 0 ? std::max(timeout_s, kStepTimeoutS) : kDefaultStepTimeoutS);
 }

@@ -39,6 +39,9 @@ struct KeyStatus : api::KeyStatus {
 };
 KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response);
 
+// The live members that --retire-after does not reach, because they or the daemon are too old.
+std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status);
+
 class KeyCalls {
  public:
   virtual ~KeyCalls() = default;

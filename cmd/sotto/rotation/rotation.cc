@@ -266,6 +266,8 @@ bool Rotation::Seal() {
 
 bool Rotation::Retire() {
   BeginStep(Step::kRetire);
+  if (order_.retire_after_s && !order_.now)
+    record_.own_retention = MembersWithOwnRetention(status_);
   for (const RetiringKey& old : status_.retiring) {
     if (old.key.generation != record_.from.generation) continue;
     record_.retire_at = old.retire_at;

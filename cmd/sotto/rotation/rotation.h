@@ -71,7 +71,8 @@ struct RotationRecord {
   Step step = Step::kPrepare;
   std::string retire_at;  // of the old key, UTC; or empty
   int64_t retire_after_s = 0;
-  RotationProgress progress;  // of the last look
+  std::vector<std::string> own_retention;  // the members that ignore --retire-after
+  RotationProgress progress;               // of the last look
   // Frames that members dropped for key reasons meanwhile, and how many members told.
   uint64_t key_drops = 0;
   size_t key_drops_members = 0;

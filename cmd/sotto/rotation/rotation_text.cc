@@ -463,6 +463,12 @@ std::string StepText(Step step, const RotationRecord& record) {
   return text;
 }
 
+std::string OwnRetentionText(const std::vector<std::string>& names) {
+  return "Warning: " + JoinNames(names) + (names.size() == 1 ? " keeps its" : " keep their") +
+         " own rotation.retire_after. --retire-after reaches a separate database only if both "
+         "hosts run 0.6.0 or later.";
+}
+
 std::string DoneText(const RotationRecord& record) {
   std::string text = "Done in " + HumanDuration(record.seconds) + ".";
   for (const auto& [need, names] :

@@ -77,7 +77,8 @@ api::KeyHolder KeysToApi(const KeyHolderView& member) {
                      .seen_s = member.seen_s_ago,
                      .in_store = member.in_store,
                      .answered = member.answered,
-                     .key_drops = member.key_drops};
+                     .key_drops = member.key_drops,
+                     .has_schedule = member.has_schedule};
   if (member.answered) out.keks = member.keks;
   return out;
 }
@@ -123,6 +124,7 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
       out.retiring.push_back({name, TimeOrEmpty(key.retire_at_ms)});
     }
   }
+  for (const HealthNote& note : keys.notes) out.notes.push_back({note.code, note.text});
   out.key_agreed = !out.active.id.empty();
   for (const KeyHolderView& member : keys.members) {
     out.members.push_back(KeysToApi(member));

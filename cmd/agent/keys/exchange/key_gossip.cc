@@ -43,6 +43,7 @@ KeyGossip::Reports KeyGossip::reports() const {
   const MutexLock lock(mutex_);
   Reports reports = reports_;
   if (parts_.env.SteadyMs() > waits_until_ms_) reports.waits_for.clear();
+  if (reports.retention) reports.retention->left_ms -= parts_.env.SteadyMs() - retention_heard_ms_;
   return reports;
 }
 
@@ -246,9 +247,25 @@ bool KeyGossip::NeedsMember(const KeyQuery& query) const {
   return id && may_fetch && parts_.keyring.ring().Find(*id) == nullptr;
 }
 
+void KeyGossip::NotePolicy(const ReceivedQuery& query, const KeyQuery& asked) {
+  if (query.is_from_limited || IsRevoked(parts_.roster.FateOf(query.from))) return;
+  if (asked.is_row_shared) {
+    parts_.shared_rows.Note(query.from, *asked.is_row_shared);
+    parts_.scheduler.Wake(KeyWake::kHint);
+  }
+  // A shared table has the time already.
+  if (!asked.retention || parts_.sharing.mode() == DatabaseMode::kShared) return;
+  const MutexLock lock(mutex_);
+  if (reports_.retention && reports_.retention->id == asked.retention->id) return;
+  reports_.retention = asked.retention;
+  retention_heard_ms_ = parts_.env.SteadyMs();
+  parts_.scheduler.Wake(KeyWake::kAsked);
+}
+
 bool KeyGossip::AnswersLater(const ReceivedQuery& query) {
   KeyQuery asked = DecodeKeyQuery(query.payload);
   const bool is_own = query.from == parts_.settings.node;
+  if (!is_own) NotePolicy(query, asked);
   const bool is_done = IsDone(asked);
   const int64_t hold_ms = is_done ? 0 : FetchTime(parts_.roster.Get().live.size()).millis();
   const int64_t now_ms = parts_.env.SteadyMs();
@@ -305,6 +322,8 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
   }
   claim.takes_keys = parts_.sharing.mode() != DatabaseMode::kShared;
   claim.down = parts_.roster.Down();
+  claim.has_schedule = parts_.settings.rotation.interval_ms > 0;
+  parts_.shared_rows.Describe(&claim);
   parts_.ledger.Describe(&claim);
   const MutexLock lock(mutex_);
   if (claim.trouble.empty()) claim.trouble = ErrorCode(reports_.write_status);

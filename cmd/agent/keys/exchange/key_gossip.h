@@ -20,6 +20,7 @@
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/shared_row_reports.h"
 #include "cmd/agent/keys/key_hosts.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
@@ -40,12 +41,13 @@ class KeyGossip final : public KeyCourier {
   };
   // What members have reported.
   struct Reports {
-    std::optional<Sighting> in_use;      // a member encrypts with it, and this node does not yet
-    std::optional<Sighting> announced;   // a member is spreading it, and will order its use
-    std::optional<Sighting> ordered;     // a member says that every live member holds it
-    std::optional<Sighting> settled;     // a member says that every live member encrypts with it
-    std::vector<std::string> waits_for;  // the members that hold up another node's key change
-    absl::Status write_status;           // why this node cannot store keys or marks
+    std::optional<Sighting> in_use;         // a member encrypts with it, and this node does not yet
+    std::optional<Sighting> announced;      // a member is spreading it, and will order its use
+    std::optional<Sighting> ordered;        // a member says that every live member holds it
+    std::optional<Sighting> settled;        // a member says that every live member encrypts with it
+    std::vector<std::string> waits_for;     // the members that hold up another node's key change
+    absl::Status write_status;              // why this node cannot store keys or marks
+    std::optional<KeyRetention> retention;  // ordered on another host; negative once it has passed
   };
 
   struct Parts {
@@ -62,6 +64,7 @@ class KeyGossip final : public KeyCourier {
     const KeyHosts& hosts;
     const KeyStore& store;
     KeyRemovals& removals;
+    SharedRowReports& shared_rows;
   };
 
   explicit KeyGossip(const Parts& parts);
@@ -114,6 +117,7 @@ class KeyGossip final : public KeyCourier {
   };
 
   bool MaySeek() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  void NotePolicy(const ReceivedQuery& query, const KeyQuery& asked);
   bool IsDone(const KeyQuery& query) const;
   bool NeedsMember(const KeyQuery& query) const;
   bool LacksLabel(const KeyQuery& query) const;
@@ -124,6 +128,7 @@ class KeyGossip final : public KeyCourier {
   mutable Mutex mutex_;
   Reports reports_ ABSL_GUARDED_BY(mutex_);
   int64_t waits_until_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  int64_t retention_heard_ms_ ABSL_GUARDED_BY(mutex_) = 0;
   std::vector<Held> held_ ABSL_GUARDED_BY(mutex_);
   // A key that members reported and that this node lacked at the time.
   uint64_t wanted_generation_ ABSL_GUARDED_BY(mutex_) = 0;

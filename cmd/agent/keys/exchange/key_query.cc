@@ -9,6 +9,17 @@
 #include "gossip/base/member.h"
 
 namespace sotto {
+namespace {
+
+std::optional<KeyRetention> ParseRetention(const std::string& text) {
+  const std::pair<std::string, std::string> words = absl::StrSplit(text, absl::MaxSplits(':', 1));
+  const std::optional<KeyId> id = ParseKeyId(words.first);
+  int64_t left_ms = 0;
+  if (!id || !absl::SimpleAtoi(words.second, &left_ms) || left_ms < 0) return std::nullopt;
+  return KeyRetention{*id, std::min(left_ms, KeyRetention::kLeftMaxMs)};
+}
+
+}  // namespace
 
 std::string EncodeKeyQuery(const KeyQuery& query) {
   std::string text = absl::StrCat(query.generation);
@@ -26,6 +37,11 @@ std::string EncodeKeyQuery(const KeyQuery& query) {
     absl::StrAppend(&text, " waits=",
                     absl::StrJoin(query.waits_for.begin(), query.waits_for.begin() + count, ","));
   }
+  if (query.retention) {
+    absl::StrAppend(&text, " retire=", ToString(query.retention->id), ":",
+                    query.retention->left_ms);
+  }
+  if (query.is_row_shared) text += *query.is_row_shared ? " row=shared" : " row=own";
   return text;
 }
 
@@ -41,6 +57,8 @@ KeyQuery DecodeKeyQuery(std::string_view payload) {
     if (name == "leaks" && !absl::SimpleAtoi(value, &query.leak_digest)) query.leak_digest = 0;
     if (name == "orders" && !absl::SimpleAtoi(value, &query.orders_digest)) query.orders_digest = 0;
     if (name == "fresh") query.is_fresh = true;
+    if (name == "retire") query.retention = ParseRetention(value);
+    if (name == "row") query.is_row_shared = value == "shared";
     if (name != "waits") continue;
     for (const std::string& member : std::vector<std::string>(absl::StrSplit(value, ','))) {
       if (IsValidMemberName(member) && query.waits_for.size() < KeyQuery::kWaitsForMax) {

@@ -1,7 +1,7 @@
 // The payload of a `_sotto/keys` query: words separated by spaces (docs/internals/rotation.md).
 //
 //   GENERATION [FP] [-FP]... [hold=FP | use=FP] [settled=FP] [leaks=DIGEST] [waits=NAME,...]
-//   [orders=DIGEST] [fresh]
+//   [orders=DIGEST] [fresh] [retire=FP:MS] [row=shared | row=own]
 //
 // Earlier releases read the first three forms and skip the others. Threads: as plain functions.
 #ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_KEY_QUERY_H_
@@ -18,6 +18,14 @@
 
 namespace sotto {
 
+// An operator's --retire-after.
+struct KeyRetention {
+  static constexpr int64_t kLeftMaxMs = int64_t{3'650} * 86'400'000;
+
+  KeyId id;             // the old key
+  int64_t left_ms = 0;  // a duration, because the members' clocks can differ
+};
+
 struct KeyQuery {
   static constexpr size_t kWaitsForMax = 3;
 
@@ -30,6 +38,8 @@ struct KeyQuery {
   std::vector<std::string> waits_for;  // the members that hold up the change
   uint64_t orders_digest = 0;  // KeyLabels::LeakDigest: fetch the orders if yours differ; 0: no
   bool is_fresh = false;  // the key in `hold` or `use` has a label that covers all orders: fetch it
+  std::optional<KeyRetention> retention = {};
+  std::optional<bool> is_row_shared = {};  // as in KeyClaim, for the sender
 };
 
 std::string EncodeKeyQuery(const KeyQuery& query);

@@ -47,15 +47,19 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   if (const std::optional<KeyId> key = query.hold ? query.hold : query.use) {
     query.is_fresh = labels.has_orders() && labels.Judge(*key) == KeyMark::kNone;
   }
+  if (const int64_t age_ms = now_ms - activated_ms_; retention_ && age_ms < kRepeatActivationMs) {
+    query.retention = {retention_->id, std::max<int64_t>(retention_->left_ms - age_ms, 0)};
+  }
   for (const auto& [id, until_ms] : removed_until_) {
     if (now_ms < until_ms) query.removed.push_back(id);
   }
   return query;
 }
 
-void KeySurvey::NoteActivated(KeyId id) {
+void KeySurvey::NoteActivated(KeyId id, std::optional<KeyRetention> retention) {
   const MutexLock lock(mutex_);
-  if (activated_ == id) return;
+  if (activated_ == id && !retention) return;
+  retention_ = retention;
   activated_ = id;
   activated_ms_ = parts_.env.SteadyMs();
   is_activation_sent_ = false;
@@ -82,6 +86,7 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
   // `waits_for` does not change the answers. A large cluster is not asked twice at once for it.
   KeyQuery compared = query;
   if (IsLargeCluster(*parts_.env.View())) compared.waits_for.clear();
+  if (compared.retention) compared.retention->left_ms = 0;  // it differs in every query
   const Open ask{EncodeKeyQuery(compared), std::move(names), parts_.env.UnixMs()};
   uint64_t number = 0;
   {
@@ -165,6 +170,7 @@ void KeySurvey::OnAnswer(uint64_t number, const std::string& member, const std::
       claim && !claim->takes_keys && claim->leak_digest == 0 && parts_.sharing.IsApart(member);
   parts_.roster.NoteAnswer(member, !is_cut_off);
   if (!claim) return;
+  if (claim->is_row_shared) parts_.shared_rows.Note(member, *claim->is_row_shared);
   const int64_t now_ms = parts_.env.UnixMs();
   const MutexLock lock(mutex_);
   answers_[member] = {*claim, now_ms};

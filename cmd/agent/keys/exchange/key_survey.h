@@ -17,6 +17,7 @@
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/shared_row_reports.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
@@ -36,6 +37,7 @@ class KeySurvey {
     const LocalKeyring& keyring;
     const KeyLedger& ledger;
     SharingWatch& sharing;
+    SharedRowReports& shared_rows;
   };
 
   explicit KeySurvey(const Parts& parts) : parts_(parts) {}
@@ -44,7 +46,7 @@ class KeySurvey {
   // The question that fits the table: it announces the next key, or an activation by this node.
   KeyQuery QueryFor(const KeyRows& rows) const;
   // This node activated the key after it saw that the members hold it.
-  void NoteActivated(KeyId id);
+  void NoteActivated(KeyId id, std::optional<KeyRetention> retention = std::nullopt);
   // An operator removed the key here.
   void NoteRemoved(KeyId id);
   // Whether the members have yet to hear of one of these two.
@@ -101,6 +103,7 @@ class KeySurvey {
   std::optional<int64_t> asked_ms_ ABSL_GUARDED_BY(mutex_);
   std::optional<KeyId> activated_ ABSL_GUARDED_BY(mutex_);
   int64_t activated_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::optional<KeyRetention> retention_ ABSL_GUARDED_BY(mutex_);  // as of `activated_ms_`
   bool is_activation_sent_ ABSL_GUARDED_BY(mutex_) = true;
   std::map<KeyId, int64_t> removed_until_ ABSL_GUARDED_BY(mutex_);
   StatusLog ask_log_ ABSL_GUARDED_BY(mutex_);

@@ -157,9 +157,14 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
   if (claim.orders_digest != 0) {
     absl::StrAppend(&text, " ", std::string(kOrdersWord), claim.orders_digest);
   }
-  for (const std::string& name : claim.down) {
-    if (text.size() + 1 + name.size() <= kKeyClaimBytesMax) absl::StrAppend(&text, " ", name);
-  }
+  // Older releases read every word without "=" as a host.
+  if (claim.has_schedule) text += *claim.has_schedule ? " schedule=on" : " schedule=off";
+  if (claim.is_row_shared) text += *claim.is_row_shared ? " row=shared" : " row=own";
+  const auto add_if_room = [&text](const std::string& word) {
+    if (text.size() + 1 + word.size() <= kKeyClaimBytesMax) absl::StrAppend(&text, " ", word);
+  };
+  for (const std::string& name : claim.down) add_if_room(name);
+  if (!claim.shared_row_host.empty()) add_if_room("shared=" + claim.shared_row_host);
   return text;
 }
 
@@ -196,7 +201,13 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
       !ParseNumber(std::string_view(words[10]).substr(kOrdersWord.size()), &claim.orders_digest)) {
     return std::nullopt;
   }
-  std::copy_if(words.begin() + 10, words.end(), std::back_inserter(claim.down), IsValidMemberName);
+  for (auto word = words.begin() + 10; word != words.end(); ++word) {
+    if (IsValidMemberName(*word)) claim.down.push_back(*word);
+    const std::string value = word->substr(word->find('=') + 1);
+    if (word->starts_with("schedule=")) claim.has_schedule = value != "off";
+    if (word->starts_with("row=")) claim.is_row_shared = value == "shared";
+    if (word->starts_with("shared=") && IsValidMemberName(value)) claim.shared_row_host = value;
+  }
   return claim;
 }
 

@@ -81,6 +81,10 @@ struct KeyClaim {
   std::vector<std::string> down;  // known hosts that are not live; as many as fit
   // From version 0.3.0 on: KeyLabels::LeakDigest of the orders on its disk; 0: it does not say.
   uint64_t orders_digest = 0;
+  // From version 0.6.0 on:
+  std::optional<bool> has_schedule = {};   // its rotation.interval is not 0
+  std::optional<bool> is_row_shared = {};  // another program uses its Systems table
+  std::string shared_row_host = {};        // another host that has reported such a row to it
 };
 // One line, at most kKeyClaimBytesMax; nothing in it is secret.
 std::string EncodeKeyClaim(const KeyClaim& claim);

@@ -326,6 +326,16 @@ void KeyLedger::SetOtherProgram(bool has_other_program) {
   has_other_program_ = has_other_program;
 }
 
+std::map<std::string, int64_t> KeyLedger::shared_rows() const {
+  const std::lock_guard lock(mutex_);
+  return shared_rows_;
+}
+
+void KeyLedger::SetSharedRows(std::map<std::string, int64_t> reports) {
+  const std::lock_guard lock(mutex_);
+  shared_rows_ = std::move(reports);
+}
+
 std::map<std::string, KeyLedger::EvictedRow> KeyLedger::evicted_rows() const {
   const std::lock_guard lock(mutex_);
   return evicted_rows_;
@@ -557,6 +567,9 @@ void KeyLedger::ParseStored(const std::string& line) {
     evicted_rows_[words[1]] = row;
   }
   int64_t since_ms = 0;
+  if (words[0] == "shared-row" && absl::SimpleAtoi(words[2], &since_ms) && since_ms >= 0) {
+    shared_rows_[words[1]] = since_ms;
+  }
   const std::optional<KeyId> id = ParseKeyId(words[1]);
   if (words[0] == "active" && id && absl::SimpleAtoi(words[2], &since_ms)) {
     active_since_[*id] = since_ms;
@@ -578,6 +591,9 @@ std::string KeyLedger::Format() const {
   for (const auto& [name, row] : evicted_rows_) {
     absl::StrAppend(&text, "evicted-row ", name, " ", row.removal, " ", row.since_ms,
                     row.has_written ? " 1\n" : " 0\n");
+  }
+  for (const auto& [name, at_ms] : shared_rows_) {
+    absl::StrAppend(&text, "shared-row ", name, " ", at_ms, "\n");
   }
   if (has_own_row_) text += "own-row\n";
   if (has_other_program_) text += "other-program\n";

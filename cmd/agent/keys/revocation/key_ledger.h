@@ -100,6 +100,10 @@ class KeyLedger {
   bool has_other_program() const;
   void SetOtherProgram(bool has_other_program);
 
+  // The state of SharedRowReports: when each host last reported a shared row.
+  std::map<std::string, int64_t> shared_rows() const;
+  void SetSharedRows(std::map<std::string, int64_t> reports);
+
   // The state of EvictedRows for one host.
   struct EvictedRow {
     uint64_t removal = 0;  // a hash of the host's removal in the cluster record
@@ -180,6 +184,7 @@ class KeyLedger {
   std::map<KeyId, int64_t> active_since_;  // of keys in the ring
   std::optional<KeyId> first_active_;      // the active key at this start
   std::map<std::string, EvictedRow> evicted_rows_;
+  std::map<std::string, int64_t> shared_rows_;
   bool has_own_row_ = false;
   bool has_other_program_ = false;
   bool has_seen_record_ = false;

@@ -1,6 +1,7 @@
 #include "cmd/agent/keys/rotation/rotation_driver.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <set>
 #include <utility>
 
@@ -25,6 +26,10 @@ constexpr int64_t kArrivalMarginMs = 1'000;
 constexpr int64_t kFirstSyncWaitMs = 5'000;
 // How long the deputies leave an expired key to the leader.
 constexpr int64_t kLeaderRemovalWaitMs = 30'000;
+// While a shared row pauses the schedule, its host is asked again after this many polls.
+constexpr int64_t kSharedRowAskPolls = 6;
+// A smaller difference between two retention times is not worth a write.
+constexpr int64_t kRetentionStepMs = 1'000;
 
 bool IsAboutReach(const absl::Status& blocked) {
   const std::string code = ErrorCode(blocked);
@@ -123,6 +128,14 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
   Announce(rows, living);
   RotationPlan plan = Plan(rows, living);
   if (AsksFirst(plan, rows)) return std::nullopt;
+  if (absl::Status paused = plan.is_scheduled ? CheckSharedRows(rows, living) : absl::OkStatus();
+      !paused.ok()) {
+    plan = RotationPlan();
+    plan.blocked = std::move(paused);
+    plan.by_design = true;
+  }
+  if (!plan.is_scheduled) has_asked_for_schedule_ = false;
+  if (plan.is_scheduled && AsksBeforeSchedule(rows, living)) return std::nullopt;
   if (plan.step == RotationStep::kActivate && AwaitsMemberList({plan.generation}, rows, living)) {
     parts_.scheduler.Wake(KeyWake::kHint);
     return std::nullopt;
@@ -161,7 +174,7 @@ bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
 RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
   const std::vector<LivingMember> living = parts_.survey.Living(rows);
   Announce(rows, living);
-  has_asked_first_ = false;
+  has_asked_first_ = has_asked_for_schedule_ = false;
   RotationPlan plan;
   // Beside another program, a scheduled rotation stays due indefinitely.
   if (IsRotationDue(rows, parts_.settings.rotation, parts_.env.UnixMs()) &&
@@ -217,6 +230,19 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
   if (heard_ms >= delay_ms) parts_.survey.AskPaced(parts_.survey.QueryFor(rows), heard_ms);
   parts_.scheduler.Wake(KeyWake::kNotified);
   return false;
+}
+
+// This is no part of Follow, because a node can activate the key before the order arrives.
+absl::Status RotationDriver::ApplyRetention(KeyRows* rows, KeyTable& table) {
+  const std::optional<KeyRetention> order = parts_.gossip.reports().retention;
+  if (!order || retained_ == order->id) return absl::OkStatus();
+  const auto key = std::ranges::find(rows->keys, order->id, &KeyRow::id);
+  if (key == rows->keys.end() || key->state != KeyState::kRetired) return absl::OkStatus();
+  if (std::abs(table.Now() + order->left_ms - key->retire_at_ms) >= kRetentionStepMs) {
+    SOTTO_ASSIGN_OR_RETURN(key->retire_at_ms, table.SetRetention(key->generation, order->left_ms));
+  }
+  retained_ = order->id;
+  return absl::OkStatus();
 }
 
 // ---- planning -----------------------------------------------------------------------------------
@@ -363,6 +389,29 @@ bool RotationDriver::AsksFirst(const RotationPlan& plan, const KeyRows& rows) {
   return first_ask_ != 0;
 }
 
+absl::Status RotationDriver::CheckSharedRows(const ClusterRows& rows,
+                                             const std::vector<LivingMember>& living) {
+  const std::vector<std::string> hosts = parts_.shared_rows.Hosts(rows, parts_.survey.Answers());
+  const bool can_answer = std::ranges::any_of(
+      living, [&](const LivingMember& one) { return absl::c_linear_search(hosts, one.name); });
+  // This node may have missed the withdrawal of a report.
+  if (can_answer &&
+      parts_.survey.SinceLastAsk() >= kSharedRowAskPolls * parts_.settings.poll.count()) {
+    parts_.survey.Ask({}, hosts);
+  }
+  return CheckOtherTables(hosts);
+}
+
+// Whether a scheduled key has to wait for one query, in which members can report a shared row.
+bool RotationDriver::AsksBeforeSchedule(const KeyRows& rows,
+                                        const std::vector<LivingMember>& living) {
+  if (has_asked_for_schedule_ || living.size() < 2) return false;
+  first_ask_ = parts_.survey.Ask(parts_.survey.QueryFor(rows));
+  has_asked_for_schedule_ = first_ask_ != 0;
+  if (!has_asked_for_schedule_) parts_.scheduler.Wake(KeyWake::kHint);
+  return true;
+}
+
 // ---- activation ---------------------------------------------------------------------------------
 
 // A starting node does not list all live members yet. Its activation would cut off one that cannot
@@ -431,7 +480,15 @@ absl::Status RotationDriver::Activate(const Activation& activation, const Cluste
     }
   }
   SOTTO_RETURN_IF_ERROR(table.Activate(parts_.keyring.policy(), params));
-  if (key != nullptr && !activation.follows_members) parts_.survey.NoteActivated(key->id);
+  std::optional<KeyRetention> retention;
+  // LeakCleanup decides when the members give up a leaked key.
+  if (const KeyRow* old = rows.active(); is_prepared && activation.retire_after_ms &&
+                                         old != nullptr &&
+                                         parts_.ledger.Verdict(old->id) < KeyMark::kLeaked) {
+    retention = {old->id, *activation.retire_after_ms};
+  }
+  if (key != nullptr && !activation.follows_members)
+    parts_.survey.NoteActivated(key->id, retention);
   if (is_prepared) parts_.store.WarnIfRowShared(rows);
   return absl::OkStatus();
 }

@@ -67,6 +67,7 @@ class RotationDriver {
     KeyStore& store;
     const KeyGossip& gossip;
     KeySurvey& survey;
+    SharedRowReports& shared_rows;
   };
 
   explicit RotationDriver(const Parts& parts) : parts_(parts) {}
@@ -78,6 +79,8 @@ class RotationDriver {
   bool NeedsAllMembers(const KeyRows& rows);
   // Replaces Drive while NeedsAllMembers is false.
   RotationPlan StandBy(const KeyRows& rows);
+  // Applies another host's --retire-after to this table and to `rows`. DB_*.
+  absl::Status ApplyRetention(KeyRows* rows, KeyTable& table);
 
   // Adds a new key, or returns the prepared one. This node then drives an automatic key.
   absl::StatusOr<KeyTable::Prepared> Prepare(KeyTable& table, KeyTable::PrepareParams params);
@@ -126,6 +129,8 @@ class RotationDriver {
   std::vector<LivingMember> WithSettled(std::vector<LivingMember> living,
                                         const KeyRows& rows) const;
   bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
+  absl::Status CheckSharedRows(const ClusterRows& rows, const std::vector<LivingMember>& living);
+  bool AsksBeforeSchedule(const KeyRows& rows, const std::vector<LivingMember>& living);
   absl::Status DoStep(const RotationPlan& plan, const ClusterRows& rows,
                       const std::vector<LivingMember>& living, KeyTable& table);
   void Announce(const KeyRows& rows, const std::vector<LivingMember>& living);
@@ -139,7 +144,9 @@ class RotationDriver {
   KeyTimer stale_, prepared_, overdue_;
   uint64_t first_ask_ = 0;  // the question that a step waits for
   bool has_asked_first_ = false;
-  std::optional<KeyId> settled_;  // this node has announced it
+  bool has_asked_for_schedule_ = false;
+  std::optional<KeyId> retained_;  // ApplyRetention is done with it
+  std::optional<KeyId> settled_;   // this node has announced it
   StatusLog follow_log_;
 };
 

@@ -242,6 +242,16 @@ absl::Status CheckOwnTable(const KeyRows& rows) {
                    ". Restart that program after each manual rotation"));
 }
 
+absl::Status CheckOtherTables(const std::vector<std::string>& hosts) {
+  if (hosts.empty()) return absl::OkStatus();
+  return Blocked(
+      codes::kSystemsShared,
+      absl::StrCat(
+          "scheduled key rotation is off, because another program also uses the table Systems of ",
+          NameList(hosts),
+          " and may read the key there. Restart that program after each manual rotation"));
+}
+
 void FirstRows::Note(const KeyRows& rows) {
   std::erase_if(seen_ms_, [&](const auto& first) {
     const std::optional<const KeyMember*> row = rows.LookUpMember(first.first);
@@ -391,9 +401,11 @@ RotationPlan PlanRotation(const ClusterRows& rows, const std::vector<LivingMembe
   }
   if (!plan.blocked.ok()) return plan;
   const int64_t days = (now_ms - rows.active()->activated_ms) / kDayMs;
-  return PlanPreparation(rows, living, sharing, now_ms,
+  plan = PlanPreparation(rows, living, sharing, now_ms,
                          usage_due ? "the key has encrypted many frames"
                                    : absl::StrCat("the key is ", days, " days old"));
+  plan.is_scheduled = plan.step == RotationStep::kPrepare && !usage_due;
+  return plan;
 }
 
 }  // namespace sotto

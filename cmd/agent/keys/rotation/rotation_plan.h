@@ -91,6 +91,7 @@ struct RotationPlan {
   absl::Status blocked;                // something is due, and this is in the way
   bool by_design = false;  // `blocked` follows from how the store is used: nothing is to be mended
   bool asks = false;       // a live member must first report the key that it encrypts with
+  bool is_scheduled = false;  // the step is kPrepare, and only the key's age requires it
 };
 
 // `usage_due`: a member has sealed so many frames that the key should go.
@@ -145,6 +146,8 @@ absl::Status CheckCompany(const StoreSharing& sharing);
 // SYSTEMS_SHARED: another program reads the Systems table, and perhaps the key's row; that one is
 // changed by hand alone.
 absl::Status CheckOwnTable(const KeyRows& rows);
+// The same for the `hosts` with other databases that report such a row. OK if there is none.
+absl::Status CheckOtherTables(const std::vector<std::string>& hosts);
 
 // `apart` of StoreSharing after a look: who lives and writes no row here is added, or is dead
 // without one; who lives and writes one shares this store by now, and goes, as does who was

@@ -135,6 +135,7 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
 
 int Finish(Context& context, const RotationRecord& record, const RotationOrder& order) {
   if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
+  if (!record.own_retention.empty()) context.Note(OwnRetentionText(record.own_retention));
   return PrintDone(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
                    DoneText(record));
 }

@@ -110,14 +110,30 @@ std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
          verb;
 }
 
+std::string NextRotationText(const KeyStatus& status) {
+  const auto is_off = [](const KeyHolder& member) { return member.has_schedule == false; };
+  const auto is_off_on = [&](const std::string& name) {
+    return status.Find(name) != nullptr && is_off(*status.Find(name));
+  };
+  if (!status.next_rotation_at.empty()) {
+    const std::string time = MinuteText(status.next_rotation_at);
+    if (is_off_on(status.leader)) {
+      return "a rotation is due at " + time + ". The schedule is off on " + status.leader +
+             ", but other members may still rotate the key later";
+    }
+    return "next rotation at " + time +
+           (status.leader.empty() ? "" : ", started by " + status.leader);
+  }
+  if (!status.store.ok) return "unknown until the database recovers";
+  const bool others_may_rotate = is_off_on(status.observer) &&
+                                 status.remark.code != codes::kSystemsShared &&
+                                 !std::ranges::all_of(status.members, is_off);
+  return others_may_rotate ? "off on this node, but other members may still rotate the key"
+                           : "no rotation is scheduled";
+}
+
 std::string ScheduleText(const KeyStatus& status) {
-  const std::string& next = status.next_rotation_at;
-  const std::string& leader = status.leader;
-  std::string text =
-      next.empty() ? "no rotation is scheduled" : "next rotation at " + MinuteText(next);
-  if (next.empty() && !status.store.ok) text = "unknown until the database recovers";
-  if (!next.empty() && !leader.empty()) text += ", started by " + leader;
-  return text + "; this node accepts an old key for " +
+  return NextRotationText(status) + "; this node accepts an old key for " +
          HumanDuration(static_cast<double>(status.retire_after_s));
 }
 
@@ -166,6 +182,7 @@ void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
        store.url + (status.store.ok ? "  ok" : "  " + status.store.code + ": " + store.message));
   const std::string others = OtherStoresText(status);
   if (!others.empty()) line("note", others);
+  for (const api::Error& note : status.notes) line("note", note.code + ": " + note.message);
   if (!status.blocked.code.empty()) {
     line("blocked", status.blocked.code + ": " + status.blocked.message);
   }

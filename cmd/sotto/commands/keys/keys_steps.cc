@@ -119,9 +119,10 @@ void ReplaceDo(Complaint* complaint, const std::vector<std::string>& lines) {
 }
 
 // Who lacks the key, and has another store.
-void TellWhoLacksIt(Context& context, const ApiClient& client, uint64_t generation) {
+void TellWhoLacksIt(Context& context, const KeyStatus& status, uint64_t generation) {
   std::vector<std::string> names;
-  for (const KeyHolder& member : MembersWhere(client, IsKnown)) {
+  for (const KeyHolder& member : status.members) {
+    if (!IsKnown(member)) continue;
     const bool may_import = !member.in_store && (!member.living || member.answered);
     if (!may_import || member.held.value_or(0) >= generation) continue;
     names.push_back(member.name + " (" + (member.state.empty() ? "down" : member.state) + ")");
@@ -188,7 +189,15 @@ int RunActivate(Context& context, const KeysStepsFlags& flags) {
       PrintDone(context, *envelope,
                 "generation " + std::to_string(*generation) +
                     " is ACTIVE. Each member encrypts with it as soon as it is notified.");
-  TellWhoLacksIt(context, *client, *generation);
+  if (const auto response = client->Call(api::kGetKeyStatus); response.ok()) {
+    const KeyStatus status = ReadKeyStatus(*response);
+    TellWhoLacksIt(context, status, *generation);
+    const std::vector<std::string> older = MembersWithOwnRetention(status);
+    if (retire_after->has_value() && !older.empty()) context.Note(OwnRetentionText(older));
+    if (status.remark.code == codes::kSystemsShared) {
+      context.Note("Warning: " + status.remark.code + ": " + status.remark.message);
+    }
+  }
   context.Note("Run `sotto keys status --wait` to wait until all live members use it.");
   return exit;
 }
