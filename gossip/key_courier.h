@@ -104,6 +104,8 @@ class KeyCourier {
   virtual std::string HistoryFor(uint64_t /*digest*/) { return {}; }
   // The history of a member that has proved that it holds a key of the ring.
   virtual void MergeHistory(std::string_view /*history*/) {}
+  // Replaces MergeHistory if that member is not in a limited group.
+  virtual void MergeUnlimitedHistory(std::string_view history) { MergeHistory(history); }
   // Called for each `_sotto/keys` query after the calls above for its words. True: the courier
   // answers by Node::Answer later, and Claim is not called.
   virtual bool AnswersLater(const ReceivedQuery& /*query*/) { return false; }

@@ -219,9 +219,13 @@ SOTTO_MESSAGE(PreparedKey, "", SOTTO_FIELD(key, kInline), SOTTO_FIELD(active),
 
 SOTTO_MESSAGE(KeyStep, "", SOTTO_FIELD(generation));
 
+SOTTO_MESSAGE(KeyOrigin, "", SOTTO_FIELD(reason), SOTTO_FIELD(at, kNullIfEmpty, kTime),
+              SOTTO_FIELD(host, kNullIfEmpty), SOTTO_FIELD(user, kNullIfEmpty),
+              SOTTO_FIELD(lock_out), SOTTO_FIELD(lock_out_omitted));
+
 SOTTO_MESSAGE(KeyChange, "", SOTTO_FIELD(at, kNullIfEmpty, kTime), SOTTO_FIELD(actor, kNullIfEmpty),
               SOTTO_FIELD(action), SOTTO_FIELD(generation), SOTTO_FIELD(id, 0, kKeyId),
-              SOTTO_FIELD(detail, kNullIfEmpty));
+              SOTTO_FIELD(detail, kNullIfEmpty), SOTTO_FIELD(origin, kOptional));
 
 SOTTO_MESSAGE(KeyCheck, "", SOTTO_FIELD(name), SOTTO_FIELD(ok), SOTTO_FIELD(code, kNullIfEmpty),
               SOTTO_FIELD(message, kNullIfEmpty), SOTTO_FIELD(repaired));

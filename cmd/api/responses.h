@@ -528,6 +528,17 @@ struct KeyStep {
   static const Type& Describe();
 };
 
+// When, where, by whom and why a key was made.
+struct KeyOrigin {
+  std::string reason;  // "unknown" if nothing was recorded
+  std::string at;
+  std::string host;
+  std::string user;
+  Strings lock_out;
+  uint64_t lock_out_omitted = 0;
+  static const Type& Describe();
+};
+
 struct KeyChange {
   std::string at;
   std::string actor;
@@ -535,6 +546,7 @@ struct KeyChange {
   uint64_t generation = 0;
   std::string id;
   std::string detail;
+  std::optional<KeyOrigin> origin = {};  // for a change that adds a key
   static const Type& Describe();
 };
 

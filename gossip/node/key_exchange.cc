@@ -3,6 +3,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_split.h"
+#include "crypto/pki/limited_groups.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_cipher.h"
 #include "gossip/node/node_context.h"
@@ -99,8 +100,11 @@ std::string KeyExchange::HistoryFor(uint64_t digest) const {
   return courier_ ? courier_->HistoryFor(digest) : std::string();
 }
 
-void KeyExchange::MergeHistory(std::string_view history) {
-  if (courier_) courier_->MergeHistory(history);
+void KeyExchange::MergeHistory(std::string_view history, const Certificate& sender) {
+  if (!courier_) return;
+  if (IsLimitedHost(context_.cache().trust()->record(), sender))
+    return courier_->MergeHistory(history);
+  courier_->MergeUnlimitedHistory(history);
 }
 
 void KeyExchange::NoteUnknownKey(KeyId id) {

@@ -16,6 +16,7 @@
 
 #include "absl/status/status.h"
 #include "crypto/keyring.h"
+#include "crypto/pki/certificate.h"
 #include "gossip/base/time.h"
 #include "gossip/key_courier.h"
 
@@ -51,7 +52,7 @@ class KeyExchange {
   // Installs the keys that `peer` offers. A rejected key does not affect the others.
   void TakeOffers(const std::string& peer, const Preamble& theirs);
   std::string HistoryFor(uint64_t digest) const;
-  void MergeHistory(std::string_view history);
+  void MergeHistory(std::string_view history, const Certificate& sender);
 
   // A peer encrypts with a key that this node lacks. The courier is told at most once a second.
   void NoteUnknownKey(KeyId id);

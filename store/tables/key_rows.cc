@@ -192,6 +192,15 @@ absl::Status ReadNeighbours(SqlTransaction& transaction, std::string_view cluste
   return absl::OkStatus();
 }
 
+void AddProvenance(const std::string* note, KeyEvent* event) {
+  if (event->action != "prepare" && event->action != "replace" && event->action != "adopt") return;
+  std::string bytes;
+  if (note == nullptr || !absl::Base64Unescape(*note, &bytes)) bytes.clear();
+  event->provenance = DecodeProvenance(bytes).value_or(KeyProvenance());
+  // Releases before 0.6.0 wrote this even for a manual rotation.
+  if (event->detail == "automatic") event->detail.clear();
+}
+
 // A number, or NULL for none.
 SqlParam OrNull(const std::optional<uint64_t>& number) {
   return number ? SqlParam(static_cast<int64_t>(*number)) : SqlParam();
@@ -525,8 +534,10 @@ absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
       transaction.Run(
-          absl::StrCat("SELECT At, Actor, Action, Generation, KeyId, Detail FROM ClusterKeyHistory "
-                       "WHERE ClusterName = ? ORDER BY At DESC, Id LIMIT ",
+          absl::StrCat("SELECT e.At, e.Actor, e.Action, e.Generation, e.KeyId, e.Detail, n.Detail "
+                       "FROM ClusterKeyHistory e LEFT JOIN ClusterKeyHistory n "
+                       "ON n.ClusterName = e.ClusterName AND n.At = -2 AND n.Id = e.KeyId "
+                       "WHERE e.ClusterName = ? AND e.At >= 0 ORDER BY e.At DESC, e.Id LIMIT ",
                        std::min<size_t>(limit, 10'000)),
           {cluster}));
   std::vector<KeyEvent> events;
@@ -541,6 +552,7 @@ absl::StatusOr<std::vector<KeyEvent>> ReadKeyEvents(SqlTransaction& transaction,
     if (!ok) continue;
     event.generation = static_cast<uint64_t>(generation);
     event.id = ParseKeyId(id).value_or(KeyId{});
+    AddProvenance(result.Text(i, 6), &event);
     events.push_back(std::move(event));
   }
   return events;

@@ -20,6 +20,7 @@
 #include "crypto/keyring.h"
 #include "store/cluster_key.h"
 #include "store/sql/database.h"
+#include "store/tables/key_provenance.h"
 
 namespace sotto {
 
@@ -182,6 +183,8 @@ struct KeyEvent {
   std::string actor, action, detail;
   uint64_t generation = 0;
   KeyId id;
+  // ReadKeyEvents sets it for the events that add a key to the table.
+  std::optional<KeyProvenance> provenance = {};
 };
 
 // The channel of NOTIFY (PostgreSQL) on which changes are told; its payload is the cluster's name.

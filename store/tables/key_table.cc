@@ -15,6 +15,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
+#include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
 
 namespace sotto {
@@ -136,6 +137,13 @@ absl::Status NoteIfManualKeySkipped(SqlTransaction& transaction, std::string_vie
       transaction, cluster,
       {now_ms, std::string(actor), "skip",
        "the manually written key was replaced before its activation", key.generation, key.id});
+}
+
+absl::Status RecordProvenance(SqlTransaction& transaction, std::string_view cluster,
+                              const KeyRow& key, KeyProvenance provenance) {
+  if (provenance.reason.empty()) return absl::OkStatus();
+  provenance.made_ms = key.created_ms;
+  return WriteNoteRow(transaction, cluster, ToString(key.id), EncodeProvenance(provenance));
 }
 
 absl::Status CheckBehind(const KeyRows& rows, const KeyPolicy& policy) {
@@ -277,8 +285,8 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::AddPrepared(SqlTransaction& transac
   const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
   if (params.before_row) SOTTO_RETURN_IF_ERROR(params.before_row(*key));
   SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
-  SOTTO_RETURN_IF_ERROR(
-      Note(transaction, params.actor, "prepare", row, params.automatic ? "automatic" : ""));
+  SOTTO_RETURN_IF_ERROR(RecordProvenance(transaction, cluster_, row, params.provenance));
+  SOTTO_RETURN_IF_ERROR(Note(transaction, params.actor, "prepare", row, ""));
   return Prepared{row.generation, row.id, false};
 }
 
@@ -488,7 +496,8 @@ absl::StatusOr<bool> KeyTable::LeaveForeignRow(const KeyRows& seen, const KeyPol
   return has_left;
 }
 
-absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, size_t keys_max) {
+absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, size_t keys_max,
+                                    const std::string& found_by) {
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
     SOTTO_RETURN_IF_ERROR(CheckBehind(rows, policy));
@@ -524,6 +533,8 @@ absl::Status KeyTable::TakeExternal(const KeyPolicy& policy, bool makes_room, si
     SOTTO_ASSIGN_OR_RETURN(row.value, KeyRowText(*key, policy));
     const absl::Cleanup wipe = [&row] { WipeText(&row.value); };
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    SOTTO_RETURN_IF_ERROR(
+        RecordProvenance(transaction, cluster_, row, {KeyProvenance::kSql, found_by}));
     return Note(transaction, kActorExternal, "prepare", row, "found in the row " + rows.row);
   });
 }
@@ -587,6 +598,7 @@ absl::StatusOr<KeyTable::Prepared> KeyTable::Replace(const KeyPolicy& policy,
     row.created_ms = row.activated_ms = Now();
     row.actor = params.actor;
     SOTTO_RETURN_IF_ERROR(InsertKeyRow(transaction, cluster_, row));
+    SOTTO_RETURN_IF_ERROR(RecordProvenance(transaction, cluster_, row, params.provenance));
     return Note(transaction, params.actor, "replace", row,
                 params.before_row || params.known ? "a new key"
                                                   : "the other members' key, imported from a file");
@@ -776,6 +788,25 @@ absl::StatusOr<std::vector<KeyEvent>> KeyTable::History(size_t limit) {
   };
   SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
   return events;
+}
+
+absl::StatusOr<std::optional<KeyProvenance>> KeyTable::ReadProvenance(KeyId id) {
+  absl::StatusOr<std::string> note;
+  const auto read = [&](SqlTransaction& transaction) {
+    note = ReadNoteRow(transaction, cluster_, ToString(id));
+    return note.status();
+  };
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
+  return DecodeProvenance(*note);
+}
+
+absl::Status KeyTable::CopyProvenance(KeyId id, const KeyProvenance& provenance) {
+  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+    SOTTO_ASSIGN_OR_RETURN(const std::string note,
+                           ReadNoteRow(transaction, cluster_, ToString(id)));
+    if (!note.empty()) return absl::OkStatus();
+    return WriteNoteRow(transaction, cluster_, ToString(id), EncodeProvenance(provenance));
+  });
 }
 
 }  // namespace sotto

@@ -100,6 +100,7 @@ class KeyTable {
     bool makes_room = false;
     // The key answers an eviction or a leak. An invalid value in the Systems row is overwritten.
     bool is_urgent = false;
+    KeyProvenance provenance = {};
   };
   // Adds the next generation, or gives the one that is PREPARED already; a `key` of another id than
   // that one's is KEY_STATE. ROW_CHANGED: the row holds a new key, and `key` is not the same.
@@ -142,7 +143,7 @@ class KeyTable {
   // itself; the ACTIVE one is OK. The codes of ParseClusterKey where it holds none; nothing has
   // changed then.
   absl::Status TakeExternal(const KeyPolicy& policy, bool makes_room = false,
-                            size_t keys_max = kStoredKeysMax);
+                            size_t keys_max = kStoredKeysMax, const std::string& found_by = {});
   // If a dump has put another cluster's key into the shared Systems row, writes the ACTIVE key into
   // a row of this cluster's own. Returns whether it did. TakeExternal also does this, and then
   // imports nothing. `seen`: a recent read, which usually makes a query unnecessary.
@@ -160,6 +161,7 @@ class KeyTable {
     std::function<absl::Status(const ClusterKey&)> before_row = nullptr;
     // Set by a repair, as in Restore. Without it, an unknown key in Systems is replaced too.
     std::optional<std::set<KeyId>> known = std::nullopt;
+    KeyProvenance provenance = {};
   };
   // Makes `key` the ACTIVE one at once, whatever it was here before, and writes it into the Systems
   // row: for a host whose key is not that of the others. Nobody is waited for. `resumed`: it was
@@ -192,6 +194,10 @@ class KeyTable {
                        std::set<KeyId> known = {});
 
   absl::StatusOr<std::vector<KeyEvent>> History(size_t limit);
+  // Nothing if the database has none for this key.
+  absl::StatusOr<std::optional<KeyProvenance>> ReadProvenance(KeyId id);
+  // For a key that was made in another database. A stored provenance stays.
+  absl::Status CopyProvenance(KeyId id, const KeyProvenance& provenance);
 
  private:
   using Change = std::function<absl::Status(SqlTransaction&, ClusterRows&)>;

@@ -39,11 +39,12 @@ struct KeyParts {
   KeyStore store{{options, env, options.database, keyring, ledger}};
   KeyRemovals removals{{options, env, scheduler, roster, keyring, ledger, sharing}};
   SharedRowReports shared_rows{{options, env, roster, ledger, sharing}};
+  ProvenanceExchange provenance{{keyring, sharing}};
   KeyGossip gossip{{options, env, scheduler, roster, keyring, ledger, access, orders, evicted_rows,
-                    sharing, hosts, store, removals, shared_rows}};
+                    sharing, hosts, store, removals, shared_rows, provenance}};
   KeySurvey survey{{options, env, scheduler, roster, keyring, ledger, sharing, shared_rows}};
   RotationDriver driver{{options, env, scheduler, keyring, ledger, orders, sharing, hosts, store,
-                         gossip, survey, shared_rows}};
+                         gossip, survey, shared_rows, removals}};
   LeakCleanup cleanup{{options, env, scheduler, roster, ledger, sharing, hosts, survey}};
   TableRepair repair{{options, env, scheduler, roster, keyring, ledger, access, orders, sharing,
                       hosts, store, survey}};

@@ -134,6 +134,11 @@ void KeyReconciler::Step() {
   Publish(status, has_rows ? &loaded->rows : nullptr);
   parts_.gossip.AnswerHeld();
   parts_.gossip.SeekMissing();
+  // No member waits for this write.
+  if (has_rows) {
+    provenance_log_.Report(env_, "key_origin_not_stored",
+                           parts_.provenance.Store(loaded->rows, **table), LogLevel::kInfo);
+  }
   std::vector<HealthNote> row_notes;
   if (has_rows) row_notes = parts_.row_watch.Observe(loaded->rows);
   const MutexLock lock(mutex_);
@@ -304,6 +309,7 @@ absl::Status KeyReconciler::ReadSystemsRowOnly() {
 
 void KeyReconciler::Reconcile(TableRead* loaded, KeyTable& table) {
   KeyRows* rows = &loaded->rows;
+  parts_.provenance.Load(*rows, table).IgnoreError();  // the next step tries again
   DropExpiredRows(*rows, table);
   retention_log_.Report(env_, "retention_not_applied", parts_.driver.ApplyRetention(rows, table),
                         LogLevel::kWarn);
@@ -601,7 +607,9 @@ absl::Status KeyReconciler::ResetKey() {
   SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, DrawClusterKey(options_.cluster, 1));
   // The evictions in the table were signed by the former CA.
   KeyTable attached = parts_.orders.Attach(*table, TableOrders::IfForeign::kDiscard);
-  SOTTO_RETURN_IF_ERROR(parts_.store.ReplaceAtOnce(attached, {key, 0, kActorCaReset}));
+  KeyTable::ReplaceParams params{key, 0, kActorCaReset};
+  params.provenance = {KeyProvenance::kCaReset, options_.node};
+  SOTTO_RETURN_IF_ERROR(parts_.store.ReplaceAtOnce(attached, std::move(params)));
   UpdateIdentity();
   RecordIdentity(/*is_forced=*/true).IgnoreError();  // a step adds the new CA too
   return DestroyOlderKeys(*table);

@@ -120,7 +120,7 @@ class KeyReconciler {
   bool refresh_due_ = false;   // the node does not have the keyring's ring yet
   absl::Status write_status_;  // the first write of this step that failed
   StatusLog store_log_, taken_log_, state_log_, ack_log_, blocked_log_, damage_log_, identity_log_,
-      retention_log_;
+      retention_log_, provenance_log_;
 };
 
 }  // namespace sotto

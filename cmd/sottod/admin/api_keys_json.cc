@@ -1,7 +1,10 @@
 #include "cmd/sottod/admin/api_keys_json.h"
 
+#include <cstdlib>
 #include <optional>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
@@ -83,6 +86,30 @@ api::KeyHolder KeysToApi(const KeyHolderView& member) {
   return out;
 }
 
+// "command by uid 0 on gw-2". The time appears if this host stored the key at another time.
+std::string OriginText(const KeyProvenance& made, int64_t stored_ms) {
+  if (made.reason.empty()) return "origin unknown";
+  const bool is_sql = made.reason == KeyProvenance::kSql;
+  std::string text = is_sql ? "SQL" : made.reason;
+  if (!made.user.empty()) text += " by " + made.user;
+  if (!made.host.empty()) text += (is_sql ? ", read on " : " on ") + made.host;
+  if (std::abs(stored_ms - made.made_ms) >= 1'000) text += " at " + UtcMillis(made.made_ms);
+  if (!made.lock_out.empty()) text += "; may lock out " + absl::StrJoin(made.lock_out, ", ");
+  if (made.lock_out_omitted > 0) absl::StrAppend(&text, " and ", made.lock_out_omitted, " more");
+  return text;
+}
+
+void AddOrigin(const KeyProvenance& made, int64_t stored_ms, api::KeyChange* change) {
+  change->origin = {.reason = made.reason.empty() ? "unknown" : made.reason,
+                    .at = TimeOrEmpty(made.made_ms),
+                    .host = made.host,
+                    .user = made.user,
+                    .lock_out = made.lock_out,
+                    .lock_out_omitted = made.lock_out_omitted};
+  change->detail =
+      OriginText(made, stored_ms) + (change->detail.empty() ? "" : "; ") + change->detail;
+}
+
 api::KeySecurity SecurityOf(const KeyOverview& keys) {
   api::KeySecurity out{.exposed = keys.exposed,
                        .has_leaked_keys = keys.has_leaked_keys,
@@ -150,6 +177,7 @@ std::string KeyHistoryJson(const Observer& observer, const std::vector<KeyEvent>
                    .generation = row.generation,
                    .id = ToString(row.id),
                    .detail = row.detail});
+    if (row.provenance) AddOrigin(*row.provenance, row.at_ms, &out.back());
   }
   return Respond(api::kGetKeyHistory, observer, out);
 }

@@ -373,7 +373,8 @@ awaitable<absl::StatusOr<StreamMessage>> Conversation::ReadMessage() {
       co_return message.status();
     }
     if (const auto* history = std::get_if<KeyHistoryMessage>(&*message)) {
-      if (messages_ == 1) parts_->keys.MergeHistory(history->history);
+      if (messages_ == 1)
+        parts_->keys.MergeHistory(history->history, *channel_->peer().certificate);
       continue;
     }
     const auto* want = std::get_if<WantCertificates>(&*message);

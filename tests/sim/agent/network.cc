@@ -130,9 +130,9 @@ struct StreamEnd {
     if (newer ? *newer != other.key : node.ring().Find(other.key) == nullptr) return false;
     if (newer) node.ConsiderSealing(*newer);
     if (other.history.empty()) return true;
-    node.courier()->MergeHistory(node.knows_labels()
-                                     ? other.history
-                                     : absl::StrReplaceAll(other.history, {{"labels ", "? "}}));
+    node.courier()->MergeUnlimitedHistory(
+        node.knows_labels() ? other.history
+                            : absl::StrReplaceAll(other.history, {{"labels ", "? "}}));
     return true;
   }
 

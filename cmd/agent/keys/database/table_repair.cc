@@ -345,6 +345,8 @@ absl::Status TableRepair::WriteNewKey(KeyTable table, const std::string& actor, 
   KeyTable::ReplaceParams params{key, parts_.settings.rotation.retire_after_ms, actor};
   params.replaces = rows.active() == nullptr ? KeyId() : rows.active()->id;
   params.known = RememberedKeys(parts_);
+  params.provenance = {manual != nullptr ? KeyProvenance::kSql : KeyProvenance::kRepair,
+                       parts_.settings.node};
   params.above = std::max({parts_.keyring.ring().newest(), parts_.keyring.generation_seen(),
                            LostGeneration(rows, parts_.roster)});
   if (manual != nullptr) {

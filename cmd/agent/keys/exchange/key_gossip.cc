@@ -194,7 +194,12 @@ void KeyGossip::OnRecord(const ClusterRecord& record) {
 
 std::string KeyGossip::HistoryFor(uint64_t digest) {
   return parts_.ledger.Export(digest, parts_.env.UnixMs()) + parts_.roster.ExportLegacy() +
-         parts_.access.Export();
+         parts_.access.Export() + parts_.provenance.Export();
+}
+
+void KeyGossip::MergeUnlimitedHistory(std::string_view history) {
+  if (parts_.provenance.Merge(history)) parts_.scheduler.Wake(KeyWake::kHint);
+  MergeHistory(history);
 }
 
 void KeyGossip::MergeHistory(std::string_view history) {

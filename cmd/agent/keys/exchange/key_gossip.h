@@ -20,6 +20,7 @@
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_query.h"
+#include "cmd/agent/keys/exchange/provenance_exchange.h"
 #include "cmd/agent/keys/exchange/shared_row_reports.h"
 #include "cmd/agent/keys/key_hosts.h"
 #include "cmd/agent/keys/key_settings.h"
@@ -65,6 +66,7 @@ class KeyGossip final : public KeyCourier {
     const KeyStore& store;
     KeyRemovals& removals;
     SharedRowReports& shared_rows;
+    ProvenanceExchange& provenance;
   };
 
   explicit KeyGossip(const Parts& parts);
@@ -105,6 +107,7 @@ class KeyGossip final : public KeyCourier {
   uint64_t HistoryDigest() override { return parts_.ledger.Digest(); }
   std::string HistoryFor(uint64_t digest) override;
   void MergeHistory(std::string_view history) override;
+  void MergeUnlimitedHistory(std::string_view history) override;
   bool AnswersLater(const ReceivedQuery& query) override;
   std::string Claim(KeyId sealing, uint64_t key_drops) override;
 

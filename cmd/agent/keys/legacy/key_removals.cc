@@ -34,6 +34,12 @@ void KeyRemovals::OnRemoved(KeyId id, std::string_view member) {
   if (is_new) parts_.scheduler.Wake(KeyWake::kHint);
 }
 
+std::string KeyRemovals::OrderedBy(KeyId id) const {
+  const MutexLock lock(mutex_);
+  const auto removal = removals_.find(id);
+  return removal == removals_.end() ? std::string() : removal->second.by;
+}
+
 bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& table) {
   std::map<KeyId, Removal> open;
   {

@@ -40,6 +40,8 @@ class KeyRemovals {
   // The first member that announces a key is taken as its maker.
   void OnAnnounced(KeyId id, std::string_view member);
   void OnRemoved(KeyId id, std::string_view member);
+  // The member that has ordered the removal of this key; empty if none has.
+  std::string OrderedBy(KeyId id) const;
   // Changes `rows` to match. `in_use`: a key that members already encrypt with. Returns whether the
   // keyring's ring may have changed.
   bool Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& table);
@@ -56,7 +58,7 @@ class KeyRemovals {
   bool ApplyTo(KeyRow* row, Removal* removal, bool is_in_use, KeyTable& table);
 
   const Parts parts_;
-  Mutex mutex_;
+  mutable Mutex mutex_;
   std::map<KeyId, std::string> makers_ ABSL_GUARDED_BY(mutex_);
   std::map<KeyId, Removal> removals_ ABSL_GUARDED_BY(mutex_);
 };

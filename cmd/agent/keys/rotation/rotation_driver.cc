@@ -109,6 +109,27 @@ void DropSilentArrivals(const NodeView& view, Instant since, std::vector<LivingM
                 [&](const LivingMember& one) { return !one.held && arrivals.contains(one.name); });
 }
 
+// An eviction or a leak that affects the replaced key takes precedence over `reason`.
+KeyProvenance ProvenanceOf(const RotationDriver::Parts& parts, std::optional<KeyId> replaces,
+                           const char* reason, const std::string& user) {
+  KeyProvenance made{reason, parts.settings.node, user};
+  const KeyMark verdict = replaces ? parts.ledger.Verdict(*replaces) : KeyMark::kNone;
+  if (verdict == KeyMark::kExposed) made.reason = KeyProvenance::kEviction;
+  if (verdict < KeyMark::kLeaked) return made;
+  made.reason = KeyProvenance::kLeak;
+  if (const auto names = parts.ledger.LockOutConsent())
+    made.lock_out.assign(names->begin(), names->end());
+  return made;
+}
+
+// For the history. An operator's command can be the reason why the key has expired.
+std::string RemovalActor(const RotationDriver::Parts& parts, KeyId id) {
+  if (parts.ledger.Verdict(id) >= KeyMark::kLeaked)
+    return "destruction (" + parts.settings.node + ")";
+  const std::string member = parts.removals.OrderedBy(id);
+  return member.empty() ? "schedule (" + parts.settings.node + ")" : "order (" + member + ")";
+}
+
 }  // namespace
 
 size_t RankAmong(const std::vector<LivingMember>& living, const std::string& self) {
@@ -497,6 +518,7 @@ absl::Status RotationDriver::Activate(const Activation& activation, const Cluste
 
 absl::StatusOr<KeyTable::Prepared> RotationDriver::Prepare(KeyTable& table,
                                                            KeyTable::PrepareParams params) {
+  params.provenance = ProvenanceOf(parts_, params.replaces, KeyProvenance::kCommand, params.actor);
   return AddKey(parts_.orders.Attach(table, TableOrders::IfForeign::kDiscard), std::move(params));
 }
 
@@ -518,13 +540,14 @@ absl::Status RotationDriver::RemoveSpareKey(KeyTable& table, const std::string& 
 
 absl::Status RotationDriver::ImportSystemsKey(KeyTable& table, bool is_urgent) {
   const KeyPolicy policy = parts_.keyring.policy();
+  const std::string& node = parts_.settings.node;
   if (parts_.sharing.mode() == DatabaseMode::kSeparate) {
-    return table.TakeExternal(policy, /*makes_room=*/true, kOwnStoredKeysMax);
+    return table.TakeExternal(policy, /*makes_room=*/true, kOwnStoredKeysMax, node);
   }
-  absl::Status status = table.TakeExternal(policy, is_urgent);
+  absl::Status status = table.TakeExternal(policy, is_urgent, kStoredKeysMax, node);
   if (ErrorCode(status) == codes::kKeyRingFull) {
     SOTTO_RETURN_IF_ERROR(RemoveSpareKey(table, kActorExternal));
-    status = table.TakeExternal(policy);
+    status = table.TakeExternal(policy, /*makes_room=*/false, kStoredKeysMax, node);
   }
   return status;
 }
@@ -602,6 +625,9 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows&
     params.replaces = newest;
     params.makes_room = true;
     params.is_urgent = is_stale;
+    const char* const unscheduled = IsWorn() ? KeyProvenance::kFramesMax : KeyProvenance::kRepair;
+    params.provenance = ProvenanceOf(
+        parts_, newest, plan.is_scheduled ? KeyProvenance::kSchedule : unscheduled, {});
     const KeyTable attached = parts_.orders.Attach(table, TableOrders::IfForeign::kRefuse);
     SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared, AddKey(attached, std::move(params)));
     generation = prepared.generation;
@@ -614,7 +640,7 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows&
   } else {
     SOTTO_RETURN_IF_ERROR(table.Remove({generation,
                                         {},
-                                        absl::StrCat("schedule (", node, ")"),
+                                        RemovalActor(parts_, rows.Find(generation)->id),
                                         parts_.sharing.Get().apart,
                                         /*is_forced=*/true}));
     if (parts_.sharing.mode() != DatabaseMode::kSeparate)

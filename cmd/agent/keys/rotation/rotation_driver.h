@@ -68,6 +68,7 @@ class RotationDriver {
     const KeyGossip& gossip;
     KeySurvey& survey;
     SharedRowReports& shared_rows;
+    const KeyRemovals& removals;
   };
 
   explicit RotationDriver(const Parts& parts) : parts_(parts) {}
@@ -82,7 +83,8 @@ class RotationDriver {
   // Applies another host's --retire-after to this table and to `rows`. DB_*.
   absl::Status ApplyRetention(KeyRows* rows, KeyTable& table);
 
-  // Adds a new key, or returns the prepared one. This node then drives an automatic key.
+  // For an operator's command: adds a new key, or returns the prepared one. This node then drives
+  // an automatic key.
   absl::StatusOr<KeyTable::Prepared> Prepare(KeyTable& table, KeyTable::PrepareParams params);
   // Returns the newest key if it is fresh, and otherwise prepares its replacement now.
   // `skip`: programs that manage their own keys. STORE_NOT_SHARED, DB_*.

@@ -265,7 +265,10 @@ absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFi
   KeyTable table(database, target.cluster);
   const std::string actor = LocalActor();
   SOTTO_RETURN_IF_ERROR(table.Adopt(target.policy, actor));
-  return table.Prepare(target.policy, {.key = key, .actor = actor});
+  const absl::StatusOr<Config> config = LoadSettings(context);
+  const KeyProvenance provenance{KeyProvenance::kImport, config.ok() ? config->node.name : "",
+                                 actor};
+  return table.Prepare(target.policy, {.key = key, .actor = actor, .provenance = provenance});
 }
 
 // The end of an import: nothing needs the file here any more.
