@@ -293,6 +293,7 @@ AgentStatus AgentAdmin::Status() const {
   out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keys->Report();
   out.store = SummarizeStore(parts_.database->display_url(), report, out.unix_ms);
+  out.store.is_shared = parts_.keys->database_mode() == DatabaseMode::kShared;
   const NodeKeys ring = parts_.keys->keyring().ring();
   for (const NodeKey& key : ring.keys) {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),

@@ -8,11 +8,13 @@
 
 namespace sotto {
 
-std::optional<HealthNote> FindLockout(const AgentStatus& status,
-                                      const std::set<KeyId>& former_keys) {
+namespace {
+
+// Null unless this node is cut off, and a peer uses a key that may be newer.
+const Refusal* FindKeyRefusal(const AgentStatus& status, const std::set<KeyId>& former_keys) {
   constexpr int64_t kEvidenceMs = 600'000;
   const auto& standing = status.view->standing;
-  if (HasMetOthers(*status.view) && !standing.isolated && !standing.minority) return std::nullopt;
+  if (HasMetOthers(*status.view) && !standing.isolated && !standing.minority) return nullptr;
   // Keys are compared only after TLS has authenticated the peer, so a stranger cannot cause this.
   const auto found = std::ranges::find_if(status.refusals, [&](const Refusal& refusal) {
     // A peer that uses one of this node's former keys is the one that is locked out.
@@ -20,8 +22,22 @@ std::optional<HealthNote> FindLockout(const AgentStatus& status,
     return refusal.code == codes::kKeyMismatch && status.unix_ms - refusal.unix_ms < kEvidenceMs &&
            !is_peer_behind;
   });
-  if (found == status.refusals.end()) return std::nullopt;
-  return findings::kLockedOut.Note(found->peer);
+  return found == status.refusals.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+bool NeedsDatabaseForKey(const AgentStatus& status) {
+  return status.store.is_shared && status.store.code.starts_with("DB_") &&
+         FindKeyRefusal(status, status.former_keys) != nullptr;
+}
+
+std::optional<HealthNote> FindLockout(const AgentStatus& status,
+                                      const std::set<KeyId>& former_keys) {
+  const Refusal* refusal = FindKeyRefusal(status, former_keys);
+  if (refusal == nullptr) return std::nullopt;
+  return (NeedsDatabaseForKey(status) ? findings::kKeyInUnreadDatabase : findings::kLockedOut)
+      .Note(refusal->peer);
 }
 
 }  // namespace sotto

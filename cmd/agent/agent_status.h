@@ -29,6 +29,7 @@ struct StoreSummary {
   std::string message;
   std::optional<double> last_read_s_ago;
   std::optional<double> read_ms;
+  bool is_shared = false;  // all members read their keys from this server
 };
 
 struct KeySummary {
@@ -65,6 +66,10 @@ struct AgentStatus {
   std::set<std::string> ephemeral;  // filled only while a voter has failed
   std::set<KeyId> former_keys;
 };
+
+// Whether the members have a key that this node lacks while it cannot read their shared database.
+// It then needs the database, and a rejoin would not help.
+bool NeedsDatabaseForKey(const AgentStatus& status);
 
 // LOCKED_OUT. Only `former_keys` tells the two sides of a key mismatch apart.
 std::optional<HealthNote> FindLockout(const AgentStatus& status,

@@ -96,6 +96,10 @@ bool FollowsLostAddress(const AgentStatus& status, const HealthFinding& finding)
   return finding.is_local && finding.code == codes::kSendsRefused && HasLostAddress(status);
 }
 
+bool IsKeyMismatch(const HealthFinding& finding) {
+  return finding.code == codes::kKeySplit || finding.code == codes::kLockedOut;
+}
+
 // A split names the other side, but its command is for a host with the old key.
 HealthNote CommandTargetOf(const AgentStatus& status, HealthNote note) {
   if (note.code != codes::kKeySplit) return note;
@@ -168,6 +172,7 @@ FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote
     const HealthFinding& root = RootCauseOf(finding, causes);
     if (root.code != finding.code) finding.cause = root.code;
     if (FollowsLostAddress(status, finding)) finding.cause = findings::kAddressLost.code;
+    if (IsKeyMismatch(root) && NeedsDatabaseForKey(status)) finding.cause = status.store.code;
     finding.layer = FindingKindOf(finding.code).layer;
     AddRemedy(status, finding);
   }

@@ -256,6 +256,7 @@ bool IsRefusalOfPeer(const std::string& code) {
 bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
   // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
   if (HasNote(notes, codes::kCaRejoinPending)) return false;
+  if (NeedsDatabaseForKey(s)) return false;
   if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
   return std::ranges::any_of(s.refusals, [](const Refusal& refusal) {
     return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||

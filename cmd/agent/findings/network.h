@@ -62,6 +62,10 @@ inline constexpr FindingKind kLockedOutKind = {
 inline constexpr auto kLockedOut = Case<1>(
     kLockedOutKind,
     "this node reaches no majority, and $0 uses another cluster key. It must rejoin the cluster");
+inline constexpr auto kKeyInUnreadDatabase =
+    Case<1>(kLockedOutKind,
+            "this node lacks the cluster key that $0 uses, because it cannot read the shared "
+            "database. It recovers when it can");
 
 inline constexpr FindingKind kSendsRefusedKind = {
     .code = codes::kSendsRefused,

@@ -48,6 +48,7 @@ class KeyReconciler {
   // The scheduler calls it at the start, every `poll`, and when it is woken.
   void Step();
   KeyReport Report() const;
+  DatabaseMode database_mode() const { return parts_.sharing.mode(); }
 
   // Gives the keys their true ages, which planning needs.
   void CorrectKeyTimes(KeyRows* rows);

@@ -28,6 +28,13 @@ bool HasJoinSecret(const std::string& file, const char* variable) {
   return !file.empty() || (value != nullptr && *value != '\0');
 }
 
+// The node could not start after a rejoin, because it would still lack the database.
+bool IsLockoutCausedByDatabase(const api::Status& status) {
+  return status.findings && std::ranges::any_of(*status.findings, [](const api::Finding& one) {
+           return one.code == codes::kLockedOut && one.cause.starts_with("DB_");
+         });
+}
+
 bool IsDaemonLockedOut(const Config& config) {
   const auto status = ApiClient(config.admin.socket, 1).Call(api::kGetStatus);
   if (!status.ok()) return false;
@@ -35,7 +42,7 @@ bool IsDaemonLockedOut(const Config& config) {
     return std::ranges::count(status->data.notes, code, &api::Note::code) > 0;
   };
   if (!has(codes::kEvicted) && !StateDirectory(config.node.state_dir).Has(StateFile::kRevoked))
-    return has(codes::kLockedOut);
+    return has(codes::kLockedOut) && !IsLockoutCausedByDatabase(status->data);
   // An issuer revokes the old certificate before it replies, and that reply can be lost. The key
   // of the interrupted request is then still there.
   return FileExists(config.tls.key + ".join");
