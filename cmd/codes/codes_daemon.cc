@@ -181,6 +181,7 @@ constexpr CodeInfo kDaemonPages[] = {
     {"LOCKED_OUT", "This node does not have the cluster's current key.",
      "The key was replaced while this node was unreachable, for example by `sotto keys rotate "
      "--now`.",
+     "If the node cannot read its shared database, repair that, and do not rejoin. "
      "Under `sotto run` with a valid member secret, the node rejoins by itself. Otherwise run "
      "`sotto invite NAME` on an issuer, and `sotto join TOKEN` on this node."},
     {"LOG_LINES_LOST", "sottod dropped some log lines.",

@@ -142,7 +142,7 @@ constexpr CodeInfo kRotationPages[] = {
      "Automatic key rotation is disabled because another application also uses the Systems table.",
      "The table has rows that sotto did not write, for example from a Mattermost server. Such an "
      "application reads the key only at startup, so a rotation would disconnect it from its "
-     "peers.",
+     "peers. With separate databases, one such host pauses the schedule on all members.",
      "To rotate the key, stop the other application, run `sotto keys rotate`, and start the "
      "application again. To rotate automatically, move the cluster to its own database with "
      "`sotto store copy`. To leave the application's key unchanged, give the cluster its own row; "
