@@ -335,10 +335,11 @@ constexpr KeySpec kSchema[] = {
                "are ignored"),
            kSecond, 10 * kMinute),
 
-    Ranged(Key<&Config::rotation, &Rotation::interval>(
-               "rotation.interval", kDuration, "30d",
-               "time between automatic rotations of the cluster key; 0s disables them"),
-           0, 3650 * kDay),
+    Ranged(
+        Key<&Config::rotation, &Rotation::interval>(
+            "rotation.interval", kDuration, "30d",
+            "time between automatic rotations of the cluster key; with 0s, this node starts none"),
+        0, 3650 * kDay),
     Ranged(Key<&Config::rotation, &Rotation::retire_after>(
                "rotation.retire_after", kDuration, "24h",
                "how long an old key is still accepted after a rotation; extended while a member "
