@@ -2,11 +2,13 @@
 // active key away, and labels without a valid MAC change nothing.
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "cmd/agent/keys/exchange/key_answers.h"
 #include "cmd/agent/keys/exchange/key_query.h"
 #include "cmd/agent/keys/exchange/passed_key.h"
+#include "cmd/agent/keys/exchange/provenance_exchange.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "gossip/base/check.h"
 
@@ -27,6 +29,10 @@ void CheckLedger(std::string_view bytes) {
   SOTTO_CHECK(!ledger.MergeLabels(bytes, kNowMs));
   ledger.Merge(bytes, kNowMs);
   ledger.Merge(ledger.Export(0, kNowMs), kNowMs);
+  const SharingWatch sharing({.kind = DatabaseKind::kRemoteServer});
+  ProvenanceExchange provenance({agent, sharing});
+  provenance.Merge(bytes);
+  SOTTO_CHECK(!provenance.Merge(provenance.Export()));
   ledger.ApplyToKeyring();
   SOTTO_CHECK(agent.ring().Find(key->id()) != nullptr);
 }
@@ -45,6 +51,9 @@ void CheckRoundTrips(std::string_view bytes) {
   const KeyLabels labels = DecodeLabels(bytes);
   if (labels.keys.size() <= KeyLabels::kKeysMax) {
     SOTTO_CHECK(DecodeLabels(EncodeLabels(labels)) == labels);
+  }
+  if (const std::optional<KeyProvenance> made = DecodeProvenance(std::string(bytes))) {
+    SOTTO_CHECK(DecodeProvenance(EncodeProvenance(*made)) == made);
   }
   const KeyQuery query = DecodeKeyQuery(bytes);
   SOTTO_CHECK(DecodeKeyQuery(EncodeKeyQuery(query)).hold == query.hold);

@@ -628,6 +628,17 @@ TEST_F(KeyTableConformance, ManyAtOnceEndWithOneKey) {
   EXPECT_THAT(Table().History(10), IsOkAndHolds(SizeIs(3)));
 }
 
+TEST_F(KeyTableConformance, AKeysProvenanceIsStoredOnceAndAppearsInTheHistory) {
+  SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));
+  const KeyProvenance made{KeyProvenance::kCommand, "gw-2", "uid 7", ++now_ms_};
+  const KeyId id = Table().Prepare(policy_, {.provenance = made}).value().id;
+  SOTTO_ASSERT_OK(Table().CopyProvenance(id, {KeyProvenance::kSchedule}));
+  const std::vector<KeyEvent> history = Table().History(10).value();
+  ASSERT_THAT(history, SizeIs(2));
+  EXPECT_EQ(history[0].provenance, made);
+  EXPECT_EQ(history[1].provenance, KeyProvenance());
+}
+
 // Killed in the middle of a step, while it waits for the row that another session holds.
 TEST_F(KeyTableConformance, AKilledStepLeavesNothing) {
   SOTTO_ASSERT_OK(Table().Adopt(policy_, "gw-1"));

@@ -123,6 +123,25 @@ TEST_F(KeysApart, StatusDoesNotClaimThatASilentMemberUsesAnotherKey) {
   EXPECT_THAT(Ask({"status"}).out, HasSubstr("MEMBERS USE DIFFERENT KEYS"));
 }
 
+TEST_F(KeysApart, StatusSaysThatOthersMayRotateUnlessAllSchedulesAreOff) {
+  json::value status = json::parse(StatusApart({}));
+  json::array& members = status.at("data").at("members").as_array();
+  members[0].as_object()["has_schedule"] = false;
+  daemon_.Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("other members may still rotate"));
+  for (json::value& member : members) member.as_object()["has_schedule"] = false;
+  daemon_.Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("no rotation is scheduled"));
+}
+
+TEST_F(KeysApart, RetireAfterNamesTheMembersOfOlderReleases) {
+  daemon_.Answer("POST /v1/keys/activate",
+                 Envelope("key_activate", json::object{{"generation", 2}}));
+  daemon_.Answer("GET /v1/keys/status", StatusApart({}));
+  EXPECT_THAT(Ask({"activate", "2", "--retire-after", "5s"}).err, HasSubstr("gw-2 keeps its own"));
+  EXPECT_THAT(Ask({"activate", "2"}).err, Not(HasSubstr("retire_after")));
+}
+
 TEST_F(KeysApart, StatusComparesSeparateDatabasesByFingerprint) {
   daemon_.Answer(kAsk,
                  StatusApart({.gw3_held = nullptr, .gw2_held_id = "41d0-77be", .gw3_held_id = ""}));

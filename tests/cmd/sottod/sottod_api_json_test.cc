@@ -97,6 +97,18 @@ TEST(ApiJson, EveryAnswerAboutKeysFitsTheSchema) {
   for (const std::string& answer : answers) EXPECT_EQ(CheckAnswer(answer), "") << answer;
 }
 
+TEST(ApiJson, KeyHistoryShowsAKeysOrigin) {
+  const auto row_of = [](const KeyProvenance& made) {
+    const std::string answer =
+        KeyHistoryJson({"gw-1", 1'000}, {{1'000, "a member", "prepare", "", 2, KeyId{1}, made}});
+    return boost::json::parse(answer).at("data").at(0).as_object();
+  };
+  const auto leak = row_of({KeyProvenance::kLeak, "007", "uid 0", 1'000, {"gw-3"}});
+  EXPECT_EQ(leak.at("detail"), "leak by uid 0 on 007; may lock out gw-3");
+  EXPECT_EQ(leak.at("origin").at("host"), "007");
+  EXPECT_EQ(row_of({}).at("origin").at("reason"), "unknown");
+}
+
 TEST(ApiJson, KeyStatusSaysWhereARotationStands) {
   const Observer observer{"gw-1", MakeSnapshot().unix_ms};
   FakeKeys keys;

@@ -48,6 +48,8 @@ void UndoEviction(World& world);
 // Writes a bare key of 16, 24 or 32 bytes into Systems.
 KeyId UpdateRowOn(World& world, const Host& host);
 void UpdateRow(World& world);
+// Another program begins or ceases to use the host's Systems table.
+void SetRowShared(World& world, const Host& host, bool is_shared);
 // An intruder on the host copies every key from its database.
 void ReadAllKeys(World& world, Host& host);
 

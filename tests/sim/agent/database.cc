@@ -81,6 +81,13 @@ void UpdateRow(World& world) {
   if (rows.row_status.ok()) world.manual_keys[id] = host->index;
 }
 
+void SetRowShared(World& world, const Host& host, bool is_shared) {
+  world.Note(is_shared ? "row_shared" : "row_unshared", host.name);
+  RunSql(world, *host.database,
+         is_shared ? "INSERT INTO Systems (Name, Value) VALUES ('Version', '9')"
+                   : "DELETE FROM Systems WHERE Name = 'Version'");
+}
+
 void ReadAllKeys(World& world, Host& host) {
   const KeyRows rows = RowsOf(host);
   for (const KeyRow& row : rows.keys) {

@@ -18,6 +18,8 @@
 //   schedule  The key's age stays bounded. Exempt: "disturbed"; the time of a partition, a wrong
 //             clock, a lone host or an earlier release. That release pauses the schedule.
 //             A certificate alone obtains no key.
+//   sharing   No schedule makes a key while another program uses a host's Systems table, even if
+//             that host is down. The schedule resumes afterwards.
 //   clock     After clock jumps the schedule runs at its normal pace, and certificates are valid.
 //   frames    No nonce repeats. No frame is dropped for its key. Exempt: "disturbed", "lost state"
 //             or "lock-out" at either end; a key's first kGraceMs, if any host is "disturbed".

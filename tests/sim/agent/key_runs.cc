@@ -32,6 +32,7 @@ struct Scenario {
   bool has_schedule = false;
   Role last_role = Role::kHonest;
   bool needs_shared_store = false;
+  bool has_application = false;  // it uses the first host's Systems table until the cluster heals
 };
 
 // The host that takes the order has not seen the newest key, which must be destroyed too.
@@ -82,6 +83,12 @@ const std::vector<Scenario>& Scenarios() {
                    RestartDuringRotateNow, Rotate, Rotate, Partition, BreakLink, Restart,
                    CutDatabase, Join, UndoEviction, ConfirmLostRemovals},
        .needs_shared_store = true},
+      {.name = "application",
+       .actions = {Restart, Restart, Restart, Partition, BreakLink, CutDatabase, LosePower},
+       .pause_max_ms = 12'000,
+       .duration_ms = 100'000,
+       .has_schedule = true,
+       .has_application = true},
   };
   return scenarios;
 }
@@ -106,8 +113,10 @@ class Run {
     Found(world_, layout);
     world_.After(500, [this] { Tick(); });
     world_.RunUntil(kStartMs + 4'000);
+    if (scenario_.has_application) SetApplication(true);
     script(world_);
     Heal();
+    if (scenario_.has_application) SetApplication(false);
     if (scenario_.has_schedule) AwaitScheduledRotation();
     CheckExpiry();
     CheckEnd();
@@ -116,6 +125,12 @@ class Run {
   }
 
  private:
+  void SetApplication(bool is_running) {
+    SetRowShared(world_, world_.hosts[0], is_running);
+    is_row_shared_ = is_running;
+    world_.Wait(kPollMs + 5'000);  // the host reads its table, and tells the members
+  }
+
   void Disturb() {
     world_.is_lossy = true;
     const int64_t end_ms = world_.now_ms + scenario_.duration_ms;
@@ -281,10 +296,15 @@ class Run {
       running += host.node ? 1 : 0;
       if (host.clock_offset_ms != 0) schedule_free_ms_ = world_.now_ms;
     }
-    if (has_partition || has_legacy || running < 2) schedule_free_ms_ = world_.now_ms;
+    if (has_partition || has_legacy || running < 2 || is_row_shared_)
+      schedule_free_ms_ = world_.now_ms;
   }
 
   void CheckSchedule() {
+    if (is_row_shared_ && world_.keys.size() > 1) {
+      world_.Fail("sharing: the schedule replaces the application's key on " +
+                  world_.hosts[0].name);
+    }
     for (const Host& host : world_.hosts) {
       if (host.role == Role::kLegacy && world_.keys.size() > 1) {
         world_.Fail("schedule: the key changed without the earlier release on " + host.name);
@@ -325,6 +345,7 @@ class Run {
   Renewals renewals_{&world_};
   int64_t schedule_free_ms_ = kStartMs;  // since then nothing may delay the schedule
   int64_t reported_ms_ = kStartMs;
+  bool is_row_shared_ = false;
 };
 
 }  // namespace

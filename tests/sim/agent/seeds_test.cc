@@ -73,6 +73,7 @@ constexpr const char* kExpectedEvents[] = {"evict",
                                            "query_relayed",
                                            "named_join",
                                            "now_after_update",
+                                           "row_shared",
                                            "minority_cut_off",
                                            "exemptions_expired"};
 

@@ -195,6 +195,19 @@ TEST_F(FindingListTest, ASplitExplainsTheWarningsOfARestoredMajority) {
   EXPECT_EQ(List().at(0).command, "sotto invite n0");
 }
 
+TEST_F(FindingListTest, AnUnreadableSharedDatabaseExplainsALockout) {
+  view_->standing.isolated = true;
+  status_.refusals = {{.code = "KEY_MISMATCH", .peer = "issuer"}};
+  status_.store = {.ok = false, .code = "DB_AUTH_FAILED", .is_shared = true};
+  status_.lasting_notes = {FindLockout(status_).value()};
+  EXPECT_EQ(Lines().at(0), "DB_AUTH_FAILED");
+  EXPECT_THAT(Lines(), ::testing::Contains("LOCKED_OUT from DB_AUTH_FAILED"));
+  for (const HealthFinding& one : List())
+    EXPECT_THAT(one.text + one.remedy, ::testing::Not(HasSubstr("join")));
+  status_.store.is_shared = false;  // its own database would not have the key
+  EXPECT_EQ(List().at(0).command, "sotto invite n0");
+}
+
 TEST_F(FindingListTest, ALimitedHostIsToldWhereToRunARemedy) {
   status_.cluster = "edge";
   Warn("NO_ISSUER");
