@@ -65,7 +65,7 @@ inline constexpr auto kLockedOut = Case<1>(
 inline constexpr auto kKeyInUnreadDatabase =
     Case<1>(kLockedOutKind,
             "this node lacks the cluster key that $0 uses, because it cannot read the shared "
-            "database. It recovers when it can");
+            "database. Restore its access to the database");
 
 inline constexpr FindingKind kSendsRefusedKind = {
     .code = codes::kSendsRefused,

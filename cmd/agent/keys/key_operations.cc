@@ -393,8 +393,8 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
   const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
-  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
   // The answers tell who cannot receive keys.
   Ask(rows, /*is_news=*/false, deadline);
   if (!parts_.reconciler.CheckReach(rows, order.skip).ok()) {

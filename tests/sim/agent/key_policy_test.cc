@@ -51,6 +51,7 @@ TEST(SharedRow, ALeaderThatMissedTheReportHearsItFromAMember) {
          EnableSchedule(world);
          StartHost(world, a);
          Wait(world, 70);
+         EXPECT_TRUE(a.node->reconciler()->parts().ledger.shared_rows().contains(d.name));
          EXPECT_EQ(world.keys.size(), 1u);
        });
 }

@@ -29,7 +29,12 @@ void SharedRowReports::Describe(KeyClaim* claim) const {
   const MutexLock lock(mutex_);
   claim->is_row_shared = is_shared_here_;
   const std::map<std::string, int64_t> reports = parts_.ledger.shared_rows();
-  if (!reports.empty()) claim->shared_row_host = reports.begin()->first;
+  if (reports.empty()) return;
+  const auto& [host, at_ms] = *reports.begin();
+  claim->shared_row_host = host;
+  // The age is rounded up, so that passing a report around cannot keep it alive.
+  claim->shared_row_age_s =
+      static_cast<uint32_t>(std::max<int64_t>(parts_.env.UnixMs() - at_ms, 0) / 1'000 + 2);
 }
 
 bool SharedRowReports::Counts(const NodeView& view, const std::string& host) const {
@@ -40,10 +45,14 @@ bool SharedRowReports::Counts(const NodeView& view, const std::string& host) con
   return !IsRevoked(parts_.roster.FateOf(host)) && !parts_.roster.Gone().contains(host);
 }
 
-std::map<std::string, int64_t> SharedRowReports::Update(const NodeView& view) {
+std::map<std::string, int64_t> SharedRowReports::Update(
+    const NodeView& view, const std::map<std::string, int64_t>& relayed) {
   const int64_t now_ms = parts_.env.UnixMs();
   const MutexLock lock(mutex_);
   std::map<std::string, int64_t> reports = parts_.ledger.shared_rows();
+  for (const auto& report : relayed) {
+    if (reports.size() < kSharedRowReportsMax) reports.insert(report);
+  }
   for (const auto& [host, is_shared] : std::exchange(noted_, {})) {
     const bool has_room = reports.contains(host) || reports.size() < kSharedRowReportsMax;
     if (!is_shared) {
@@ -67,17 +76,22 @@ std::map<std::string, int64_t> SharedRowReports::Update(const NodeView& view) {
 std::vector<std::string> SharedRowReports::Hosts(const ClusterRows& rows,
                                                  const KeyAnswers& answers) {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
-  // A second-hand report is never stored or passed on, so it ends with the original.
   std::set<std::string> hosts;
+  std::map<std::string, int64_t> relayed;
   for (const auto& [member, answer] : answers) {
+    if (MayBeLimited(*view, member) || IsRevoked(parts_.roster.FateOf(member))) continue;
+    // A fresh answer counts even if gossip.keep_dead is 0.
+    if (answer.claim.is_row_shared == true && hosts.size() < kSharedRowReportsMax &&
+        Counts(*view, member))
+      hosts.insert(member);
     const std::string& host = answer.claim.shared_row_host;
-    if (host.empty() || MayBeLimited(*view, member) || IsRevoked(parts_.roster.FateOf(member)))
-      continue;
+    if (host.empty() || host == parts_.settings.node) continue;
     const auto own = answers.find(host);
-    if (own == answers.end() || !own->second.claim.is_row_shared.has_value()) hosts.insert(host);
+    if (own != answers.end() && own->second.claim.is_row_shared.has_value()) continue;
+    relayed[host] =
+        std::max(relayed[host], answer.at_ms - int64_t{1'000} * answer.claim.shared_row_age_s);
   }
-  std::erase_if(hosts, [&](const std::string& host) { return !Counts(*view, host); });
-  for (const auto& [host, at_ms] : Update(*view)) hosts.insert(host);
+  for (const auto& [host, at_ms] : Update(*view, relayed)) hosts.insert(host);
   // CheckOwnTable decides for the hosts that use this database.
   std::erase_if(hosts, [&](const std::string& host) {
     return host == parts_.settings.node || rows.FindMember(host) != nullptr;

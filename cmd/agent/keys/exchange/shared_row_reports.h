@@ -57,8 +57,9 @@ class SharedRowReports {
   }
 
  private:
-  // Applies the noted reports, and drops those that have ended. Returns the others.
-  std::map<std::string, int64_t> Update(const NodeView& view);
+  // Applies the noted and the relayed reports, and drops those that have ended. Returns the others.
+  std::map<std::string, int64_t> Update(const NodeView& view,
+                                        const std::map<std::string, int64_t>& relayed = {});
   bool Counts(const NodeView& view, const std::string& host) const;
   int64_t RefreshMs() const;
 

@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -164,7 +165,8 @@ std::string EncodeKeyClaim(const KeyClaim& claim) {
     if (text.size() + 1 + word.size() <= kKeyClaimBytesMax) absl::StrAppend(&text, " ", word);
   };
   for (const std::string& name : claim.down) add_if_room(name);
-  if (!claim.shared_row_host.empty()) add_if_room("shared=" + claim.shared_row_host);
+  if (!claim.shared_row_host.empty())
+    add_if_room(absl::StrCat("shared=", claim.shared_row_host, ":", claim.shared_row_age_s));
   return text;
 }
 
@@ -206,7 +208,10 @@ std::optional<KeyClaim> DecodeKeyClaim(std::string_view text) {
     const std::string value = word->substr(word->find('=') + 1);
     if (word->starts_with("schedule=")) claim.has_schedule = value != "off";
     if (word->starts_with("row=")) claim.is_row_shared = value == "shared";
-    if (word->starts_with("shared=") && IsValidMemberName(value)) claim.shared_row_host = value;
+    if (!word->starts_with("shared=")) continue;
+    const std::pair<std::string, std::string> report = absl::StrSplit(value, ':');
+    if (IsValidMemberName(report.first) && absl::SimpleAtoi(report.second, &claim.shared_row_age_s))
+      claim.shared_row_host = report.first;
   }
   return claim;
 }

@@ -85,6 +85,7 @@ struct KeyClaim {
   std::optional<bool> has_schedule = {};   // its rotation.interval is not 0
   std::optional<bool> is_row_shared = {};  // another program uses its Systems table
   std::string shared_row_host = {};        // another host that has reported such a row to it
+  uint32_t shared_row_age_s = 0;           // the age of that report
 };
 // One line, at most kKeyClaimBytesMax; nothing in it is secret.
 std::string EncodeKeyClaim(const KeyClaim& claim);

@@ -253,7 +253,7 @@ bool RotationDriver::IsDueToFollow(const KeyRow& next, const ClusterRows& rows,
   return false;
 }
 
-// This is no part of Follow, because a node can activate the key before the order arrives.
+// This is separate from Follow, because a node can activate the key before the order arrives.
 absl::Status RotationDriver::ApplyRetention(KeyRows* rows, KeyTable& table) {
   const std::optional<KeyRetention> order = parts_.gossip.reports().retention;
   if (!order || retained_ == order->id) return absl::OkStatus();

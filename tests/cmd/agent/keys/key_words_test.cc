@@ -18,7 +18,8 @@ TEST(KeyWords, AFullAnswerKeepsItsPolicyAndPrefersDownHostsToARelayedReport) {
                  .has_schedule = false,
                  .is_row_shared = true,
                  .shared_row_host = "gw-1"};
-  EXPECT_TRUE(EncodeKeyClaim(claim).ends_with(" orders=5 schedule=off row=shared row shared=gw-1"));
+  EXPECT_TRUE(
+      EncodeKeyClaim(claim).ends_with(" orders=5 schedule=off row=shared row shared=gw-1:0"));
   EXPECT_EQ(DecodeKeyClaim(EncodeKeyClaim(claim)).value().down, claim.down);
   claim.down.assign(500, "n");
   const KeyClaim full = DecodeKeyClaim(EncodeKeyClaim(claim)).value();
