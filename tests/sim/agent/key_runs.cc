@@ -83,14 +83,19 @@ const std::vector<Scenario>& Scenarios() {
                    RestartDuringRotateNow, Rotate, Rotate, Partition, BreakLink, Restart,
                    CutDatabase, Join, UndoEviction, ConfirmLostRemovals},
        .needs_shared_store = true},
-      {.name = "application",
-       .actions = {Restart, Restart, Restart, Partition, BreakLink, CutDatabase, LosePower},
-       .pause_max_ms = 12'000,
-       .duration_ms = 100'000,
-       .has_schedule = true,
-       .has_application = true},
   };
   return scenarios;
+}
+
+const Scenario& ApplicationScenario() {
+  static const Scenario scenario = {
+      .name = "application",
+      .actions = {Restart, Restart, Restart, Partition, BreakLink, CutDatabase, LosePower},
+      .pause_max_ms = 12'000,
+      .duration_ms = 100'000,
+      .has_schedule = true,
+      .has_application = true};
+  return scenario;
 }
 
 class Run {
@@ -352,8 +357,13 @@ class Run {
 
 SimResult RunKeys(uint64_t seed) {
   const std::vector<Scenario>& scenarios = Scenarios();
-  return Run(seed, scenarios[seed % scenarios.size()])
-      .ExecuteAtRandom((seed / scenarios.size() + seed % scenarios.size()) % 2 == 1);
+  const Scenario& scenario = scenarios[seed % scenarios.size()];
+  const bool prefers_shared_store = (seed / scenarios.size() + seed % scenarios.size()) % 2 == 1;
+  // Both scenarios need separate databases, so they take turns.
+  if (scenario.last_role == Role::kLegacy && prefers_shared_store) {
+    return Run(seed, ApplicationScenario()).ExecuteAtRandom(/*prefers_shared_store=*/false);
+  }
+  return Run(seed, scenario).ExecuteAtRandom(prefers_shared_store);
 }
 
 SimResult RunKeyScript(uint64_t seed, const Layout& layout,
