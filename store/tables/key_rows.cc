@@ -197,8 +197,8 @@ void AddProvenance(const std::string* note, KeyEvent* event) {
   std::string bytes;
   if (note == nullptr || !absl::Base64Unescape(*note, &bytes)) bytes.clear();
   event->provenance = DecodeProvenance(bytes).value_or(KeyProvenance());
-  // Releases before 0.6.0 wrote this even for a manual rotation.
-  if (event->detail == "automatic") event->detail.clear();
+  // Releases before 0.6.0 wrote the detail "automatic", even for a manual rotation.
+  if (event->action == "prepare" && event->actor != kActorExternal) event->detail.clear();
 }
 
 // A number, or NULL for none.
