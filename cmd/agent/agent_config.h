@@ -46,7 +46,9 @@ struct AgentConfig {
     std::string when_down = "cached";  // or "refuse"
   };
   struct Discovery {
-    bool enabled = false;  // default: whether the store is on a server
+    // With a store on a server, a join token turns this on, and the configuration file's default is
+    // true. An agent that sets `tls` must set it itself.
+    bool enabled = false;
     Duration interval = Duration::Seconds(60);
   };
   struct Rotation {

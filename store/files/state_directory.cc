@@ -149,6 +149,11 @@ absl::Status StateDirectory::SetAside(StateFile file) const {
   return absl::OkStatus();
 }
 
+absl::Status StateDirectory::SetEmbedded(bool is_embedded) const {
+  if (is_embedded == IsEmbedded()) return absl::OkStatus();
+  return is_embedded ? Write(StateFile::kEmbedded, "") : Remove(StateFile::kEmbedded);
+}
+
 absl::Status StateDirectory::CheckNotLost(StateFile file) const {
   if (Has(file) || !ReadInventory(*this).value_or(Inventory()).names.contains(FileNameOf(file))) {
     return absl::OkStatus();

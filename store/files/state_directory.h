@@ -38,6 +38,12 @@ class StateDirectory {
   // Renames the file to NAME.corrupt. If it is missing, creates that empty. STATE_UNWRITABLE.
   absl::Status SetAside(StateFile file) const;
 
+  // Whether a program with an embedded server ran the node last. The CLI must not start, stop or
+  // signal such a node.
+  bool IsEmbedded() const { return Has(StateFile::kEmbedded); }
+  // Writes only if the mark changes. STATE_UNWRITABLE.
+  absl::Status SetEmbedded(bool is_embedded) const;
+
   // STATE_CORRUPT if the file is in the inventory, but does not exist.
   absl::Status CheckNotLost(StateFile file) const;
   bool HasLost(StateFile file) const { return !CheckNotLost(file).ok(); }

@@ -116,6 +116,10 @@ constexpr StateFileInfo kRows[] = {
     {StateFile::kPki, "pki", nullptr, Access::kSecret, Loss::kReader, Kind::kForeign,
      Rejoin::kUpdate, "A directory with an embedded agent's certificates and keys",
      "The agent needs a new token to start"},
+    // A backup includes it, so that a restore does not start sottod.
+    {StateFile::kEmbedded, "embedded", "sotto-embedded 1", Access::kPrivate, Loss::kHarmless,
+     Kind::kData, Rejoin::kKeep, "A marker that a program with an embedded server runs the node",
+     "The CLI treats the program as sottod until the program restarts"},
     {StateFile::kInventory, "inventory", "sotto-inventory 1", Access::kPrivate, Loss::kHarmless,
      Kind::kData, Rejoin::kUpdate,
      "Which of these files should exist. Only a damaged backup has it",

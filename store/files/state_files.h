@@ -48,6 +48,7 @@ enum class StateFile : uint8_t {
   kSetup,
   kEnrollment,
   kPki,
+  kEmbedded,
   kInventory,
   kLeft,
   kRejoinUnfinished,
