@@ -1,17 +1,20 @@
 #include "gossip/node.h"
 
 #include <algorithm>
+#include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <future>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <type_traits>
 #include <utility>
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/ask_and_wait.h"
 #include "gossip/node/log_queue.h"
 #include "gossip/node/loop_thread.h"
 #include "gossip/node/node_callbacks.h"
@@ -41,6 +44,20 @@ std::chrono::milliseconds Bounded(std::chrono::milliseconds timeout) {
                     std::chrono::milliseconds(std::chrono::hours(365 * 24)));
 }
 
+// A promise that keeps the first result and ignores later ones.
+template <typename Result>
+class FirstResult {
+ public:
+  std::future<Result> GetFuture() { return promise_.get_future(); }
+  void Set(Result result) {
+    if (!is_set_.exchange(true)) promise_.set_value(std::move(result));
+  }
+
+ private:
+  std::promise<Result> promise_;
+  std::atomic<bool> is_set_{false};
+};
+
 }  // namespace
 
 // Owns the node's threads, where it has its own, and takes its turn.
@@ -54,6 +71,8 @@ class Node::Impl {
   absl::Status Start(NodeOptions options) {
     SOTTO_RETURN_IF_ERROR(options.Validate());
     embedder_io_ = options.io;
+    merge_tags_ = options.merge_tags;
+    merge_services_ = options.merge_services;
     if (options.io == nullptr) protocol_loop_.emplace("sotto-protocol");
     asio::io_context& io = options.io != nullptr ? *options.io : protocol_loop_->io();
     runner_ = MakeRunner(options, "sotto-callbacks", &callbacks_loop_);
@@ -119,15 +138,16 @@ class Node::Impl {
   template <typename Result, typename Work>
   Result Wait(std::chrono::milliseconds timeout, Result begun, Work work,
               const std::function<std::optional<absl::Status>()>& check = nullptr) {
-    const auto promise = std::make_shared<std::promise<Result>>();
-    std::future<Result> future = promise->get_future();
+    const auto promise = std::make_shared<FirstResult<Result>>();
+    std::future<Result> future = promise->GetFuture();
     const absl::Status state = Run([&](NodeParts& parts) -> absl::Status {
       if (parts.context.stopped()) return absl::CancelledError("the node has stopped");
-      work(parts, [promise](Result result) { promise->set_value(std::move(result)); });
+      work(parts, [promise](Result result) { promise->Set(std::move(result)); });
       return absl::OkStatus();
     });
     if (!state.ok()) return state;
     if (MustNotBlock()) return begun;
+    const std::stop_callback on_cancel(waits_.get_token(), [&] { promise->Set(StoppingError()); });
     for (std::chrono::milliseconds left = timeout + kLoopGrace; left.count() > 0;) {
       if (const auto early = check ? check() : std::nullopt) return *early;
       const auto wait = check ? std::min(left, kWaitCheckInterval) : left;
@@ -156,6 +176,9 @@ class Node::Impl {
   const MessageInbox& inbox() const { return core_->parts().bus.inbox(); }
   StateWriter& state_writer() const { return core_->parts().state_writer; }
   uint64_t log_exceptions() const { return log_ ? log_->exceptions() : 0; }
+  const auto& merge_tags() const { return merge_tags_; }
+  const auto& merge_services() const { return merge_services_; }
+  void CancelWaits() { waits_.request_stop(); }
 
  private:
   // Where the options name no place for what calls back, `own` becomes a thread for it.
@@ -172,6 +195,9 @@ class Node::Impl {
   std::shared_ptr<const NodeView> view_in_child_;
   TrustStoreRef trust_in_child_;
   asio::io_context* embedder_io_ = nullptr;
+  decltype(NodeOptions::merge_tags) merge_tags_;
+  decltype(NodeOptions::merge_services) merge_services_;
+  std::stop_source waits_;
   std::optional<LoopThread> protocol_loop_;
   std::optional<LoopThread> callbacks_loop_;
   std::optional<LoopThread> log_loop_;
@@ -258,6 +284,13 @@ void Node::SetStale(StaleSet stale) {
 }
 
 absl::StatusOr<uint64_t> Node::UpdateState(const StateUpdate& update) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  const bool changes_services = !update.offer.empty() || !update.withdraw.empty();
+  if (changes_services && impl_->merge_services()) return impl_->merge_services()(*this, update);
+  return ApplyState(update);
+}
+
+absl::StatusOr<uint64_t> Node::ApplyState(const StateUpdate& update) {
   SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
   return impl_->state_writer().Update(update);
 }
@@ -378,6 +411,12 @@ absl::Status Node::SetFindings(std::vector<std::string> findings) {
 }
 
 absl::Status Node::SetTags(std::vector<Tag> tags) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  if (impl_->merge_tags()) return impl_->merge_tags()(*this, std::move(tags));
+  return ApplyTags(std::move(tags));
+}
+
+absl::Status Node::ApplyTags(std::vector<Tag> tags) {
   return impl_->Run([&](NodeParts& parts) { return parts.commands.SetTags(std::move(tags)); });
 }
 
@@ -474,6 +513,14 @@ bool Node::IsResponsive(std::chrono::milliseconds timeout) {
   std::future<void> future = promise->get_future();
   asio::post(impl_->context().executor(), [promise] { promise->set_value(); });
   return future.wait_for(Bounded(timeout)) == std::future_status::ready;
+}
+
+size_t Node::CountQueryHandlers() const {
+  return impl_->Run([](NodeParts& parts) { return parts.views.CountQueryHandlers(); });
+}
+
+void Node::CancelWaits() {
+  if (!impl_->fork().InChild()) impl_->CancelWaits();
 }
 
 }  // namespace sotto

@@ -71,6 +71,8 @@ struct ReceivedMessage {
   std::string payload;
 };
 
+class Node;
+
 struct NodeOptions {
   // `protocol` for one site, one machine, or sites apart.
   static NodeOptions Lan();
@@ -158,6 +160,11 @@ struct NodeOptions {
   // The node knew no other member when it stopped. As on a first boot, State() then does not wait
   // for members to reconnect.
   bool was_only_member = false;
+  // For Server, which merges the program's tags and instances with the operator's. SetTags calls
+  // the first, and an update that offers or withdraws calls the second, on the caller's thread.
+  // They publish the result with ApplyTags and ApplyState. Null: the change is published as it is.
+  std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags;
+  std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services;
 };
 
 // What the node has counted since it started.
@@ -451,6 +458,14 @@ class Node {
   // Waits until the strand has run everything posted before; false after `timeout`. A watchdog's
   // and a test's question: is the loop alive?
   bool IsResponsive(std::chrono::milliseconds timeout);
+
+  // For Server: SetTags and UpdateState without NodeOptions::merge_tags and merge_services.
+  absl::Status ApplyTags(std::vector<Tag> tags);
+  absl::StatusOr<uint64_t> ApplyState(const StateUpdate& update);
+  // For Server: the number of subscriptions with WatchOptions::answers_queries.
+  size_t CountQueryHandlers() const;
+  // For Server: Join, Leave, Send and Ping stop waiting, now and later, with NODE_NOT_READY.
+  void CancelWaits();
 
  private:
   Node();

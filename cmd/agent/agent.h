@@ -140,7 +140,7 @@ class Agent {
   // Call it before Leases::SetVoters. It changes nothing, and can also wait 3 s.
   absl::Status CheckVoters(const VoterChange& change, CostGuard& guard);
 
-  // For sottod, which checks its configuration and certificates itself. Not a stable interface.
+  // For Server, which checks its configuration and certificates itself. Not a stable interface.
   static absl::StatusOr<std::unique_ptr<Agent>> Start(AgentOptions options, const AgentHost& host);
   AgentAdmin& admin();
 

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <stop_token>
 #include <string>
 #include <utility>
 
@@ -192,9 +193,11 @@ absl::StatusOr<ReachReport> AgentAdmin::Reach(std::chrono::milliseconds timeout)
   params.name = "_sotto/reach";
   params.timeout = timeout;
   std::vector<QueryReply> answers;
+  const std::stop_token stop = parts_.node_env.stop_token();
   SOTTO_RETURN_IF_ERROR(AskAndWait(
-      node, std::move(params), [&](const QueryReply& reply) { answers.push_back(reply); }, {},
+      node, std::move(params), [&](const QueryReply& reply) { answers.push_back(reply); }, stop,
       ExtraTime::kNone));
+  if (stop.stop_requested()) return StoppingError();
   return ReadReach(std::move(living), answers);
 }
 
@@ -222,7 +225,7 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
 
 absl::StatusOr<PingResult> AgentAdmin::ReversePing(std::string_view member,
                                                    std::chrono::milliseconds timeout) {
-  return AskForReversePing(*parts_.node, member, timeout);
+  return AskForReversePing(*parts_.node, member, timeout, parts_.node_env.stop_token());
 }
 
 absl::StatusOr<IssuerOutcome> AgentAdmin::AddIssuer(const std::string& name) {
@@ -375,6 +378,14 @@ void AgentAdmin::ApplyKeks(const AgentConfig& next, const KekRingRef& ring) {
 }
 
 void AgentAdmin::PrepareRestart() { parts_.hosts->BeginLeave(); }
+
+void AgentAdmin::CancelCommands() {
+  parts_.join_server->Stop();
+  parts_.node_env.Stop();
+  parts_.node->CancelWaits();
+  parts_.step_threads.Stop();
+  parts_.key_thread.Stop();
+}
 
 std::chrono::milliseconds AgentAdmin::DatabaseRoundTrip() const {
   if (parts_.database == nullptr) return {};

@@ -1,4 +1,4 @@
-// What sottod needs from an agent beyond the stable interface: the operator's commands, the full
+// What a server needs from an agent beyond the stable interface: the operator's commands, the full
 // status, and reloads. This header is not installed.
 //
 // Threads: any but the node's own. The const methods do not block, except AddNodeFindings and
@@ -22,7 +22,7 @@ namespace sotto {
 
 struct AgentParts;
 
-// What only sottod asks of an agent.
+// What only a server asks of an agent.
 struct AgentHost {
   // Runs the agent's timers, which saves a thread. It must not run before Start returns, and must
   // have stopped before the agent is destroyed. Null: the agent starts a thread.
@@ -90,6 +90,9 @@ class AgentAdmin final : public ClusterAdmin {
   bool PrepareReset();
   // Keeps the host list as it is now, for a restart without a leave.
   void PrepareRestart();
+  // Stops the agent's background work. Commands then stop waiting for it and for other members.
+  // Call it only shortly before the destructor, and after AgentHost::io has stopped.
+  void CancelCommands();
   // `remove`: also delete this node's address from the database.
   void StopDiscovery(bool remove);
   // Zero without a database server.

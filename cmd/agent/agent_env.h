@@ -105,6 +105,7 @@ class NodeEnv : public AgentEnv {
 
   // Ends every Sleep and Ask, now and later.
   void Stop() { stop_.request_stop(); }
+  std::stop_token stop_token() const { return stop_.get_token(); }
 
   Instant Now() const override;
   int64_t UnixMs() const override;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/answer_pace.h"
 #include "gossip/protocol/reply_wait.h"
@@ -51,6 +52,11 @@ std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParam
   }
   if (params.filter == QueryFilter()) needed += ExtraQueryTime(CountLive(view));
   return std::chrono::milliseconds(std::min(needed, given + kExtraTimeMax).millis());
+}
+
+absl::Status StoppingError() {
+  return AdvisedError(absl::StatusCode::kUnavailable, codes::kNodeNotReady,
+                      "the node is shutting down; try again after it has started");
 }
 
 SleepFunction SleepUnlessStopped(std::stop_token stop) {

@@ -22,6 +22,9 @@ size_t CountLive(const NodeView& view);
 // `params.timeout`, plus up to 5 s for far members and for a large cluster (decision 0039).
 std::chrono::milliseconds ExtendedTimeout(const NodeView& view, const QueryParams& params);
 
+// UNAVAILABLE NODE_NOT_READY, for a call that stopped waiting because the node is shutting down.
+absl::Status StoppingError();
+
 // Returns false, without waiting further, if the caller should give up.
 using SleepFunction = std::function<bool(std::chrono::milliseconds)>;
 SleepFunction SleepUnlessStopped(std::stop_token stop);

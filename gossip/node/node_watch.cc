@@ -115,11 +115,11 @@ bool WatchHub::empty() {
   return queues_.empty();
 }
 
-bool WatchHub::AnswersQueries() {
-  return std::any_of(queues_.begin(), queues_.end(), [](const auto& weak) {
+size_t WatchHub::CountQueryHandlers() const {
+  return static_cast<size_t>(std::ranges::count_if(queues_, [](const auto& weak) {
     const auto queue = weak.lock();
     return queue && !queue->closed() && queue->answers_queries();
-  });
+  }));
 }
 
 void WatchHub::Publish(std::span<const WatchItem> items,

@@ -61,8 +61,7 @@ class WatchHub {
                                   std::shared_ptr<const NodeView> view);
   // Whether anybody listens.
   bool empty();
-  // Whether anybody answers queries.
-  bool AnswersQueries();
+  size_t CountQueryHandlers() const;
   void Publish(std::span<const WatchItem> items, const std::shared_ptr<const NodeView>& view);
   void Clear() { queues_.clear(); }
 

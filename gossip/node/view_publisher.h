@@ -37,7 +37,8 @@ class ViewPublisher {
 
   std::shared_ptr<WatchQueue> Watch(WatchCallback callback, WatchOptions options);
   // Whether a subscription answers the application's queries.
-  bool HasQueryHandler() { return watchers_.AnswersQueries(); }
+  bool HasQueryHandler() const { return CountQueryHandlers() > 0; }
+  size_t CountQueryHandlers() const { return watchers_.CountQueryHandlers(); }
   // Numbers an item and queues it until the next flush.
   void Enqueue(WatchBody body);
   // Gives the queued items to the subscriptions, with a new view.

@@ -79,7 +79,8 @@ QueryParams QueryTo(const std::string& member, std::chrono::milliseconds timeout
 
 // Repeats the request while the member's ping is in progress and there is time left.
 absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
-                                        std::chrono::milliseconds timeout) {
+                                        std::chrono::milliseconds timeout,
+                                        const std::stop_token& stop) {
   const Clock::time_point start = Clock::now();
   const std::string id = absl::StrCat(start.time_since_epoch().count());
   std::chrono::milliseconds left = timeout;
@@ -88,7 +89,8 @@ absl::StatusOr<std::string> AwaitAnswer(Node& node, const std::string& member,
     query.payload = absl::StrCat(kTopic, "\n", id);
     std::string answer;
     const auto on_answer = [&](const QueryReply& reply) { answer = reply.payload; };
-    SOTTO_RETURN_IF_ERROR(AskAndWait(node, std::move(query), on_answer, {}, ExtraTime::kNone));
+    SOTTO_RETURN_IF_ERROR(AskAndWait(node, std::move(query), on_answer, stop, ExtraTime::kNone));
+    if (stop.stop_requested()) return StoppingError();
     left = timeout - pause - std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start);
     if (answer != kPending || left.count() <= 0) return answer;
     std::this_thread::sleep_for(pause);
@@ -113,9 +115,10 @@ void ServeReversePings(PingFunction ping, AgentQueries* queries) {
 }
 
 absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
-                                             std::chrono::milliseconds timeout) {
+                                             std::chrono::milliseconds timeout,
+                                             const std::stop_token& stop) {
   const std::string name(member);
-  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout));
+  SOTTO_ASSIGN_OR_RETURN(const std::string answer, AwaitAnswer(node, name, timeout, stop));
   const std::vector<std::string> times = absl::StrSplit(answer, ' ');
   if (times.size() != 2) {
     return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kPingUnanswered,

@@ -5,6 +5,7 @@
 
 #include <chrono>
 #include <functional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -27,7 +28,8 @@ void ServeReversePings(PingFunction ping, AgentQueries* queries);
 // Blocks. The member waits 2 s for its ping, and longer if it is far. `timeout` should exceed that.
 // DEADLINE_EXCEEDED PING_UNANSWERED: the member sent no result. Also the codes of Node::Query.
 absl::StatusOr<PingResult> AskForReversePing(Node& node, std::string_view member,
-                                             std::chrono::milliseconds timeout);
+                                             std::chrono::milliseconds timeout,
+                                             const std::stop_token& stop);
 
 }  // namespace sotto
 
