@@ -70,9 +70,10 @@ SOTTO_MESSAGE(AddServiceRequest, "", SOTTO_FIELD(name), SOTTO_FIELD(id, kOmitIfE
 SOTTO_MESSAGE(ServiceIdRequest, "", SOTTO_FIELD(id));
 
 SOTTO_MESSAGE(LocalInstance, "local_instance", SOTTO_FIELD(service), SOTTO_FIELD(id),
-              SOTTO_FIELD(source, 0, {.values = "config api"}), SOTTO_FIELD(address, kNullIfEmpty),
-              SOTTO_FIELD(port), SOTTO_FIELD(weight), SOTTO_FIELD(labels),
-              SOTTO_FIELD(status, 0, kInstanceStatus), SOTTO_FIELD(reason, kNullIfEmpty),
+              SOTTO_FIELD(source, 0, {.values = "config api program"}),
+              SOTTO_FIELD(address, kNullIfEmpty), SOTTO_FIELD(port), SOTTO_FIELD(weight),
+              SOTTO_FIELD(labels), SOTTO_FIELD(status, 0, kInstanceStatus),
+              SOTTO_FIELD(reason, kNullIfEmpty),
               SOTTO_FIELD(check, 0, {.values = "none http tcp run ttl"}),
               SOTTO_FIELD(detail, kNullIfEmpty), SOTTO_FIELD(tags, kOptional),
               SOTTO_FIELD(changed, kOmitIfEmpty), SOTTO_FIELD(owner_uid, kOmitIfEmpty),

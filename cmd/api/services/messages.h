@@ -124,7 +124,7 @@ struct ServiceIdRequest {
 struct LocalInstance {
   std::string service;
   std::string id;
-  std::string source;   // "config" or "api"
+  std::string source;   // "config", "api", or "program" on an embedded server
   std::string address;  // empty: this node's address
   uint64_t port = 0;
   uint64_t weight = 0;

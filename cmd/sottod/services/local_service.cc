@@ -12,6 +12,7 @@ bool HasProbe(const ServiceConfig& service) {
 }  // namespace
 
 void LocalService::Define(ServiceConfig next) {
+  program_record.reset();
   const bool is_same_backend =
       next.name == config.name && next.address == config.address && next.port == config.port;
   if (!is_same_backend) failure = ServiceReason::kStarting;
@@ -45,7 +46,21 @@ void LocalService::Count(ServiceReason result) {
   failure = result;
 }
 
+void LocalService::SetProgramRecord(const Service& record) {
+  program_record = record;
+  config.name = record.name;
+  config.id = record.id;
+  config.address = record.address;
+  config.port = record.port;
+  config.weight = record.weight;
+  config.labels = record.labels;
+  config.tags = record.tags;
+  failure = record.reason == ServiceReason::kNone ? ServiceReason::kReported : record.reason;
+  if (record.status != ServiceStatus::kFailing) failure = ServiceReason::kNone;
+}
+
 Service LocalService::Record() const {
+  if (program_record && !draining) return *program_record;
   Service record = RecordOf(config);
   if (draining) {
     record.status = ServiceStatus::kDraining;

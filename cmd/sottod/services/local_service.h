@@ -20,6 +20,9 @@ using AppUser = std::optional<int64_t>;
 
 struct LocalService {
   ServiceConfig config;
+  // As the program that embeds the server offered it. Such an instance is never stored.
+  std::optional<Service> program_record = std::nullopt;
+
   ServiceReason failure = ServiceReason::kStarting;  // kNone: the check passes
   bool draining = false;
   uint64_t drains = 0;  // counts the drain requests, so that an undrain can notice a later one
@@ -35,6 +38,13 @@ struct LocalService {
 
   bool Admits(AppUser user) const { return !user || user == owner; }
   bool IsFromConfig() const { return !config.origin.empty(); }
+  bool IsFromApplication() const { return owner || program_record; }
+  // The embedding program can also drain its instance itself.
+  bool ShowsAsDraining() const {
+    return draining || (program_record && program_record->status == ServiceStatus::kDraining);
+  }
+  // Takes the definition and the health from the embedding program.
+  void SetProgramRecord(const Service& record);
   // Replaces the definition. The health is kept if clients would reach the same backend.
   void Define(ServiceConfig next);
   // The backend may have restarted during the drain, so a passing probe needs a recheck.

@@ -178,9 +178,10 @@ std::vector<api::Instance> ToApi(const std::vector<ServiceInstance>& instances) 
 
 api::LocalInstance ToApi(const LocalService& service) {
   const Service record = service.Record();
+  const char* const stored_in = service.IsFromConfig() ? "config" : "api";
   return {.service = record.name,
           .id = record.id,
-          .source = service.IsFromConfig() ? "config" : "api",
+          .source = service.program_record ? "program" : stored_in,
           .address = record.address,
           .port = record.port,
           .weight = record.weight,

@@ -33,7 +33,22 @@ void DefineConfigured(const std::vector<ServiceConfig>& configured, LocalService
   for (const ServiceConfig& service : configured) services[service.id].Define(service);
 }
 
+absl::Status OwnedByProgram(const std::string& id) {
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kServiceInConfig,
+                      absl::StrCat("the program that runs this node defines the instance ", id,
+                                   ". You can drain it, or add an instance with another id"));
+}
+
+absl::Status CheckProgramMayChange(const LocalServices& services, const std::string& id) {
+  const auto found = services.find(id);
+  if (found == services.end() || found->second.program_record) return absl::OkStatus();
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kServiceInConfig,
+                      absl::StrCat("the configuration or the admin API has defined the instance ",
+                                   id, ". Remove it there, or choose another id"));
+}
+
 absl::Status CheckNotConfigured(const LocalService& service) {
+  if (service.program_record) return OwnedByProgram(service.config.id);
   if (!service.IsFromConfig()) return absl::OkStatus();
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kServiceInConfig,
@@ -91,7 +106,7 @@ LogRecord HealthRecord(const ServiceConfig& service, const CheckResult& result) 
 ServiceSummary Summarize(const LocalServices& services, bool is_host_drained) {
   std::vector<std::string> failing, starting, draining;
   for (const auto& [id, service] : services) {
-    if (service.draining) {
+    if (service.ShowsAsDraining()) {
       draining.push_back(id);
     } else if (service.failure == ServiceReason::kStarting) {
       starting.push_back(id);
@@ -199,10 +214,36 @@ absl::Status ServiceRegistry::Configure(const std::vector<ServiceConfig>& config
   const std::lock_guard change(change_mutex_);
   {
     const std::lock_guard lock(mutex_);
+    for (const ServiceConfig& service : configured) {
+      const auto old = services_.find(service.id);
+      if (old != services_.end() && old->second.program_record) return OwnedByProgram(service.id);
+    }
     SOTTO_RETURN_IF_ERROR(
         Commit([&configured](LocalServices& next) { DefineConfigured(configured, next); }));
   }
   SaveNow().IgnoreError();  // the definitions are in the configuration, and Tick retries
+  return absl::OkStatus();
+}
+
+absl::Status ServiceRegistry::UpdateFromProgram(StateUpdate update, const Publish& publish) {
+  std::set<std::string> ids(update.withdraw.begin(), update.withdraw.end());
+  std::set<std::string> removed = ids;
+  for (Service& record : update.offer) {
+    if (record.id.empty()) record.id = record.name;
+    ids.insert(record.id);
+    removed.erase(record.id);
+  }
+  const std::lock_guard lock(mutex_);
+  for (const std::string& id : ids) SOTTO_RETURN_IF_ERROR(CheckProgramMayChange(services_, id));
+  LocalServices edited = Edited(services_, [&](LocalServices& next) {
+    for (const std::string& id : removed) next.erase(id);
+    for (const Service& record : update.offer) next[record.id].SetProgramRecord(record);
+  });
+  for (Service& record : update.offer) record = edited[record.id].Record();
+  SOTTO_RETURN_IF_ERROR(publish(update));
+  services_ = std::move(edited);
+  for (const std::string& id : ids) unpublished_.erase(id);
+  UpdateSummary();
   return absl::OkStatus();
 }
 
@@ -513,7 +554,8 @@ void ServiceRegistry::RemoveExpired() {
 LocalServices ServiceRegistry::Edited(LocalServices services, const Edit& edit) const {
   edit(services);
   for (auto& [id, service] : services) {
-    const bool starts_drained = is_host_drained_ || (service.owner && IsDrainedByOperator(id));
+    const bool starts_drained =
+        is_host_drained_ || (service.IsFromApplication() && IsDrainedByOperator(id));
     if (starts_drained && !services_.contains(id)) service.draining = true;
   }
   return services;
@@ -526,7 +568,8 @@ bool ServiceRegistry::IsDrainedByOperator(const std::string& id) const {
 void ServiceRegistry::PruneOperatorDrains() {
   std::erase_if(operator_drains_, [this](const std::string& id) {
     const auto found = services_.find(id);
-    return found != services_.end() && !(found->second.owner && found->second.draining);
+    return found != services_.end() &&
+           !(found->second.IsFromApplication() && found->second.draining);
   });
   if (operator_drains_.size() <= kOperatorDrainsMax) return;
   const auto oldest_removed = std::ranges::find_if(
@@ -565,6 +608,7 @@ StoredServices ServiceRegistry::ServicesToStore() const {
   LocalServices services = services_;
   std::erase_if(services, [this](const auto& entry) {
     const auto& [id, service] = entry;
+    if (service.program_record) return true;
     return service.IsFromConfig() && !service.draining && unpublished_.contains(id) &&
            !stored_ids_.contains(id);
   });

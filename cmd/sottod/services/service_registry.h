@@ -57,6 +57,9 @@ class ServiceRegistry {
 
   // Replaces the instances of the configuration, all or none.
   absl::Status Configure(const std::vector<ServiceConfig>& configured);
+  // Applies the embedding program's update. `publish` gets it with the operator's drains added.
+  // Unlike the other changes, it also works before FirstOffers and Begin.
+  absl::Status UpdateFromProgram(StateUpdate update, const Publish& publish);
   // An application `user` can change only its own instances. They stay its own if an operator
   // changes them.
   absl::StatusOr<LocalService> Add(const ServiceConfig& service, AppUser user = {});
