@@ -48,4 +48,19 @@ void DeclareCommandLine(CLI::App* app, DaemonFlags* flags) {
   app->set_version_flag("--version", absl::StrCat("sottod ", BuildVersion()));
 }
 
+absl::StatusOr<DaemonFlags> ParseCommandLine(int argc, char** argv) {
+  CLI::App app;
+  DaemonFlags flags;
+  DeclareCommandLine(&app, &flags);
+  try {
+    app.parse(argc, argv);
+  } catch (const CLI::Success& wanted) {
+    app.exit(wanted);
+    flags.is_answered = true;
+  } catch (const CLI::ParseError& error) {
+    return absl::InvalidArgumentError(error.what());
+  }
+  return flags;
+}
+
 }  // namespace sotto

@@ -6,6 +6,8 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/status/statusor.h"
+
 namespace CLI {
 class App;
 }
@@ -17,6 +19,7 @@ struct DaemonFlags {
   std::vector<std::string> set;
   bool check = false;
   bool accept_rollback = false;
+  bool is_answered = false;  // the text of --help or --version was printed
 };
 
 inline constexpr std::string_view kDaemonExamples =
@@ -43,6 +46,8 @@ inline constexpr std::string_view kDaemonExitCodes =
 
 // `flags` outlives the parse.
 void DeclareCommandLine(CLI::App* app, DaemonFlags* flags);
+// INVALID_ARGUMENT says what is wrong with the command line.
+absl::StatusOr<DaemonFlags> ParseCommandLine(int argc, char** argv);
 
 }  // namespace sotto
 

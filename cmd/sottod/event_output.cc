@@ -63,7 +63,7 @@ void EventOutput::OnUserEvent(const UserEvent& event) {
                         [handled = handled_.get(), event] { handled->Add(event); });
 }
 
-void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query) {
+void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers) {
   events_.Append(ToRingEvent(query, UnixMillis()));
   const std::chrono::steady_clock::time_point deadline{
       std::chrono::nanoseconds(query.deadline.nanos())};
@@ -74,7 +74,7 @@ void EventOutput::OnQuery(Agent& agent, const ReceivedQuery& query) {
   };
   // Without a handler, send an empty answer so that the querying node does not wait.
   const HandlerMessage message{query.from, query.name, query.payload, 0, false};
-  if (!handlers_.OnQuery(message, deadline, answer)) answer("");
+  if (!handlers_.OnQuery(message, deadline, answer) && !program_answers) answer("");
 }
 
 }  // namespace sotto

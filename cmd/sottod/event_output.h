@@ -30,7 +30,8 @@ class EventOutput {
   // Adds changes of a lock's holder to the history, and ignores other records.
   void OnRecord(const LogRecord& record);
   void OnUserEvent(const UserEvent& event);
-  void OnQuery(Agent& agent, const ReceivedQuery& query);
+  // Sends an empty answer if neither a handler nor the embedding program will answer.
+  void OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers);
 
   EventRing& history() { return events_; }
   HandlerRunner& handlers() { return handlers_; }

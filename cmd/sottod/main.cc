@@ -2,12 +2,10 @@
 #include <malloc.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <chrono>
 #include <cstdlib>
 #include <memory>
 #include <string>
-#include <string_view>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -16,8 +14,8 @@
 #include "cmd/codes/codes.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
-#include "cmd/config/finding_text.h"
 #include "cmd/journal.h"
+#include "cmd/server/start_checks.h"
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/command_line.h"
 #include "cmd/sottod/daemon.h"
@@ -55,27 +53,6 @@ std::string ErrorText(const absl::Status& error, const RealValues& values = {}) 
   return text;
 }
 
-std::string Plural(size_t count, std::string_view word) {
-  return absl::StrCat(count, " ", std::string(word), count == 1 ? "" : "s");
-}
-
-// All findings, each with the code that `sotto explain` knows, errors with what to do; then how
-// many there are.
-std::string FindingsText(const std::vector<ConfigFinding>& findings) {
-  std::string text;
-  for (const ConfigFinding& finding : WorstFirst(findings)) {
-    absl::StrAppend(&text, FindingLine(finding), " [", finding.code, "]\n");
-    const bool is_error = finding.level == FindingLevel::kError;
-    if (is_error && !finding.fix.empty()) absl::StrAppend(&text, "  do      ", finding.fix, "\n");
-  }
-  absl::StrAppend(&text, Plural(CountFindings(findings, FindingLevel::kError), "error"), ", ",
-                  Plural(CountFindings(findings, FindingLevel::kWarning), "warning"), ".");
-  const StartExit exit = ExitOfFindings(findings);
-  if (exit != kStartReady) text += " Nothing was started.";
-  if (exit == kStartTryAgain) text += " The problem may be temporary: try again later.";
-  return text;
-}
-
 // Nobody has said anything about this node.
 bool IsUnconfigured(const ConfigSources& sources, const ConfigResult& loaded) {
   return !loaded.ok() && sources.path.empty() && loaded.files.empty() && sources.env.empty() &&
@@ -88,16 +65,6 @@ std::string UnconfiguredText() {
       "\n  why     This host is not set up yet, or its configuration is in another file."
       "\n  do      Create a cluster with `sotto init NAME`, or join one with `sotto join TOKEN`."
       "\n          To use another file, run `sottod --config FILE`.");
-}
-
-// The findings of loading, and of a look at what the settings point to. The store is opened by
-// `--check` alone: a start opens it anyway, and knows more.
-std::vector<ConfigFinding> Check(const ConfigResult& loaded, bool check_only) {
-  if (!loaded.ok()) return loaded.findings;
-  CheckOptions options;
-  options.open_store = check_only;
-  options.is_start = !check_only;
-  return CheckConfig(loaded, options);
 }
 
 int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_locked,
@@ -113,7 +80,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
     Say(ErrorText(prepared, RealValuesOf(loaded.config)));
     return ExitCodeOf(prepared);
   }
-  const std::vector<ConfigFinding> findings = Check(loaded, flags.check);
+  const std::vector<ConfigFinding> findings = CheckStart(loaded, flags.check);
   const StartExit verdict = ExitOfFindings(findings);
   if (flags.check) {
     Say(FindingsText(findings), verdict == kStartReady ? LogLevel::kInfo : LogLevel::kError,
@@ -124,23 +91,12 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
     Say(FindingsText(findings));
     return verdict;
   }
-  DaemonLog::Options options;
-  options.real_values = RealValuesOf(loaded.config);
-  options.level = loaded.config.log.level;
-  options.file = loaded.config.log.file;
-  options.shape = ChooseShape(loaded.config.log.format, !options.file.empty());
-  absl::StatusOr<std::unique_ptr<DaemonLog>> log = DaemonLog::Open(std::move(options));
+  const auto log = OpenServerLog(loaded.config, findings, {});
   if (!log.ok()) {
     Say(ErrorText(log.status(), RealValuesOf(loaded.config)));
     return ExitCodeOf(log.status());
   }
-  for (const ConfigFinding& finding : findings) {
-    (*log)->Write(
-        {finding.level == FindingLevel::kNote ? LogLevel::kInfo : LogLevel::kWarn,
-         "config_note",
-         {{"code", finding.code}, {"where", finding.where}, {"message", finding.message}}});
-  }
-  return RunDaemon(sources, loaded, log->get(), secrets_locked, flags.accept_rollback, restart);
+  return RunDaemon(sources, loaded, *log, secrets_locked, flags.accept_rollback, restart);
 }
 
 // Threads start on demand and take any free arena, so each arena would slowly grow to the peak of
@@ -154,17 +110,14 @@ void UseOneHeapArena() {
 int Main(int argc, char** argv) {
   UseOneHeapArena();
   const bool secrets_locked = HardenProcess();
-  CLI::App app;
-  DaemonFlags flags;
-  DeclareCommandLine(&app, &flags);
-  try {
-    app.parse(argc, argv);
-  } catch (const CLI::Success& wanted) {
-    return app.exit(wanted);
-  } catch (const CLI::ParseError& error) {
-    Say(absl::StrCat("error USAGE: ", error.what(), "\n  do      sottod --help"));
+  SilenceProtobuf();
+  const absl::StatusOr<DaemonFlags> parsed = ParseCommandLine(argc, argv);
+  if (!parsed.ok()) {
+    Say(absl::StrCat("error USAGE: ", parsed.status().message(), "\n  do      sottod --help"));
     return kExitUsage;
   }
+  const DaemonFlags& flags = *parsed;
+  if (flags.is_answered) return kExitOk;
   ConfigSources sources;
   sources.path = flags.config;
   sources.env = SottoEnvironment();

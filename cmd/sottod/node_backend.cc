@@ -15,7 +15,6 @@
 #include "cmd/sottod/admin/group_access.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/apps/users.h"
-#include "cmd/sottod/process.h"
 #include "cmd/sottod/services/service_registry.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
@@ -47,7 +46,7 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
                          const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
                          ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
-                         StoredTags* stored_tags, std::vector<Tag> tags)
+                         StoredTags* stored_tags, MergedTags* tags)
     : admin_(agent->admin()),
       node_(agent->node()),
       handlers_(handlers),
@@ -68,7 +67,7 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
       // Each reload takes the certificates in use from the agent.
       reloader_(std::move(sources), std::move(started), TlsFiles(), admin_.keks(), this),
       stored_tags_(*stored_tags),
-      tags_(std::move(tags)) {}
+      tags_(*tags) {}
 
 NodeBackend::~NodeBackend() = default;
 
@@ -123,10 +122,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   return out;
 }
 
-std::vector<Tag> NodeBackend::Tags() const {
-  std::lock_guard lock(mutex_);
-  return tags_;
-}
+std::vector<Tag> NodeBackend::Tags() const { return tags_.All(); }
 
 absl::StatusOr<int> NodeBackend::Join(const std::vector<std::string>& contacts,
                                       std::chrono::milliseconds timeout) {
@@ -149,20 +145,23 @@ absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,
                                                     const std::vector<std::string>& unset,
                                                     bool persist) {
   std::lock_guard change(change_mutex_);
-  const std::vector<Tag> before = Tags();
+  SOTTO_RETURN_IF_ERROR(tags_.CheckUnset(unset));
+  const std::vector<Tag> before = OperatorTags();
   const std::vector<Tag> stored_before = stored_tags_.TagsAtStart();
   const std::vector<Tag> tags = WithTagChanges(before, set, unset);
   // ApplyTags reports invalid tags.
-  if (persist && AreValidTags(tags)) SOTTO_RETURN_IF_ERROR(stored_tags_.Change(set, unset));
+  if (persist && AreValidTags(tags_.AllWith(tags))) {
+    SOTTO_RETURN_IF_ERROR(stored_tags_.Change(set, unset));
+  }
   SOTTO_RETURN_IF_ERROR(ApplyTags(tags));
-  return TagsOutcome{tags, !std::ranges::is_permutation(tags, before) ||
-                               stored_tags_.TagsAtStart() != stored_before};
+  return TagsOutcome{Tags(), !std::ranges::is_permutation(tags, before) ||
+                                 stored_tags_.TagsAtStart() != stored_before};
 }
 
 absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
   hooks_.before_reload();
   std::lock_guard change(change_mutex_);
-  NotifyReloading();
+  hooks_.on_reload(true);
   absl::StatusOr<ReloadSummary> result;
   admin_.ReloadTls([&](const TlsFiles& in_use) {
     reloader_.SetFilesInUse(in_use);
@@ -170,7 +169,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
     return reloader_.config().tls;
   });
   if (result.ok()) stored_tags_.Configure(reloader_.config().node.tags);
-  NotifyReady();
+  hooks_.on_reload(false);
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
     log_->Write({LogLevel::kWarn,
@@ -252,11 +251,7 @@ std::vector<Tag> NodeBackend::WithStoredTags(const std::vector<Tag>& tags) const
 }
 
 absl::Status NodeBackend::ApplyTags(const std::vector<Tag>& tags) {
-  SOTTO_RETURN_IF_ERROR(node_.SetTags(tags));
-  handlers_->SetTags(tags);
-  std::lock_guard lock(mutex_);
-  tags_ = tags;
-  return absl::OkStatus();
+  return tags_.SetByOperator(node_, tags);
 }
 
 void NodeBackend::ApplyLogLevel(LogLevel level) { log_->set_level(level); }

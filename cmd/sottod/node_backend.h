@@ -20,6 +20,7 @@
 #include "cmd/sottod/handlers/handler_runner.h"
 #include "cmd/sottod/leases/vip_monitor.h"
 #include "cmd/sottod/log/log.h"
+#include "cmd/sottod/merged_tags.h"
 #include "cmd/sottod/reload.h"
 #include "cmd/sottod/services/state_sync_watch.h"
 #include "cmd/sottod/stored_tags.h"
@@ -31,6 +32,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   struct Hooks {
     std::function<void()> on_left;  // after `sotto leave`; must not block
     std::function<void()> before_reload;
+    std::function<void(bool is_running)> on_reload;           // at its start and at its end
     std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
   };
 
@@ -38,7 +40,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
               const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
               ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
-              StoredTags* stored_tags, std::vector<Tag> tags);
+              StoredTags* stored_tags, MergedTags* tags);
   ~NodeBackend() override;
 
   // AdminBackend
@@ -65,6 +67,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
 
  private:
   absl::Status ApplyTls(const TlsFiles& files) override;
+  std::vector<Tag> OperatorTags() const override { return tags_.OfOperator(); }
   std::vector<Tag> WithStoredTags(const std::vector<Tag>& tags) const override;
   absl::Status ApplyTags(const std::vector<Tag>& tags) override;
   void ApplyLogLevel(LogLevel level) override;
@@ -89,9 +92,9 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   std::mutex change_mutex_;  // one change at a time; guards the reloader
   Reloader reloader_;
   StoredTags& stored_tags_;
+  MergedTags& tags_;
 
-  mutable std::mutex mutex_;  // guards what follows, never held while something blocks
-  std::vector<Tag> tags_;
+  mutable std::mutex mutex_;      // guards what follows, never held while something blocks
   std::string reload_refusal_;    // of the last reload; empty if it went well
   std::string pending_restart_;   // changed settings that the last reload could not apply
   mutable NodeStats last_stats_;  // for the time when the node does not answer

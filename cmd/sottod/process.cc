@@ -1,5 +1,6 @@
 #include "cmd/sottod/process.h"
 
+#include <google/protobuf/stubs/common.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -21,6 +22,12 @@
 #include "crypto/secret_bytes.h"
 #include "gossip/base/subprocess.h"
 
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+#include <google/protobuf/stubs/logging.h>
+#else
+#include "absl/log/globals.h"
+#endif
+
 namespace sotto {
 
 bool HardenProcess() {
@@ -40,6 +47,14 @@ bool HardenProcess() {
 size_t RaiseOpenFilesLimit() {
   constexpr size_t kWanted = 16'384;
   return RaiseOwnOpenFilesLimit(kWanted);
+}
+
+void SilenceProtobuf() {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+  google::protobuf::SetLogHandler(nullptr);
+#else
+  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
+#endif
 }
 
 namespace {

@@ -19,6 +19,10 @@ bool HardenProcess();
 // Returns the limit that is then in effect.
 size_t RaiseOpenFilesLimit();
 
+// protobuf writes to standard error for each malformed message, which would bypass the log's
+// limits. Its callers log such failures.
+void SilenceProtobuf();
+
 // To the service manager, where one listens; nothing otherwise. Any thread; nobody waits for it.
 void NotifyReady();
 void NotifyReloading();

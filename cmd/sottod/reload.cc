@@ -94,7 +94,7 @@ void Reloader::SetFilesInUse(const TlsFiles& files) {
 absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files,
                                    const Config& next) {
   if (changes.tls) SOTTO_RETURN_IF_ERROR(target_->ApplyTls(files));
-  const std::vector<Tag> old_tags = target_->Tags();
+  const std::vector<Tag> old_tags = target_->OperatorTags();
   absl::Status status =
       changes.tags ? target_->ApplyTags(target_->WithStoredTags(next.node.tags)) : absl::OkStatus();
   // Services come last, because removing one also deletes its health and its drain flag.

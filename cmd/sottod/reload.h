@@ -22,7 +22,7 @@ class ReloadTarget {
  public:
   virtual ~ReloadTarget() = default;
   virtual absl::Status ApplyTls(const TlsFiles& files) = 0;
-  virtual std::vector<Tag> Tags() const = 0;
+  virtual std::vector<Tag> OperatorTags() const = 0;
   // Applies the changes that were made with `--persist`.
   virtual std::vector<Tag> WithStoredTags(const std::vector<Tag>& tags) const { return tags; }
   virtual absl::Status ApplyTags(const std::vector<Tag>& tags) = 0;

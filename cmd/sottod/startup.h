@@ -1,13 +1,8 @@
-// Judges the start of sottod: its exit code, and what is odd about its addresses. Pure functions.
+// sottod's exit codes, and the one for a failed start. A pure function.
 #ifndef SOTTO_CMD_SOTTOD_STARTUP_H_
 #define SOTTO_CMD_SOTTOD_STARTUP_H_
 
-#include <vector>
-
 #include "absl/status/status.h"
-#include "cmd/agent/health_note.h"
-#include "cmd/config/config.h"
-#include "gossip/node.h"
 
 namespace sotto {
 
@@ -22,9 +17,6 @@ enum DaemonExit : int {
 
 // The exit code of a start that failed with `status`.
 DaemonExit ExitCodeOf(const absl::Status& status, bool has_run_before = false);
-
-// What is odd about the addresses that others will be told; nothing when all is well.
-std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& view);
 
 }  // namespace sotto
 

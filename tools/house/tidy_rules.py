@@ -27,7 +27,7 @@ OPENSSL = ("cmd/openssl_config.cc", "cmd/web/web_tls.cc", "gossip/network/stream
            "gossip/network/pipelined_channel.cc", "tools/bench/bus_load/sockets.cc",
            "tools/package/portable_runtime.cc")
 # Headers that may show Asio, Beast or protobuf: the shell's own, which no public one includes.
-HEAVY_HEADERS = ("cmd/sottod/", "gossip/network/", "gossip/node/", "tests/",
+HEAVY_HEADERS = ("cmd/server/", "cmd/sottod/", "gossip/network/", "gossip/node/", "tests/",
                  "tools/bench/crowd/")
 SQL = ("store/", "tests/", "cmd/sotto/commands/store")
 

@@ -21,6 +21,7 @@
 #include "cmd/sottod/topics/topic_routes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/worker_pool.h"
+#include "gossip/node/ask_and_wait.h"
 
 namespace sotto {
 namespace {
@@ -198,6 +199,9 @@ class AdminServer::Impl final {
     for (WorkerPool* pool : {&app_pool_, &state_reads_, &state_writes_, &heartbeats_}) pool->Join();
   }
 
+  size_t watch_clients() const { return watch_clients_; }
+  void RefuseCommands() { refuses_commands_ = true; }
+
   void RefusePublishers() {
     operators_.topics.RefusePublishers();
     applications_.topics.RefusePublishers();
@@ -270,6 +274,7 @@ class AdminServer::Impl final {
 
   std::atomic<size_t> running_{0};  // on the pools
   std::atomic<size_t> watch_clients_{0};
+  std::atomic<bool> refuses_commands_{false};
   // Before the pools, which bring their answers here.
   HttpServer http_;
   // The calls that wait for the voters. They stay on the server's thread, and end before it.
@@ -464,7 +469,9 @@ void AdminServer::Impl::RunOn(WorkerPool& pool, ApiRequest request, Call call, A
   ++running_;
   // The call goes back to the server's thread with the answer, so that its connection ends there.
   const bool is_taken = pool.Post([this, request = std::move(request), call, after]() mutable {
-    HttpResponse reply = AnswerRequest(request, *backend_, *events_, options_.real_values);
+    HttpResponse reply = refuses_commands_
+                             ? Problem(StoppingError())
+                             : AnswerRequest(request, *backend_, *events_, options_.real_values);
     --running_;
     http_.loop()->Post([this, request = std::move(request), call = std::move(call),
                         reply = std::move(reply), after = std::move(after)] {
@@ -548,6 +555,10 @@ AdminServer::AdminServer(Options options, std::unique_ptr<AdminSocket> socket,
 AdminServer::~AdminServer() = default;
 
 void AdminServer::RefusePublishers() { impl_->RefusePublishers(); }
+
+void AdminServer::RefuseCommands() { impl_->RefuseCommands(); }
+
+size_t AdminServer::watch_clients() const { return impl_->watch_clients(); }
 
 bool AdminServer::Stop(std::chrono::milliseconds grace) { return impl_->Stop(grace); }
 

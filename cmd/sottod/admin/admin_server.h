@@ -52,6 +52,10 @@ class AdminServer {
 
   // Publishers of topic messages get API_BUSY from now on. Everything else is still served.
   void RefusePublishers();
+  // Commands that have not started get NODE_NOT_READY from now on.
+  void RefuseCommands();
+  // The number of clients on the event stream. Any thread.
+  size_t watch_clients() const;
   // Accepts nobody any more, lets answers that are under way go out for up to `grace`, then cuts
   // all. False if a command still runs.
   bool Stop(std::chrono::milliseconds grace);

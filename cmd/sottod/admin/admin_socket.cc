@@ -20,6 +20,7 @@
 #include "cmd/config/config.h"
 #include "cmd/config/service_user.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -141,6 +142,7 @@ absl::StatusOr<std::unique_ptr<AdminSocket>> AdminSocket::Open(const std::string
 AdminSocket::~AdminSocket() {
   if (bound_) unlink(path_.c_str());
   if (listen_fd_ >= 0) close(listen_fd_);
+  ForgetParentOnly(lock_fd_);
   if (lock_fd_ >= 0) close(lock_fd_);
 }
 
@@ -191,6 +193,7 @@ absl::Status AdminSocket::TakeLock() {
   const std::string lock = path_ + ".lock";
   lock_fd_ = open(lock.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
   if (lock_fd_ < 0) return Unusable("cannot open", lock, errno);
+  MarkParentOnly(lock_fd_);
   if (flock(lock_fd_, LOCK_EX | LOCK_NB) == 0) return absl::OkStatus();
   if (errno == EWOULDBLOCK) return InUse(path_);
   return Unusable("cannot lock", lock, errno);
@@ -222,6 +225,7 @@ absl::Status AdminSocket::ClearStale() {
 absl::Status AdminSocket::Bind() {
   listen_fd_ = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (listen_fd_ < 0) return Unusable("cannot create a socket for", path_, errno);
+  MarkParentOnly(listen_fd_);
   const sockaddr_un address = AddressOf(path_);
   if (bind(listen_fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
     return Unusable("cannot bind", path_, errno);

@@ -1,6 +1,5 @@
 #include "cmd/sottod/log/log.h"
 
-#include <google/protobuf/stubs/common.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,12 +18,6 @@
 #include "cmd/sottod/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-
-#if GOOGLE_PROTOBUF_VERSION < 4022000
-#include <google/protobuf/stubs/logging.h>
-#else
-#include "absl/log/globals.h"
-#endif
 
 namespace sotto {
 namespace {
@@ -142,6 +135,14 @@ LogShape ChooseShape(LogFormat format, bool to_file) {
   return isatty(STDERR_FILENO) != 0 ? LogShape::kText : LogShape::kJson;
 }
 
+LogRecord FailureRecord(std::string event, const absl::Status& status) {
+  std::string code = ErrorCode(status);
+  if (code.empty()) code = codes::kInternal;
+  return {LogLevel::kError,
+          std::move(event),
+          {{"code", std::move(code)}, {"message", std::string(status.message())}}};
+}
+
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms) {
   if (shape == LogShape::kJson) return JsonLine(record, unix_ms);
   const std::string level(ToString(record.level));
@@ -154,15 +155,10 @@ std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms)
 }
 
 absl::StatusOr<std::unique_ptr<DaemonLog>> DaemonLog::Open(Options options) {
-  // protobuf writes to standard error for each malformed message. The callers log such failures.
-#if GOOGLE_PROTOBUF_VERSION < 4022000
-  google::protobuf::SetLogHandler(nullptr);
-#else
-  absl::SetMinLogLevel(absl::LogSeverityAtLeast::kFatal);
-#endif
   SOTTO_ASSIGN_OR_RETURN(const int fd, OpenTarget(options.file));
   std::unique_ptr<DaemonLog> log(new DaemonLog(std::move(options)));
   log->lines_ = log->MakeOutbox(fd);
+  if (!log->options_.may_use_stderr) return log;
   if (IsJournal() && !log->options_.file.empty()) {
     log->journal_ =
         std::make_unique<Outbox>(LinesTo(STDERR_FILENO, /*owns=*/false), Outbox::Options());
@@ -235,6 +231,8 @@ void DaemonLog::WriteLine(LogRecord record, uint64_t count) {
   for (auto& [key, value] : record.fields) {
     if (value.size() > kMessageBytesMax) value = Shorten(value);
   }
+  if (options_.sink) options_.sink(record);
+  if (options_.file.empty() && !options_.may_use_stderr) return;
   const std::string priority(adds_priority_ ? JournalPrefix(record.level) : "");
   lines_->Put(priority + FormatLine(record, options_.shape, NowMs()));
   if (journal_ != nullptr && record.level == LogLevel::kError) {

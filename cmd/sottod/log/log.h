@@ -1,4 +1,4 @@
-// The daemon's log: records in, lines out, to standard error or a file.
+// The daemon's log: records in, lines out, to standard error, a file or an embedder's sink.
 //
 // Forms: text (`2026-11-21T14:02:11.120Z warn frame_rejected peer=… reason=…`), journal (the same
 // without the time, after the priority `<4>`), JSON lines. `auto` takes the journal's form under
@@ -7,7 +7,6 @@
 // and reason; the next one, or Tick() after the minute, tells the `count` of those held back.
 // Other records, and changes of the node's health, have a higher limit per minute, so that no
 // traffic can fill the disk.
-// libprotobuf's own messages, which would bypass all of this, are turned off.
 // Hints: a warning or error whose reason or code has a page gets that page's fix.
 // A log that nobody reads, or whose disk is full, holds up nobody: lines without room are lost,
 // and `log_lines_lost count=…` stands in their place once somebody reads again.
@@ -38,6 +37,9 @@ enum class LogShape : uint8_t { kText, kJournal, kJson };
 // What `format` means for standard error of this process (or for a file).
 LogShape ChooseShape(LogFormat format, bool to_file);
 
+// An error record with the code and the message of `status`.
+LogRecord FailureRecord(std::string event, const absl::Status& status);
+
 // One line without its end. `count` above 0 stands for that many records.
 std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms);
 
@@ -58,6 +60,8 @@ class DaemonLog {
     std::string file;                  // empty: standard error
     RealValues real_values;            // for hints
     std::function<int64_t()> unix_ms;  // null: the system's clock
+    LogSink sink = nullptr;            // also gets each record that passes; must not block
+    bool may_use_stderr = true;        // false in another program's process
   };
 
   // The codes of log_file.h.

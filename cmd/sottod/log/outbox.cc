@@ -50,7 +50,7 @@ struct Outbox::State {
   uint64_t dropped = 0;  // since the last item
   uint64_t failed = 0;   // before the first item
   bool handing_over = false;
-  bool has_thread = false;
+  std::thread thread;  // detaches itself when it has been idle
   bool closed = false;
 };
 
@@ -58,9 +58,18 @@ Outbox::Outbox(Deliver deliver, Options options)
     : state_(std::make_shared<State>(std::move(deliver), std::move(options))) {}
 
 Outbox::~Outbox() {
-  std::lock_guard lock(state_->mutex);
+  std::unique_lock lock(state_->mutex);
   state_->closed = true;
   state_->changed.notify_all();
+  std::thread thread = std::move(state_->thread);
+  const bool may_block = !state_->items.empty() || state_->handing_over;
+  lock.unlock();
+  if (!thread.joinable()) return;
+  if (may_block) {
+    thread.detach();
+  } else {
+    thread.join();
+  }
 }
 
 void Outbox::Put(std::string text) {
@@ -78,10 +87,9 @@ void Outbox::Put(std::string text) {
 }
 
 void Outbox::BeginThread() {
-  if (state_->has_thread || state_->items.empty()) return;
+  if (state_->thread.joinable() || state_->items.empty()) return;
   try {
-    std::thread([shared = state_] { Run(shared); }).detach();
-    state_->has_thread = true;
+    state_->thread = std::thread([shared = state_] { Run(shared); });
   } catch (const std::system_error&) {
     // The system grants none at the moment: the text waits for the next one, or for Flush.
   }
@@ -108,7 +116,7 @@ void Outbox::Run(const std::shared_ptr<State>& shared) {
     state.changed.wait_for(lock, kIdleMax,
                            [&state] { return !state.items.empty() || state.closed; });
     if (state.items.empty()) {
-      state.has_thread = false;
+      if (state.thread.joinable()) state.thread.detach();
       return;
     }
     State::Item item = std::move(state.items.front());

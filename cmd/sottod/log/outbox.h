@@ -29,7 +29,7 @@ class Outbox {
   };
 
   Outbox(Deliver deliver, Options options);
-  // What waits still goes out, as long as the process lives.
+  // What waits still goes out, as long as the process lives. An idle thread is joined.
   ~Outbox();
   Outbox(const Outbox&) = delete;
   Outbox& operator=(const Outbox&) = delete;

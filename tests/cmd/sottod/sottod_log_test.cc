@@ -14,6 +14,7 @@
 #include "cmd/sottod/advice.h"
 #include "cmd/sottod/log/event_log.h"
 #include "cmd/sottod/log/log.h"
+#include "cmd/sottod/process.h"
 #include "cmd/sottod/text.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -227,7 +228,7 @@ TEST_F(LogTest, NoKindOfRecordIsUnlimited) {
 }
 
 TEST_F(LogTest, ProtobufWritesNothingToStandardError) {
-  const auto log = OpenLog(LogShape::kJson);
+  SilenceProtobuf();
   testing::internal::CaptureStderr();
   EXPECT_FALSE(google::protobuf::StringValue().ParseFromString("\x0a\x02\xff\xfe"));
   EXPECT_EQ(testing::internal::GetCapturedStderr(), "");

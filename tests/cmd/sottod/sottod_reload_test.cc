@@ -32,7 +32,7 @@ class FakeTarget final : public ReloadTarget {
     ++tls_calls;
     return absl::OkStatus();
   }
-  std::vector<Tag> Tags() const override { return tags; }
+  std::vector<Tag> OperatorTags() const override { return tags; }
   absl::Status ApplyTags(const std::vector<Tag>& new_tags) override {
     if (refuse_tags) return absl::InvalidArgumentError("no");
     tags = new_tags;

@@ -1,0 +1,98 @@
+// An agent that operators manage with the `sotto` CLI. It adds the configuration file, the admin
+// API, health, metrics, handlers and service checks. sottod is a program around this class.
+//
+//   auto server = sotto::Server::Start({.config_file = "/var/lib/app/sotto/sottod.toml"});
+//   if (!server.ok()) return Fail(sotto::Describe(server.status()));
+//   sotto::Node& node = (*server)->agent().node();
+//
+// The server installs no signal handler, changes no limit, and prints nothing.
+// Threads: every method may be called from any thread. Callbacks must not call the methods that
+// block, which are all but agent().
+// Ownership: the destructor cancels waiting commands and joins the server's threads, so do not
+// destroy the server from a callback. The destructor does not announce a leave.
+// In a forked child, calls fail with NODE_NOT_READY, and the destructor does nothing.
+// Errors: statuses with codes; nothing throws.
+#ifndef SOTTO_CMD_SERVER_SERVER_H_
+#define SOTTO_CMD_SERVER_SERVER_H_
+
+#include <chrono>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cmd/agent/agent.h"
+
+namespace sotto {
+
+class ServerCore;
+struct ServerHost;
+
+// Only `config_file` is required. Callbacks can run before Start returns, and must not throw.
+struct ServerOptions {
+  // The sottod.toml that `sotto init` or `sotto join` wrote. As in sottod, the files in conf.d and
+  // the SOTTO_SECTION__KEY variables override it.
+  std::string config_file{};
+  // Each is "section.key=value", as for `sottod --set`. The CLI does not see these settings.
+  std::vector<std::string> overrides{};
+  // As `sottod --accept-rollback`. Set it for one start after the database was restored.
+  bool accept_rollback = false;
+
+  // As in AgentOptions. The configured handlers receive the same events and queries. The first
+  // answer to a query counts.
+  std::function<void(Agent&, const Event&, const NodeView&)> on_event{};
+  std::function<void(Agent&, const UserEvent&)> on_user_event{};
+  std::function<void(Agent&, const ReceivedQuery&)> on_query{};
+  // The node has left because of `sotto leave`. Tell another thread to destroy the server.
+  std::function<void()> on_left{};
+
+  // Receives the records that sottod would log, one at a time. It must not block or call the
+  // server. Null: only log.file gets them, if it is set.
+  LogSink log{};
+  // As in AgentOptions. `tags` and `services` start empty, and take the program's own.
+  std::function<void(NodeOptions&)> configure_node{};
+};
+
+class Server {
+ public:
+  // Blocks on the disk and the database. For a bad configuration, the status has the code of the
+  // first error and the text that sottod prints. Also ADMIN_SOCKET_IN_USE, and the codes of
+  // Agent::Start. After a failure, the same call can be repeated.
+  static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options);
+  ~Server();
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  // On its node, SetTags, Offer and Withdraw change only the program's own tags and instances.
+  // The operator's value wins for a tag that both set, and the operator's drain outlasts an Offer.
+  // SERVICE_IN_CONFIG: the configuration or the admin API has defined an instance with that id.
+  Agent& agent();
+
+  // The text of /metrics, in the Prometheus format 0.0.4. Empty in a forked child.
+  std::string Metrics() const;
+  // Applies the configuration file as `sotto reload` does. After an error nothing has changed.
+  absl::Status Reload();
+
+  // Call one of these two before the destructor. Both refuse further publishers on the admin API,
+  // flush the topics, and give virtual addresses time to move.
+  //
+  // Leave then announces a graceful leave. `timeout` and the result are those of Agent::Leave.
+  absl::Status Leave(std::chrono::milliseconds timeout);
+  // The node stays a member. `timeout` and the result are those of Topics::Flush.
+  absl::Status PrepareRestart(std::chrono::milliseconds timeout);
+
+  // For sottod, which loads the configuration and owns the process. Not a stable interface.
+  static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options, ServerHost host);
+  ServerCore& core();
+
+ private:
+  explicit Server(std::unique_ptr<ServerCore> core);
+
+  std::unique_ptr<ServerCore> core_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SERVER_SERVER_H_

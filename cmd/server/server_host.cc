@@ -1,0 +1,64 @@
+#include "cmd/server/server_host.h"
+
+#include <sys/resource.h>
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "cmd/agent/certs/tls_files.h"
+#include "cmd/config/own_address.h"
+#include "cmd/server/start_checks.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
+#include "gossip/base/status_macros.h"
+
+namespace sotto {
+namespace {
+
+absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
+  // The path becomes absolute, because the program may change its directory before a reload.
+  std::error_code error;
+  const std::filesystem::path path = std::filesystem::absolute(options.config_file, error);
+  if (options.config_file.empty() || error) {
+    return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
+                        "config_file: set it to the file that `sotto init` or `sotto join` wrote");
+  }
+  ConfigSources sources{path.string(), SottoEnvironment(), {}};
+  for (const std::string& text : options.overrides) {
+    SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
+  }
+  return sources;
+}
+
+LogRecord IgnoredSettingRecord(const std::string& setting) {
+  return {LogLevel::kWarn,
+          "setting_ignored",
+          {{"message", setting + " has no effect, because only sottod serves that protocol"}}};
+}
+
+}  // namespace
+
+size_t ProcessHooks::DescriptorBudget() const {
+  rlimit limit{};
+  return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur / 2 : 0;
+}
+
+absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options) {
+  ServerHost host;
+  SOTTO_ASSIGN_OR_RETURN(host.sources, SourcesOf(options));
+  host.loaded = LoadNodeConfig(host.sources);
+  const Config& config = host.loaded.config;
+  if (host.loaded.ok()) SOTTO_RETURN_IF_ERROR(PrepareIdentity(config));
+  const std::vector<ConfigFinding> findings = CheckStart(host.loaded, /*check_only=*/false);
+  SOTTO_RETURN_IF_ERROR(StatusOfFindings(findings));
+  DaemonLog::Options log;
+  log.sink = options.log;
+  log.may_use_stderr = false;
+  SOTTO_ASSIGN_OR_RETURN(host.log, OpenServerLog(config, findings, std::move(log)));
+  if (!config.dns.bind.empty()) host.log->Write(IgnoredSettingRecord("dns.bind"));
+  if (!config.consul.bind.empty()) host.log->Write(IgnoredSettingRecord("consul.bind"));
+  return host;
+}
+
+}  // namespace sotto
