@@ -186,6 +186,25 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
     join_and_leave(cluster, name("watcher"), place("watcher"))
 
 
+def check_server(programs: Programs) -> None:
+    """Builds the example daemon by pkg-config, and lets the installed CLI operate it."""
+    program, node = f"{programs.folder}/server", f"{programs.folder}/node"
+    run("g++", "-std=c++20", GOLD, *programs.flags("sotto-server", "cflags"),
+        f"{EXAMPLES}/server.cc", "-o", program, *programs.flags("sotto-server", "libs"))
+    sotto = f"{programs.prefix}/bin/sotto"
+    run(sotto, "init", "embedded", "--dir", node, "--bind", "127.99.0.1:7950", "--no-start")
+    config = f"{node}/sottod.toml"
+    with subprocess.Popen([program, config], stderr=subprocess.PIPE, text=True) as server:
+        try:
+            if not any(line.startswith("ready ") for line in server.stderr or ()):
+                raise Failure("the example server did not start")
+            run(sotto, "leave", "--yes", env={"SOTTO_CONFIG": config})
+            if server.wait(60) != 0:
+                raise Failure(f"the example server ended with {server.returncode}")
+        finally:
+            server.kill()
+
+
 def check_names(library: str) -> None:
     symbols = run("nm", "--demangle", "--defined-only", "--extern-only", library)
     # A second definition of a name outside of our namespace would be an error, or worse.
@@ -273,6 +292,8 @@ def check_packages(work: str, config: str) -> None:
     finally:
         cluster.terminate()
     clock.tell("they joined, spoke and left")
+    check_server(programs)
+    clock.tell("the server: built, started, left")
 
 
 def check_prefix(work: str, config: str) -> None:

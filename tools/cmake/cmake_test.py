@@ -77,10 +77,13 @@ class CMake(unittest.TestCase):
         self.assertEqual(cmake_sources("sotto_library"), bazel_sources("//tools/package:library"))
         self.assertEqual(cmake_sources("sotto_library", "sotto_testing"),
                          bazel_sources("//tools/package:testing"))
+        self.assertEqual(cmake_sources("sotto_library", "sotto_server"),
+                         bazel_sources("//tools/package:server"))
 
     def test_the_programs_have_the_sources_of_the_bazel_build(self) -> None:
         self.assertEqual(
-            cmake_sources("sotto_library", "sotto_commands", "sottod", "sotto", "sotto-web"),
+            cmake_sources("sotto_library", "sotto_server", "sotto_commands", "sottod", "sotto",
+                          "sotto-web"),
             bazel_sources("//cmd/sottod", "//cmd/sotto", "//cmd/web:sotto-web"))
 
     def test_the_public_headers_are_those_of_tools_install(self) -> None:
@@ -101,6 +104,14 @@ class CMake(unittest.TestCase):
         programs_only = "SOTTO_(CLI11|TOML|LDNS|MNL|MUSTACHE|CRYPT|PYTHON)|boost_json"
         self.assertRegex(read(f"{top_level()}/CMakeCache.txt"), programs_only)
         self.assertNotRegex(read(f"{WORK.name}/enclosed/CMakeCache.txt"), programs_only)
+
+    def test_the_server_needs_none_of_the_programs_other_dependencies(self) -> None:
+        done = configure(ROOT, "server", "-DSOTTO_SERVER=ON", "-DSOTTO_PROGRAMS=OFF")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertNotRegex(read(f"{WORK.name}/server/CMakeCache.txt"), "SOTTO_(CLI11|LDNS|PYTHON)")
+        exported, = glob.glob(f"{WORK.name}/server/CMakeFiles/Export/*/sottoTargets.cmake")
+        self.assertRegex(read(exported), r"(?s)add_library\(sotto::server .*/libboost_json")
+        self.assertNotIn("Boost::", read(exported))
 
     def test_one_error_lists_all_missing_dependencies(self) -> None:
         done = configure(ROOT, "missing", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON",

@@ -4,6 +4,9 @@ include(GNUInstallDirs)
 set(sotto_package_directory "${CMAKE_INSTALL_LIBDIR}/cmake/sotto")
 install(TARGETS sotto_library sotto_testing EXPORT sottoTargets
         INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+if(TARGET sotto_server)
+  install(TARGETS sotto_server EXPORT sottoTargets)
+endif()
 install(DIRECTORY "${PROJECT_BINARY_DIR}/include/sotto" TYPE INCLUDE)
 install(EXPORT sottoTargets NAMESPACE sotto:: DESTINATION "${sotto_package_directory}")
 install(FILES "${CMAKE_CURRENT_LIST_DIR}/sottoConfig.cmake" "${sotto_version_file}"

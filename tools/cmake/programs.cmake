@@ -12,6 +12,7 @@ add_custom_target(sotto_page DEPENDS "${sotto_generated}/page_files.cc")
 
 sotto_glob(sotto_command_sources cmd/*.cc)
 list(FILTER sotto_command_sources EXCLUDE REGEX "^cmd/(agent|manual)/|^cmd/[^/]+/main\\.cc$")
+list(REMOVE_ITEM sotto_command_sources ${sotto_server_sources})
 add_library(sotto_commands STATIC "${sotto_generated}/page_files.cc")
 add_dependencies(sotto_commands sotto_page)
 sotto_compile(sotto_commands ${sotto_command_sources})
@@ -20,7 +21,7 @@ target_include_directories(sotto_commands SYSTEM PUBLIC
   "${SOTTO_CLI11_INCLUDE_DIR}" "${SOTTO_LDNS_INCLUDE_DIR}" "${SOTTO_MUSTACHE_INCLUDE_DIR}"
   "${SOTTO_MNL_INCLUDE_DIR}" "${SOTTO_TOML_INCLUDE_DIR}")
 target_link_libraries(sotto_commands PUBLIC
-  sotto_library Boost::json OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}" resolv)
+  sotto_server Boost::json OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}" resolv)
 
 function(sotto_program name main)
   add_executable(${name})

@@ -1,4 +1,4 @@
-# find_package(sotto CONFIG) defines sotto::sotto and sotto::testing.
+# find_package(sotto CONFIG) defines sotto::sotto, sotto::testing and, if built, sotto::server.
 include(CMakeFindDependencyMacro)
 find_dependency(absl CONFIG)
 find_dependency(OpenSSL)

@@ -55,10 +55,11 @@ def read(path: str) -> bytes:
 
 
 def link_flags(bin_folder: str) -> list[str]:
-    """Returns the flags that a program needs to link with our archives, without duplicates."""
+    """Returns the flags that all of our archives need, without duplicates."""
     found: list[str] = []
     for library in contents.LIBRARIES:
         links = read(archive(bin_folder, library) + ".links").decode().split()
+        links = [flag for flag in links if flag not in library.links]
         contents.check_links(links)
         found += [flag for flag in links if flag not in found]
     return found

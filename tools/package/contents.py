@@ -26,6 +26,7 @@ class Library(NamedTuple):
     headers: Tuple[str, ...]  # the public ones, below FACE
     about: str
     needs: Tuple[str, ...] = ()  # other libraries of this list
+    links: Tuple[str, ...] = ()  # the flags of system libraries that only this one needs
 
 
 LIBRARIES = (
@@ -33,6 +34,9 @@ LIBRARIES = (
             ("sotto/agent.h", "sotto/node.h", "sotto/store.h"), "Encrypted cluster membership"),
     Library("sotto_testing", "testing", "sotto-testing", "//tools/package/archives:sotto_testing",
             ("sotto/testing.h",), "Simulated sotto clusters for unit tests", needs=("sotto",)),
+    Library("sotto_server", "server", "sotto-server", "//tools/package/archives:sotto_server",
+            ("sotto/server.h",), "A sotto member with the admin API", needs=("sotto",),
+            links=("-lboost_json",)),
 )
 
 
@@ -156,7 +160,7 @@ Description: {library.about}
 Version: {_dotted(numbers)}
 Requires: {', '.join(requires)}
 Cflags: -I${{includedir}} {' '.join('-D' + define for define in DEFINES)} -pthread
-Libs: -L${{libdir}} -l{library.name} -pthread
+Libs: -L${{libdir}} {' '.join(('-l' + library.name, *library.links))} -pthread
 """
 
 
@@ -169,7 +173,7 @@ def cmake_config(libraries):
     lines += ['get_filename_component(_sotto_prefix "${CMAKE_CURRENT_LIST_DIR}/../../.." ABSOLUTE)']
     for library in libraries:
         if library.needs:
-            links = [f"sotto::{need}" for need in library.needs]
+            links = [f"sotto::{need}" for need in library.needs] + list(library.links)
         else:
             links = [target if system.shown else f"$<LINK_ONLY:{target}>"
                      for system in SYSTEM for target in system.targets]
@@ -207,12 +211,14 @@ def bazel_build(libraries, flags):
 
     Without the prefix's include/ in the search path: where that is /usr/include, <cstdlib> would
     find no <stdlib.h> after it."""
-    linkopts = "    linkopts = [\n" + "".join(f'        "{flag}",\n' for flag in flags) + "    ],\n"
     text = ["# For a WORKSPACE: new_local_repository(name = \"sotto\", path = <prefix>,",
             "# build_file = \"<prefix>/share/sotto/sotto.BUILD.bazel\")",
             'package(default_visibility = ["//visibility:public"])']
     for library in libraries:
         deps = "".join(f', ":{need}"' for need in library.needs)
+        links = "".join(f'        "{flag}",\n'
+                        for flag in (library.links if library.needs else flags))
+        linkopts = f"    linkopts = [\n{links}    ],\n" if links else ""
         text.append(f"""
 cc_import(
     name = "{library.name}_archive",
@@ -225,7 +231,7 @@ cc_library(
     hdrs = glob(["include/sotto/**/*.h"]),
     defines = [{', '.join(f'"{define}"' for define in DEFINES)}],
     strip_include_prefix = "include",
-{"" if library.needs else linkopts}    deps = [":{library.name}_archive"{deps}],
+{linkopts}    deps = [":{library.name}_archive"{deps}],
 )""")
     return "\n".join(text) + "\n"
 

@@ -105,6 +105,12 @@ class Contents(unittest.TestCase):
         with self.assertRaisesRegex(contents.ContentsError, "-lnew is linked with"):
             contents.check_links(["-lssl", "-lnew"])
 
+    def test_only_the_server_links_boost_json(self):
+        for library in contents.LIBRARIES:
+            for text in (contents.pkg_config(library, (0, 1, 0)), contents.cmake_config([library]),
+                         contents.bazel_build([library], ["-lssl"])):
+                self.assertEqual("-lboost_json" in text, library.target == "server", text)
+
     def test_asio_is_configured_as_the_library_was_built(self):
         with open(os.path.join(ROOT, "tools/deps/BUILD.bazel"), encoding="utf-8") as file:
             built = re.search(r'name = "asio",\s*defines = \[(.*?)\]', file.read(), re.S).group(1)

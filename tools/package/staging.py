@@ -153,6 +153,9 @@ def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str
     control = build.read(f"{folder}/control").decode()
     control = control.replace("@MAINTAINER@", maintainer)
     control = control.replace("@LIBRARIES@", ", ".join(map(_dependency, libraries)))
+    # Boost's development packages conflict with other versions, so they stay optional.
+    optional = [flag for library in contents.LIBRARIES for flag in library.links]
+    control = control.replace("@OPTIONAL@", ", ".join(_development_packages(optional)))
     if is_debian_12():  # _stage_portable has checked that these suffice
         glibc = ".".join(map(str, elf.GLIBC))
         control = control.replace("${shlibs:Depends}", f"libc6 (>= {glibc}), libgcc-s1")

@@ -1,0 +1,22 @@
+# sotto::server is cmd/server/, and the modules of cmd/ that it shares with the programs.
+
+sotto_glob(sotto_server_sources cmd/*.cc)
+list(FILTER sotto_server_sources INCLUDE REGEX "^cmd/((api|codes|config|http|server|sottod)/|[^/]+$)")
+list(FILTER sotto_server_sources EXCLUDE REGEX "^cmd/sottod/(address_watch|command_line|consul|daemon|dns)")
+list(FILTER sotto_server_sources EXCLUDE REGEX "^cmd/sottod/(end_guard|lookup|main|process|self|start)")
+list(REMOVE_ITEM sotto_server_sources cmd/service_manager.cc)
+
+add_library(sotto_server STATIC)
+set_target_properties(sotto_server PROPERTIES EXPORT_NAME server)
+sotto_compile(sotto_server ${sotto_server_sources})
+target_compile_definitions(sotto_server PRIVATE TOML_HEADER_ONLY=0)
+target_include_directories(sotto_server SYSTEM PRIVATE "${SOTTO_TOML_INCLUDE_DIR}")
+# The installed package names Boost.JSON by its path, so that find_package(sotto) needs no Boost.
+get_target_property(sotto_json_library Boost::json LOCATION)
+target_link_libraries(sotto_server
+  PUBLIC sotto_library
+  PRIVATE OpenSSL::SSL protobuf::libprotobuf "$<BUILD_INTERFACE:Boost::json>"
+          "$<INSTALL_INTERFACE:${sotto_json_library}>")
+
+add_library(sotto::server INTERFACE IMPORTED GLOBAL)
+target_link_libraries(sotto::server INTERFACE sotto_server)
