@@ -1,0 +1,354 @@
+// sotto::Server in this process, operated through its admin socket.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <csignal>
+#include <cstddef>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cmd/config/http_bind.h"
+#include "cmd/http/http_listener.h"
+#include "cmd/server/server.h"
+#include "store/files/state_directory.h"
+#include "tests/support/daemon_cluster.h"
+#include "tests/support/in_child.h"
+#include "tests/support/status_matchers.h"
+#include "tests/support/unix_http.h"
+
+namespace sotto {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+std::ptrdiff_t CountEntries(const char* directory) {
+  return std::distance(std::filesystem::directory_iterator(directory), {});
+}
+
+std::string RequestText(const std::string& target, const std::string& body) {
+  return absl::StrCat(body.empty() ? "GET " : "POST ", target,
+                      " HTTP/1.1\r\nHost: sotto\r\nContent-Length: ", body.size(), "\r\n\r\n",
+                      body);
+}
+
+class EmbeddedServer : public DaemonTest {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(MakeLab({.relay = false}));
+    SOTTO_ASSERT_OK(lab_->AddNode({.name = "app", .tags = {{"zone", "a"}}}));
+    options_.config_file = lab_->File(0, "sottod.toml");
+  }
+
+  // Stops a running server first.
+  absl::Status Start() {
+    server_.reset();
+    auto server = Server::Start(options_);
+    if (server.ok()) server_ = std::move(*server);
+    return server.status();
+  }
+
+  void WriteDropIn(const std::string& text) {
+    std::filesystem::create_directory(lab_->File(0, "conf.d"));
+    std::ofstream(lab_->File(0, "conf.d/test.toml")) << text;
+  }
+
+  Node& node() { return server_->agent().node(); }
+  std::string AdminPath() const { return lab_->File(0, "admin.sock"); }
+  std::string Get(const std::string& target) { return UnixHttp(AdminPath()).Get(target).body; }
+  HttpReply Post(const std::string& target, const std::string& body = "{}") {
+    return UnixHttp(AdminPath()).Post(target, body);
+  }
+  void Command(const std::string& target, const std::string& body = "{}") {
+    const HttpReply reply = Post(target, body);
+    EXPECT_EQ(reply.status, 200) << target << ": " << reply.body;
+  }
+
+  // The tags that the node announces.
+  std::string Tags() {
+    std::string text;
+    const auto view = node().View();
+    for (const Tag& tag : view->members.front().claims->tags) {
+      absl::StrAppend(&text, text.empty() ? "" : " ", tag.key, "=", tag.value);
+    }
+    return text;
+  }
+
+  // The status that the node publishes for the instance.
+  std::string StatusOf(const std::string& id) {
+    const ClusterStateRef state = node().State();
+    const StateDocument* const own = state->StateOf("app");
+    if (own == nullptr || !own->entries->contains(ServiceKey(id))) return "absent";
+    const auto record = DecodeServiceRecord(id, own->entries->at(ServiceKey(id)));
+    return record ? std::string(ToString(record->status)) : "invalid";
+  }
+
+  std::string Ask(const std::string& name) {
+    UnixHttp client(AdminPath());
+    client.Send(RequestText("/v1/query", absl::StrCat(R"({"timeout_s":60,"name":")", name, "\"}")));
+    EXPECT_TRUE(client.WaitFor("event: summary")) << client.input();
+    return client.input();
+  }
+
+  std::atomic<int> calls_{0};
+  ServerOptions options_;
+  std::unique_ptr<Server> server_;
+};
+
+TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirTags) {
+  options_.configure_node = [](NodeOptions& own) { own.tags = {{"build", "1"}}; };
+  SOTTO_ASSERT_OK(Start());
+  Command("/v1/tags", R"({"set":{"rack":"7"},"persist":true})");
+  EXPECT_EQ(Tags(), "build=1 rack=7 zone=a");
+  SOTTO_ASSERT_OK(node().SetTags({{"role", "cache"}, {"rack", "0"}}));
+  EXPECT_EQ(Tags(), "rack=7 role=cache zone=a");
+  EXPECT_THAT(Get("/v1/tags"), HasSubstr("cache"));
+
+  EXPECT_THAT(Post("/v1/tags", R"({"unset":["role"]})").body, HasSubstr("TAGS_INVALID"));
+  EXPECT_THAT(node().SetTags({{"a b", "c"}}), HasCode("TAGS_INVALID"));
+  Command("/v1/tags", R"({"unset":["rack"]})");
+  EXPECT_EQ(Tags(), "rack=0 role=cache zone=a");
+
+  WriteDropIn("[node]\ntags = { zone = \"b\" }\n");
+  SOTTO_ASSERT_OK(server_->Reload());
+  EXPECT_EQ(Tags(), "rack=7 role=cache zone=b");
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_EQ(Tags(), "build=1 rack=7 zone=b");
+}
+
+TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirStateAndInstances) {
+  SOTTO_ASSERT_OK(Start());
+  Command("/v1/state", R"({"set":{"by-operator":"1"}})");
+  Command("/v1/services", R"({"name":"db","port":5432})");
+  SOTTO_ASSERT_OK(
+      node().UpdateState({.set = {{"by-program", "2"}}, .offer = {{.name = "web", .port = 80}}}));
+  EXPECT_THAT(Get("/v1/services/local"), HasSubstr(R"("source":"program")"));
+
+  EXPECT_THAT(node().Withdraw("db"), HasCode("SERVICE_IN_CONFIG"));
+  EXPECT_THAT(node().Offer({.name = "db", .port = 1}), HasCode("SERVICE_IN_CONFIG"));
+  EXPECT_THAT(node().Offer({.name = "not valid", .port = 1}), HasCode("SERVICE_INVALID"));
+  EXPECT_THAT(Get("/v1/services/local"), Not(HasSubstr("not valid")));
+  EXPECT_THAT(Post("/v1/services/remove", R"({"id":"web"})").body, HasSubstr("SERVICE_IN_CONFIG"));
+  WriteDropIn("[[service]]\nname = \"web\"\nport = 81\n");
+  EXPECT_THAT(server_->Reload(), HasCode("SERVICE_IN_CONFIG"));
+  WriteDropIn("[[service]]\nname = \"other\"\nport = 81\n");
+  Command("/v1/reload");
+  for (const char* id : {"db", "web", "other"}) EXPECT_EQ(StatusOf(id), "passing") << id;
+
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_EQ(StatusOf("db"), "passing");
+  EXPECT_EQ(StatusOf("web"), "absent");
+  const ClusterStateRef state = node().State();
+  EXPECT_EQ(SelectStateKeys(*state->StateOf("app")->entries),
+            (StateEntries{{"by-operator", "1"}, {"by-program", "2"}}));
+}
+
+TEST_F(EmbeddedServer, AHostDrainCoversTheProgramsInstances) {
+  options_.configure_node = [](NodeOptions& own) { own.services = {{.name = "web", .port = 80}}; };
+  SOTTO_ASSERT_OK(Start());
+  Command("/v1/services", R"({"name":"db","port":5432})");
+  Command("/v1/host/drain");
+  EXPECT_EQ(StatusOf("web"), "draining");
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(node().Offer({.name = "new", .port = 81, .status = ServiceStatus::kFailing}));
+  for (const char* id : {"db", "web", "new"}) EXPECT_EQ(StatusOf(id), "draining") << id;
+  Command("/v1/host/undrain");
+  EXPECT_EQ(StatusOf("web"), "passing");
+  EXPECT_EQ(StatusOf("new"), "failing");
+}
+
+TEST_F(EmbeddedServer, NeitherSideEndsTheOthersDrain) {
+  Service web{.name = "web", .port = 80};
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(node().Offer(web));
+  Command("/v1/services/drain", R"({"id":"web"})");
+  SOTTO_ASSERT_OK(node().UpdateState({.offer = {web}, .withdraw = {"web"}}));
+  EXPECT_EQ(StatusOf("web"), "draining");
+  SOTTO_ASSERT_OK(node().Withdraw("web"));
+  EXPECT_EQ(StatusOf("web"), "absent");
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(node().Offer(web));
+  EXPECT_EQ(StatusOf("web"), "draining");
+
+  web.status = ServiceStatus::kDraining;
+  SOTTO_ASSERT_OK(node().Offer(web));
+  Command("/v1/services/undrain", R"({"id":"web"})");
+  EXPECT_EQ(StatusOf("web"), "draining");
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(node().Offer({.name = "web", .port = 80}));
+  EXPECT_EQ(StatusOf("web"), "passing");
+}
+
+TEST_F(EmbeddedServer, CallbacksRunBesideTheHandlersAndTheHistory) {
+  WriteDropIn("[[handler]]\non = [\"query:disk\"]\nrun = [\"/bin/echo\", \"from-handler\"]\n");
+  options_.on_query = [](Agent& agent, const ReceivedQuery& query) {
+    if (query.name == "load") agent.node().Answer(query.id, "from-program").IgnoreError();
+  };
+  options_.on_user_event = [this](Agent&, const UserEvent&) { ++calls_; };
+  options_.on_event = [](Agent& agent, const Event& event, const NodeView&) {
+    agent.node().Offer({.name = "saw-" + event.member, .port = 1}).IgnoreError();
+  };
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
+  SOTTO_ASSERT_OK(lab_->Start(1));
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+  EXPECT_TRUE(Eventually([&] { return StatusOf("saw-peer") == "passing"; }));
+  EXPECT_THAT(Ask("load"), HasSubstr("from-program"));
+  EXPECT_THAT(Ask("disk"), HasSubstr("from-handler"));
+  Command("/v1/event", R"({"name":"deploy"})");
+  EXPECT_TRUE(Eventually([&] { return calls_ == 1; }));
+  EXPECT_THAT(Get("/v1/events"), HasSubstr("deploy"));
+  EXPECT_THAT(server_->Metrics(), HasSubstr("sotto_members{state=\"alive\"} 2\n"));
+
+  SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
+  EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(1)["app"] == "left"; }));
+}
+
+TEST_F(EmbeddedServer, OnlyAQueryThatNobodyHandlesGetsAnEmptyAnswer) {
+  SOTTO_ASSERT_OK(Start());
+  ASSERT_TRUE(Eventually([&] { return node().View()->standing.announced; }));
+  EXPECT_THAT(Ask("load"), HasSubstr(R"("payload":"")"));
+  const auto answer = [this](const WatchItem& item) {
+    const auto* query = std::get_if<ReceivedQuery>(&item.body);
+    if (query != nullptr) node().Answer(query->id, "from-watch").IgnoreError();
+  };
+  const auto watch = node().Watch(answer, {.answers_queries = true});
+  EXPECT_THAT(Ask("load"), HasSubstr("from-watch"));
+}
+
+TEST_F(EmbeddedServer, TheOperatorsLeaveCallsTheProgram) {
+  options_.on_left = [this] { ++calls_; };
+  SOTTO_ASSERT_OK(Start());
+  Command("/v1/leave");
+  EXPECT_TRUE(Eventually([&] { return calls_ == 1; }));
+  EXPECT_TRUE(node().View()->standing.left);
+  SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
+}
+
+TEST_F(EmbeddedServer, ItLogsToTheSinkAndTheFileButPrintsNothing) {
+  options_.log = [this](const LogRecord& record) { calls_ += record.event == "ready" ? 1 : 0; };
+  testing::internal::CaptureStderr();
+  EXPECT_THAT(Start(), IsOk());
+  options_.overrides = {"log.file=" + lab_->File(0, "log"), "dns.bind=" + lab_->IpOf(0) + ":7953"};
+  EXPECT_THAT(Start(), IsOk());
+  options_.overrides = {"log.level=error"};
+  EXPECT_THAT(Start(), IsOk());
+  EXPECT_EQ(testing::internal::GetCapturedStderr(), "");
+  EXPECT_EQ(calls_, 2);
+  EXPECT_TRUE(WaitLogged(0, "setting_ignored"));
+}
+
+TEST_F(EmbeddedServer, ABadConfigurationReturnsWhatSottodPrints) {
+  const std::map<std::string, std::string> cases = {
+      {"CONFIG_SYNTAX", "[node\n"},
+      {"CONFIG_UNKNOWN_KEY", "[log]\nlevl = \"info\"\n"},
+      {"FILE_MISSING", "[sync.tls]\nca = \"none.crt\"\n"}};
+  for (const auto& [code, text] : cases) {
+    WriteDropIn(text);
+    const absl::Status status = Start();
+    ASSERT_THAT(status, HasCode(code));
+    SOTTO_ASSERT_OK(lab_->Start(0));
+    ASSERT_TRUE(Eventually([&] { return !lab_->process(0)->Running(); }));
+    EXPECT_THAT(lab_->LogOf(0), HasSubstr(std::string(status.message())));
+  }
+  EXPECT_THAT(Server::Start({}), HasCode("OPTIONS_INVALID"));
+}
+
+TEST_F(EmbeddedServer, AFailedStartReleasesItsSockets) {
+  options_.overrides = {"http.bind=" + lab_->IpOf(0) + ":7951"};
+  options_.configure_node = [](NodeOptions& own) { own.services = {{.name = "not valid"}}; };
+  EXPECT_THAT(Start(), HasCode("SERVICE_INVALID"));
+  options_.configure_node = nullptr;
+  EXPECT_THAT(Start(), IsOk());
+}
+
+TEST_F(EmbeddedServer, ARefusedSecondStartKeepsTheMark) {
+  const StateDirectory directory(lab_->File(0, "state"));
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(lab_->Start(0));
+  ASSERT_TRUE(Eventually([&] { return !lab_->process(0)->Running(); }));
+  server_.reset();
+  EXPECT_TRUE(directory.IsEmbedded());
+  SOTTO_ASSERT_OK(lab_->Start(0));
+  ASSERT_TRUE(lab_->WaitAgree({0}, {0}, Seconds(30)));
+  EXPECT_THAT(Start(), HasCode("ADMIN_SOCKET_IN_USE"));
+  EXPECT_FALSE(directory.IsEmbedded());
+}
+
+TEST_F(EmbeddedServer, AForkedChildLeavesTheParentsServerAlone) {
+  options_.overrides = {"http.bind=" + lab_->IpOf(0) + ":7951"};
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_TRUE(PassesInChild([&] {
+    EXPECT_THAT(server_->Reload(), HasCode("NODE_NOT_READY"));
+    EXPECT_THAT(node().SetTags({}), HasCode("NODE_NOT_READY"));
+    server_.reset();
+  }));
+  Command("/v1/reload");
+  WithIdleChild([&] { EXPECT_THAT(Start(), IsOk()); });
+}
+
+// Each of these requests would wait for a minute, because the peer is frozen.
+TEST_F(EmbeddedServer, TheDestructorCancelsCommandsThatWaitForAMember) {
+  options_.overrides = {"gossip.profile=wan"};  // the peer counts as alive for longer
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
+  SOTTO_ASSERT_OK(lab_->Start(1));
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+  lab_->process(1)->Signal(SIGSTOP);
+  std::list<UnixHttp> clients;
+  for (const char* target : {"/v1/ping/peer?", "/v1/ping/peer?reverse=true&", "/v1/reach?"}) {
+    clients.emplace_back(AdminPath()).Send(RequestText(absl::StrCat(target, "timeout_s=60"), ""));
+  }
+  Command("/v1/reload");  // commands start in order
+  server_.reset();
+  for (UnixHttp& client : clients)
+    EXPECT_THAT(client.ReadReply().body, HasSubstr("NODE_NOT_READY"));
+}
+
+TEST_F(EmbeddedServer, AHundredRestartsWithWaitingClientsLeaveNothingBehind) {
+  const std::string contact = lab_->IpOf(0) + ":7960";
+  const absl::StatusOr<int> listener = OpenHttpListener(*ParseHttpBind(contact));
+  SOTTO_ASSERT_OK(listener);
+  const Descriptor never_accepts(*listener);
+  const std::string join = absl::StrCat(R"({"timeout_s":60,"contacts":[")", contact, "\"]}");
+  WriteDropIn(
+      "[[service]]\nname = \"web\"\nport = 7960\ncheck = { ttl = \"60s\" }\n"
+      "[[handler]]\non = [\"query:disk\"]\nrun = [\"/bin/true\"]\n");
+  options_.overrides = {"log.file=" + lab_->File(0, "log")};
+  SOTTO_ASSERT_OK(Start());  // the libraries allocate their global state
+  server_.reset();
+  const auto threads = CountEntries("/proc/self/task");
+  const auto descriptors = CountEntries("/proc/self/fd");
+
+  for (int round = 0; round < 100; ++round) {
+    SOTTO_ASSERT_OK(Start());
+    std::list<UnixHttp> clients;
+    // There are more commands than threads, so some are still queued.
+    for (int i = 0; i < 6; ++i)
+      clients.emplace_back(AdminPath()).Send(RequestText("/v1/join", join));
+    clients.emplace_back(AdminPath()).Send("GET /v1/sta");
+    for (const char* stream : {"/v1/stream", "/v1/state/stream", "/v1/topics/news"}) {
+      clients.emplace_back(AdminPath()).Send(RequestText(stream, ""));
+      ASSERT_TRUE(clients.back().WaitFor("\r\n\r\n")) << stream;
+    }
+    server_.reset();
+    for (UnixHttp& client : clients) ASSERT_TRUE(client.WaitForEnd()) << round;
+    EXPECT_THAT(clients.front().input(), Not(HasSubstr("JOIN_FAILED")));
+  }
+  // The kernel still lists a thread for a moment after it was joined.
+  EXPECT_TRUE(Eventually([&] { return CountEntries("/proc/self/task") <= threads; }));
+  EXPECT_LE(CountEntries("/proc/self/fd"), descriptors);
+}
+
+}  // namespace
+}  // namespace sotto
