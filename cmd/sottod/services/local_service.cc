@@ -12,7 +12,6 @@ bool HasProbe(const ServiceConfig& service) {
 }  // namespace
 
 void LocalService::Define(ServiceConfig next) {
-  program_record.reset();
   const bool is_same_backend =
       next.name == config.name && next.address == config.address && next.port == config.port;
   if (!is_same_backend) failure = ServiceReason::kStarting;

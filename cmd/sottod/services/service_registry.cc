@@ -265,12 +265,15 @@ absl::StatusOr<LocalService> ServiceRegistry::Add(const ServiceConfig& service, 
   }
   SOTTO_RETURN_IF_ERROR(ApplyStateUpdate({}, all).status());
   SOTTO_RETURN_IF_ERROR(StoreAndCommit([&service, owner](LocalServices& next) {
+    if (next[service.id].program_record) return;  // it was offered during the write
     next[service.id].Define(service);
     next[service.id].owner = owner;
   }));
   const std::lock_guard lock(mutex_);
+  const auto added = services_.find(service.id);
+  if (added == services_.end() || added->second.program_record) return OwnedByProgram(service.id);
   const auto error = unpublished_.find(service.id);
-  if (error == unpublished_.end()) return services_[service.id];
+  if (error == unpublished_.end()) return added->second;
   return WithContext(error->second, service.id + " is stored, but not published yet");
 }
 
