@@ -6,8 +6,8 @@
 //   sotto::Node& node = (*server)->agent().node();
 //
 // The server installs no signal handler, changes no limit, and prints nothing.
-// Threads: every method may be called from any thread. Callbacks must not call the methods that
-// block, which are all but agent().
+// Threads: every method may be called from any thread. Callbacks must use their Agent argument
+// instead, because they also run during Start and the destructor.
 // Ownership: the destructor cancels waiting commands and joins the server's threads, so do not
 // destroy the server from a callback. The destructor does not announce a leave.
 // In a forked child, calls fail with NODE_NOT_READY, and the destructor does nothing.
@@ -30,7 +30,7 @@ namespace sotto {
 class ServerCore;
 struct ServerHost;
 
-// Only `config_file` is required. Callbacks can run before Start returns, and must not throw.
+// Only `config_file` is required. Callbacks must not throw.
 struct ServerOptions {
   // The sottod.toml that `sotto init` or `sotto join` wrote. As in sottod, the files in conf.d and
   // the SOTTO_SECTION__KEY variables override it.

@@ -9,6 +9,7 @@
 #include "cmd/agent/agent_admin.h"
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/events/event_feed.h"
+#include "cmd/agent/findings/services.h"
 #include "cmd/server/start_checks.h"
 #include "cmd/sottod/admin/health.h"
 #include "cmd/sottod/admin/metrics.h"
@@ -141,7 +142,9 @@ void ServerCore::ConfigureServices(NodeOptions& node, const LogSink& log) {
     // A taken id must not fail the start, because the operator needs the API to remove it.
     const absl::Status status = services_->UpdateFromProgram(
         {.offer = {service}}, [](const StateUpdate&) { return absl::OkStatus(); });
-    if (!status.ok()) log(FailureRecord("service_not_offered", status));
+    if (status.ok()) continue;
+    const std::string& id = service.id.empty() ? service.name : service.id;
+    start_notes_.push_back(findings::kServiceNotPublished.Note(id, status.message()));
   }
   node.services = services_->FirstOffers(node.state);
   node.merge_services = [this](Node& running, const StateUpdate& update) {
@@ -200,7 +203,7 @@ void ServerCore::StartApi() {
 std::vector<HealthNote> ServerCore::StartNotes() {
   std::vector<HealthNote> notes = CheckAdvertised(config_, *agent_->node().View());
   notes.insert(notes.end(), sockets_.start_notes().begin(), sockets_.start_notes().end());
-  notes.insert(notes.end(), host_.start_notes.begin(), host_.start_notes.end());
+  notes.insert(notes.end(), start_notes_.begin(), start_notes_.end());
   for (const HealthNote& note : notes) {
     log_->Write({LogLevel::kWarn, "start_note", {{"code", note.code}, {"message", note.text}}});
   }

@@ -87,6 +87,7 @@ class ServerCore {
   std::string summary_;             // as last reported
   std::atomic<bool> is_update_queued_{false};
   std::atomic<bool> has_urgent_event_{false};
+  std::vector<HealthNote> start_notes_ = host_.start_notes;
   ServerSockets sockets_{config_};
 
   // The agent's callbacks use these.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/config/own_address.h"
 #include "cmd/server/start_checks.h"
 #include "gossip/base/coded_error.h"
@@ -31,10 +32,9 @@ absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
   return sources;
 }
 
-LogRecord IgnoredSettingRecord(const std::string& setting) {
-  return {LogLevel::kWarn,
-          "setting_ignored",
-          {{"message", setting + " has no effect, because only sottod serves that protocol"}}};
+HealthNote UnservedNote(const char* setting) {
+  return findings::kSocketUnusable.WithCode(codes::kConfigContradiction)
+      .Note(setting, "only sottod serves this protocol; remove the setting");
 }
 
 }  // namespace
@@ -56,8 +56,8 @@ absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options) {
   log.sink = options.log;
   log.may_use_stderr = false;
   SOTTO_ASSIGN_OR_RETURN(host.log, OpenServerLog(config, findings, std::move(log)));
-  if (!config.dns.bind.empty()) host.log->Write(IgnoredSettingRecord("dns.bind"));
-  if (!config.consul.bind.empty()) host.log->Write(IgnoredSettingRecord("consul.bind"));
+  if (!config.dns.bind.empty()) host.start_notes.push_back(UnservedNote("dns.bind"));
+  if (!config.consul.bind.empty()) host.start_notes.push_back(UnservedNote("consul.bind"));
   return host;
 }
 

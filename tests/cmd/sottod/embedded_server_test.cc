@@ -239,13 +239,13 @@ TEST_F(EmbeddedServer, ItLogsToTheSinkAndTheFileButPrintsNothing) {
   options_.log = [this](const LogRecord& record) { calls_ += record.event == "ready" ? 1 : 0; };
   testing::internal::CaptureStderr();
   EXPECT_THAT(Start(), IsOk());
-  options_.overrides = {"log.file=" + lab_->File(0, "log"), "dns.bind=" + lab_->IpOf(0) + ":7953"};
+  options_.overrides = {"log.file=" + lab_->File(0, "log")};
   EXPECT_THAT(Start(), IsOk());
   options_.overrides = {"log.level=error"};
   EXPECT_THAT(Start(), IsOk());
   EXPECT_EQ(testing::internal::GetCapturedStderr(), "");
   EXPECT_EQ(calls_, 2);
-  EXPECT_TRUE(WaitLogged(0, "setting_ignored"));
+  EXPECT_TRUE(WaitLogged(0, "stopped"));
 }
 
 TEST_F(EmbeddedServer, ABadConfigurationReturnsWhatSottodPrints) {
@@ -262,6 +262,15 @@ TEST_F(EmbeddedServer, ABadConfigurationReturnsWhatSottodPrints) {
     EXPECT_THAT(lab_->LogOf(0), HasSubstr(std::string(status.message())));
   }
   EXPECT_THAT(Server::Start({}), HasCode("OPTIONS_INVALID"));
+}
+
+TEST_F(EmbeddedServer, TheStatusReportsWhatTheStartLeftOut) {
+  WriteDropIn("[[service]]\nname = \"web\"\nport = 81\n");
+  options_.configure_node = [](NodeOptions& own) { own.services = {{.name = "web", .port = 80}}; };
+  options_.overrides = {"dns.bind=" + lab_->IpOf(0) + ":7953"};
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_THAT(Get("/v1/status"), HasSubstr("SERVICE_NOT_PUBLISHED"));
+  EXPECT_THAT(Get("/v1/status"), HasSubstr("CONFIG_CONTRADICTION"));
 }
 
 TEST_F(EmbeddedServer, AFailedStartReleasesItsSockets) {
