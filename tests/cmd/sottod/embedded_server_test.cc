@@ -76,6 +76,7 @@ class EmbeddedServer : public DaemonTest {
 
   // The tags that the node announces.
   std::string Tags() {
+    EXPECT_TRUE(Eventually([&] { return node().View()->standing.announced; }));
     std::string text;
     const auto view = node().View();
     for (const Tag& tag : view->members.front().claims->tags) {
