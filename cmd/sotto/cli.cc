@@ -21,6 +21,7 @@
 #include "cmd/sotto/vip/command.h"
 #include "cmd/version.h"
 #include "gossip/base/error_codes.h"
+#include "store/sql/client_variables.h"
 
 namespace sotto::cli {
 namespace {
@@ -381,6 +382,12 @@ void ParseWords(CLI::App& root, const CLI::App& verb, std::vector<std::string> w
   RejectInvalidVariables(root);
 }
 
+// Such a verb opens no database, and the user's command needs the whole environment.
+bool RunsUserCommand(const CLI::App& verb) {
+  return verb.get_option_no_throw("COMMAND") != nullptr ||
+         verb.get_option_no_throw("--notify") != nullptr;
+}
+
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {
   Scan scan(&root);
   const auto complaint = scan.Run(args);
@@ -416,6 +423,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   if (!ConfirmGuess(context, *verb, scan.first_argument())) {
     return context.Fail(context.NotConfirmed());
   }
+  if (!RunsUserCommand(*verb)) ClearDatabaseVariables();
   if (run != nullptr) return (*run)();
   if (verb == &root) {
     context.out() << HelpOf(root, context);

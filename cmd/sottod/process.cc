@@ -21,6 +21,7 @@
 #include "cmd/sottod/log/outbox.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/subprocess.h"
+#include "store/sql/client_variables.h"
 
 #if GOOGLE_PROTOBUF_VERSION < 4022000
 #include <google/protobuf/stubs/logging.h>
@@ -41,6 +42,7 @@ bool HardenProcess() {
   // A reader that goes away is an error of one write, not the end of the daemon.
   std::signal(SIGPIPE, SIG_IGN);
   IgnoreOpenSslConfig();
+  ClearDatabaseVariables();
   return InitSecureHeap();
 }
 

@@ -8,7 +8,9 @@
 #include <mysql.h>
 #endif
 
-#include <cstdlib>
+#include <dlfcn.h>
+
+#include <csignal>
 
 #include "store/sql/client_library.h"
 
@@ -17,12 +19,12 @@ namespace sotto {
 struct Libmariadb : ClientLibrary {
   explicit Libmariadb(const char* file = "libmariadb.so.3") : ClientLibrary(file, "libmariadb3") {
     if (!status().ok()) return;
-    // The library reads these at initialization. They would change its defaults or load plugins.
-    for (const char* name : {"MYSQL_TCP_PORT", "MYSQL_UNIX_PORT", "MARIADB_UNIX_PORT",
-                             "LIBMYSQL_PLUGINS", "MARIADB_PLUGIN_DIR", "MYSQL_PWD"}) {
-      unsetenv(name);
-    }
+    // The initialization makes the process ignore SIGPIPE. Undo that, unless the program links
+    // libmariadb itself: the library initializes only once, and that program relies on the effect.
+    struct sigaction before {};
+    sigaction(SIGPIPE, nullptr, &before);
     if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("its initialization failed");
+    if (dlsym(RTLD_DEFAULT, "mariadb_connection") == nullptr) sigaction(SIGPIPE, &before, nullptr);
   }
 
   SOTTO_CLIENT_FUNCTION(mariadb_connection);

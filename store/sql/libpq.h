@@ -19,8 +19,10 @@ struct Libpq : ClientLibrary {
   SOTTO_CLIENT_FUNCTION(PQcmdStatus);
   SOTTO_CLIENT_FUNCTION(PQcmdTuples);
   SOTTO_CLIENT_FUNCTION(PQconnectPoll);
-  SOTTO_CLIENT_FUNCTION(PQconnectStartParams);
+  SOTTO_CLIENT_FUNCTION(PQconnectStart);
   SOTTO_CLIENT_FUNCTION(PQconnectionUsedPassword);
+  SOTTO_CLIENT_FUNCTION(PQconninfoFree);
+  SOTTO_CLIENT_FUNCTION(PQconninfoParse);
   SOTTO_CLIENT_FUNCTION(PQconsumeInput);
   SOTTO_CLIENT_FUNCTION(PQerrorMessage);
   SOTTO_CLIENT_FUNCTION(PQfinish);

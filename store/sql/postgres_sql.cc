@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cstdlib>
 #include <cstring>
 #include <utility>
 
@@ -445,21 +444,45 @@ class PostgresConnection : public SqlConnection {
   std::string last_tag_;
 };
 
+using LibpqSettings = std::vector<std::pair<std::string, std::string>>;
+
+// The default of each keyword that the loaded libpq would read from the environment. The keywords
+// depend on its version, and it rejects those that it does not know.
+LibpqSettings DefaultSettings(const Libpq& lib) {
+  // libpq reports no default for these.
+  constexpr std::pair<std::string_view, const char*> kUnreported[] = {
+      {"require_auth", ""},
+      {"sslcertmode", "allow"},
+      {"min_protocol_version", "3.0"},
+      {"max_protocol_version", "3.0"}};
+  const std::unique_ptr<PQconninfoOption, decltype(lib.PQconninfoFree)> options(
+      lib.PQconninfoParse("", nullptr), lib.PQconninfoFree);
+  LibpqSettings settings;
+  for (const auto* option = options.get(); option && option->keyword; ++option) {
+    const char* value = option->compiled;
+    for (const auto& [keyword, unreported] : kUnreported) {
+      if (keyword == option->keyword) value = unreported;
+    }
+    if (option->envvar && value) settings.emplace_back(option->keyword, value);
+  }
+  return settings;
+}
+
+// Appends keyword='value'. It allocates before it copies the value, which may be a password.
+void AppendSetting(std::string_view keyword, std::string_view value, std::string* text) {
+  text->append(" ").append(keyword).append("='");
+  text->reserve(text->size() + 2 * value.size() + 1);
+  for (const char c : value.substr(0, value.find('\0'))) {
+    if (c == '\'' || c == '\\') *text += '\\';
+    *text += c;
+  }
+  *text += '\'';
+}
+
 class PostgresDriver : public SqlDriver {
  public:
   PostgresDriver(const Libpq& lib, StoreUrl url, SecretBytes password)
-      : lib_(lib), url_(std::move(url)), password_(std::move(password)) {
-    for (const char* name : {"PGSERVICE", "PGSERVICEFILE", "PGHOSTADDR", "PGREQUIREPEER",
-                             "PGREQUIRESSL", "PGDATESTYLE", "PGTZ", "PGGEQO", "PGOPTIONS"}) {
-      unsetenv(name);
-    }
-    // Settings() cannot override these, because libpq before 16, 17 or 18 rejects their keywords.
-    for (const char* name :
-         {"PGREQUIREAUTH", "PGSSLCERTMODE", "PGGSSDELEGATION", "PGLOADBALANCEHOSTS",
-          "PGSSLNEGOTIATION", "PGMINPROTOCOLVERSION", "PGMAXPROTOCOLVERSION"}) {
-      unsetenv(name);
-    }
-  }
+      : lib_(lib), url_(std::move(url)), password_(std::move(password)) {}
 
   SqlDialect dialect() const override { return SqlDialect::kPostgres; }
   const std::string& display_url() const override { return url_.display; }
@@ -473,11 +496,14 @@ class PostgresDriver : public SqlDriver {
   size_t AvoidLastServer() override { return servers_.AvoidLast(); }
 
  private:
-  // Each keyword whose default libpq would take from the environment or the home folder is given;
-  // but for "options", which poolers refuse, and whose variable is taken away instead.
-  std::vector<std::pair<std::string, std::string>> Settings(const ServerPlace& place,
-                                                            std::string_view attrs) const {
-    std::vector<std::pair<std::string, std::string>> settings = {
+  // These override the environment, a service file and the home directory. libpq does not send
+  // empty "options", which poolers would refuse.
+  LibpqSettings Settings(const ServerPlace& place, std::string_view attrs) const {
+    return {
+        {"options", ""},
+        {"replication", ""},
+        {"requirepeer", ""},
+        {"hostaddr", place.address},
         {"host", place.host.empty() ? url_.socket : place.host},
         {"port", absl::StrCat(place.port)},
         {"user", url_.user},
@@ -503,28 +529,23 @@ class PostgresDriver : public SqlDriver {
         {"connect_timeout", "0"},
         {"keepalives", "1"},
     };
-    if (!place.address.empty()) settings.emplace_back("hostaddr", place.address);
-    // Of a keyword that is there twice, the last one counts.
-    settings.insert(settings.end(), url_.for_libpq.begin(), url_.for_libpq.end());
-    return settings;
   }
 
+  // An empty value overrides a variable only in a connection string. PQconnectStartParams would
+  // ignore it. If a keyword is repeated, the last value counts.
   Conn Start(const ServerPlace& place, std::string_view attrs) const {
-    const auto settings = Settings(place, attrs);
-    std::vector<const char*> names, values;
-    for (const auto& [name, value] : settings) {
-      names.push_back(name.c_str());
-      values.push_back(value.c_str());
+    std::string text;
+    for (const auto& [name, value] : DefaultSettings(lib_)) AppendSetting(name, value, &text);
+    for (const auto& [name, value] : Settings(place, attrs)) AppendSetting(name, value, &text);
+    for (const auto& [name, value] : url_.for_libpq) {
+      if (!value.empty()) AppendSetting(name, value, &text);
     }
-    // An empty text would let libpq look into the environment. Whether the server asked for one is
-    // known afterwards.
-    std::string password(password_.view().begin(), password_.view().end());
-    if (password.empty()) password = "none";
-    names.insert(names.end(), {"password", nullptr});
-    values.insert(values.end(), {password.c_str(), nullptr});
-    Conn conn(lib_.PQconnectStartParams(names.data(), values.data(), /*expand_dbname=*/0),
-              lib_.PQfinish);
-    explicit_bzero(password.data(), password.size());
+    // With a placeholder, libpq reports afterwards whether the server asked for a password.
+    const std::string_view password(reinterpret_cast<const char*>(password_.view().data()),
+                                    password_.size());
+    AppendSetting("password", password.empty() ? "none" : password, &text);
+    Conn conn(lib_.PQconnectStart(text.c_str()), lib_.PQfinish);
+    explicit_bzero(text.data(), text.size());
     return conn;
   }
 

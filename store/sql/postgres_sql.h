@@ -1,9 +1,7 @@
 // PostgreSQL behind sql.h, by libpq's asynchronous calls.
 //
-// Nothing but the URL and the password says where and as whom we connect: no PG* variable, password
-// file, service file, client certificate or revocation list in the home folder has a say. The
-// variables that libpq offers no other way around (PGSERVICE, PGHOSTADDR, PGREQUIREPEER and their
-// like) are taken out of this process's environment when a driver is made.
+// Only the URL and the password select the server and the user. The driver overrides the PG*
+// variables and the files in the home directory, except for those in client_variables.h.
 // The host's name is resolved by the deadline (host_lookup.h), and its addresses are tried in turn.
 // A call that is late closes the connection; the server itself ends the statement about then.
 #ifndef SOTTO_STORE_SQL_POSTGRES_SQL_H_

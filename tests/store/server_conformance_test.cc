@@ -566,20 +566,22 @@ TEST(ServerConformance, TheEnvironmentHasNoSay) {
   const std::string database = NewStore();
   const TempDir home;
   std::ofstream(home.File(".pgpass")) << "*:*:*:*:" << DatabaseServer::kPassword << "\n";
-  std::ofstream(home.File(".my.cnf")) << "[client]\nhost=192.0.2.1\nuser=nemo\npassword=x\n";
+  std::ofstream(home.File(".my.cnf")) << "[client]\nhost=127.0.0.9\nuser=nemo\npassword=x\n";
+  std::ofstream(home.File("services"))
+      << "[shop]\nhostaddr=127.0.0.9\nuser=nemo\nreplication=true\noptions=-csearch_path=nowhere\n";
   ASSERT_EQ(chmod(home.File(".pgpass").c_str(), 0600), 0);
   const std::string old_home = getenv("HOME") == nullptr ? "/" : getenv("HOME");
   const std::vector<std::pair<std::string, std::string>> variables = {
       {"HOME", home.path()},
-      {"PGHOST", "192.0.2.1"},
-      {"PGHOSTADDR", "192.0.2.1"},
+      {"PGHOST", "127.0.0.9"},
+      {"PGHOSTADDR", "127.0.0.9"},
       {"PGPORT", "1"},
       {"PGDATABASE", "other"},
       {"PGUSER", "nemo"},
       {"PGPASSWORD", DatabaseServer::kPassword},
       {"PGPASSFILE", home.File(".pgpass")},
-      {"PGSERVICE", "nowhere"},
-      {"PGSERVICEFILE", home.File("none")},
+      {"PGSERVICE", "shop"},
+      {"PGSERVICEFILE", home.File("services")},
       {"PGSSLMODE", "require"},
       {"PGREQUIRESSL", "1"},
       {"PGSSLROOTCERT", home.File("none")},
@@ -592,11 +594,12 @@ TEST(ServerConformance, TheEnvironmentHasNoSay) {
       {"PGCHANNELBINDING", "require"},
       {"PGCONNECT_TIMEOUT", "1"},
       {"PGGSSENCMODE", "require"},
-      {"PGDATESTYLE", "nonsense"},
+      {"PGDATESTYLE", "German"},
+      {"PGTZ", "Asia/Tokyo"},
       {"PGSSLNEGOTIATION", "direct"},
       {"PGREQUIREAUTH", "gss"},
       {"PGSSLCERTMODE", "require"},
-      {"MYSQL_HOST", "192.0.2.1"},
+      {"MYSQL_HOST", "127.0.0.9"},
       {"MYSQL_TCP_PORT", "1"},
       {"MYSQL_UNIX_PORT", "/none"},
       {"MARIADB_UNIX_PORT", "/none"},
@@ -616,7 +619,10 @@ TEST(ServerConformance, TheEnvironmentHasNoSay) {
     with.push_back(table.ok() ? (*table)->InsertIfAbsent("ключ", "ключ").status() : table.status());
     without.push_back(OpenSystemsTable(url, none).status());
   }
-  for (const auto& [name, value] : variables) unsetenv(name.c_str());
+  for (const auto& [name, value] : variables) {
+    EXPECT_STREQ(getenv(name.c_str()), value.c_str()) << name;
+    unsetenv(name.c_str());
+  }
   setenv("HOME", old_home.c_str(), 1);
   for (const absl::Status& status : with) SOTTO_EXPECT_OK(status);
   for (const absl::Status& status : without) EXPECT_THAT(status, HasCode("DB_AUTH_FAILED"));
