@@ -10,6 +10,7 @@
 #include <initializer_list>
 #include <utility>
 
+#include "crypto/openssl_exit.h"
 #include "crypto/openssl_internal.h"
 #include "gossip/base/coded_error.h"
 
@@ -79,6 +80,7 @@ absl::Status HkdfSha256(std::span<const uint8_t> ikm, std::span<const uint8_t> s
   if (ikm.empty() || out.empty() || out.size() > kHkdfBytesMax) {
     return absl::InvalidArgumentError("HKDF: sizes out of range");
   }
+  KeepOpenSslAtExit();
   ERR_clear_error();
   const EVP_MAC_CTX* const kept = KeptHmac();
   const internal::EvpMacCtxPtr hmac(kept == nullptr ? nullptr : EVP_MAC_CTX_dup(kept));

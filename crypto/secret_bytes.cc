@@ -5,6 +5,7 @@
 #include <cstring>
 #include <utility>
 
+#include "crypto/openssl_exit.h"
 #include "gossip/base/check.h"
 
 namespace sotto {
@@ -18,6 +19,7 @@ constexpr int kSecureHeapUnit = 64;
 // the same, since OPENSSL_secure_clear_free tells the two apart.
 uint8_t* Allocate(size_t size) {
   if (size == 0) return nullptr;
+  KeepOpenSslAtExit();
   void* data = OPENSSL_secure_zalloc(size);
   if (data == nullptr) data = OPENSSL_zalloc(size);
   SOTTO_CHECK(data != nullptr);

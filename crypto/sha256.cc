@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "crypto/openssl_exit.h"
 #include "gossip/base/check.h"
 
 namespace sotto {
@@ -11,6 +12,7 @@ namespace {
 
 // Looked up once: by EVP_sha256() alone each digest takes OpenSSL's global lock to find it again.
 const EVP_MD* Digest() {
+  KeepOpenSslAtExit();
   static const EVP_MD* const digest = EVP_MD_fetch(nullptr, "SHA256", nullptr);
   return digest;
 }

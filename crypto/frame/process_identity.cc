@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/frame/frame_codec.h"
+#include "crypto/openssl_exit.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
@@ -35,6 +36,7 @@ absl::Status CheckNames(std::string_view cluster, std::string_view name) {
 }
 
 absl::StatusOr<internal::EvpPkeyPtr> PrivateKey(std::span<const uint8_t> bytes) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   internal::EvpPkeyPtr key(
       EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, nullptr, bytes.data(), bytes.size()));

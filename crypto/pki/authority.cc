@@ -14,6 +14,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
+#include "crypto/openssl_exit.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/certificate_request_internal.h"
@@ -402,6 +403,7 @@ absl::Status AddListExtensions(X509_CRL* crl, const Issuer& issuer, const BIGNUM
 
 absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind kind,
                                         int64_t now_unix_s, int64_t valid_s) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   if (!IsValidClusterName(cluster)) {
     return CodedError(
@@ -432,6 +434,7 @@ absl::StatusOr<PemPair> CreateAuthority(std::string_view cluster, SigningKeyKind
 }
 
 absl::StatusOr<PemPair> IssueCertificate(const PemPair& authority, const IssueRequest& request) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, ReadIssuer(authority, request.issuer_unchecked));
   SOTTO_ASSIGN_OR_RETURN(const EvpPkeyPtr key, MakeLeafKey(request));
@@ -459,6 +462,7 @@ GroupMark GroupMarkOf(const Certificate& certificate) {
 absl::StatusOr<std::string> SignCertificateRequest(const PemPair& authority, std::string_view der,
                                                    const IssueRequest& request,
                                                    std::string_view challenge) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, ReadIssuer(authority, false));
   SOTTO_ASSIGN_OR_RETURN(const EvpPkeyPtr key, internal::KeyOfRequest(der, challenge));
@@ -470,6 +474,7 @@ absl::StatusOr<std::string> CreateRevocationList(const PemPair& authority,
                                                  const std::vector<std::string>& serials_hex,
                                                  int64_t now_unix_s, int64_t valid_s,
                                                  std::string_view former_pem) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   SOTTO_ASSIGN_OR_RETURN(const Issuer issuer, ReadIssuer(authority, false));
   const X509CrlPtr crl(X509_CRL_new());

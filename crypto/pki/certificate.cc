@@ -12,6 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/openssl_exit.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/public_key_internal.h"
@@ -271,6 +272,7 @@ Certificate::Certificate() = default;
 Certificate::~Certificate() = default;
 
 absl::StatusOr<CertificateRef> Certificate::FromDer(std::span<const uint8_t> der) {
+  KeepOpenSslAtExit();
   SOTTO_RETURN_IF_ERROR(CheckSize(der.size()));
   const std::string_view text(reinterpret_cast<const char*>(der.data()), der.size());
   SOTTO_ASSIGN_OR_RETURN(internal::X509Ptr x509, ParseMemberX509(text));

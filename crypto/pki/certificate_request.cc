@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "crypto/openssl_exit.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/certificate_request_internal.h"
 #include "gossip/base/error_codes.h"
@@ -82,6 +83,7 @@ absl::StatusOr<EvpPkeyPtr> KeyOfRequest(std::string_view der, std::string_view c
 }  // namespace internal
 
 absl::StatusOr<std::string> CreatePrivateKey(SigningKeyKind kind) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   SOTTO_ASSIGN_OR_RETURN(const internal::EvpPkeyPtr key, internal::MakeKey(kind));
   return internal::ToPem(key.get());
@@ -89,6 +91,7 @@ absl::StatusOr<std::string> CreatePrivateKey(SigningKeyKind kind) {
 
 absl::StatusOr<std::string> CreateCertificateRequest(std::string_view key_pem,
                                                      std::string_view challenge) {
+  KeepOpenSslAtExit();
   ERR_clear_error();
   SOTTO_ASSIGN_OR_RETURN(const internal::EvpPkeyPtr key, internal::PrivateKeyFromPem(key_pem));
   const internal::X509ReqPtr request(X509_REQ_new());

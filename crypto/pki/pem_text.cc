@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/utf16.h"
 
@@ -58,6 +59,7 @@ bool PemBlock::IsSealed() const {
 }
 
 PemText::PemText(std::string_view text) {
+  KeepOpenSslAtExit();
   if (const std::optional<Utf16Text> wide = MarkedUtf16(text)) narrow_ = ToUtf8(*wide);
   if (IsDer(text)) {
     blocks_.push_back({{}, text, 1});

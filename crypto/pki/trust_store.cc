@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "crypto/openssl_exit.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/issuer_pool.h"
@@ -429,6 +430,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   trust->issuers_ = issuers ? std::move(issuers) : MakeIssuerPool();
   trust->cluster_ = cluster;
   trust->generation_ = generation;
+  KeepOpenSslAtExit();
   // Never the system's roots: any public CA could then make members.
   trust->native_->store.reset(X509_STORE_new());
   if (!trust->native_->store) return unreadable("out of memory");

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {
@@ -22,6 +23,7 @@ std::string LinkerError() {
 ClientLibrary::ClientLibrary(const char* file, const char* package)
     : file_(file), package_(package), handle_(dlopen(file, RTLD_NOW | RTLD_LOCAL)) {
   if (handle_ == nullptr) Fail(LinkerError());
+  KeepOpenSslAtExit();  // the client may be the first to use OpenSSL
 }
 
 void* ClientLibrary::Address(const char* name) {
