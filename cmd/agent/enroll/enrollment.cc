@@ -325,6 +325,14 @@ absl::Status CompleteOptions(AgentOptions* options) {
              "gossip.profile sets no timers without a token. Set gossip.protocol instead"}}});
     }
     if (config.store.url.empty()) config.store.url = OwnStoreUrl(config);
+    if (options->log && IsServerStore(config) && !config.discovery.enabled &&
+        config.gossip.join.empty()) {
+      options->log({LogLevel::kWarn,
+                    "discovery_disabled",
+                    {{"message",
+                      "this node does not look for members in its database, and has no seed nodes, "
+                      "so it may stay alone. Set discovery.enabled or gossip.join"}}});
+    }
     return absl::OkStatus();
   }
   const absl::Cleanup wipe = [options] { WipeText(&options->token); };

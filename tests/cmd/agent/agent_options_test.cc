@@ -73,6 +73,29 @@ TEST_F(AgentStart, WarnsOfAProfileThatHasNoEffect) {
   EXPECT_EQ(warnings, 1);
 }
 
+TEST_F(AgentStart, WarnsIfItCannotFindTheMembersOfASharedDatabase) {
+  options_.token.clear();
+  options_.node.cluster = "edge";
+  options_.tls.ca = options_.tls.cert = options_.tls.key = folder_.File("missing");
+  const auto warns = [this] {
+    bool has_warned = false;
+    AgentOptions options = options_;
+    options.log = [&](const LogRecord& record) {
+      has_warned = has_warned || record.event == "discovery_disabled";
+    };
+    EXPECT_FALSE(Agent::Start(options).ok());
+    return has_warned;
+  };
+  EXPECT_FALSE(warns());
+  options_.store.url = "postgres://app@/app?host=" + folder_.path();
+  EXPECT_TRUE(warns());
+  options_.discovery.enabled = true;
+  EXPECT_FALSE(warns());
+  options_.discovery.enabled = false;
+  options_.gossip.join = {"127.0.0.1:1"};
+  EXPECT_FALSE(warns());
+}
+
 TEST_F(AgentStart, NamesTheBadOptionBeforeItUsesTheToken) {
   struct Case {
     std::function<void(AgentOptions&)> spoil;
