@@ -41,6 +41,8 @@ bool HardenProcess() {
 #endif
   // A reader that goes away is an error of one write, not the end of the daemon.
   std::signal(SIGPIPE, SIG_IGN);
+  // If the parent ignored SIGCHLD, the exit status of every check would be lost.
+  std::signal(SIGCHLD, SIG_DFL);
   IgnoreOpenSslConfig();
   ClearDatabaseVariables();
   return InitSecureHeap();

@@ -12,11 +12,13 @@
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/subprocess.h"
 
 namespace sotto {
@@ -28,6 +30,54 @@ using std::chrono::milliseconds;
 constexpr size_t kErrorTextBytesMax = 1024;
 // A program that has ended may have left its pipes to others of its group, which are being killed.
 constexpr milliseconds kDrainMax{200};
+
+// A child that leads a process group. An embedding program may reap it at any time, after which its
+// process id can be reused. So the id is used only on older kernels, and only after a check.
+class GroupLeader {
+ public:
+  GroupLeader() = default;
+  explicit GroupLeader(pid_t pid)
+      : pid_(pid), pidfd_(static_cast<int>(syscall(SYS_pidfd_open, pid, 0))) {
+    if (!Peek()) pidfd_.Reset();
+  }
+
+  // Readable once the child has exited. Negative before Linux 5.3, or if it was reaped at once.
+  int fd() const { return pidfd_.get(); }
+
+  bool HasExited() {
+    const std::optional<siginfo_t> info = Peek();
+    return !info || info->si_pid != 0;
+  }
+
+  void SignalGroup(int number) {
+    constexpr unsigned kToGroup = 4;  // PIDFD_SIGNAL_PROCESS_GROUP, from Linux 6.9
+    if (pidfd_.ok() && syscall(SYS_pidfd_send_signal, fd(), number, nullptr, kToGroup) == 0) return;
+    if (Peek()) kill(-pid_, number);
+  }
+
+  // Empty if the exit status is lost.
+  std::optional<siginfo_t> Reap() { return Wait(WEXITED); }
+
+ private:
+  std::optional<siginfo_t> Peek() { return Wait(WEXITED | WNOHANG | WNOWAIT); }
+
+  std::optional<siginfo_t> Wait(int options) {
+    constexpr auto kByPidfd = static_cast<idtype_t>(3);  // P_PIDFD, from Linux 5.4
+    while (!is_lost_) {
+      siginfo_t info{};
+      if (pidfd_.ok() && waitid(kByPidfd, static_cast<id_t>(fd()), &info, options) == 0)
+        return info;
+      const bool needs_pid = !pidfd_.ok() || errno == EINVAL;
+      if (needs_pid && waitid(P_PID, static_cast<id_t>(pid_), &info, options) == 0) return info;
+      is_lost_ = errno != EINTR;
+    }
+    return std::nullopt;
+  }
+
+  pid_t pid_ = -1;
+  Descriptor pidfd_;
+  bool is_lost_ = false;
+};
 
 class Run {
  public:
@@ -43,10 +93,10 @@ class Run {
     const Clock::time_point limit = Clock::now() + run_.timeout;
     Watch(limit);
     if (!ended_) EndGroup();
-    // Nobody of the group outlives the program: it is a zombie still, so its number is its own.
-    kill(-pid_, SIGKILL);
+    // No process of the group outlives the program.
+    child_.SignalGroup(SIGKILL);
     Drain();
-    Judge(WaitForSubprocess(pid_));
+    Judge(child_.Reap());
     return std::move(result_);
   }
 
@@ -75,8 +125,7 @@ class Run {
         .dies_with_parent = true,
     });
     if (child.error != 0) return child.error;
-    pid_ = child.pid;
-    pidfd_ = Descriptor(static_cast<int>(syscall(SYS_pidfd_open, pid_, 0)));
+    child_ = GroupLeader(child.pid);
     in_ = std::move(in.write);
     out_ = std::move(out.read);
     err_ = std::move(err.read);
@@ -103,15 +152,15 @@ class Run {
 
   void Poll(milliseconds patience) {
     if (in_.ok() && written_ == run_.input.size()) in_.Reset();
-    std::array<pollfd, 5> fds{pollfd{pidfd_.get(), POLLIN, 0}, pollfd{out_.get(), POLLIN, 0},
+    std::array<pollfd, 5> fds{pollfd{child_.fd(), POLLIN, 0}, pollfd{out_.get(), POLLIN, 0},
                               pollfd{err_.get(), POLLIN, 0}, pollfd{in_.get(), POLLOUT, 0},
                               pollfd{ending_ ? -1 : stop_.fd(), POLLIN, 0}};
-    const auto wait = std::min<int64_t>(patience.count(), pidfd_.ok() ? 60'000 : 20);
+    const auto wait = std::min<int64_t>(patience.count(), child_.fd() >= 0 ? 60'000 : 20);
     if (poll(fds.data(), fds.size(), static_cast<int>(wait)) < 0) return;
     if (fds[3].revents != 0) Feed();
     if (fds[1].revents != 0) ReadOutput();
     if (fds[2].revents != 0) ReadErrors();
-    ended_ = pidfd_.ok() ? (fds[0].revents & POLLIN) != 0 : HasExited();
+    ended_ = child_.fd() >= 0 ? (fds[0].revents & POLLIN) != 0 : child_.HasExited();
     if (fds[4].revents != 0 && why_.ok()) {
       why_ = CodedError(absl::StatusCode::kCancelled, codes::kHandlerStopped,
                         absl::StrCat(run_.argv.front(),
@@ -120,14 +169,8 @@ class Run {
     }
   }
 
-  // For kernels before Linux 5.3, which have no pidfd. It does not reap the process.
-  bool HasExited() const {
-    siginfo_t info{};
-    return waitid(P_PID, static_cast<id_t>(pid_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 ||
-           info.si_pid != 0;
-  }
-
   void Feed() {
+    const NoSigpipe no_sigpipe;
     const std::string_view rest = std::string_view(run_.input).substr(written_);
     const ssize_t n = write(in_.get(), rest.data(), rest.size());
     if (n > 0) {
@@ -172,10 +215,10 @@ class Run {
   // SIGTERM, and SIGKILL for whoever does not heed it.
   void EndGroup() {
     ending_ = true;
-    kill(-pid_, SIGTERM);
+    child_.SignalGroup(SIGTERM);
     Watch(Clock::now() + run_.grace);
     if (ended_) return;
-    kill(-pid_, SIGKILL);
+    child_.SignalGroup(SIGKILL);
     Watch(Clock::now() + std::chrono::hours(1));  // SIGKILL cannot be refused
   }
 
@@ -191,17 +234,22 @@ class Run {
     }
   }
 
-  void Judge(int status) {
+  void Judge(const std::optional<siginfo_t>& end) {
     if (!why_.ok()) {
       result_.status = why_;
-    } else if (WIFSIGNALED(status)) {
+    } else if (!end) {
       result_.status =
           CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
-                     absl::StrCat(run_.argv.front(), ": killed by signal ", WTERMSIG(status)));
-    } else if (WEXITSTATUS(status) != 0) {
+                     absl::StrCat(run_.argv.front(),
+                                  ": the exit status is lost, because this process ignores SIGCHLD "
+                                  "or reaps all children. It must wait only for its own children"));
+    } else if (end->si_code != CLD_EXITED) {
       result_.status =
           CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
-                     absl::StrCat(run_.argv.front(), ": exit code ", WEXITSTATUS(status)));
+                     absl::StrCat(run_.argv.front(), ": killed by signal ", end->si_status));
+    } else if (end->si_status != 0) {
+      result_.status = CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
+                                  absl::StrCat(run_.argv.front(), ": exit code ", end->si_status));
     }
     if (!result_.status.ok() && !run_.truncates_output) result_.output.clear();
   }
@@ -210,8 +258,8 @@ class Run {
   const StopSignal& stop_;
   ProgramResult result_;
   absl::Status why_;  // what we ended it for
-  pid_t pid_ = -1;
-  Descriptor pidfd_, in_, out_, err_;
+  GroupLeader child_;
+  Descriptor in_, out_, err_;
   size_t written_ = 0;
   bool ended_ = false;
   bool ending_ = false;

@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "gossip/base/no_sigpipe.h"
 #include "gossip/base/thread_name.h"
 
 namespace sotto {
@@ -155,6 +156,7 @@ class LineWriter {
     line += text;
     line += '\n';
     std::string_view rest = line;
+    const NoSigpipe no_sigpipe;
     while (!rest.empty()) {
       const ssize_t written = write(fd_, rest.data(), rest.size());
       if (written > 0) {

@@ -14,6 +14,7 @@
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/tls_handshake_internal.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/no_sigpipe.h"
 #include "store/files/file_rules.h"
 #include "store/sql/store_url.h"
 
@@ -140,17 +141,20 @@ CheckTls::CheckTls(int fd, const ServiceCheck& check, const Endpoint& target)
 CheckTls::Step CheckTls::Handshake() {
   if (!setup_error_.empty()) return {.error = setup_error_};
   ERR_clear_error();
+  const NoSigpipe no_sigpipe;
   return Finish(SSL_connect(ssl_.get()), 0);
 }
 
 CheckTls::Step CheckTls::Write(std::string_view bytes) {
   size_t count = 0;
+  const NoSigpipe no_sigpipe;
   const int result = SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &count);
   return Finish(result, count);
 }
 
 CheckTls::Step CheckTls::Read(std::span<char> buffer) {
   size_t count = 0;
+  const NoSigpipe no_sigpipe;
   const int result = SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &count);
   return Finish(result, count);
 }
