@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <boost/json.hpp>
 #include <chrono>
 #include <condition_variable>
@@ -63,8 +64,6 @@ bool IsRunning(const std::string& pid_text) {
 
 class HandlerTest : public testing::Test {
  protected:
-  HandlerTest() { signal(SIGPIPE, SIG_IGN); }
-
   std::string Script(const std::string& name, const std::string& body) {
     const std::string path = dir_.File(name);
     std::ofstream(path) << "#!/bin/sh\n" << body << "\n";
@@ -141,6 +140,33 @@ TEST_F(HandlerTest, HowItEndedIsTold) {
   std::ofstream(dir_.File("program")) << "#!/no/such/shell\n";
   missing.argv[0] = dir_.File("program");
   EXPECT_THAT(RunProgram(missing, stop_).status, HasCode("HANDLER_NOT_STARTED"));
+}
+
+TEST_F(HandlerTest, ALostExitStatusIsAFailure) {
+  const auto before = std::signal(SIGCHLD, SIG_IGN);
+  const ProgramResult lost = RunProgram(Of("echo it broke >&2; exit 3"), stop_);
+  ProgramRun slow = Of("exec sleep 600");
+  slow.timeout = std::chrono::milliseconds(50);
+  EXPECT_THAT(RunProgram(slow, stop_).status, HasCode("HANDLER_TIMEOUT"));
+  std::signal(SIGCHLD, before);
+  EXPECT_THAT(lost.status, HasCode("HANDLER_FAILED"));
+  EXPECT_THAT(std::string(lost.status.message()), HasSubstr("ignores SIGCHLD or reaps all"));
+  EXPECT_EQ(lost.error_text, "it broke\n");
+}
+
+TEST_F(HandlerTest, AFailureNeverPassesWhileAnotherThreadReapsAllChildren) {
+  std::atomic<bool> is_done = false;
+  std::thread reaper([&] {
+    while (!is_done) {
+      if (waitpid(-1, nullptr, 0) < 0) std::this_thread::yield();
+    }
+  });
+  const ProgramRun run = Of("exit 3");
+  for (int i = 0; i < 20; ++i) {
+    EXPECT_THAT(RunProgram(run, stop_).status, HasCode("HANDLER_FAILED"));
+  }
+  is_done = true;
+  reaper.join();
 }
 
 TEST_F(HandlerTest, InputThatNobodyReadsAndMuchOfBothDoNotHang) {
