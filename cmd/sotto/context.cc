@@ -17,6 +17,7 @@
 #include "cmd/config/config.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/container/image_advice.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/run_lock_file.h"
@@ -188,6 +189,7 @@ int Context::Fail(const Complaint& complaint) {
       if (label == "do") text = advice;
     }
   }
+  shown = WithEmbeddedAdvice(*this, std::move(shown));
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";
   std::vector<std::string> message = SplitLines(shown.message);
   if (message.empty()) message.emplace_back("the command failed without an error message");

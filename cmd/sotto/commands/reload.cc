@@ -4,6 +4,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
@@ -25,6 +26,7 @@ int RunReload(Context& context) {
   if (!applied.empty()) sentence += " Applied: " + applied + ".";
   if (!pending.empty()) sentence += " Restart sottod to apply: " + pending + ".";
   if (applied.empty() && pending.empty()) sentence += " Nothing has changed.";
+  if (EmbeddedConfigPath(context)) sentence = RewordForEmbedded(sentence);
   return PrintDone(context, *envelope, sentence);
 }
 

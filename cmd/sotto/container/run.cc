@@ -39,6 +39,7 @@
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -230,6 +231,12 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
   SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
   SOTTO_RETURN_IF_ERROR(CheckSameNode(host, flags));
   const Config::Node& node = host.config.node;
+  if (host.daemon.is_embedded) {
+    return UsageError(
+        "the node in " + flags.host.dir + " belongs to a program that embeds it",
+        "Start that program. To run the node with sottod instead, stop the program and delete " +
+            StateDirectory(node.state_dir).PathOf(StateFile::kEmbedded) + ".");
+  }
   if (NodeState::IsInUse(node.state_dir)) return DirectoryInUse(flags.host.dir);
   const bool is_member = !access.tokens.empty() && !access.is_issuer();
   if (is_member && (is_locked_out || IsRejoinUnfinished(host.config))) {

@@ -65,6 +65,8 @@ absl::StatusOr<Host> FindHost(const Context& context, const std::string& dir) {
     host.daemon = FindDaemon(host.config);
   }
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, dir, host.config.admin.socket));
+  SOTTO_RETURN_IF_ERROR(CheckNoEmbedderRuns(host.config.node.state_dir, host.daemon));
+  if (host.daemon.is_embedded) host.place.unit.clear();
   for (const std::string& path : {host.place.folder, host.config.node.state_dir}) {
     if (host.has_node && access(path.c_str(), W_OK) != 0 && errno != ENOENT) {
       return SystemError(codes::kFolderUnwritable, "write to " + path);

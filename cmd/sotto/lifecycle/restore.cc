@@ -106,6 +106,7 @@ absl::StatusOr<RestorePlan> Prepare(Context& context, const RestoreFlags& flags,
                                     const HostPlace& place) {
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, place.socket));
   SOTTO_RETURN_IF_ERROR(CheckSocketPath(place.socket));
+  SOTTO_RETURN_IF_ERROR(CheckNoEmbedderRuns(place.state_dir));
   SOTTO_ASSIGN_OR_RETURN(const Archive archive, ReadArchive(context, flags.file));
   absl::StatusOr<RestorePlan> plan = PlanRestore(archive, place);
   SOTTO_RETURN_IF_ERROR(plan.ok() ? CheckVacant(place, *plan) : CheckVacant(place, {}));
@@ -207,7 +208,7 @@ void AwaitLocks(Context& context, const RestoreFlags& flags, const HostPlace& pl
   if (config.ok()) AwaitRestoredVote(context, ApiClient(config->admin.socket, 2));
 }
 
-int RunRestore(Context& context, const RestoreFlags& flags) {
+int RunRestore(Context& context, RestoreFlags flags) {
   const absl::StatusOr<HostPlace> place = DefaultPlace(context, flags.dir);
   if (!place.ok()) return context.Fail(place.status());
   const absl::StatusOr<RestorePlan> plan = Prepare(context, flags, *place);
@@ -216,6 +217,7 @@ int RunRestore(Context& context, const RestoreFlags& flags) {
   const absl::Status written = WriteFiles(*plan, *place);
   if (!written.ok()) return context.Fail(written);
   for (const std::string& note : plan->notes) context.Note(note);
+  if (place->IsEmbedded()) flags.no_start = true;
   const absl::Status started = Start(context, flags, *place);
   if (!started.ok()) {
     Complaint complaint = ComplaintOf(started);
@@ -226,7 +228,7 @@ int RunRestore(Context& context, const RestoreFlags& flags) {
       complaint.Add("do", ToolFor(*place) + " config check");
     }
     return context.Fail(complaint.Add("state", "The files are restored, but sottod is not running.")
-                            .Add("do", "After fixing the cause, run: " + StartCommand(*place)));
+                            .Add("do", StartInstruction(*place, "After fixing the cause, run: ")));
   }
   AwaitLocks(context, flags, *place);
   const Config::Node& node = plan->config.node;
@@ -238,7 +240,7 @@ int RunRestore(Context& context, const RestoreFlags& flags) {
   return PrintDone(
       context, LocalEnvelope("sotto.restore/1", data),
       "Restored " + node.name + " of cluster " + node.cluster +
-          (flags.no_start ? ". Start it with: " + StartCommand(*place)
+          (flags.no_start ? ". " + StartInstruction(*place, "Start it with: ")
                           : " and started sottod. Check it with: " + ToolFor(*place) + " status"));
 }
 

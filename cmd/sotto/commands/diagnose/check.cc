@@ -20,6 +20,7 @@
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -265,7 +266,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   const auto status = client->Call(api::kGetStatus);
   if (!status.ok()) {
     // A stopped daemon is CRITICAL. Other errors do not prove a fault, so they are UNKNOWN.
-    const Complaint complaint = ComplaintOf(status.status());
+    const Complaint complaint = WithEmbeddedAdvice(context, ComplaintOf(status.status()));
     return TellFailure(context, complaint.code == codes::kDaemonUnreachable ? kCritical : kUnknown,
                        complaint);
   }

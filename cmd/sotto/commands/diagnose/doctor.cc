@@ -31,6 +31,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/ping_timeout.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -460,6 +461,18 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   return finding;
 }
 
+void AdaptToEmbedded(const Context& context, Finding* finding) {
+  const Complaint complaint = WithEmbeddedAdvice(
+      context, {kExitFailed, finding->error_code, finding->text, {{"do", finding->fix}}});
+  finding->text = RewordForEmbedded(complaint.message);
+  finding->fix = RewordForEmbedded(complaint.lines.front().second);
+  for (api::Finding& one : finding->more) {
+    one.text = RewordForEmbedded(one.text);
+    if (!one.command.empty()) one.command = RewordForEmbedded(RemedyLine(one));
+    one.remedy.clear();
+  }
+}
+
 // The table shows each problem once, although several checks can meet it.
 ListView DoctorView(const Doctor& doctor, const json::array& rows, std::vector<Finding> results) {
   for (Finding& result : results) {
@@ -486,6 +499,8 @@ ListView DoctorView(const Doctor& doctor, const json::array& rows, std::vector<F
 }
 
 int Examine(Context& context, const std::string& only) {
+  const std::optional<std::string> embedded_config = EmbeddedConfigPath(context);
+  if (embedded_config && context.flags().config.empty()) context.flags().config = *embedded_config;
   const auto client = context.Client();
   // Without a readable configuration, the daemon's socket is unknown.
   Doctor doctor(context, client.ok() ? *client : ApiClient("", 1));
@@ -510,7 +525,8 @@ int Examine(Context& context, const std::string& only) {
         ("," + only + ",").find("," + std::string(check.name) + ",") == std::string::npos) {
       continue;
     }
-    const Finding& finding = results.emplace_back(RunDoctorCheck(check, &is_daemon_lost));
+    Finding& finding = results.emplace_back(RunDoctorCheck(check, &is_daemon_lost));
+    if (embedded_config) AdaptToEmbedded(context, &finding);
     std::string text = finding.text;
     for (const api::Finding& one : finding.more) text += "; " + FindingLine(one);
     failures += finding.level == Level::kFailure;

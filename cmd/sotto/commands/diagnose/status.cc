@@ -11,6 +11,7 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/members/member_list.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -141,11 +142,14 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   const std::vector<api::Handler>& handlers = data.handlers;
   if (!handlers.empty()) line("handlers", HandlersText(handlers));
   const uint64_t pid = data.pid;
-  line("sottod",
+  const bool is_embedded = EmbeddedConfigPath(context).has_value();
+  line(is_embedded ? "embedded" : "sottod",
        data.version + ", pid " + std::to_string(pid) + ", up " + HumanDuration(data.up_s));
   for (const api::Finding& finding : api::FindingsIn(data)) {
-    out << Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding)) << '\n';
-    if (!finding.command.empty()) out << "  do  " << Escape(RemedyLine(finding)) << '\n';
+    std::string text =
+        Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding));
+    if (!finding.command.empty()) text += "\n  do  " + Escape(RemedyLine(finding));
+    out << (is_embedded ? RewordForEmbedded(text) : text) << '\n';
   }
   const auto& refusals = data.refusals;
   if (refusals.empty()) return;

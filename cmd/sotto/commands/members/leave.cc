@@ -7,6 +7,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/cost_prompt.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
@@ -23,8 +24,10 @@ int RunLeave(Context& context, bool may_stop_locks) {
   CostPrompt cost(context);
   cost.OmitVoterWarnings();
   cost.Preview(*client, {.leave = true});
-  if (!context.Confirm("The node at " + client->socket_path() +
-                       " will leave its cluster, and sottod will stop. Continue?")) {
+  const bool is_embedded = EmbeddedConfigPath(context).has_value();
+  if (!context.Confirm("The node at " + client->socket_path() + " will leave its cluster, and " +
+                       (is_embedded ? "its program may stop" : "sottod will stop") +
+                       ". Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
   const double deadline = context.TimeoutOr(10);
@@ -40,8 +43,10 @@ int RunLeave(Context& context, bool may_stop_locks) {
                 node +
                     (heard ? " left the cluster."
                            : " announced that it is leaving, but no member confirmed it.") +
-                    " sottod is stopping.");
-  context.Note(api::LeaveAdvice(api::SetupOf(client->socket_path())));
+                    (is_embedded ? "" : " sottod is stopping."));
+  context.Note(is_embedded ? "The node can rejoin when its program starts again. To remove it for "
+                             "good, stop the program and use `sotto reset`."
+                           : api::LeaveAdvice(api::SetupOf(client->socket_path())));
   return exit == kExitOk && !heard ? kExitPartial : exit;
 }
 

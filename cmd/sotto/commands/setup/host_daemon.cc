@@ -17,6 +17,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "store/files/node_state.h"
+#include "store/files/state_directory.h"
 
 namespace sotto::cli {
 namespace {
@@ -71,19 +72,34 @@ std::vector<std::string> SetFlagsOf(pid_t pid) {
 // A process that has exited has no command line, even while its parent has not collected it.
 bool IsRunning(pid_t pid) { return pid > 0 && !ReadProc(pid, "cmdline", '\0').empty(); }
 
+// A lost state directory takes the mark with it. Only the name of the process is left then.
+bool IsUnmarkedEmbedder(const StateDirectory& state, pid_t pid) {
+  if (state.Has(StateFile::kLock)) return false;
+  const std::vector<std::string> words = ReadProc(pid, "cmdline", '\0');
+  return !words.empty() && words[0].find("sottod", words[0].rfind('/') + 1) == std::string::npos;
+}
+
 }  // namespace
 
 HostDaemon FindDaemon(const Config& config) {
   const pid_t pid = ListenerOf(config.admin.socket);
-  if (pid <= 0) return {};
+  const StateDirectory state(config.node.state_dir);
+  HostDaemon daemon;
+  daemon.is_embedded = state.IsEmbedded();
+  if (pid <= 0) return daemon;
   const api::ApiClient client(config.admin.socket, kAskWithinS);
   const auto status = client.Call(api::kGetStatus);
   // Another node on this machine may use the same default socket.
   const bool is_ours = status.ok() ? status->data.node == config.node.name &&
                                          status->data.cluster == config.node.cluster
                                    : NodeState::IsInUse(config.node.state_dir);
-  if (!is_ours) return {};
-  HostDaemon daemon{pid, UnitOf(pid), SetFlagsOf(pid)};
+  if (!is_ours) return daemon;
+  daemon.pid = pid;
+  daemon.is_embedded = daemon.is_embedded || IsUnmarkedEmbedder(state, pid);
+  if (!daemon.is_embedded) {
+    daemon.unit = UnitOf(pid);
+    daemon.sets = SetFlagsOf(pid);
+  }
   if (!status.ok() || status->data.health == "critical") return daemon;
   const auto members = client.Call(api::kGetMembers);
   if (!members.ok()) return daemon;
@@ -94,7 +110,21 @@ HostDaemon FindDaemon(const Config& config) {
   return daemon;
 }
 
+absl::Status CheckNoEmbedderRuns(const std::string& state_dir, const HostDaemon& daemon) {
+  const bool runs = (daemon.is_embedded && daemon.pid != 0) ||
+                    (StateDirectory(state_dir).IsEmbedded() && NodeState::IsInUse(state_dir));
+  if (!runs) return absl::OkStatus();
+  const std::string process = daemon.pid == 0 ? "" : absl::StrCat(" (pid ", daemon.pid, ")");
+  const absl::Status status = CodedError(
+      absl::StatusCode::kAlreadyExists, codes::kStateInUse,
+      "a running program" + process + " uses " + state_dir + ", and nothing was changed");
+  return WithLine(
+      WithLine(status, "why", "That program embeds the node, so sotto does not stop it."), "do",
+      "Stop the program, then run the same command again.");
+}
+
 absl::Status StopDaemon(const Config& config, const HostDaemon& daemon) {
+  if (daemon.is_embedded) return CheckNoEmbedderRuns(config.node.state_dir, daemon);
   if (!daemon.unit.empty()) RunProgram({"systemctl", "stop", daemon.unit});
   // A daemon that is already exiting has closed its socket, so it has no known process id.
   bool may_stop = true;

@@ -19,12 +19,16 @@ struct HostDaemon {
   std::string unit;               // the systemd service that runs it; empty: none
   std::vector<std::string> sets;  // the values of its --set flags
   bool has_peers = false;         // it sees another live member
+  bool is_embedded = false;       // the node belongs to another program, which may be stopped
 };
 
 HostDaemon FindDaemon(const Config& config);
 
+// STATE_IN_USE if another program runs the node. Only the operator may stop that program.
+absl::Status CheckNoEmbedderRuns(const std::string& state_dir, const HostDaemon& daemon = {});
+
 // Lets the daemon leave gracefully and waits until the state directory is free. OK if none runs.
-// STATE_IN_USE: the daemon could not be found or stopped.
+// STATE_IN_USE: the daemon could not be found or stopped, or it is embedded.
 absl::Status StopDaemon(const Config& config, const HostDaemon& daemon);
 
 }  // namespace sotto::cli

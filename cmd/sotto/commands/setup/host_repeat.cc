@@ -77,7 +77,7 @@ absl::StatusOr<ConfiguredHost> FindConfiguredHost(const std::string& config_path
   host.place.sets = host.daemon.sets;
   // A service that fails at every start has no process to find.
   const bool is_unit_down = host.daemon.pid == 0 && host.place.is_service && HasSystemd();
-  host.place.unit = is_unit_down ? "sottod" : host.daemon.unit;
+  host.place.unit = is_unit_down && !host.daemon.is_embedded ? "sottod" : host.daemon.unit;
   return host;
 }
 
@@ -144,6 +144,10 @@ absl::StatusOr<bool> Resume(Context& context, const ConfiguredHost& host,
                  host.config.store.password_file + ", which sottod keeps using.");
   }
   if (options.no_start || NodeState::IsInUse(host.config.node.state_dir)) return false;
+  if (host.daemon.is_embedded) {
+    if (host.daemon.pid == 0) context.Note(StartInstruction(host.place, ""));
+    return false;
+  }
   if (!host.place.unit.empty()) RunProgram({"systemctl", "enable", "--quiet", host.place.unit});
   SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
   return true;

@@ -197,6 +197,8 @@ absl::Status StartUnit(const HostPlace& place) {
 
 }  // namespace
 
+bool HostPlace::IsEmbedded() const { return StateDirectory(state_dir).IsEmbedded(); }
+
 bool HasSystemd() { return FileExists("/run/systemd/system"); }
 
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
@@ -222,12 +224,11 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
     SOTTO_RETURN_IF_ERROR(MakeFolders(whole, 0700));
   }
   if (!FileExists(place.config)) return place;
-  const std::string start = StartCommand(place);
   return WithLine(
       WithLine(WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kHostSetUp,
                                    place.config + " already exists, and nothing was changed"),
                         "do", "Check the node: " + ToolFor(place) + " status"),
-               "do", "If it is not running: " + start),
+               "do", StartInstruction(place, "If it is not running: ")),
       "do",
       "To run another node on this host, add --dir DIR. To start over: sotto reset" +
           (dir.empty() ? "" : " --dir " + ShellQuote(dir)));
@@ -325,9 +326,16 @@ absl::Status StartHost(Context& context, const HostPlace& place) {
                   "sotto --config " + ShellQuote(place.config) + " config check");
 }
 
-std::string StartCommand(const HostPlace& place) {
-  if (place.unit.empty()) return "sottod --config " + ShellQuote(place.config);
-  return (place.keeps_config ? "systemctl start " : "systemctl enable --now ") + place.unit;
+std::string StartInstruction(const HostPlace& place, const std::string& lead) {
+  if (place.IsEmbedded()) return "Start the program that embeds this node.";
+  if (place.unit.empty()) return lead + "sottod --config " + ShellQuote(place.config);
+  return lead + (place.keeps_config ? "systemctl start " : "systemctl enable --now ") + place.unit;
+}
+
+std::string EmbeddingHint(const HostPlace& place) {
+  if (place.is_service || place.keeps_config || place.IsEmbedded()) return "";
+  return "If your own program embeds sotto::Server, start it with that file instead, as this "
+         "user.\n";
 }
 
 std::string ToolFor(const HostPlace& place) {

@@ -25,6 +25,8 @@ struct HostPlace {
   std::vector<std::string> sets = {};  // values for sottod's --set
 
   std::string Pki(const std::string& file) const { return folder + "/pki/" + file; }
+  // Whether the node belongs to another program. No command starts sottod there.
+  bool IsEmbedded() const;
 };
 
 bool HasSystemd();
@@ -53,8 +55,10 @@ absl::Status CheckFirstConfig(const FirstConfig& first, const std::string& path)
 // that this command wrote is removed, so that the command can be repeated.
 absl::Status StartHost(Context& context, const HostPlace& place);
 
-// The command with which a user starts the node.
-std::string StartCommand(const HostPlace& place);
+// `lead` and the command that starts sottod, or a sentence for an embedded node.
+std::string StartInstruction(const HostPlace& place, const std::string& lead);
+// A further line for a new node in a directory, which may be meant for another program. Else empty.
+std::string EmbeddingHint(const HostPlace& place);
 
 // The command prefix that addresses this node: "sotto", or "sotto --target unix:…".
 std::string ToolFor(const HostPlace& place);

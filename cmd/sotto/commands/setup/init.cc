@@ -269,7 +269,7 @@ absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
   if (used != nullptr) SOTTO_RETURN_IF_ERROR(PrepareKeyRow(context, checked.config, used));
   SOTTO_RETURN_IF_ERROR(RecordSetup(checked.config, RequestOf(flags)));
   SOTTO_RETURN_IF_ERROR(WriteFirstConfig(first, place.config, /*create_store=*/true));
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  if (!flags.no_start && !place.IsEmbedded()) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
   if (IsServerStore(checked.config) && checked.config.store.when_down == "cached" &&
       checked.config.encryption.kek.empty()) {
     context.Note(
@@ -346,8 +346,8 @@ int PrintNotStarted(Context& context, const InitFlags& flags, const Founded& fou
                                                                      {"token", nullptr},
                                                                      {"changed", true}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    out << FoundedLine(flags, name) << ". Start it with:\n  " << StartCommand(place) << '\n'
-        << founded.address_choice << RecoveryLine(recovery)
+    out << FoundedLine(flags, name) << ". " << StartInstruction(place, "Start it with:\n  ") << '\n'
+        << EmbeddingHint(place) << founded.address_choice << RecoveryLine(recovery)
         << "When the node is running, create a token for other hosts:\n  " << ToolFor(place)
         << " invite --hosts " << flags.hosts << '\n';
   });
@@ -364,7 +364,9 @@ int RunInit(Context& context, const InitFlags& flags) {
   }
   const absl::StatusOr<Founded> founded = Found(context, flags);
   if (!founded.ok()) return context.Fail(founded.status());
-  if (flags.no_start) return PrintNotStarted(context, flags, *founded);
+  if (flags.no_start || founded->place.IsEmbedded()) {
+    return PrintNotStarted(context, flags, *founded);
+  }
   const std::string &name = founded->name, &recovery = founded->recovery;
   if (!founded->place.socket.empty()) context.flags().target = "unix:" + founded->place.socket;
   const auto client = context.Client();

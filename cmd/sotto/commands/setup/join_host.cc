@@ -18,6 +18,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/local_files.h"
+#include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/commands/setup/host_setup.h"
 #include "cmd/sotto/commands/setup/rejoin.h"
@@ -134,6 +135,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
                          flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
   const AuthorityLock one_join_at_a_time(place.folder);
   SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
+  SOTTO_RETURN_IF_ERROR(CheckNoEmbedderRuns(place.state_dir));
   if (NodeState::IsInUse(place.state_dir)) {
     return WithLine(CodedError(absl::StatusCode::kAlreadyExists, codes::kStateInUse,
                                "a running sottod uses " + place.state_dir),
@@ -173,7 +175,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   if (written.ok()) written = WriteHost(place, {ToString(token), flags}, first, joined, key.pem());
   WipeGift(&joined);
   SOTTO_RETURN_IF_ERROR(written);
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
+  if (!flags.no_start && !place.IsEmbedded()) SOTTO_RETURN_IF_ERROR(StartHost(context, place));
   key.Remove();
   JoinedHost host{place, name, std::move(joined)};
   if (flags.bind.empty()) host.address_choice = AddressChoiceText(first.bind, place);
@@ -222,9 +224,8 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
 std::string DoneLine(const JoinedHost& host) {
   const std::string where = host.joined.cluster + " as " + host.name;
   if (host.has_left) {
-    return "This host joined cluster " + where +
-           " and later left it. Nothing was changed. To bring the node back, run: " +
-           StartCommand(host.place);
+    return "This host joined cluster " + where + " and later left it. Nothing was changed. " +
+           StartInstruction(host.place, "To bring the node back, run: ");
   }
   if (host.is_repeat) {
     return "This host has already joined cluster " + where +
@@ -249,7 +250,8 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
   const absl::StatusOr<JoinedHost> host =
       config.empty() ? Join(context, token, flags) : Rejoin(context, config, token, flags);
   if (!host.ok()) return context.Fail(host.status());
-  const bool is_stopped = flags.no_start || host->has_left;
+  const bool is_stopped = flags.no_start || host->has_left ||
+                          (host->place.IsEmbedded() && !NodeState::IsInUse(host->place.state_dir));
   const absl::StatusOr<std::vector<std::string>> members =
       is_stopped ? std::vector<std::string>() : Meet(context, *host);
   if (!members.ok()) return context.Fail(members.status());
@@ -270,10 +272,10 @@ int RunJoinHost(Context& context, const InviteToken& token, const JoinHostFlags&
   return PrintOne(context, envelope, [&](std::ostream& out) {
     if (flags.no_start && context.flags().quiet) return;
     out << Escape(DoneLine(*host));
-    if (flags.no_start && !host->is_repeat) {
-      out << " Start the node with: " << Escape(StartCommand(host->place));
+    if (is_stopped && !host->is_repeat) {
+      out << ' ' << Escape(StartInstruction(host->place, "Start the node with: "));
     }
-    out << '\n' << host->address_choice;
+    out << '\n' << (is_stopped ? EmbeddingHint(host->place) : "") << host->address_choice;
     if (is_stopped) return;
     out << "Members:";
     for (const std::string& member : *members) out << ' ' << member;

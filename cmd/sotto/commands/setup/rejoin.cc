@@ -330,6 +330,7 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
     return Repeat(context, host, request);
   }
   absl::Status allowed = CheckLimitsKept(config, joined);
+  allowed.Update(CheckNoEmbedderRuns(config.node.state_dir, host.daemon));
   if (allowed.ok()) {
     allowed = CheckVoteLoss(context, host, flags, joined, [&] {
       return AskWithKey(token, config.node.name, &key,
@@ -345,7 +346,9 @@ absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_pa
   SOTTO_RETURN_IF_ERROR(InstallAndWipe(config, key, &joined));
   NoteUnusedSettings(context, host, request, joined);
   SOTTO_RETURN_IF_ERROR(RecordSetup(config, request));
-  if (!flags.no_start) SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
+  if (!flags.no_start && !host.daemon.is_embedded) {
+    SOTTO_RETURN_IF_ERROR(StartHost(context, host.place));
+  }
   key.Remove();
   return JoinedHost{host.place, config.node.name, std::move(joined), /*is_rejoin=*/true};
 }
