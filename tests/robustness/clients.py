@@ -26,7 +26,10 @@ numbers = itertools.count(1)  # for messages, state values and subscriptions
 
 
 def resolve(deployment: Deployment, machine: Machine, tag: str = "") -> list[Machine]:
-    """The backends that the machine's DNS server returns."""
+    """The backends that the machine's DNS server returns. An embedder has only the API."""
+    if deployment.is_embedded:
+        instances = machine.api("services?name=web" + (f"&tag={tag}" if tag else ""))
+        return deployment.machines_at(instance["address"] for instance in instances)
     query = _DNS_HEADER + (bytes([len(tag)]) + tag.encode() if tag else b"") + _DNS_QUESTION
     with contextlib.suppress(OSError), socket.socket(type=socket.SOCK_DGRAM) as client:
         client.settimeout(3 * deployment.history.patience)

@@ -37,10 +37,10 @@ def _create_network(schedule: Schedule) -> HostNetwork:
 
 class Deployment:
     def __init__(self, cluster: Cluster, history: History, schedule: Schedule,
-                 old_release: Programs | None) -> None:
+                 old_release: Programs | None, is_embedded: bool) -> None:
         features = schedule.features
         self.cluster, self.history = cluster, history
-        self.features, self.old_release = features, old_release
+        self.features, self.old_release, self.is_embedded = features, old_release, is_embedded
         self.errors: list[str] = []  # exceptions in the test's own threads
         self.is_over = False
         subprocess.run(["mount", "-t", "tmpfs", "-o", "mode=755", "none", ROOT.parent], check=True)

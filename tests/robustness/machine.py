@@ -263,7 +263,7 @@ class Machine:
             self.asked_for_forget = "sotto forget" in done.stderr
             if has_departed := done.returncode in exit_codes:
                 self.stop(sends)
-            else:
+            elif self.daemon:
                 self.cancel(State.DOWN)
                 self.cancel(State.WITHDRAWN)
             return has_departed

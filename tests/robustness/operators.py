@@ -122,8 +122,9 @@ class Operators:
         return flags + (f" --password-file {machine.password}" if self._deployment.database else "")
 
     def _deploy(self, machine: Machine) -> None:
+        if not self._deployment.is_embedded:
+            machine.append_config(f'[dns]\nbind = "{machine.host.address}:{DNS_PORT}"\n')
         machine.append_config(
-            f'[dns]\nbind = "{machine.host.address}:{DNS_PORT}"\n'
             f'[[service]]\nname = "web"\nport = {BACKEND_PORT}\ntags = ["{tag_of(machine.id)}"]\n'
             'weight = 1\ncheck = { tcp = true }\n')
         if "scheduled" in self._deployment.features:
@@ -309,8 +310,11 @@ class Operators:
             return
         machine.was_issuer |= machine.has_ca_key()
         with self._editor:
+            if self._deployment.is_embedded:  # the command does not stop an application
+                machine.stop(signal.SIGTERM)
             if not machine.depart(f"reset --dir {machine.home} {self._timeout}", {0},
                                   sends=signal.SIGTERM):
+                machine.start()
                 return
         machine.is_reset = True
         machine.retire()

@@ -48,6 +48,8 @@ def seeds() -> range:
 
 def plan(options: argparse.Namespace) -> list[Trial]:
     programs = find_programs(options.programs)
+    if options.embedder:
+        programs = programs._replace(sottod=os.path.realpath(options.embedder, strict=True))
     schedules = ({f"schedule-{number}": Schedule.parse(text)
                   for number, text in enumerate(options.schedules, 1)}
                  or {f"seed-{seed}": Schedule.from_seed(seed, options.sites) for seed in seeds()})
@@ -55,7 +57,7 @@ def plan(options: argparse.Namespace) -> list[Trial]:
     old_release = find_old_release() if "old_release" in features else None
     logs = pathlib.Path(tempfile.mkdtemp(prefix="sotto-robustness-"))
     patience = options.patience or (2 if has_sanitizer(programs) else 1)
-    return [Trial(schedule, programs, logs / name, patience, old_release)
+    return [Trial(schedule, programs, logs / name, patience, old_release, bool(options.embedder))
             for name, schedule in schedules.items()]
 
 
@@ -78,7 +80,8 @@ def report(trial: Trial, verdict: Verdict, options: argparse.Namespace) -> None:
     for name, violations in verdict.failures.items():
         print(f"  {name} ({len(violations)})", *violations[:5], sep="\n    ")
     if verdict.failures:
-        print("  replay:", shlex.join([sys.argv[0], f"--programs={options.programs}",
+        embedder = [f"--embedder={options.embedder}"] if options.embedder else []
+        print("  replay:", shlex.join([sys.argv[0], f"--programs={options.programs}", *embedder,
                                        f"--patience={trial.patience:g}", str(trial.schedule)]))
     if verdict.failures or options.keep:
         print(f"  logs: {trial.logs}")
@@ -93,6 +96,8 @@ def main() -> int:
     parser.add_argument("schedules", nargs="*", help="replay these instead of running seeds")
     parser.add_argument("--programs", default=str(BIN), metavar="DIR",
                         help="the directory with sotto and sottod (default: bazel-bin/cmd)")
+    parser.add_argument("--embedder", metavar="PROGRAM",
+                        help="run this build of embedder.cc in place of sottod")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="runs at a time")
     parser.add_argument("--patience", type=float,
                         help="multiplies the time limits (default: 1, or 2 with a sanitizer)")

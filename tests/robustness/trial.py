@@ -55,6 +55,7 @@ class Trial:
     logs: pathlib.Path  # a new directory
     patience: float = 1
     old_release: Programs | None = None
+    is_embedded: bool = False  # programs.sottod is embedder.cc
 
     def run(self) -> Verdict:
         self.logs.mkdir(0o700)
@@ -143,7 +144,7 @@ def _main(trial: Trial) -> None:
     for sanitizer in ("ASAN", "UBSAN", "TSAN"):
         cluster.environment[f"{sanitizer}_OPTIONS"] = "log_path=stderr"
     cluster.environment["ASAN_OPTIONS"] += ":verify_asan_link_order=0"  # for clock_offset.c
-    deployment = Deployment(cluster, history, trial.schedule, trial.old_release)
+    deployment = Deployment(cluster, history, trial.schedule, trial.old_release, trial.is_embedded)
     try:
         _play(trial, deployment)
     except Exception:
