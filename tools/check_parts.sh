@@ -166,6 +166,9 @@ check_robustness() {
   local seed=$(first_seed) count=${SIM_SEEDS:-50} cores=$(nproc)
   local tenth=$(((count + 9) / 10))
   robustness_seeds "no sanitizer" "$seed" "$count" $((2 * cores))
+  build "build the embedder" //tests/robustness:embedder &&
+    SIM_SEED=$seed SIM_SEEDS=$tenth step "robustness, embedded" $((3600 + 300 * tenth)) \
+      tests/robustness/run.py --embedder bazel-bin/tests/robustness/embedder
   robustness_seeds asan $((seed + count)) $tenth "$cores" --config=asan
   robustness_seeds tsan $((seed + count + tenth)) $tenth "$cores" --config=tsan "$(clang_flag)"
 }
@@ -209,6 +212,7 @@ check_kubernetes() {
 }
 
 check_embedding() {
+  tests "the CLI operates embedded servers" 3600 --config=manual //tests/embedding:operation_test
   step "missing libraries, and libraries in another prefix" 900 tests/examples/system_libraries.py
   step "examples from a git URL: Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
     tests/examples/from_git.py
