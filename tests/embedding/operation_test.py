@@ -198,7 +198,7 @@ class OperationTest(unittest.TestCase):
                                    if key["held_here"]})
         cluster.run("a", "issuer", "add", "b", "--yes")
         old_ca = cluster.data("c", "ca", "status")["cas"][0]["fingerprint"]
-        cluster.run("b", "ca", "rotate", "--yes")
+        cluster.run("b", "ca", "rotate", "--recovery", f"{self.folder}/b/new.recovery", "--yes")
         self.assertNotIn(old_ca, [ca["fingerprint"] for ca in cluster.data("c", "ca", "status")["cas"]])
 
     def back_up_and_restore(self):
