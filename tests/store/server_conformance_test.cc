@@ -562,6 +562,16 @@ TEST(ServerConformance, EveryCauseHasItsCode) {
   SOTTO_EXPECT_OK(OpenSystemsTable(server.TcpUrl(database, "localhost", tls), right));
 }
 
+TEST(ServerConformance, APasswordMayContainQuotesAndBackslashes) {
+  const std::string url = Server().SocketUrl(NewStore());
+  StoreOptions options = Within(seconds(20));
+  options.password = "env:QUOTED_PASSWORD";
+  setenv("QUOTED_PASSWORD", R"(a' user='b\)", 1);
+  Server().SetOwnerPassword(IsMysql() ? R"(a'' user=''b\\)" : R"(a'' user=''b\)");
+  SOTTO_EXPECT_OK(OpenSystemsTable(url, options));
+  Server().SetOwnerPassword(DatabaseServer::kPassword);
+}
+
 TEST(ServerConformance, TheEnvironmentHasNoSay) {
   const std::string database = NewStore();
   const TempDir home;
