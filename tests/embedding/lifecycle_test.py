@@ -6,7 +6,7 @@ import shutil
 import unittest
 
 from embedded_cluster import EXAMPLE, EmbeddedCluster
-from local_cluster import BUILT, temporary_directory
+from local_cluster import BUILT, free_port, temporary_directory
 from waiting import LIMIT_S, wait_for
 
 SOTTOD_ADVICE = r"systemctl|journalctl|sottod --config|[Ss]tart sottod"
@@ -63,7 +63,7 @@ class LifecycleTest(unittest.TestCase):
 
     def test_advice_names_the_program(self):
         cluster = self.cluster
-        cluster.configure("a", '[http]\nbind = "127.0.0.1:0"\n')
+        cluster.configure("a", f'[http]\nbind = "127.0.0.1:{free_port()}"\n')
         for command in "reload", "status", "doctor":
             output = cluster.attempt("a", command).stdout
             self.assertIn("estart the program", output)

@@ -22,6 +22,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent.h"
@@ -110,14 +111,21 @@ absl::StatusOr<std::shared_ptr<void>> Running(absl::StatusOr<std::unique_ptr<T>>
   });
 }
 
+void RunSotto(std::vector<std::string> words) {
+  words.insert(words.begin(), "cmd/sotto/sotto");
+  const StartedSubprocess child = StartSubprocess({.argv = std::move(words)});
+  ASSERT_EQ(child.error, 0);
+  ASSERT_EQ(WaitForSubprocess(child.pid), 0);
+}
+
 class Embedding : public ::testing::TestWithParam<std::string> {
  protected:
   void SetUp() override {
-    const StartedSubprocess init =
-        StartSubprocess({.argv = {"cmd/sotto/sotto", "init", "edge", "--dir", dir_.path(), "--name",
-                                  "a", "--bind", "127.0.0.1:0", "--no-start"}});
-    ASSERT_EQ(init.error, 0);
-    ASSERT_EQ(WaitForSubprocess(init.pid), 0);
+    RunSotto({"init", "edge", "--dir", dir_.path(), "--name", "a", "--bind", "127.0.0.1:0",
+              "--no-start"});
+    // A Node does not create the first key.
+    RunSotto({"keys", "generate", "--cluster", "edge", "--to", dir_.File("key")});
+    RunSotto({"--config", dir_.File("sottod.toml"), "keys", "import", "--from", dir_.File("key")});
     std::ofstream(dir_.File("sottod.toml"), std::ios::app)
         << "[[service]]\nname = 'web'\nport = 80\ncheck.run = ['/usr/bin/touch', '" << checked_
         << "']\n";
