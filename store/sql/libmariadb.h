@@ -24,7 +24,11 @@ struct Libmariadb : ClientLibrary {
     struct sigaction before {};
     sigaction(SIGPIPE, nullptr, &before);
     if (mysql_server_init(0, nullptr, nullptr) != 0) Fail("its initialization failed");
-    if (dlsym(RTLD_DEFAULT, "mariadb_connection") == nullptr) sigaction(SIGPIPE, &before, nullptr);
+    struct sigaction after {};
+    sigaction(SIGPIPE, nullptr, &after);
+    if (after.sa_handler == SIG_IGN && dlsym(RTLD_DEFAULT, "mariadb_connection") == nullptr) {
+      sigaction(SIGPIPE, &before, nullptr);
+    }
   }
 
   SOTTO_CLIENT_FUNCTION(mariadb_connection);
