@@ -38,7 +38,11 @@ Complaint WithEmbeddedAdvice(const Context& context, Complaint complaint) {
   const bool is_slow = code == codes::kDaemonTimeout || code == codes::kNodeUnresponsive;
   if ((!is_stopped && !is_slow) || !EmbeddedConfigPath(context)) return complaint;
   complaint.message = RewordForEmbedded(complaint.message);
-  for (auto& line : complaint.lines) line.second = RewordForEmbedded(line.second);
+  for (auto& [label, text] : complaint.lines) {
+    if (label == "why" && code == codes::kDaemonUnreachable) {
+      text = "The program that embeds this node is not running, or has not started its server.";
+    }
+  }
   // Further advice is specific to the command.
   const auto advice =
       std::ranges::find_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
@@ -56,9 +60,7 @@ std::string RewordForEmbedded(const std::string& text) {
                                     {"Start sottod", "Start the program"},
                                     {"start sottod", "start the program"},
                                     {"connect to sottod", "connect to the embedded server"},
-                                    {"answer from sottod", "answer from the embedded server"},
-                                    {"sottod is ", "The program is "},
-                                    {"sottod exited", "The program exited"}});
+                                    {"answer from sottod", "answer from the embedded server"}});
 }
 
 }  // namespace sotto::cli
