@@ -163,7 +163,8 @@ class OperationTest(unittest.TestCase):
         cluster, file = self.cluster, self.cluster.home("b") / "deployed"
         cluster.configure(
             "b", f'[[handler]]\non = ["user_event:deploy"]\nrun = ["/usr/bin/tee", "{file}"]\n'
-            f'[[service]]\nname = "web"\nport = 80\ncheck.run = ["/usr/bin/test", "-s", "{file}"]\n')
+            '[[service]]\nname = "web"\nport = 80\n'
+            f'check.run = ["/usr/bin/test", "-s", "{file}"]\n')
         cluster.run("b", "reload")
         self.assertFalse(cluster.data("b", "services", "--served"))
         cluster.run("a", "event", "deploy", "v2")
@@ -176,7 +177,8 @@ class OperationTest(unittest.TestCase):
         self.network.partition([0, 1, OUTSIDE], [2])
         self.network.apply()
         rotation = cluster.spawn("rotation", cluster.cli("a", "keys", "rotate", "--yes"))
-        self.wait("c is dead", lambda: "dead" in {row["state"] for row in cluster.data("a", "members")})
+        self.wait("c is dead",
+                  lambda: "dead" in {row["state"] for row in cluster.data("a", "members")})
         self.assertEqual(self.keys("c"), before)
         self.network.heal()
         self.assertEqual(rotation.wait(2 * LIMIT_S), 0, cluster.log("rotation"))
@@ -199,7 +201,8 @@ class OperationTest(unittest.TestCase):
         cluster.run("a", "issuer", "add", "b", "--yes")
         old_ca = cluster.data("c", "ca", "status")["cas"][0]["fingerprint"]
         cluster.run("b", "ca", "rotate", "--recovery", f"{self.folder}/b/new.recovery", "--yes")
-        self.assertNotIn(old_ca, [ca["fingerprint"] for ca in cluster.data("c", "ca", "status")["cas"]])
+        self.assertNotIn(old_ca,
+                         [ca["fingerprint"] for ca in cluster.data("c", "ca", "status")["cas"]])
 
     def back_up_and_restore(self):
         cluster, home = self.cluster, str(self.cluster.home("c"))

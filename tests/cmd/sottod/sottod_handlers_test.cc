@@ -143,12 +143,12 @@ TEST_F(HandlerTest, HowItEndedIsTold) {
 }
 
 TEST_F(HandlerTest, ALostExitStatusIsAFailure) {
-  const auto before = std::signal(SIGCHLD, SIG_IGN);
+  const auto before = signal(SIGCHLD, SIG_IGN);
   const ProgramResult lost = RunProgram(Of("echo it broke >&2; exit 3"), stop_);
   ProgramRun slow = Of("exec sleep 600");
   slow.timeout = std::chrono::milliseconds(50);
   EXPECT_THAT(RunProgram(slow, stop_).status, HasCode("HANDLER_TIMEOUT"));
-  std::signal(SIGCHLD, before);
+  signal(SIGCHLD, before);
   EXPECT_THAT(lost.status, HasCode("HANDLER_FAILED"));
   EXPECT_THAT(std::string(lost.status.message()), HasSubstr("ignores SIGCHLD or reaps all"));
   EXPECT_EQ(lost.error_text, "it broke\n");

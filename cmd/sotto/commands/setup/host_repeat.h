@@ -43,7 +43,8 @@ std::vector<std::string> Differences(const ConfiguredHost& host, const SetupRequ
 absl::Status SetUpDifferently(const ConfiguredHost& host,
                               const std::vector<std::string>& differences);
 
-// Starts sottod unless it runs, the node is embedded or --no-start is given. Returns whether it did. Codes of StartHost.
+// Starts sottod unless it runs, the node is embedded or --no-start is given.
+// Returns whether it did. Codes of StartHost.
 absl::StatusOr<bool> Resume(Context& context, const ConfiguredHost& host,
                             const HostOptions& options);
 
