@@ -22,7 +22,8 @@ TABLE = {cells[0].strip("|*` "): (int(cells[2], 8), cells[6])
          for line in (ROOT / "docs/reference/state-files.md").read_text().splitlines()
          if "`" in line and len(cells := line.split(" | ")) == 8}
 # Only an embedded agent, `sotto run`, an interrupted rejoin or a detached start writes these.
-NOT_OF_THIS_DAEMON = {"enrollment", "pki", "preshared-tokens", "rejoin-unfinished", "sottod.log"}
+NOT_OF_THIS_DAEMON = {"enrollment", "pki", "preshared-tokens", "rejoin-unfinished", "sottod.log",
+                      "embedded"}
 # A change of the table must not excuse the loss of these.
 GUARANTEES = {"apart", "evicted", "roster", "key-history", "known-keys", "node.state",
               "invitations", "preshared-tokens", "replaced-ca.pem", "ca-renew", "ca-rejoin"}
