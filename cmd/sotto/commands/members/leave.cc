@@ -44,9 +44,11 @@ int RunLeave(Context& context, bool may_stop_locks) {
                     (heard ? " left the cluster."
                            : " announced that it is leaving, but no member confirmed it.") +
                     (is_embedded ? "" : " sottod is stopping."));
-  context.Note(is_embedded ? "The node can rejoin when its program starts again. To remove it for "
-                             "good, stop the program and use `sotto reset`."
-                           : api::LeaveAdvice(api::SetupOf(client->socket_path())));
+  context.Note(is_embedded
+                   ? "The node can rejoin when its program starts again. To remove it for "
+                     "good, stop the program and use `sotto reset`. Then run `sotto forget " +
+                         node + "` on a member."
+                   : api::LeaveAdvice(api::SetupOf(client->socket_path())));
   return exit == kExitOk && !heard ? kExitPartial : exit;
 }
 
