@@ -17,12 +17,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/server/event_output.h"
+#include "cmd/server/node_backend.h"
 #include "cmd/server/server.h"
 #include "cmd/server/server_host.h"
 #include "cmd/server/server_sockets.h"
-#include "cmd/sottod/event_output.h"
-#include "cmd/sottod/node_backend.h"
-#include "cmd/sottod/services/service_registry.h"
+#include "cmd/server/services/service_registry.h"
 #include "gossip/base/fork_watch.h"
 
 namespace sotto {

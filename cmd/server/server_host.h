@@ -17,8 +17,8 @@
 #include "cmd/agent/agent.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/config/config.h"
+#include "cmd/server/log/log.h"
 #include "cmd/server/server.h"
-#include "cmd/sottod/log/log.h"
 
 namespace sotto {
 

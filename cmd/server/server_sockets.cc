@@ -8,7 +8,7 @@
 #include "cmd/config/http_bind.h"
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_listener.h"
-#include "cmd/sottod/admin/client_limits.h"
+#include "cmd/server/admin/client_limits.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"

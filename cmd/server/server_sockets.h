@@ -14,8 +14,8 @@
 #include "absl/status/status.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/config/config.h"
-#include "cmd/sottod/admin/admin_server.h"
-#include "cmd/sottod/log/log.h"
+#include "cmd/server/admin/admin_server.h"
+#include "cmd/server/log/log.h"
 
 namespace sotto {
 

@@ -12,7 +12,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/health_note.h"
 #include "cmd/config/config.h"
-#include "cmd/sottod/log/log.h"
+#include "cmd/server/log/log.h"
 #include "gossip/node.h"
 
 namespace sotto {

@@ -10,7 +10,7 @@
 #include <memory>
 
 #include "cmd/config/config.h"
-#include "cmd/sottod/log/log.h"
+#include "cmd/server/log/log.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
 

@@ -16,9 +16,9 @@
 #include "absl/status/status.h"
 #include "cmd/agent/agent.h"
 #include "cmd/config/config.h"
+#include "cmd/server/log/log.h"
 #include "cmd/sottod/consul/server.h"
 #include "cmd/sottod/dns/server.h"
-#include "cmd/sottod/log/log.h"
 
 namespace sotto {
 

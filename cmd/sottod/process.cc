@@ -17,8 +17,8 @@
 
 #include "absl/strings/numbers.h"
 #include "cmd/openssl_config.h"
+#include "cmd/server/log/outbox.h"
 #include "cmd/service_manager.h"
-#include "cmd/sottod/log/outbox.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/subprocess.h"
 #include "store/sql/client_variables.h"

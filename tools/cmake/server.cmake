@@ -1,9 +1,7 @@
 # sotto::server is cmd/server/, and the modules of cmd/ that it shares with the programs.
 
 sotto_glob(sotto_server_sources cmd/*.cc)
-list(FILTER sotto_server_sources INCLUDE REGEX "^cmd/((api|codes|config|http|server|sottod)/|[^/]+$)")
-list(FILTER sotto_server_sources EXCLUDE REGEX "^cmd/sottod/(address_watch|command_line|consul|daemon|dns)")
-list(FILTER sotto_server_sources EXCLUDE REGEX "^cmd/sottod/(end_guard|lookup|main|process|self|start)")
+list(FILTER sotto_server_sources INCLUDE REGEX "^cmd/((api|codes|config|http|server)/|[^/]+$)")
 list(REMOVE_ITEM sotto_server_sources cmd/service_manager.cc)
 
 add_library(sotto_server STATIC)

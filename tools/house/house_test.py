@@ -153,7 +153,7 @@ class Rooms(unittest.TestCase):
             self.assertEqual(_includes(name, path.replace(".cc", ".h")), [], (name, path))
 
     def test_tests_may_include_all(self):
-        self.assertEqual(_includes("tests/a.cc", "cmd/sottod/log/log.h"), [])
+        self.assertEqual(_includes("tests/a.cc", "cmd/server/log/log.h"), [])
         self.assertEqual(_includes("gossip/testing/a.cc", "gossip/node.h"), [])
 
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "cmd/sottod/admin/admin_backend.h"
+#include "cmd/server/admin/admin_backend.h"
 #include "gossip/base/coded_error.h"
 
 namespace sotto {

@@ -1,4 +1,4 @@
-#include "cmd/sottod/leases/local_subnet.h"
+#include "cmd/server/leases/local_subnet.h"
 
 #include <gtest/gtest.h>
 

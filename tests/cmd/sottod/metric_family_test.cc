@@ -1,4 +1,4 @@
-#include "cmd/sottod/admin/metric_family.h"
+#include "cmd/server/admin/metric_family.h"
 
 #include <gtest/gtest.h>
 

@@ -8,7 +8,7 @@
 #include <fstream>
 #include <string>
 
-#include "cmd/sottod/admin/metrics.h"
+#include "cmd/server/admin/metrics.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/cmd/sottod/matched_names.h"
 #include "tests/support/find_program.h"

@@ -1,5 +1,5 @@
 // Changes of service instances in the event history.
-#include "cmd/sottod/services/service_events.h"
+#include "cmd/server/services/service_events.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/services/service_json.h"
+#include "cmd/server/services/service_json.h"
 
 namespace sotto {
 namespace {

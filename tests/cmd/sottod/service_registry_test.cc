@@ -1,5 +1,5 @@
 // The service registry with its checks and its file, and the file of the state keys.
-#include "cmd/sottod/services/service_registry.h"
+#include "cmd/server/services/service_registry.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "cmd/agent/document/document_file.h"
-#include "cmd/sottod/services/process_reports.h"
-#include "cmd/sottod/services/state_sync_watch.h"
+#include "cmd/server/services/process_reports.h"
+#include "cmd/server/services/state_sync_watch.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/gossip/node_fixture.h"

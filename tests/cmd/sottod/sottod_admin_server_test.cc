@@ -13,9 +13,9 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/sottod/admin/admin_routes.h"
-#include "cmd/sottod/admin/admin_server.h"
-#include "cmd/sottod/admin/group_access.h"
+#include "cmd/server/admin/admin_routes.h"
+#include "cmd/server/admin/admin_server.h"
+#include "cmd/server/admin/group_access.h"
 #include "tests/cmd/api/api_schema.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/support/status_matchers.h"

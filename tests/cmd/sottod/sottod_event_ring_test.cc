@@ -5,7 +5,7 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/sottod/event_ring.h"
+#include "cmd/server/event_ring.h"
 
 namespace sotto {
 namespace {

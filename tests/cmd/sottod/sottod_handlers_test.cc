@@ -25,9 +25,9 @@
 
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/config/handlers.h"
-#include "cmd/sottod/handlers/handled_events.h"
-#include "cmd/sottod/handlers/handler_process.h"
-#include "cmd/sottod/handlers/handler_runner.h"
+#include "cmd/server/handlers/handled_events.h"
+#include "cmd/server/handlers/handler_process.h"
+#include "cmd/server/handlers/handler_runner.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "tests/support/read_file.h"

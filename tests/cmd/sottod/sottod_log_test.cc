@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "cmd/codes/codes.h"
-#include "cmd/sottod/advice.h"
-#include "cmd/sottod/log/event_log.h"
-#include "cmd/sottod/log/log.h"
+#include "cmd/server/advice.h"
+#include "cmd/server/log/event_log.h"
+#include "cmd/server/log/log.h"
+#include "cmd/server/text.h"
 #include "cmd/sottod/process.h"
-#include "cmd/sottod/text.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "cmd/sottod/admin/metrics.h"
+#include "cmd/server/admin/metrics.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/state_update.h"
 #include "tests/cmd/sottod/fake_backend.h"

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "cmd/http/http_listener.h"
-#include "cmd/sottod/admin/admin_server.h"
-#include "cmd/sottod/admin/health.h"
-#include "cmd/sottod/admin/monitor_handler.h"
+#include "cmd/server/admin/admin_server.h"
+#include "cmd/server/admin/health.h"
+#include "cmd/server/admin/monitor_handler.h"
 #include "gossip/base/coded_error.h"
 #include "tests/cmd/sottod/fake_backend.h"
 #include "tests/support/status_matchers.h"

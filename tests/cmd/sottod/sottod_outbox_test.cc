@@ -14,7 +14,7 @@
 #include <thread>
 
 #include "cmd/config/log_file.h"
-#include "cmd/sottod/log/outbox.h"
+#include "cmd/server/log/outbox.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

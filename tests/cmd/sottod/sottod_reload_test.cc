@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/sottod/reload.h"
+#include "cmd/server/reload.h"
 #include "cmd/sottod/startup.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"

@@ -1,5 +1,5 @@
 // The topic routes on a real node and socket, with limits that sottod does not let a user set.
-#include "cmd/sottod/topics/topic_routes.h"
+#include "cmd/server/topics/topic_routes.h"
 
 #include <gmock/gmock.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "cmd/sottod/admin/admin_socket.h"
+#include "cmd/server/admin/admin_socket.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/unix_http.h"

@@ -1,0 +1,40 @@
+// Helpers that the functions which build API responses share.
+//
+// Threads: any. Errors: none.
+#ifndef SOTTO_CMD_SERVER_ADMIN_JSON_PARTS_H_
+#define SOTTO_CMD_SERVER_ADMIN_JSON_PARTS_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "cmd/agent/health_note.h"
+#include "cmd/api/codec.h"
+#include "cmd/api/routes.h"
+#include "gossip/base/time.h"
+
+namespace sotto {
+
+// Who answers, and when.
+struct Observer {
+  std::string node;
+  int64_t unix_ms = 0;
+};
+
+// Rounds down to tenths of a millisecond, which is enough for a round trip on one machine.
+double Seconds(Duration duration);
+
+api::Envelope EnvelopeOf(const Observer& observer, bool complete);
+
+api::Warnings ToApiWarnings(const std::vector<HealthNote>& warnings);
+
+// The JSON text of a response.
+template <typename R>
+std::string Respond(const R& route, const Observer& observer, const typename R::Data& data,
+                    bool complete = true) {
+  return api::WriteResponse(route, EnvelopeOf(observer, complete), &data);
+}
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SERVER_ADMIN_JSON_PARTS_H_

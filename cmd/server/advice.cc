@@ -1,0 +1,41 @@
+#include "cmd/server/advice.h"
+
+#include <unistd.h>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "cmd/config/address.h"
+#include "cmd/config/service_user.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+
+RealValues RealValuesOf(const Config& config) {
+  RealValues values;
+  for (const std::string& text : config.gossip.bind) {
+    const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
+    if (!address.ok() || address->port == 0) continue;
+    values.emplace_back(absl::StrCat(kDefaultPort), absl::StrCat(address->port));
+    break;
+  }
+  values.emplace_back("/run/sotto/admin.sock", config.admin.socket);
+  values.emplace_back("/run/sotto", FolderOf(config.admin.socket));
+  values.emplace_back("/var/lib/sotto", config.node.state_dir);
+  if (!config.log.file.empty()) {
+    values.emplace_back("/var/log/sotto", FolderOf(config.log.file));
+  }
+  const std::string user = UserName(geteuid());
+  for (const char* option : {"-o ", "sudo -u "}) {
+    values.emplace_back(absl::StrCat(option, "sotto"), option + user);
+  }
+  for (const char* command : {"chown ", "chown -R "}) {
+    values.emplace_back(absl::StrCat(command, "sotto:"), absl::StrCat(command, user, ":"));
+  }
+  return values;
+}
+
+std::string Advise(std::string_view fix, const RealValues& values) {
+  return absl::StrReplaceAll(absl::string_view(fix.data(), fix.size()), values);
+}
+
+}  // namespace sotto

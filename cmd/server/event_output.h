@@ -1,0 +1,48 @@
+// Passes the agent's events to the log, the API's event history and the handlers.
+//
+// Threads: the On methods are the agent's callbacks. Ownership: it must outlive the agent.
+#ifndef SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
+#define SOTTO_CMD_SERVER_EVENT_OUTPUT_H_
+
+#include <memory>
+#include <string>
+
+#include "cmd/agent/agent.h"
+#include "cmd/config/config.h"
+#include "cmd/server/event_ring.h"
+#include "cmd/server/handlers/handled_events.h"
+#include "cmd/server/handlers/handler_runner.h"
+#include "cmd/server/log/log.h"
+
+namespace sotto {
+
+class EventOutput {
+ public:
+  EventOutput(const Config& config, DaemonLog* log);
+
+  // Reads which user events have been handled. Call it before the first event, with the state
+  // directory locked.
+  void LoadHandled(const std::string& state_dir);
+  // Retries a failed write of that file.
+  void Flush() { handled_->Flush(); }
+
+  void OnEvent(Agent& agent, const Event& event, const NodeView& view);
+  // Adds changes of a lock's holder to the history, and ignores other records.
+  void OnRecord(const LogRecord& record);
+  void OnUserEvent(const UserEvent& event);
+  // Sends an empty answer if neither a handler nor the embedding program will answer.
+  void OnQuery(Agent& agent, const ReceivedQuery& query, bool program_answers);
+
+  EventRing& history() { return events_; }
+  HandlerRunner& handlers() { return handlers_; }
+
+ private:
+  DaemonLog* const log_;
+  EventRing events_;
+  std::unique_ptr<HandledEvents> handled_;
+  HandlerRunner handlers_;
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SERVER_EVENT_OUTPUT_H_

@@ -1,0 +1,50 @@
+// The admin API's routes for leases. They wait for the voters without occupying a thread, so slow
+// commands cannot delay a renewal. The daemon keeps nothing about a client's lease: the handle has
+// all of it, which lets the lease survive a restart of the daemon.
+//
+// Threads: any. Errors: the statuses of gossip/lease/leases.h, and API_BAD_REQUEST.
+#ifndef SOTTO_CMD_SERVER_LEASES_LEASE_ROUTES_H_
+#define SOTTO_CMD_SERVER_LEASES_LEASE_ROUTES_H_
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "cmd/api/request_parser.h"
+#include "gossip/protocol/lease/values.h"
+
+namespace sotto {
+
+class LeaseDriver;
+class VipMonitor;
+
+struct LeaseClient {
+  lease::User user;
+  VipMonitor* vips = nullptr;  // set for an application, which must yield to `sotto vip`
+};
+
+bool IsLeaseRoute(const api::Route* route);
+
+// Whether a majority of the voters can store a new grant, as this node last heard from them.
+// Renewals need no write, so they can succeed while this is false. The voter `without` is ignored.
+bool CanGrantLease(const LeaseDriver& leases, std::string_view without = {});
+
+// Gets the response's JSON text. It is called at most once, on any thread, and must not block.
+using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&)>;
+
+void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
+                        const LeaseClient& client, const LeaseAnswer& answer);
+
+// Checks a grant after its wait, during which a `sotto vip` may have become ready. After an error,
+// the lease in this response is released.
+absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client,
+                          const std::string& response);
+
+// Releases the lease in this response if the client has closed its Unix socket. Otherwise the other
+// hosts would skip a scheduled job that nobody runs.
+void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SERVER_LEASES_LEASE_ROUTES_H_
