@@ -7,29 +7,38 @@ Abseil from source, and those cannot be mixed with the system's Abseil.
 load("@rules_cc//cc:defs.bzl", "cc_library")
 load("@sotto_system//:found.bzl", "SEARCH_PATHS")
 
-def sotto_proto_library(name, src):
-    """A cc_library of the code that protoc generates.
+_GENERATE = """
+$(location @com_google_protobuf//:protoc) -I{root} --cpp_out=$(BINDIR)/{root} $(SRCS)
+cd $(RULEDIR)
+cat {sources} >{name}.cc
+rm {sources}
+"""
+
+def sotto_proto_library(name, srcs):
+    """A cc_library of the code that protoc generates, compiled as one unit.
 
     Args:
       name: the library.
-      src: a .proto file of this package that imports no other.
+      srcs: .proto files of this package that import no others.
     """
-    stem = src[:-len(".proto")]
+    stems = [src[:-len(".proto")] for src in srcs]
+    headers = [stem + ".pb.h" for stem in stems]
     root = Label("//tools:proto.bzl").workspace_root or "."
     native.genrule(
         name = name + "_source",
-        srcs = [src],
-        outs = [stem + ".pb.cc", stem + ".pb.h"],
-        cmd = "$(location @com_google_protobuf//:protoc) -I%s --cpp_out=$(BINDIR)/%s $<" % (
-            root,
-            root,
+        srcs = srcs,
+        outs = [name + ".cc"] + headers,
+        cmd = _GENERATE.format(
+            name = name,
+            root = root,
+            sources = " ".join([stem + ".pb.cc" for stem in stems]),
         ),
         tools = ["@com_google_protobuf//:protoc"],
         visibility = ["//visibility:private"],
     )
     cc_library(
         name = name,
-        srcs = [stem + ".pb.cc"],
-        hdrs = [stem + ".pb.h"],
+        srcs = [name + ".cc"],
+        hdrs = headers,
         deps = ["@com_google_protobuf//:protobuf"] + SEARCH_PATHS,
     )
