@@ -19,7 +19,7 @@ void ExpectMillis(Duration (*time)(const ProtocolOptions&), std::array<int64_t, 
     ProtocolOptions options = profiles[column % profiles.size()];
     options.hasty = column >= profiles.size();
     EXPECT_EQ(time(options), Duration::Millis(expected[column]))
-        << "column " << column << " of " << testing::PrintToString(expected);
+        << "column " << column << " of " << ::testing::PrintToString(expected);
   }
 }
 
