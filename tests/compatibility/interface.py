@@ -60,7 +60,7 @@ LAST_CHANGES = (
 WITHOUT_DAEMON = ("status", "members", "check", "services", "lock job --no-wait -- true")
 
 # Whether these have content depends on timing. Only a release build has `bundled`.
-VOLATILE = re.compile(r"\b(notes|cases|refusals|findings|by)(\[\]|\.)|bundled")
+VOLATILE = re.compile(r"\b(notes|cases|refusals|findings|by)(\[\]|\.)|bundled|\.awaited=")
 TRACE_GETENV = r"""
 #include <dlfcn.h>
 #include <stdio.h>
