@@ -120,8 +120,11 @@ class ThreeHosts(DiscoveryCase):
                          'check = { run = ["/bin/sleep", "0.8"] }\n')
         self.cluster.run(0, "reload")
         self.cluster.wait_for_addresses("slow", [0])
-        self.cluster.run(0, "services", "drain", "slow")
-        self.assertEqual(self.cluster.data(0, "services", "undrain", "slow")["status"], "passing")
+        for target in "slow", "--all":
+            self.cluster.run(0, "services", "drain", "slow")
+            data = self.cluster.data(0, "services", "undrain", target)
+            instances = data if target == "--all" else [data]
+            self.assertEqual({instance["status"] for instance in instances}, {"passing"})
 
     def test_a_tls_check_offers_the_largest_finite_field_groups(self):
         key = f"{self.folder}/tls.pem"

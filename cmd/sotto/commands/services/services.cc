@@ -333,8 +333,11 @@ void WarnIfApplicationStaysDrained(Context& context, const api::LocalInstance& i
                 << Escape(instance.id) << "`.\n";
 }
 
-// An undrain returns before a slow check ends. Updates `instances` with the results that follow.
-void AwaitCheckResults(Context& context, std::span<api::LocalInstance> instances,
+// An undrain returns before a slow check ends. Updates `response` with the results that follow.
+// `instances` are its data.
+template <typename Data>
+void AwaitCheckResults(Context& context, api::Response<Data>& response,
+                       std::span<api::LocalInstance> instances,
                        std::chrono::steady_clock::time_point start) {
   constexpr double kWaitMaxS = 3;
   constexpr std::chrono::milliseconds kPause{100};
@@ -354,6 +357,7 @@ void AwaitCheckResults(Context& context, std::span<api::LocalInstance> instances
       instance.reason = current->reason;
       instance.detail = current->detail;
     }
+    response.json.as_object()["data"] = api::ToJson(response.data);
   }
 }
 
@@ -366,7 +370,7 @@ int ChangeHost(Context& context, bool drains, const char* done) {
         "the running sottod is an older release without --all; name each instance instead"));
   }
   if (!response.ok()) return context.Fail(response.status());
-  if (!drains) AwaitCheckResults(context, response->data, start);
+  if (!drains) AwaitCheckResults(context, *response, response->data, start);
   std::vector<std::string> ids;
   std::set<std::string> services;
   for (const api::LocalInstance& instance : response->data) {
@@ -422,7 +426,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           auto response = CallStateRoute(context, *change.route, {flags->id});
           if (!response.ok()) return context.Fail(response.status());
           if (change.route == &api::kPostServiceUndrain) {
-            AwaitCheckResults(context, {&response->data, 1}, start);
+            AwaitCheckResults(context, *response, {&response->data, 1}, start);
           }
           const bool is_gone = change.route == &api::kPostServiceRemove;
           if (is_gone) WarnIfVipHasNoSuccessor(context, response->data.service);
