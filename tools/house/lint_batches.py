@@ -3,7 +3,6 @@
 Nearly all of its time goes to the headers, which the sources of a module share.
 """
 
-import os
 import re
 from typing import Callable
 
