@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Builds programs that embed sotto as strangers would, and runs them. A step of .ci/run.
 
-From Debian's packages, unpacked in a folder: the program of docs/library.md, docs/examples and a
-program with an io_context of its own, by pkg-config. The last one is built with g++ and clang++,
-with and without RTTI. The others are spread over these four variants.
+It unpacks the Debian packages and builds the manual's examples with pkg-config. There are four
+variants: g++ and clang++, with and without RTTI. The program that shares its io_context with sotto
+is built in all four, and each other program in one.
 From a prefix of tools/install: CMake and Bazel build the watcher. Each joins a daemon of that
 installation.
 
