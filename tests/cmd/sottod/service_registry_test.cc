@@ -207,6 +207,7 @@ class Registry : public ::testing::Test {
   }
 
   std::vector<std::string> Findings() const {
+    registry_->List();  // waits for a change that is published, but not yet in the summary
     std::vector<std::string> codes;
     for (const HealthNote& note : registry_->Summary().notes) codes.push_back(note.code);
     return codes;
