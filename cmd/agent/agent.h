@@ -39,6 +39,7 @@ class Agent;
 class AgentAdmin;
 struct AgentHost;
 struct AgentParts;
+class Cluster;
 
 // node.state_dir and gossip.bind are required, and so is node.name at the first start.
 //
@@ -101,6 +102,8 @@ class Agent {
   Node& node();
   // For work that at most one member may do at a time.
   Leases& leases();
+  // For application code that must also run in a test's SimCluster (gossip/cluster.h).
+  Cluster& cluster();
 
   // The list of `sotto members`, sorted by name. Unlike the node's view, it keeps dead hosts across
   // a restart. `all` adds forgotten members and those that died or left long ago.
