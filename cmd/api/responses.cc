@@ -112,7 +112,8 @@ SOTTO_MESSAGE(Status, "", SOTTO_FIELD(cluster), SOTTO_FIELD(node), SOTTO_FIELD(v
               SOTTO_FIELD(advertised), SOTTO_FIELD(key), SOTTO_FIELD(frames), SOTTO_FIELD(sync),
               SOTTO_FIELD(store), SOTTO_FIELD(certificate), SOTTO_FIELD(refusals),
               SOTTO_FIELD(handlers), SOTTO_FIELD(ready, kOmitIfEmpty),
-              SOTTO_FIELD(not_ready_reason, kOmitIfEmpty), SOTTO_FIELD(findings, kOmitIfEmpty));
+              SOTTO_FIELD(not_ready_reason, kOmitIfEmpty), SOTTO_FIELD(findings, kOmitIfEmpty),
+              SOTTO_FIELD(embedded, kOmitIfEmpty));
 
 SOTTO_MESSAGE(Payload, "", SOTTO_FIELD(payload), SOTTO_FIELD(payload_base64));
 

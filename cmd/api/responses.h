@@ -263,6 +263,7 @@ struct Status {
   std::string not_ready_reason;
   // Of the whole cluster. Clients call FindingsIn, because older daemons omit it.
   std::optional<std::vector<Finding>> findings;
+  bool embedded = false;
   static const Type& Describe();
 };
 

@@ -76,6 +76,7 @@ DaemonSnapshot NodeBackend::Look() const {
   static_cast<AgentStatus&>(out) = admin_.Status();
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
+  out.is_embedded = hooks_.is_embedded;
   out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {

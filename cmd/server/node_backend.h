@@ -34,6 +34,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     std::function<void()> before_reload;
     std::function<void(bool is_running)> on_reload;           // at its start and at its end
     std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
+    bool is_embedded = false;                                 // the process is not sottod
   };
 
   // `start_notes` are the problems that were found at the start.

@@ -188,6 +188,7 @@ void ServerCore::StartApi() {
     if (options_.on_left) boost::asio::post(io_, options_.on_left);
   };
   hooks.before_reload = [this] { sockets_.RestoreGroups(*log_); };
+  hooks.is_embedded = host_.process == nullptr;
   hooks.on_reload = std::bind_front(&ProcessHooks::OnReload, &process_);
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
     sockets_.AddNotes(notes);

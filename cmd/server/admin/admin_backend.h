@@ -37,6 +37,7 @@ namespace sotto {
 struct DaemonSnapshot : AgentStatus {
   std::string version;
   int pid = 0;
+  bool is_embedded = false;
   absl::Status state_access;  // why cluster_state must not be served
   NodeStats stats;
   TopicStats topics;

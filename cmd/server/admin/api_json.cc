@@ -241,7 +241,8 @@ std::string StatusJson(const DaemonSnapshot& s) {
                   .frames = FramesOf(s.stats),
                   .sync = SyncsOf(s.stats),
                   .store = ToApi(s.store),
-                  .certificate = NodeCertificateOf(s)};
+                  .certificate = NodeCertificateOf(s),
+                  .embedded = s.is_embedded};
   for (const HealthNote& note : notes) {
     out.notes.push_back(
         {note.code, std::string(ToString(note.level)), Shorten(note.text), note.members});

@@ -72,20 +72,12 @@ std::vector<std::string> SetFlagsOf(pid_t pid) {
 // A process that has exited has no command line, even while its parent has not collected it.
 bool IsRunning(pid_t pid) { return pid > 0 && !ReadProc(pid, "cmdline", '\0').empty(); }
 
-// A lost state directory takes the mark with it. Only the name of the process is left then.
-bool IsUnmarkedEmbedder(const StateDirectory& state, pid_t pid) {
-  if (state.Has(StateFile::kLock)) return false;
-  const std::vector<std::string> words = ReadProc(pid, "cmdline", '\0');
-  return !words.empty() && words[0].find("sottod", words[0].rfind('/') + 1) == std::string::npos;
-}
-
 }  // namespace
 
 HostDaemon FindDaemon(const Config& config) {
   const pid_t pid = ListenerOf(config.admin.socket);
-  const StateDirectory state(config.node.state_dir);
   HostDaemon daemon;
-  daemon.is_embedded = state.IsEmbedded();
+  daemon.is_embedded = StateDirectory(config.node.state_dir).IsEmbedded();
   if (pid <= 0) return daemon;
   const api::ApiClient client(config.admin.socket, kAskWithinS);
   const auto status = client.Call(api::kGetStatus);
@@ -95,7 +87,8 @@ HostDaemon FindDaemon(const Config& config) {
                                    : NodeState::IsInUse(config.node.state_dir);
   if (!is_ours) return daemon;
   daemon.pid = pid;
-  daemon.is_embedded = daemon.is_embedded || IsUnmarkedEmbedder(state, pid);
+  // The mark is missing if the state directory was lost.
+  if (status.ok() && status->data.embedded) daemon.is_embedded = true;
   if (!daemon.is_embedded) {
     daemon.unit = UnitOf(pid);
     daemon.sets = SetFlagsOf(pid);
