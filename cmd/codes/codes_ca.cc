@@ -32,10 +32,10 @@ constexpr CodeInfo kCaPages[] = {
      "sotto ca status shows the hosts. Start a host that is down, or run sotto ca rotate "
      "--yes-lock-out NAME on an issuer."},
     {"CA_ROTATION_REFUSED", "The CA rotation was not started.",
-     "A planned rotation needs a valid root CA, and no member may run an earlier release. Another "
-     "replacement may also be in progress.",
+     "A planned rotation needs a valid root CA, and no member may run a release before 0.2.0. "
+     "Another replacement may also be in progress.",
      "Check sotto ca status and the versions in sotto members -o wide. Upgrade or forget the "
-     "members that run an earlier release."},
+     "members that run a release before 0.2.0."},
 };
 
 }  // namespace

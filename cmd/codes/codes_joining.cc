@@ -15,8 +15,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "To rejoin, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. The "
      "host keeps its configuration."},
     {"EVICTIONS_FULL", "No more members can be evicted.",
-     "The list of evicted members has reached its size limit. While a member runs an earlier "
-     "release, reused names take at most half of it.",
+     "The list of evicted members has reached its size limit. While a member runs a release before "
+     "0.2.0, reused names take at most half of it.",
      "Replace the CA, which invalidates the certificates of all evicted hosts. See "
      "docs/ca-replacement.md."},
     {"EVICTION_INVALID", "The member cannot be evicted with this CA.",
@@ -31,7 +31,7 @@ constexpr CodeInfo kJoiningPages[] = {
      "Releases before 0.4.0 accept everything from a limited host. Their issuers can drop a host's "
      "group or the rules. A host that joined before its group's first rule needs a renewed "
      "certificate.",
-     "Upgrade the members of earlier releases, and keep an issuer running. Set a missing rule with "
+     "Upgrade all members to 0.4.0 or later, and keep an issuer running. Set a missing rule with "
      "`sotto invite --group GROUP --no-token --allow RULE`. Evict a host that lost its group or "
      "does not renew."},
     {"GUEST_CUT", "The connection between the joining host and the inviting host was interrupted.",

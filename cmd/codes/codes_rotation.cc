@@ -15,8 +15,8 @@ constexpr CodeInfo kRotationPages[] = {
      "Run `sotto keys status`. It names the member and its problem."},
     {"KEY_NOT_DESTROYED", "Some members may still accept a leaked key.",
      "Leaked keys are destroyed only when every known host uses a newer key, because a host that "
-     "is "
-     "down would be locked out. A member of an earlier release cannot confirm the destruction.",
+     "is down would be locked out. A member of a release before 0.3.0 cannot confirm the "
+     "destruction.",
      "Start or upgrade the named hosts. To lock out a host that is down, run `sotto keys rotate "
      "--now "
      "--yes-lock-out NAME`."},
@@ -131,9 +131,9 @@ constexpr CodeInfo kRotationPages[] = {
      "Start the missing members, or check `sotto status` for network problems. Remove permanently "
      "lost members with `sotto forget NAME`. To rotate anyway, run `sotto keys rotate`."},
     {"STORE_NOT_SHARED", "The key was not rotated because a member would not receive the new key.",
-     "That member uses a different database and does not accept keys from peers. It runs an older "
-     "version, uses a database server that this node does not, or is an application that manages "
-     "its own keys.",
+     "That member uses a different database and does not accept keys from peers. It runs release "
+     "0.1.0, uses a database server that this node does not, or is an application that manages its "
+     "own keys.",
      "Upgrade the member, rotate from a node that uses the database server, or skip the member "
      "with `sotto keys rotate --skip NAME`. To rotate manually, run `sotto keys generate --to "
      "FILE`, then `sotto keys import --prepared --from FILE` on every host, then `sotto keys "

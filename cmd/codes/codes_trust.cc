@@ -157,8 +157,8 @@ constexpr CodeInfo kTrustPages[] = {
      "On the host with the CA private key, renew the CRL with `sotto certs revoke --dir DIR`. "
      "Then copy ca.crl to every node."},
     {"CRL_MISSING",
-     "A node that runs an older version has no certificate revocation list (CRL) for a CA.",
-     "When sync.tls.crl is set, older versions require a CRL for every CA.",
+     "A node that runs release 0.1.0 has no certificate revocation list (CRL) for a CA.",
+     "When sync.tls.crl is set, that release requires a CRL for every CA.",
      "Upgrade that node, or create a CRL for the CA with `sotto certs revoke --dir DIR`."},
     {"CRL_UNREADABLE", "The certificate revocation list (CRL) cannot be parsed or verified.",
      "The file is not PEM, is corrupt, or was modified after it was signed.",

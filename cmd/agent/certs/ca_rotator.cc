@@ -89,8 +89,8 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
   }
   if (earlier.empty()) return absl::OkStatus();
   return RotationRefused(absl::StrCat(
-      "members of an earlier release cannot follow a CA rotation: ", absl::StrJoin(earlier, ", "),
-      ". Upgrade them, or remove them with sotto forget"));
+      "members of a release before 0.2.0 cannot follow a CA rotation: ",
+      absl::StrJoin(earlier, ", "), ". Upgrade them, or remove them with sotto forget"));
 }
 
 absl::Status CaRotator::Begin(const PemPair& successor) {

@@ -150,7 +150,7 @@ std::string ExplainPending(const IssuerFacts& facts, const IssuerEntry& issuer) 
                         "out, it must rejoin with a token");
   }
   if (member->is_earlier_release) {
-    return absl::StrCat(name, " runs an earlier release. It gets the key after its upgrade");
+    return absl::StrCat(name, " runs a release before 0.2.0. It gets the key after its upgrade");
   }
   const auto error = facts.transfer_errors.find(name);
   if (error != facts.transfer_errors.end()) return absl::StrCat(error->second, ". Retrying");

@@ -368,9 +368,9 @@ absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applic
         trust->evictions().UntilMs(member.name) == 0) {
       return Refused(codes::kEvictionsFull,
                      absl::StrCat("reusing the name ", member.name,
-                                  " needs an eviction while a member runs an earlier release, and "
-                                  "the list of evicted hosts is half full. Upgrade or forget those "
-                                  "members, or choose another name"));
+                                  " needs an eviction while a member runs a release before 0.2.0, "
+                                  "and the list of evicted hosts is half full. Upgrade or forget "
+                                  "those members, or choose another name"));
     }
     SOTTO_RETURN_IF_ERROR(RevokeReplaced(env_, issuer, member, until_ms));
   }

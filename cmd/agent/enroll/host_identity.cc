@@ -313,7 +313,7 @@ absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
     if (entry.allow.empty() || FindGroupEntry(offered, entry.group)) continue;
     if (HasCommonCa(config, offer)) break;  // the other members still have the rule
     return LimitWouldBeLost(
-        "the issuer runs an earlier release, and its new CA has lost the rule of the limited "
+        "the issuer runs a release before 0.4.0, and its new CA has lost the rule of the limited "
         "group " +
             entry.group,
         "Run `sotto ca rotate --compromised` on an unlimited host with 0.4.0 or later, and rejoin "
@@ -325,7 +325,7 @@ absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {
   const GroupEntry ours = FindGroupEntry(own, group).value_or(GroupEntry());
   if (theirs.allow.empty() && theirs.version > ours.version) return absl::OkStatus();  // lifted
   return LimitWouldBeLost(
-      "the issuer runs an earlier release, and would take this host out of the limited group " +
+      "the issuer runs a release before 0.4.0, and would take this host out of the limited group " +
           group,
       "Create the token on an issuer with 0.4.0 or later.");
 }

@@ -23,7 +23,7 @@ inline constexpr auto kGroupLostInRejoin =
         .WithCode(codes::kGroupRulesNotEnforced);
 inline constexpr auto kGroupRulesUnsupported =
     Case<1>(kGroupFamily,
-            "these members run an earlier release, which does not enforce the rules of limited "
+            "these members run a release before 0.4.0, which does not enforce the rules of limited "
             "groups: $0")
         .WithCode(codes::kGroupRulesNotEnforced);
 inline constexpr auto kLimitedIssuer =

@@ -128,8 +128,9 @@ absl::Status CheckHasTags(const ServiceTemplate& source, const boost::json::valu
       response.find_pointer("/data/0/tags", ignored) != nullptr) {
     return absl::OkStatus();
   }
-  return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                    "the template uses tags, but the running sottod is a release without them");
+  return CodedError(
+      absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
+      "the template uses tags, but the running sottod is too old: tags need 0.3.0 or later");
 }
 
 absl::StatusOr<std::string> RenderNow(Context& context, const ServiceTemplate& source,

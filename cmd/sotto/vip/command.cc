@@ -43,7 +43,7 @@ int ListVips(Context& context) {
   const int exit = PrintList(context, response->json, view);
   if (is_local_only) {
     context.Note(
-        "The running sottod is an older release, and lists only the addresses that this node "
+        "The running sottod is a release before 0.5.0, and lists only the addresses that this node "
         "competes for.");
   } else if (!std::ranges::all_of(rows, &Row::complete)) {
     context.Note("Some members have not reported. Releases before 0.4.0 never do.");

@@ -109,7 +109,7 @@ void VipReporter::Send(Duration timeout) {
     // An older sottod also reports no conflict while it is still fetching the members' state.
     if (fields_ != Fields::kAll && !report_.withheld.empty() && notice_.conflict.empty()) {
       notice_.conflict =
-          "the running sottod is an older release, which cannot withhold one address";
+          "the running sottod is a release before 0.6.0, which cannot withhold one address";
     }
   } else if (ErrorCode(response.status()) != codes::kDaemonTimeout) {
     // An older sottod does not know the route, and cannot tell whether the voters can write.

@@ -112,7 +112,7 @@ absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSha
   if (down.empty()) return absl::OkStatus();
   return Blocked(codes::kStoreNotShared,
                  absl::StrCat("scheduled key rotation is paused, because a new key could lock out "
-                              "hosts that are down and run an earlier release: ",
+                              "hosts that are down and may run a release before 0.2.0: ",
                               absl::StrJoin(down, ", "), ". Start and upgrade them, or run ",
                               ForgetCommandFor(down)));
 }

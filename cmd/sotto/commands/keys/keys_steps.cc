@@ -132,8 +132,8 @@ void TellWhoLacksIt(Context& context, const KeyStatus& status, uint64_t generati
   context.Note(JoinWords(names) + (is_one ? " lacks" : " lack") +
                " the key. A host gets it from any member when it reconnects.");
   context.Note(
-      "A host that runs an earlier release may need a copy. Run `sotto keys export --to FILE` "
-      "here, then `sotto keys import --prepared --from FILE` on that host.");
+      "A host that runs release 0.1.0 may need a copy. Run `sotto keys export --to FILE` here, "
+      "then `sotto keys import --prepared --from FILE` on that host.");
 }
 
 int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFlags& flags,

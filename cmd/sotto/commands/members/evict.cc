@@ -137,7 +137,7 @@ void NoteWhatIsLeft(Context& context, const std::string& name, const api::Evicti
     if (!names.empty()) context.Note(before + JoinWords(names) + after);
   };
   note(data.down, "Down: ", ". A host that is down learns of the eviction when it reconnects.");
-  note(data.earlier_release, "Running an earlier release: ",
+  note(data.earlier_release, "Running a release before 0.2.0: ",
        ". Such a member cannot report a key that it shared with " + name +
            " during a partition. If one is an issuer, run `sotto invite --end` on it to revoke its "
            "tokens.");
@@ -178,7 +178,7 @@ Complaint UnconfirmedComplaint(const EvictFlags& flags, const api::Eviction& dat
   }
   if (std::ranges::find_first_of(unheard, data.earlier_release) != unheard.end()) {
     complaint.Add("do",
-                  "upgrade the members that run an earlier release, or add the certificate to "
+                  "upgrade the members that run a release before 0.2.0, or add the certificate to "
                   "their sync.tls.crl with `sotto certs revoke " +
                       flags.name + "`");
   }

@@ -271,7 +271,7 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
     if (status.ok()) return has_timed_out() ? printer.StatusAtTimeout() : status;
     if (flags.prefix && ErrorCode(status) == codes::kApiBadRequest) {
       return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-                        "the running sottod is an older release without prefix subscriptions");
+                        "the running sottod is too old: prefix subscriptions need 0.4.0 or later");
     }
     if (flags.end_with_daemon || !MayPass(status)) return api::ExplainOldDaemon(status);
     if (is_open) {

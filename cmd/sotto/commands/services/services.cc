@@ -367,7 +367,7 @@ int ChangeHost(Context& context, bool drains, const char* done) {
   if (ErrorCode(response.status()) == codes::kDaemonTooOld) {
     return context.Fail(CodedError(
         absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
-        "the running sottod is an older release without --all; name each instance instead"));
+        "the running sottod is too old: --all needs 0.3.0 or later. Name each instance instead"));
   }
   if (!response.ok()) return context.Fail(response.status());
   if (!drains) AwaitCheckResults(context, *response, response->data, start);

@@ -56,7 +56,7 @@ int SetGroupRule(Context& context, const ApiClient& client, const api::GroupRule
   cost.Print(data.warnings);
   const int exit = PrintDone(context, *envelope, DescribeGroupRule(data.group, data.allow));
   if (!data.not_enforcing.empty()) {
-    context.Note("Earlier releases do not enforce the rule. Upgrade " +
+    context.Note("Releases before 0.4.0 do not enforce the rule. Upgrade " +
                  JoinWords(data.not_enforcing) + ".");
   }
   if (data.unconfirmed.empty()) return exit;
