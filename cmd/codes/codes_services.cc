@@ -27,7 +27,7 @@ constexpr CodeInfo kServicePages[] = {
     {"SERVICE_INVALID", "The definition or the name of a service is invalid.",
      "Names, labels and ports appear in DNS and in other hosts' configuration files, so they are "
      "restricted. The settings of a check have limits too.",
-     "Correct the field. docs/services.md lists the allowed values."},
+     "Correct the field. docs/reference/services.md lists the allowed values."},
     {"SERVICE_IN_CONFIG", "The API cannot replace or remove an instance of the configuration.",
      "A [[service]] section defines an instance with this id.",
      "Edit that section and run `sotto reload`. To stop serving the instance for now, run `sotto "
