@@ -80,7 +80,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "Run `sotto explain` to list all codes."},
     {"CONFIG_CONTRADICTION", "Two settings conflict.",
      "Two timers have incompatible values, or an address is listed twice. As a note in `sotto "
-     "status`, it means that SOTTO_MEMBER_ALLOW differs from the rule in `sotto invite --rules`.",
+     "status`, it means that SOTTO_MEMBER_ALLOW differs from the rule in `sotto invite --rules`, "
+     "or that an embedded server has dns.bind or consul.bind, which only sottod serves.",
      "Change one of the settings. `sotto config show --origin` shows where each value is set."},
     {"CONFIG_FILE_IGNORED", "A file in conf.d was ignored.",
      "Only files whose names end in .toml are read. Windows editors can add a hidden second "

@@ -68,7 +68,7 @@ std::string FixFor(std::string_view code, const std::string& path) {
 // A member that creates an empty store would end up with a second cluster key.
 std::string MissingStoreFix(const std::string& file) {
   return "If this host was a member, run `sotto invite NAME` on an issuer and `sotto join TOKEN` "
-         "here. Only for a new node: " +
+         "here. Otherwise, " +
          CreateStoreFix(file);
 }
 

@@ -71,17 +71,22 @@ absl::Status ServerCore::Start() {
 
 absl::Status ServerCore::StartAgent() {
   // Without the mark, the CLI would signal the process that listens on the admin socket. The
-  // directory may not exist yet, so only the second attempt must succeed.
+  // directory may not exist yet, so only the last attempt must succeed.
   const bool is_embedded = host_.process == nullptr;
   const StateDirectory directory(config_.node.state_dir);
-  if (is_embedded && !NodeState::IsInUse(config_.node.state_dir)) {
-    directory.SetEmbedded(true).IgnoreError();
-  }
+  const auto mark_if_unused = [&] {
+    if (is_embedded && !NodeState::IsInUse(config_.node.state_dir)) {
+      directory.SetEmbedded(true).IgnoreError();
+    }
+  };
+  mark_if_unused();
   // A second server with these settings fails here, before it contacts the cluster.
   SOTTO_RETURN_IF_ERROR(sockets_.Open());
   SOTTO_RETURN_IF_ERROR(process_.BeforeAgentStart());
   const AgentHost host{&io_, options_.accept_rollback, host_.member_allow};
-  SOTTO_ASSIGN_OR_RETURN(agent_, Agent::Start(OptionsOfAgent(), host));
+  auto agent = Agent::Start(OptionsOfAgent(), host);
+  if (!agent.ok()) mark_if_unused();  // a failed start can create the directory
+  SOTTO_ASSIGN_OR_RETURN(agent_, std::move(agent));
   absl::Status marked = directory.SetEmbedded(is_embedded);
   if (is_embedded || marked.ok()) return marked;
   log_->Write(FailureRecord("embedded_mark_not_removed", marked));

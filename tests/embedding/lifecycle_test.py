@@ -61,19 +61,38 @@ class LifecycleTest(unittest.TestCase):
         shutil.move(self.cluster.home("a") / "state", self.cluster.home("a") / "lost")
         self.assert_refused("a", "reset")
 
+    def test_a_failed_start_marks_the_directory_that_it_created(self):
+        cluster = self.cluster
+        cluster.stop("a")
+        shutil.rmtree(cluster.home("a") / "state")
+        self.assertNotEqual(cluster.execute(cluster.argv("a")).returncode, 0)
+        self.assertIn("Start the program", cluster.attempt("a", "status").stderr)
+        self.assertIn("--no-start", self.in_directory("a", "reset").stdout)
+
+    def test_a_renamed_sottod_is_no_embedder(self):
+        cluster = self.cluster
+        cluster.stop("a")
+        renamed = cluster.home("a").parent / "gossipd"
+        renamed.symlink_to(BUILT.sottod)
+        cluster.host("a").programs = BUILT._replace(sottod=str(renamed))
+        cluster.start("a")
+        shutil.move(cluster.home("a") / "state", cluster.home("a") / "lost")
+        self.assertEqual(self.in_directory("a", "reset").returncode, 0)
+        self.assertIsNotNone(cluster.processes["a"].wait(LIMIT_S))
+
     def test_advice_names_the_program(self):
         cluster = self.cluster
         cluster.configure("a", f'[http]\nbind = "127.0.0.1:{free_port()}"\n')
-        for command in "reload", "status", "doctor":
+        for command in "reload", "status", "doctor", "check":
             output = cluster.attempt("a", command).stdout
             self.assertIn("estart the program", output)
             self.assertNotRegex(output, SOTTOD_ADVICE)
         done = cluster.attempt("a", "leave", "--yes")
         self.assertNotIn("sottod", done.stdout + done.stderr)
         self.assertEqual(cluster.processes["a"].wait(LIMIT_S), 0)
-        for command in "status", "doctor", "check":
-            for done in (cluster.attempt("a", command),
-                         cluster.execute([BUILT.sotto, "--config", "a/sottod.toml", command])):
+        for words in ["status"], ["doctor"], ["check"], ["wait", "--healthy", "--timeout", "1s"]:
+            for done in (cluster.attempt("a", *words),
+                         cluster.execute([BUILT.sotto, "--config", "a/sottod.toml", *words])):
                 output = done.stdout + done.stderr
                 self.assertRegex(output, r"(?s)DAEMON_UNREACHABLE.*Start the program")
                 self.assertNotRegex(output, SOTTOD_ADVICE)

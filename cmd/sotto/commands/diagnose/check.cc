@@ -206,7 +206,7 @@ void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* r
   for (const api::Note& note : status.notes) {
     const std::string& level = note.level;
     const std::string& code = note.code;
-    const std::string& text = note.text;
+    const std::string text = status.embedded ? RewordForEmbedded(note.text) : note.text;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
                             code == codes::kCertExpiresSoon && api::IsAboutSelf(status, note);
     if (is_decided) continue;

@@ -142,14 +142,13 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   const std::vector<api::Handler>& handlers = data.handlers;
   if (!handlers.empty()) line("handlers", HandlersText(handlers));
   const uint64_t pid = data.pid;
-  const bool is_embedded = EmbeddedConfigPath(context).has_value();
-  line(is_embedded ? "embedded" : "sottod",
+  line(data.embedded ? "embedded" : "sottod",
        data.version + ", pid " + std::to_string(pid) + ", up " + HumanDuration(data.up_s));
   for (const api::Finding& finding : api::FindingsIn(data)) {
     std::string text =
         Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding));
     if (!finding.command.empty()) text += "\n  do  " + Escape(RemedyLine(finding));
-    out << (is_embedded ? RewordForEmbedded(text) : text) << '\n';
+    out << (data.embedded ? RewordForEmbedded(text) : text) << '\n';
   }
   const auto& refusals = data.refusals;
   if (refusals.empty()) return;

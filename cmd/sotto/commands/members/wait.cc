@@ -13,6 +13,7 @@
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
+#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
@@ -193,7 +194,10 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
       complaint.Add("state", "and " + std::to_string(more) + " more: sotto status");
     }
   }
-  if (!last_error.ok()) {
+  if (ErrorCode(last_error) == codes::kDaemonUnreachable && EmbeddedConfigPath(context)) {
+    complaint.Add("state", RewordForEmbedded(Describe(last_error)));
+    complaint.Add("do", kStartEmbedderAdvice);
+  } else if (!last_error.ok()) {
     complaint.Add("state", Describe(last_error));
     complaint.Add("do", "sotto explain " + ErrorCode(last_error));
   } else {
