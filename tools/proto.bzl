@@ -5,10 +5,9 @@ Abseil from source, and those cannot be mixed with the system's Abseil.
 """
 
 load("@rules_cc//cc:defs.bzl", "cc_library")
-load("@sotto_system//:found.bzl", "SEARCH_PATHS")
 
 _GENERATE = """
-$(location @com_google_protobuf//:protoc) -I{root} --cpp_out=$(BINDIR)/{root} $(SRCS)
+$(location //tools/deps:protoc) -I{root} --cpp_out=$(BINDIR)/{root} $(SRCS)
 cd $(RULEDIR)
 cat {sources} >{name}.cc
 rm {sources}
@@ -33,12 +32,12 @@ def sotto_proto_library(name, srcs):
             root = root,
             sources = " ".join([stem + ".pb.cc" for stem in stems]),
         ),
-        tools = ["@com_google_protobuf//:protoc"],
+        tools = ["//tools/deps:protoc"],
         visibility = ["//visibility:private"],
     )
     cc_library(
         name = name,
         srcs = [name + ".cc"],
         hdrs = headers,
-        deps = ["@com_google_protobuf//:protobuf"] + SEARCH_PATHS,
+        deps = ["//tools/deps:protobuf"],
     )

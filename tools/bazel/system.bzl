@@ -12,8 +12,6 @@ _ABSEIL_MODULES = [
     "absl_str_format",
     "absl_strings",
     "absl_time",
-    # From version 22, protobuf's generated code calls Abseil too.
-    "protobuf",
 ]
 
 _MISSING = """sotto cannot be built, because these dependencies were not found:
@@ -21,6 +19,17 @@ _MISSING = """sotto cannot be built, because these dependencies were not found:
 Install them with their development files, or add the directory of their .pc files to
 PKG_CONFIG_PATH. Then run `bazel shutdown`. On Debian, run `tools/setup check` instead.
 See sotto's docs/building.md."""
+
+_NO_ABSEIL = """sotto needs Abseil, but pkg-config is missing or does not find it.
+Select your own Abseil with --@sotto//tools/deps:absl=LABEL. Or install both (Debian: libabsl-dev
+and pkgconf), and run `bazel shutdown`. See sotto's docs/library-build.md."""
+
+_FOUND = """\
+ABSEIL_ERROR = %r
+ABSEIL_LINKOPTS = %r
+PYTHON = %r
+SEARCH_PATHS = %r
+"""
 
 _BUILD_START = """\
 load("@rules_cc//cc:defs.bzl", "cc_library")
@@ -72,9 +81,15 @@ def _escape(path):
 def _system_libraries_impl(context):
     found = search(context)
     flags = pkg_config(context, "--static", "--libs-only-l", *_ABSEIL_MODULES)
-    if not flags:
+
+    # From version 22, protobuf's generated code calls Abseil too.
+    protobuf_flags = pkg_config(context, "--static", "--libs-only-l", "protobuf")
+
+    # An embedder may replace both libraries, but a repository rule cannot read build flags.
+    is_embedded = Label("//tools/bazel:system.bzl").workspace_root
+    if not is_embedded and not (flags and protobuf_flags):
         fail(_describe(found.missing, ["the .pc files of Abseil or protobuf"]))
-    abseil = sorted({flag: True for flag in flags if flag.startswith("-labsl_")})
+    abseil = sorted({flag: True for flag in flags + protobuf_flags if flag.startswith("-labsl_")})
 
     # Bazel rejects absolute include paths, so the repository links to each directory.
     includes, linkopts = [], []
@@ -86,7 +101,8 @@ def _system_libraries_impl(context):
     context.file("BUILD.bazel", _BUILD_START + _SEARCH_PATHS % (includes, linkopts))
 
     # A dependency on another repository lengthens every compile command, so it is added on demand.
-    context.file("found.bzl", "ABSEIL_LINKOPTS = %r\nPYTHON = %r\nSEARCH_PATHS = %r\n" % (
+    context.file("found.bzl", _FOUND % (
+        None if flags else _NO_ABSEIL,
         abseil,
         _escape(found.python or "python3"),
         ["@sotto_system//:search_paths"] if includes or linkopts else [],
@@ -94,7 +110,7 @@ def _system_libraries_impl(context):
 
 system_libraries = repository_rule(
     implementation = _system_libraries_impl,
-    doc = "Defines ABSEIL_LINKOPTS, PYTHON and SEARCH_PATHS in found.bzl.",
+    doc = "Defines ABSEIL_ERROR, ABSEIL_LINKOPTS, PYTHON and SEARCH_PATHS in found.bzl.",
     environ = SEARCH_VARIABLES,
     local = True,
 )
