@@ -9,6 +9,7 @@ project(sotto VERSION ${sotto_version} LANGUAGES CXX)
 option(SOTTO_PROGRAMS "Build sottod, sotto and sotto-web" ${PROJECT_IS_TOP_LEVEL})
 option(SOTTO_SERVER "Build sotto::server, also without the programs" OFF)
 option(SOTTO_INSTALL "Add sotto to `cmake --install`" ${PROJECT_IS_TOP_LEVEL})
+option(SOTTO_PARENT_TARGETS "Use the libraries that the parent project has defined" OFF)
 set(SOTTO_CONFIG opt CACHE STRING "opt: optimised; fastbuild: only your own flags; asan; tsan")
 
 include(tools/cmake/dependencies.cmake)

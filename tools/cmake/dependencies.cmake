@@ -1,4 +1,4 @@
-# Finds the system's libraries, and reports all missing ones in one error.
+# Finds the system's or the parent project's libraries, and reports all missing ones in one error.
 
 # A project that includes sotto may link these targets too.
 set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON)
@@ -11,6 +11,28 @@ macro(sotto_require found name debian_package)
   endif()
 endmacro()
 
+# Sets `result` to those of the targets that sotto takes from the parent project.
+function(sotto_from_parent result)
+  set(targets "")
+  foreach(target IN LISTS ARGN)
+    if(SOTTO_PARENT_TARGETS AND TARGET ${target})
+      message(STATUS "sotto uses the parent project's ${target}")
+      list(APPEND targets ${target})
+    endif()
+  endforeach()
+  set(${result} ${targets} PARENT_SCOPE)
+endfunction()
+
+# Sets `result` to the include directories of the parent's target. Without one, it calls find_path.
+macro(sotto_find_headers result target)
+  sotto_from_parent(sotto_header_target ${target})
+  if(sotto_header_target)
+    set(${result} "$<TARGET_PROPERTY:${target},INTERFACE_INCLUDE_DIRECTORIES>")
+  else()
+    find_path(${result} ${ARGN})
+  endif()
+endmacro()
+
 find_package(Threads REQUIRED)
 
 if(NOT TARGET absl::status)
@@ -18,11 +40,21 @@ if(NOT TARGET absl::status)
 endif()
 sotto_require(absl::status "Abseil" libabsl-dev)
 
-find_package(Boost 1.81 CONFIG QUIET)
-sotto_require(Boost_FOUND "Boost 1.81 or later" "libboost-dev, or libboost1.81-dev on Debian 12")
+# An installed Boost has one target for all headers. Boost's source tree has one for each library.
+sotto_from_parent(sotto_parent_boost Boost::headers Boost::asio)
+if(sotto_parent_boost)
+  set(sotto_boost ${sotto_parent_boost})
+else()
+  find_package(Boost 1.81 CONFIG QUIET)
+  sotto_require(Boost_FOUND "Boost 1.81 or later" "libboost-dev, or libboost1.81-dev on Debian 12")
+  set(sotto_boost Boost::headers)
+endif()
 
-find_package(OpenSSL 3 QUIET)
-sotto_require(OpenSSL_FOUND "OpenSSL 3 or later" libssl-dev)
+sotto_from_parent(sotto_parent_openssl OpenSSL::SSL)
+if(NOT sotto_parent_openssl)
+  find_package(OpenSSL 3 QUIET)
+  sotto_require(OpenSSL_FOUND "OpenSSL 3 or later" libssl-dev)
+endif()
 if(OPENSSL_VERSION MATCHES "^4\\.0\\.[0-2]$")
   message(WARNING
     "OpenSSL ${OPENSSL_VERSION} rejects node certificates that sotto issued before 0.4.0 "
@@ -39,19 +71,31 @@ endif()
 sotto_require(protobuf::libprotobuf "protobuf" libprotobuf-dev)
 sotto_require(protobuf::protoc "protoc" protobuf-compiler)
 
-find_package(SQLite3 QUIET)
-sotto_require(SQLite3_FOUND "SQLite" libsqlite3-dev)
+sotto_from_parent(sotto_parent_sqlite SQLite::SQLite3)
+if(NOT sotto_parent_sqlite)
+  find_package(SQLite3 QUIET)
+  sotto_require(SQLite3_FOUND "SQLite" libsqlite3-dev)
+endif()
 
 # The database clients are loaded at run time, so the build needs only their headers.
-find_path(SOTTO_LIBPQ_INCLUDE_DIR libpq-fe.h PATH_SUFFIXES postgresql pgsql)
+sotto_find_headers(SOTTO_LIBPQ_INCLUDE_DIR PostgreSQL::PostgreSQL
+                   libpq-fe.h PATH_SUFFIXES postgresql pgsql)
 sotto_require(SOTTO_LIBPQ_INCLUDE_DIR "libpq" libpq-dev)
 find_path(SOTTO_MARIADB_INCLUDE_DIR mariadb_version.h PATH_SUFFIXES mariadb mysql)
 sotto_require(SOTTO_MARIADB_INCLUDE_DIR "MariaDB Connector/C" libmariadb-dev)
 
 if(SOTTO_SERVER OR SOTTO_PROGRAMS)
-  find_package(Boost 1.81 CONFIG QUIET COMPONENTS json)
+  if(NOT sotto_parent_boost)
+    find_package(Boost 1.81 CONFIG QUIET COMPONENTS json)
+  elseif(NOT TARGET Boost::json)
+    message(FATAL_ERROR
+      "sotto::server needs Boost::json from the parent project, because a program can have only "
+      "one Boost. Add the component json to your Boost before you add sotto.")
+  endif()
   sotto_require(Boost::json "Boost.JSON" "libboost-json-dev, or libboost-json1.81-dev on Debian 12")
-  find_path(SOTTO_TOML_INCLUDE_DIR toml++/toml.h)
+  sotto_from_parent(sotto_server_boost Boost::algorithm Boost::beast Boost::locale)
+  list(APPEND sotto_server_boost Boost::json ${sotto_parent_boost})
+  sotto_find_headers(SOTTO_TOML_INCLUDE_DIR tomlplusplus::tomlplusplus toml++/toml.h)
   sotto_require(SOTTO_TOML_INCLUDE_DIR "toml++" libtomlplusplus-dev)
 endif()
 
