@@ -1,9 +1,11 @@
 """Helpers for the embedding checks: commands, a cluster, and programs that join it."""
 
 import os
+import pathlib
 import re
 import select
 import shlex
+import shutil
 import subprocess
 import sys
 import time
@@ -16,7 +18,6 @@ from waiting import LIMIT_S, Failure as Failure, wait_for  # noqa: E402
 
 ROOT = str(source_tree.ROOT)
 EXAMPLES = os.path.join(ROOT, "docs/examples")
-PAGE = os.path.join(ROOT, "docs/library.md")
 
 # A .bazelrc line that keeps a test from contacting other hosts.
 NO_DOWNLOADS = "build --experimental_repository_disable_download\n"
@@ -38,17 +39,51 @@ def write(path: str, text: str) -> None:
         file.write(text)
 
 
+def fill_in(text: str, places: Mapping[str, str]) -> str:
+    """Replaces each <place>."""
+    for place, value in places.items():
+        text = text.replace(f"<{place}>", value)
+    return text
+
+
 def from_the_page(language: str, word: str, **places: str) -> str:
-    """Returns the block of docs/library.md that contains `word`, with each <place> filled in."""
-    with open(PAGE, encoding="utf-8") as file:
-        blocks: list[tuple[str, str]] = re.findall(r"^```(\w*)\n(.*?)^```$", file.read(),
-                                                   re.M | re.S)
+    """Returns the block of the library guide that contains `word`, with each <place> filled in."""
+    guide = "".join(page.read_text("utf-8") for page in source_tree.ROOT.glob("docs/library*.md"))
+    blocks: list[tuple[str, str]] = re.findall(r"^```(\w*)\n(.*?)^```$", guide, re.M | re.S)
     found = [block for of, block in blocks if of == language and word in block]
     if len(found) != 1:
-        raise Failure(f"docs/library.md has {len(found)} blocks with {word}, not one")
-    for place, text in places.items():
-        found[0] = found[0].replace(f"<{place}>", text)
-    return found[0]
+        raise Failure(f"docs/library*.md have {len(found)} blocks with {word}, not one")
+    return fill_in(found[0], places)
+
+
+def copy_example_daemon(folder: str, **places: str) -> None:
+    """Copies the example's workspace, with each <place> filled in."""
+    for path in pathlib.Path(EXAMPLES, "daemon").iterdir():
+        write(f"{folder}/{path.name}", fill_in(path.read_text("utf-8"), places))
+
+
+def expect_tests_pass(*command: str) -> None:
+    """Runs a GoogleTest program, which must have at least one test."""
+    output = run(*command, limit=LIMIT_S * 20)
+    if not re.search(r"\[  PASSED  \] [1-9]", output):
+        raise Failure(f"{shlex.join(command)} ran no test:\n{output}")
+
+
+def make_repository(folder: str) -> tuple[str, str]:
+    """Creates a repository from the current tree, and returns its URL and commit."""
+    os.mkdir(folder)
+    files = run("git", "ls-files", "-co", "--exclude-standard", "-z", cwd=ROOT).split("\0")
+    for path in filter(None, [*files, ".user.bazelrc"]):  # includes this machine's settings
+        if os.path.isfile(os.path.join(ROOT, path)):
+            os.makedirs(os.path.dirname(os.path.join(folder, path)), exist_ok=True)
+            shutil.copy(os.path.join(ROOT, path), os.path.join(folder, path))
+    with open(f"{folder}/.user.bazelrc", "a", encoding="utf-8") as file:
+        file.write("\n" + NO_DOWNLOADS)
+    run("git", "init", "--quiet", cwd=folder)
+    run("git", "add", "--all", "--force", cwd=folder)
+    run("git", "-c", "user.name=check", "-c", "user.email=check@localhost", "commit", "--quiet",
+        "--message", "The tree as it is", cwd=folder)
+    return f"file://{folder}", run("git", "rev-parse", "HEAD", cwd=folder).strip()
 
 
 class Bazel:

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds docs/examples with sotto from a git URL, as docs/library.md says, and runs the watcher and
-the failover test. The URL is a local repository with the tree as it is now. A step of
-tools/check --all.
+"""Builds docs/examples with sotto from a git URL, as docs/library-build.md says, and runs the
+watcher and the example daemon's test. The URL is a local repository with the tree as it is now.
+A step of tools/check --all.
 
   tests/examples/from_git.py [--keep] [WAY...]    each way takes several minutes
 
@@ -18,24 +18,14 @@ import sys
 import tempfile
 import time
 
-import conda
 import offline_modules
-from embedding import (EXAMPLES, NO_DOWNLOADS, ROOT, Bazel, Cluster, Failure, from_the_page,
-                       join_and_leave, run, write)
+from embedding import (EXAMPLES, ROOT, Bazel, Cluster, copy_example_daemon, expect_tests_pass,
+                       from_the_page, join_and_leave, make_repository, run, write)
 
-PROGRAMS = ("agent", "leader", "registry", "watcher")
-SOURCES = (*(f"{name}.cc" for name in PROGRAMS), "failover.h", "failover_test.cc")
+PROGRAMS = ("agent", "registry", "watcher")
 
-BUILD = f"""\
+BUILD = f"""
 [cc_binary(name = name, srcs = [name + ".cc"], deps = ["@sotto"]) for name in {list(PROGRAMS)}]
-
-cc_binary(
-    name = "failover_test",
-    testonly = True,
-    srcs = ["failover.h", "failover_test.cc"],
-    linkopts = ["-lgtest_main", "-lgtest"],
-    deps = ["@sotto//:testing"],
-)
 """
 
 # The project's own flags are strict on purpose: they must not break sotto's sources.
@@ -47,44 +37,23 @@ add_compile_options(-Wall -Werror -fno-rtti)
 add_executable(app watcher.cc)
 """
 CMAKE_END = """\
-foreach(name agent leader registry)
+foreach(name agent registry)
   add_executable(${name} ${name}.cc)
   target_link_libraries(${name} sotto::sotto)
 endforeach()
 find_package(GTest REQUIRED)
-add_executable(failover_test failover_test.cc)
-target_link_libraries(failover_test sotto::testing GTest::gtest_main)
+add_executable(catalog_test catalog.cc catalog_test.cc)
+target_link_libraries(catalog_test sotto::testing GTest::gmock_main)
 """
-
-
-def make_repository(folder: str) -> tuple[str, str]:
-    """Creates a repository from the current tree, and returns its URL and commit."""
-    os.mkdir(folder)
-    files = run("git", "ls-files", "-co", "--exclude-standard", "-z", cwd=ROOT).split("\0")
-    for path in filter(None, [*files, ".user.bazelrc"]):  # includes this machine's settings
-        if os.path.isfile(os.path.join(ROOT, path)):
-            os.makedirs(os.path.dirname(os.path.join(folder, path)), exist_ok=True)
-            shutil.copy(os.path.join(ROOT, path), os.path.join(folder, path))
-    with open(f"{folder}/.user.bazelrc", "a", encoding="utf-8") as file:
-        file.write("\n" + NO_DOWNLOADS)
-    run("git", "init", "--quiet", cwd=folder)
-    run("git", "add", "--all", "--force", cwd=folder)
-    run("git", "-c", "user.name=check", "-c", "user.email=check@localhost", "commit", "--quiet",
-        "--message", "The tree as it is", cwd=folder)
-    return f"file://{folder}", run("git", "rev-parse", "HEAD", cwd=folder).strip()
-
-
-def expect_failover_test(*command: str) -> None:
-    output = run(*command)
-    if "[  PASSED  ] 3 tests." not in output:
-        raise Failure(f"failover_test: {output}")
 
 
 def build_examples(bazel: Bazel) -> str:
     """Returns the watcher."""
-    write(f"{bazel.folder}/BUILD.bazel", BUILD)
+    bazel.set(from_the_page("", "--host_cxxopt"))
+    with open(f"{bazel.folder}/BUILD.bazel", "a", encoding="utf-8") as file:
+        file.write(BUILD)
     built = os.path.dirname(bazel.build("all"))
-    expect_failover_test(f"{built}/failover_test")
+    expect_tests_pass(f"{built}/catalog_test")
     shutil.copy(f"{built}/watcher", f"{bazel.folder}/built")
     return f"{bazel.folder}/built"
 
@@ -92,21 +61,13 @@ def build_examples(bazel: Bazel) -> str:
 def build_with_bazel(folder: str, url: str, commit: str) -> str:
     write(f"{folder}/WORKSPACE", from_the_page("python", "git_repository(", url=url, commit=commit))
     with Bazel(folder) as bazel:
-        bazel.set(from_the_page("", "--host_cxxopt"))
         return build_examples(bazel)
 
 
 def build_with_bzlmod(folder: str, url: str, commit: str) -> str:
-    prefix = f"{folder}.conda"
-    conda.install(prefix, "bazel=7")
-    print(conda.versions(prefix, "bazel"), flush=True)
-    with Bazel(folder, "env", f"JAVA_HOME={prefix}/lib/jvm", f"{prefix}/bin/bazel",
-               limit=3600) as bazel:
-        write(f"{folder}/MODULE.bazel",
-              from_the_page("python", "git_override(", url=url, commit=commit))
-        bazel.set(from_the_page("", "--host_cxxopt"))
-        install_base = bazel("info", "--noenable_bzlmod", "install_base").split()[-1]
-        bazel.set(offline_modules.settings(f"{folder}.modules", install_base))
+    write(f"{folder}/MODULE.bazel", 'bazel_dep(name = "rules_cc")\n'
+          + from_the_page("python", "git_override(", url=url, commit=commit))
+    with offline_modules.bazel_7(folder) as bazel:
         return build_examples(bazel)
 
 
@@ -118,13 +79,13 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
     debian = [f"{ROOT}/tests/package/debian_root.py", "--keep", "embedder", "--mount",
               f"{work}:{work}", "trixie"]
     install = from_the_page("sh", "apt-get install").strip()
-    run(*debian, "--online", f"apt-get update && {install} -y libgtest-dev", limit=1800)
+    run(*debian, "--online", f"apt-get update && {install} -y libgmock-dev", limit=1800)
     jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count() or 1)
     # This step has no network.
     run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"
         " cmake -B build -DSOTTO_CONFIG=fastbuild &&"
         f" cmake --build build --parallel {jobs}", limit=3600)
-    expect_failover_test(*debian, f"{folder}/build/failover_test")
+    expect_tests_pass(*debian, f"{folder}/build/catalog_test")
     write(f"{folder}/built",
           f'#!/bin/sh\nexec {shlex.join(debian)} --online "{folder}/build/app $*"\n')
     os.chmod(f"{folder}/built", 0o755)
@@ -144,9 +105,9 @@ def check(work: str, ways: list[str]) -> None:
         cluster.add("daemon")
         for way in ways:
             began = time.monotonic()
-            os.mkdir(f"{work}/{way}")
-            for name in SOURCES:
-                shutil.copy(os.path.join(EXAMPLES, name), f"{work}/{way}")
+            copy_example_daemon(f"{work}/{way}")
+            for name in PROGRAMS:
+                shutil.copy(f"{EXAMPLES}/{name}.cc", f"{work}/{way}")
             join_and_leave(cluster, way, WAYS[way](f"{work}/{way}", url, commit))
             print(f"{way}: built from {url}, joined, left; {time.monotonic() - began:.0f} s",
                   flush=True)
