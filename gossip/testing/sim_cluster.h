@@ -27,6 +27,7 @@
 #include <string_view>
 #include <vector>
 
+#include "gossip/cluster.h"
 #include "gossip/lease/leases.h"
 #include "gossip/node.h"
 #include "gossip/protocol/bus/frames.h"
@@ -53,6 +54,13 @@ class SimCluster {
   uint32_t size() const;
   uint64_t seed() const;
   const std::string& Name(uint32_t node) const;
+
+  // As Agent::cluster(), for the node's latest process. Start the node first.
+  // Crash and Restart end that process: its callbacks never run again, its leases are not held, and
+  // its calls fail. After Restart, call this again and create a new application object.
+  // Every reference stays valid until the SimCluster is destroyed. Subscriptions and leases may be
+  // destroyed at any time, also after the SimCluster.
+  Cluster& cluster(uint32_t node);
 
   // ---- processes; a node does not run before it is started --------------------------------------
   // Its contacts are the first three nodes.
@@ -140,9 +148,9 @@ class SimCluster {
   // Some node runs, and every one that does sees exactly those as alive, and all tables are equal.
   bool Agreed() const;
   // What Node::Watch gives at this node: a snapshot at each start, under a new epoch, then every
-  // event, also those of SendEvent; queries are not simulated. Called during Run…; any method but
-  // Run… may be called from it. Several callbacks for one node hear in the order in which they were
-  // added.
+  // event, also those of SendEvent, and the queries of cluster(). Called during Run…; any method
+  // but Run… may be called from it. Several callbacks for one node hear in the order in which they
+  // were added.
   void OnEvent(uint32_t node, WatchCallback callback);
   // As NodeOptions::on_datagram; a later one replaces it.
   void OnDatagram(uint32_t node, std::function<void(const ReceivedMessage&)> callback);

@@ -6,5 +6,6 @@
 #include <sotto/node.h>
 
 #include "cmd/agent/agent.h"
+#include "gossip/cluster.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_
