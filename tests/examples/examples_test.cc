@@ -136,7 +136,7 @@ class ExamplesTest : public ::testing::Test {
     key_ = *key;
   }
 
-  // A folder as docs/library.md lays it out.
+  // A folder as docs/library-agent.md lays it out.
   std::string MakeFolder(const std::string& name) const {
     const std::string folder = temp_.File(name);
     IssueRequest request;
@@ -222,24 +222,6 @@ TEST_F(ExamplesTest, OneFolderIsOneNode) {
   auto second = Run("watcher", "a", {});
   EXPECT_EQ(1, second->Finish());
   EXPECT_EQ(0u, second->Output().find("STATE_IN_USE: state: ")) << second->Output();
-}
-
-TEST_F(ExamplesTest, TheLowestNameLeadsUntilItIsGone) {
-  for (const char* name : {"a", "b", "c"}) MakeFolder(name);
-  auto c = Run("leader", "c", {});
-  const std::string address = c->After("listening on ");
-  EXPECT_TRUE(c->Prints("I lead")) << c->Output();
-  auto b = Run("leader", "b", {address});
-  EXPECT_TRUE(c->Prints("b leads")) << c->Output();
-  EXPECT_TRUE(b->Prints("I lead")) << b->Output();
-  auto a = Run("leader", "a", {address});
-  EXPECT_TRUE(b->Prints("a leads")) << b->Output();
-  EXPECT_TRUE(c->Prints("a leads")) << c->Output();
-  const size_t before = b->Output().size();
-  a->Kill();
-  EXPECT_TRUE(b->Prints("I lead", before)) << b->Output();
-  EXPECT_EQ(0, b->Finish()) << b->Output();
-  EXPECT_TRUE(c->Prints("I lead", c->Output().rfind("a leads"))) << c->Output();
 }
 
 TEST_F(ExamplesTest, TheRegistryListsTheLiving) {

@@ -39,8 +39,8 @@ find_package(sotto 0.1 CONFIG REQUIRED)
 find_package(GTest REQUIRED)
 add_executable(watcher watcher.cc)
 target_link_libraries(watcher sotto::sotto)
-add_executable(failover_test failover_test.cc)
-target_link_libraries(failover_test sotto::testing GTest::gtest_main)
+add_executable(catalog_test catalog_test.cc catalog.cc)
+target_link_libraries(catalog_test sotto::testing GTest::gtest_main)
 """
 
 BUILD = """\
@@ -94,7 +94,8 @@ VARIANTS = (Variant("gcc", "g++"), Variant("gcc-plain", "g++", ("-fno-rtti", GOL
             Variant("clang", CLANG, (GOLD,)),
             Variant("clang-plain", CLANG, ("-fno-rtti", GOLD)))
 SHIPPED_BYTES_MAX = 8_000_000  # of the package sotto
-PROGRAMS = ("main", "agent", "watcher", "leader", "registry", "failover_test")
+PROGRAMS = ("main", "agent", "watcher", "registry", "catalog_test")
+CATALOG = ("daemon/catalog.h", "daemon/catalog.cc", "daemon/catalog_test.cc", "daemon/database.h")
 # Only the embedder shares Asio objects with the library, so it needs every variant.
 BUILDS = (*(("embedder", variant) for variant in VARIANTS),
           *zip(PROGRAMS, itertools.cycle(VARIANTS)))
@@ -107,7 +108,7 @@ class Programs:
         self.prefix, self.folder = prefix, folder
         self.own: list[str] = []
         os.mkdir(folder)
-        for name in ("watcher.cc", "leader.cc", "registry.cc", "failover.h", "failover_test.cc"):
+        for name in ("watcher.cc", "registry.cc", *CATALOG):
             shutil.copy(os.path.join(EXAMPLES, name), folder)
         shutil.copy(os.path.join(HERE, "embedder.cc"), folder)
         write(f"{folder}/main.cc", from_the_page("cpp", "// greeter "))
@@ -130,9 +131,9 @@ class Programs:
             run("g++", "-std=c++20", "-I.", "-c", source, "-o", made, cwd=self.folder)
 
     def build(self, variant: Variant, program: str) -> None:
-        package = "sotto-testing" if program == "failover_test" else "sotto"
-        objects = self.own if program == "embedder" else []
-        libraries = ["-lgtest_main", "-lgtest"] if program == "failover_test" else []
+        package = "sotto-testing" if program == "catalog_test" else "sotto"
+        objects = {"embedder": self.own, "catalog_test": ["catalog.cc"]}.get(program, [])
+        libraries = ["-lgtest_main", "-lgtest"] if program == "catalog_test" else []
         # Whether both sides take an io_context for the same class shows where its code is inlined.
         optimise = ["-O2"] if program == "embedder" else []
         run(variant.compiler, "-std=c++20", *optimise, *variant.flags,
@@ -152,8 +153,7 @@ class Programs:
 
 
 def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
-    """All of its programs are members at one time, and speak with each other. No name comes before
-    the daemon's, the leader."""
+    """All of its programs are members at one time, and speak with each other."""
     _, contact = cluster.members()["daemon"]
     start = functools.partial(Member, cluster)
 
@@ -165,7 +165,6 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
 
     with start(name("main"), place("main"), contact) as first, \
          start(name("second"), place("main"), contact) as second, \
-         start(name("leader"), place("leader"), contact) as leader, \
          start(name("registry"), place("registry"), contact) as registry, \
          start(name("embedder"), place("embedder"), contact) as embedder, \
          start(name("peer"), place("embedder"), contact) as peer:
@@ -173,7 +172,6 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
         first.say(second.name)
         first.expect(f"{second.name}: told")
         second.expect(f"{first.name} says hello")
-        leader.expect("daemon leads")
         registry.say(f"offer {variant.name} 10.0.0.2:80")
         registry.expect("done")
         registry.say(f"list {variant.name}")
@@ -181,23 +179,24 @@ def run_variant(programs: Programs, cluster: Cluster, variant: Variant) -> None:
         embedder.expect(f"{peer.name} joined", f"{peer.name} is there")
         embedder.say(peer.name)
         embedder.expect(f"{peer.name} answers")
-        for member in (first, second, leader, registry, embedder, peer):
+        for member in (first, second, registry, embedder, peer):
             member.finish()
     join_and_leave(cluster, name("watcher"), place("watcher"))
 
 
 def check_server(programs: Programs) -> None:
-    """Builds the example daemon by pkg-config, and lets the installed CLI operate it."""
+    """Builds the README's daemon by pkg-config, and lets the installed CLI operate it."""
     program, node = f"{programs.folder}/server", f"{programs.folder}/node"
+    with open(f"{ROOT}/README.md", encoding="utf-8") as readme:
+        write(f"{program}.cc", re.findall(r"```cpp\n(#include.*?)```", readme.read(), re.S)[0])
     run("g++", "-std=c++20", GOLD, *programs.flags("sotto-server", "cflags"),
-        f"{EXAMPLES}/server.cc", "-o", program, *programs.flags("sotto-server", "libs"))
+        f"{program}.cc", "-o", program, *programs.flags("sotto-server", "libs"))
     sotto = f"{programs.prefix}/bin/sotto"
     run(sotto, "init", "embedded", "--dir", node, "--bind", "127.99.0.1:7950", "--no-start")
     config = f"{node}/sottod.toml"
-    with subprocess.Popen([program, config], stderr=subprocess.PIPE, text=True) as server:
+    with subprocess.Popen([program, config]) as server:
         try:
-            if not any(line.startswith("ready ") for line in server.stderr or ()):
-                raise Failure("the example server did not start")
+            run(sotto, "wait", "--ready", env={"SOTTO_CONFIG": config})
             run(sotto, "leave", "--yes", env={"SOTTO_CONFIG": config})
             if server.wait(60) != 0:
                 raise Failure(f"the example server ended with {server.returncode}")
@@ -230,14 +229,14 @@ def unpack_packages(work: str, config: str) -> str:
 
 
 def build_with_cmake(prefix: str, folder: str, *options: str) -> str:
-    for name in ("watcher.cc", "failover.h", "failover_test.cc"):
+    for name in ("watcher.cc", *CATALOG):
         shutil.copy(os.path.join(EXAMPLES, name), folder)
     write(f"{folder}/CMakeLists.txt", CMAKE)
     run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
     run("cmake", "--build", f"{folder}/build", "--parallel", "2")
-    told = run(f"{folder}/build/failover_test")
-    if "[  PASSED  ] 3 tests." not in told:
-        raise Failure(f"failover_test: {told}")
+    told = run(f"{folder}/build/catalog_test")
+    if "[  PASSED  ]" not in told:
+        raise Failure(f"catalog_test: {told}")
     return f"{folder}/build/watcher"
 
 
@@ -279,9 +278,9 @@ def check_packages(work: str, config: str) -> None:
     programs = Programs(prefix, f"{work}/programs")
     programs.build_all()
     clock.tell(f"{len(BUILDS)} programs: built")
-    output = run(programs.path("failover_test", VARIANTS[0]))
-    if "[  PASSED  ] 3 tests." not in output:
-        raise Failure(f"failover_test: {output}")
+    output = run(programs.path("catalog_test", VARIANTS[0]))
+    if "[  PASSED  ]" not in output:
+        raise Failure(f"catalog_test: {output}")
     cluster = Cluster(prefix, f"{work}/packages-cluster")
     try:
         cluster.add("daemon")

@@ -13,6 +13,7 @@ table shown after a command must match the real one. The commands are changed on
 """
 
 import os
+import re
 import sys
 import unittest
 
@@ -25,12 +26,14 @@ from waiting import wait_for  # noqa: E402
 LIMIT_S = 90
 # These two build the tree. tools/check runs this test.
 BUILD_COMMANDS = ("tools/check", "tools/demo")
+# daemon_test.py runs it.
+EMBEDDING_SECTION = re.compile(r"^## In your own daemon$.*?(?=^## )", re.M | re.S)
 
 
 class QuickStart(unittest.TestCase):
     def follow(self, page: str) -> None:
         with open(f"{ROOT}/{page}", encoding="utf-8") as file:
-            commands = commands_of(file.read())
+            commands = commands_of(EMBEDDING_SECTION.sub("", file.read()))
         home = temporary_directory()
         self.addCleanup(home.cleanup)
         reader = Reader(home.name)

@@ -1,0 +1,68 @@
+"""Follows the README of docs/examples/daemon, and the section on embedding in the main README."""
+
+import os
+import re
+import subprocess
+import textwrap
+import unittest
+
+from doc_commands import Command, Reader, commands_of
+from local_cluster import temporary_directory
+from source_tree import BIN, ROOT
+from waiting import wait_for
+
+EXAMPLE = "docs/examples/daemon"
+
+
+def blocks(page, language):
+    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+
+
+class DaemonTest(unittest.TestCase):
+    def follow(self, page, package):
+        """Runs the page's `$` commands in a directory whose bazel-bin has `package`'s programs."""
+        home = self.enterContext(temporary_directory())
+        os.symlink(BIN.parent / package, f"{home}/bazel-bin")
+        reader = Reader(home)
+        self.addCleanup(reader.close)
+        session = "".join(block for block in blocks(page, "console") if block.startswith("$"))
+        self.assertIn("sotto keys rotate", session)
+        for command in commands_of(f"```console\n{session}```"):
+            if command.output:
+                # The limit is below the cache's maximum age, so only an invalidation can pass.
+                wait_for(f"`{command.text}` prints {command.output}",
+                         lambda: command.output in reader.run(command), 50, 0.2,
+                         retry_on=(AssertionError,))
+            else:
+                reader.run(command)
+        return reader
+
+    def test_three_nodes_on_one_machine(self):
+        self.follow(f"{EXAMPLE}/README.md", EXAMPLE)
+
+    def test_the_cli_operates_the_readmes_program(self):
+        reader = self.follow("README.md", "tests/examples")
+        reader.run(Command("", "sotto leave --yes && wait $!"))
+
+    def test_the_readmes_other_excerpts_are_from_the_example(self):
+        def without_layout(starlark):
+            return re.sub(r"\s|,(?=\s*\))", "", starlark)
+
+        _program, test = blocks("README.md", "cpp")
+        self.assertIn(textwrap.indent(test, "  "), (ROOT / EXAMPLE / "catalog_test.cc").read_text())
+        module, = blocks("README.md", "python")
+        self.assertIn(without_layout(module),
+                      without_layout((ROOT / EXAMPLE / "MODULE.bazel").read_text()))
+
+    def test_a_cache_that_ignores_gaps_fails_with_a_seed_that_replays_it(self):
+        def failure(**variables):
+            done = subprocess.run([BIN.parent / "tests/examples/ignores_gaps",
+                                   "--gtest_filter=*Random*", "--gtest_print_time=0"],
+                                  env=variables, capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+            return done.stdout
+
+        report = failure()
+        self.assertIn("a cache stays stale", report)
+        seed, = re.findall(r"SOTTO_SIM_SEED=(\d+)", report)
+        self.assertEqual(failure(SOTTO_SIM_SEED=seed), report)
