@@ -78,14 +78,10 @@ class Program {
 
   std::string Output() const { return ReadFile(output_); }
 
-  // Waits for `line` among the lines after the first `from` bytes.
-  bool Prints(const std::string& line, size_t from = 0) const {
+  // Waits for `line`.
+  bool Prints(const std::string& line) const {
     return Eventually(
-        [&] {
-          return Output().size() > from &&
-                 ("\n" + Output().substr(from)).find("\n" + line + "\n") != std::string::npos;
-        },
-        kLimit);
+        [&] { return ("\n" + Output()).find("\n" + line + "\n") != std::string::npos; }, kLimit);
   }
 
   // The rest of the first complete line that begins so.
