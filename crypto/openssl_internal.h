@@ -1,4 +1,4 @@
-// Owners for OpenSSL's objects, and its error queue as a Status. For crypto/'s .cc files only.
+// Owners for OpenSSL's objects, and its error queue as a Status. For .cc files only.
 #ifndef SOTTO_CRYPTO_OPENSSL_INTERNAL_H_
 #define SOTTO_CRYPTO_OPENSSL_INTERNAL_H_
 
@@ -17,6 +17,10 @@
 
 #include "absl/status/status.h"
 #include "gossip/base/coded_error.h"
+
+#ifdef OPENSSL_IS_BORINGSSL
+#error "sotto needs OpenSSL 3 or later, but these are BoringSSL's headers (docs/library-build.md)"
+#endif
 
 namespace sotto::internal {
 

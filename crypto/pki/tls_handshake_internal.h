@@ -2,7 +2,7 @@
 #ifndef SOTTO_CRYPTO_PKI_TLS_HANDSHAKE_INTERNAL_H_
 #define SOTTO_CRYPTO_PKI_TLS_HANDSHAKE_INTERNAL_H_
 
-#include <openssl/types.h>
+#include "crypto/openssl_internal.h"
 
 namespace sotto::internal {
 

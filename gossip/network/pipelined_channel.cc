@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/openssl_internal.h"  // rejects BoringSSL
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
