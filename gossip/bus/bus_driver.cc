@@ -96,8 +96,8 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
     case bus::Outcome::kRefused:
       return CodedError(StatusCode::kFailedPrecondition, codes::kMessageRefused,
                         member +
-                            " does not accept messages: it was started without an on_message "
-                            "callback, or the rule of this host's group forbids them");
+                            " does not accept messages: its program has no message receiver, "
+                            "or the rule of this host's group forbids them");
     case bus::Outcome::kBusy:
       return CodedError(StatusCode::kUnavailable, codes::kMemberBusy,
                         member + " has a full message queue; the message was not delivered");
@@ -158,11 +158,13 @@ class BusDriver::Handle final : public DeliverySubscription {
 };
 
 BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recursive_mutex> lock,
-                     std::shared_ptr<CallbackRunner> runner, const bus::Limits& limits)
+                     std::shared_ptr<CallbackRunner> runner,
+                     std::shared_ptr<MessageReceivers> receivers, const bus::Limits& limits)
     : host_(host),
       name_(std::move(name)),
       lock_(std::move(lock)),
       runner_(std::move(runner)),
+      receivers_(std::move(receivers)),
       machine_(limits,
                [this](std::string_view member) {
                  return is_stopped_ ? Duration() : host_.Membership().RoundTripTo(member);

@@ -29,6 +29,8 @@
 
 namespace sotto {
 
+class MessageReceivers;
+
 // The clock, the member list and the streams of a node.
 class BusHost {
  public:
@@ -63,7 +65,8 @@ absl::Status SendStatus(bus::Outcome outcome, const std::string& member, const s
 class BusDriver final : public Topics, public std::enable_shared_from_this<BusDriver> {
  public:
   BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recursive_mutex> lock,
-            std::shared_ptr<CallbackRunner> runner, const bus::Limits& limits);
+            std::shared_ptr<CallbackRunner> runner, std::shared_ptr<MessageReceivers> receivers,
+            const bus::Limits& limits);
 
   absl::Status PublishBatch(std::string_view topic,
                             std::span<const std::string_view> payloads) override;
@@ -84,6 +87,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // `to` is living and supports the bus. After OK, `done` is called once, under the node lock.
   absl::Status Send(const MemberInfo& to, std::string payload, std::chrono::milliseconds timeout,
                     std::function<void(absl::Status)> done);
+  // The host delivers incoming messages to these.
+  MessageReceivers& receivers() { return *receivers_; }
 
   // The host's inputs; see bus::Machine.
   void OnEvent(const Event& event);
@@ -163,6 +168,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   const std::string name_;
   const std::shared_ptr<std::recursive_mutex> lock_;
   const std::shared_ptr<CallbackRunner> runner_;
+  const std::shared_ptr<MessageReceivers> receivers_;
   bus::Machine machine_;
   const size_t unread_bytes_max_;
   size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since

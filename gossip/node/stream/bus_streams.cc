@@ -46,7 +46,8 @@ BusStreams::BusStreams(const SessionParts& sessions, const Dialer& dialer, const
       embedder_io_(options.io),
       inbox_(context_.runner(), options.on_message),
       driver_(std::make_shared<BusDriver>(static_cast<BusHost&>(*this), options.name,
-                                          std::move(lock), context_.runner(), bus::Limits())),
+                                          std::move(lock), context_.runner(), inbox_.receivers(),
+                                          bus::Limits())),
       timer_(context_.executor()) {}
 
 void BusStreams::Stop() {

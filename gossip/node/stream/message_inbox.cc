@@ -30,7 +30,7 @@ struct MessageInbox::Counts {
 
 MessageInbox::MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback callback)
     : runner_(std::move(runner)),
-      callback_(callback ? std::make_shared<const Callback>(std::move(callback)) : nullptr),
+      receivers_(std::make_shared<MessageReceivers>(std::move(callback))),
       counts_(std::make_shared<Counts>()) {}
 
 bool MessageInbox::HasWaiting() const {
@@ -39,7 +39,7 @@ bool MessageInbox::HasWaiting() const {
   return counts_->all.waiting > own;
 }
 
-bool MessageInbox::InCallback() const { return callback_ && runner_->InCallback(callback_.get()); }
+bool MessageInbox::InCallback() const { return runner_->InCallback(receivers_.get()); }
 
 MessageInbox::Place MessageInbox::Admit(const std::string& from, size_t bytes) {
   const std::lock_guard lock(counts_->mutex);
@@ -76,7 +76,7 @@ using Delivery = MessageInbox::Delivery;
 
 // The node may end before its callback begins, and a callback may end the node: then its loop,
 // which a delivery must not outlive, may be gone as well. So neither is held here.
-void Call(const std::weak_ptr<Delivery>& weak, const MessageInbox::Callback& callback,
+void Call(const std::weak_ptr<Delivery>& weak, const MessageReceivers& receivers,
           const ReceivedMessage& message) {
   const auto advance = [&weak](int from, int to) {
     const std::shared_ptr<Delivery> delivery = weak.lock();
@@ -91,13 +91,14 @@ void Call(const std::weak_ptr<Delivery>& weak, const MessageInbox::Callback& cal
       delivery->timer.cancel();
     });
   };
+  bool is_received = false;
   try {
-    callback(message);
+    is_received = receivers.Deliver(message);
   } catch (...) {
     finish(AppReceipt::Verdict::kFailed);
     throw;  // counted by the runner
   }
-  finish(AppReceipt::Verdict::kDelivered);
+  finish(is_received ? AppReceipt::Verdict::kDelivered : AppReceipt::Verdict::kRefused);
 }
 
 }  // namespace
@@ -105,14 +106,13 @@ void Call(const std::weak_ptr<Delivery>& weak, const MessageInbox::Callback& cal
 void MessageInbox::Post(ReceivedMessage message, Place place,
                         std::function<void(bus::Outcome)> done) {
   const auto expiry = std::chrono::steady_clock::now() + kCallbackTimeout;
-  runner_->Post([runner = runner_, callback = callback_, message = std::move(message),
+  runner_->Post([runner = runner_, receivers = receivers_, message = std::move(message),
                  place = std::move(place), done = std::move(done), expiry]() mutable {
     bus::Outcome outcome = bus::Outcome::kBusy;
     if (std::chrono::steady_clock::now() < expiry) {
-      runner->Run(callback.get(), [&] {
+      runner->Run(receivers.get(), [&] {
         outcome = bus::Outcome::kFailed;  // if the callback throws
-        (*callback)(message);
-        outcome = bus::Outcome::kDelivered;
+        outcome = receivers->Deliver(message) ? bus::Outcome::kDelivered : bus::Outcome::kRefused;
       });
     }
     place = nullptr;
@@ -132,9 +132,9 @@ asio::awaitable<std::optional<AppReceipt::Verdict>> MessageInbox::Deliver(
     asio::any_io_executor executor, ReceivedMessage message, Place place) {
   const auto delivery = std::make_shared<Delivery>(executor);
   delivery->timer.expires_after(kCallbackTimeout);
-  runner_->Post([runner = runner_, weak = std::weak_ptr<Delivery>(delivery), callback = callback_,
+  runner_->Post([runner = runner_, weak = std::weak_ptr<Delivery>(delivery), receivers = receivers_,
                  message = std::move(message), place = std::move(place)] {
-    runner->Run(callback.get(), [&] { Call(weak, *callback, message); });
+    runner->Run(receivers.get(), [&] { Call(weak, *receivers, message); });
   });
   boost::system::error_code ec;
   deliveries_.insert(delivery);

@@ -16,6 +16,7 @@
 #include <set>
 #include <string>
 
+#include "gossip/bus/message_receivers.h"
 #include "gossip/node.h"
 #include "gossip/node/node_callbacks.h"
 #include "gossip/protocol/bus/frames.h"
@@ -35,10 +36,11 @@ class MessageInbox {
   using Callback = std::function<void(const ReceivedMessage&)>;
   using Place = std::shared_ptr<void>;
 
-  // `callback` null: messages are refused.
+  // `callback` may be null. While there is no receiver, messages are refused.
   MessageInbox(std::shared_ptr<CallbackRunner> runner, Callback callback);
 
-  bool is_open() const { return callback_ != nullptr; }
+  bool is_open() const { return !receivers_->empty(); }
+  const std::shared_ptr<MessageReceivers>& receivers() const { return receivers_; }
   // Whether a message waits, besides one that this thread is handling. Both run on any thread.
   bool HasWaiting() const;
   bool InCallback() const;
@@ -58,7 +60,7 @@ class MessageInbox {
  private:
   struct Counts;
   const std::shared_ptr<CallbackRunner> runner_;
-  const std::shared_ptr<const Callback> callback_;
+  const std::shared_ptr<MessageReceivers> receivers_;
   const std::shared_ptr<Counts> counts_;
   std::set<std::shared_ptr<Delivery>> deliveries_;  // that wait; touched on the executor only
 };
