@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/statement_signer.h"
@@ -63,20 +64,47 @@ absl::Status StatusOfVerdict(const SayResult& result, std::string_view kind,
 }
 
 // An invalid name passes, so that the protocol reports it.
-absl::Status CheckSenderRule(const NodeContext& context, std::optional<Permission> needed,
+absl::Status CheckSenderRule(const Protocol& protocol, std::optional<Permission> needed,
                              std::string_view name) {
   if (!needed || !IsValidSaidName(name)) return absl::OkStatus();
   const std::string verb = needed == Permission::kAdminister ? "send " : "";
-  return context.CheckOwnRule(*needed, verb + std::string(name));
+  return CheckGroupRule(protocol.rules(), protocol.own_group(), *needed, verb + std::string(name));
 }
 
 }  // namespace
 
+absl::StatusOr<Say> PrepareAppEvent(Protocol& protocol, Instant now, std::string_view name,
+                                    std::string_view payload, bool coalesce) {
+  SOTTO_RETURN_IF_ERROR(CheckSenderRule(protocol, PermissionForEvent(name), name));
+  Say say = protocol.PrepareEvent(now, name, payload, coalesce);
+  if (!say.draft) return StatusOfVerdict(say.result, "event", name);
+  return say;
+}
+
+absl::StatusOr<Say> PrepareAppQuery(Protocol& protocol, Instant now, const QueryParams& params) {
+  if (params.timeout.count() < 0 || params.timeout.count() > kQueryTimeoutMsMax) {
+    return StatusOfVerdict({SayVerdict::kInvalid, {}, 0}, "query", params.name);
+  }
+  SOTTO_RETURN_IF_ERROR(CheckSenderRule(protocol, PermissionForQuery(params.name), params.name));
+  const QueryRequest request{params.name,   params.payload,
+                             params.filter, Duration::Millis(params.timeout.count()),
+                             params.acks,   params.relays};
+  Say say = protocol.PrepareQuery(now, request);
+  if (!say.draft) return StatusOfVerdict(say.result, "query", params.name);
+  return say;
+}
+
+absl::StatusOr<Say> PrepareAppAnswer(Protocol& protocol, Instant now, const QueryId& query,
+                                     std::string_view payload) {
+  Say say = protocol.PrepareAnswer(now, query, payload);
+  if (say.result.verdict != SayVerdict::kOk) return StatusOfVerdict(say.result, "answer", {});
+  return say;
+}
+
 absl::Status AppEvents::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
   if (context_.stopped()) return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "event", name);
-  SOTTO_RETURN_IF_ERROR(CheckSenderRule(context_, PermissionForEvent(name), name));
-  const Say say = context_.protocol().PrepareEvent(SteadyNow(), name, payload, coalesce);
-  if (!say.draft) return StatusOfVerdict(say.result, "event", name);
+  SOTTO_ASSIGN_OR_RETURN(
+      const Say say, PrepareAppEvent(context_.protocol(), SteadyNow(), name, payload, coalesce));
   SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
   context_.protocol().HandleSigned(SteadyNow(), statement);
   context_.RunActions();
@@ -88,20 +116,9 @@ absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback 
   if (context_.stopped()) {
     return StatusOfVerdict({SayVerdict::kNotReady, {}, 0}, "query", params.name);
   }
-  if (params.timeout.count() < 0 || params.timeout.count() > kQueryTimeoutMsMax) {
-    return StatusOfVerdict({SayVerdict::kInvalid, {}, 0}, "query", params.name);
-  }
-  SOTTO_RETURN_IF_ERROR(CheckSenderRule(context_, PermissionForQuery(params.name), params.name));
-  const QueryRequest request{params.name,   params.payload,
-                             params.filter, Duration::Millis(params.timeout.count()),
-                             params.acks,   params.relays};
-  const Say say = context_.protocol().PrepareQuery(SteadyNow(), request);
-  if (!say.draft) return StatusOfVerdict(say.result, "query", params.name);
+  SOTTO_ASSIGN_OR_RETURN(const Say say, PrepareAppQuery(context_.protocol(), SteadyNow(), params));
   SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
-  OpenQuery open;
-  if (on_reply) open.on_reply = std::make_shared<const QueryReplyCallback>(std::move(on_reply));
-  open.on_end = std::move(on_end);
-  queries_.insert_or_assign(statement->hash, std::move(open));
+  queries_.Add(statement->hash, std::move(on_reply), std::move(on_end));
   context_.protocol().HandleSigned(SteadyNow(), statement);
   context_.RunActions();
   return statement->hash;
@@ -109,8 +126,8 @@ absl::StatusOr<QueryId> AppEvents::Query(QueryParams params, QueryReplyCallback 
 
 absl::Status AppEvents::Answer(const QueryId& query, std::string_view payload) {
   if (context_.stopped()) return StatusOfVerdict({SayVerdict::kUnknown, {}, 0}, "answer", {});
-  const Say say = context_.protocol().PrepareAnswer(SteadyNow(), query, payload);
-  if (say.result.verdict != SayVerdict::kOk) return StatusOfVerdict(say.result, "answer", {});
+  SOTTO_ASSIGN_OR_RETURN(const Say say,
+                         PrepareAppAnswer(context_.protocol(), SteadyNow(), query, payload));
   if (say.draft) {
     SOTTO_ASSIGN_OR_RETURN(const StatementRef statement, signer_.Sign(*say.draft));
     context_.protocol().HandleSigned(SteadyNow(), statement);
@@ -119,17 +136,26 @@ absl::Status AppEvents::Answer(const QueryId& query, std::string_view payload) {
   return absl::OkStatus();
 }
 
-void AppEvents::Perform(const QueryReplied& action) {
-  const auto it = queries_.find(action.query);
-  if (it == queries_.end() || !it->second.on_reply) return;
-  context_.runner()->PostCall(
-      [on_reply = it->second.on_reply, reply = action.reply] { (*on_reply)(reply); });
+void AppEvents::Perform(const QueryReplied& action) { queries_.Post(action, *context_.runner()); }
+void AppEvents::Perform(const QueryEnded& action) { queries_.Post(action, *context_.runner()); }
+
+void OpenQueries::Add(const QueryId& query, QueryReplyCallback on_reply, QueryEndCallback on_end) {
+  Callbacks open;
+  if (on_reply) open.on_reply = std::make_shared<const QueryReplyCallback>(std::move(on_reply));
+  open.on_end = std::move(on_end);
+  queries_.insert_or_assign(query, std::move(open));
 }
 
-void AppEvents::Perform(const QueryEnded& action) {
+void OpenQueries::Post(const QueryReplied& action, CallbackRunner& runner) {
+  const auto it = queries_.find(action.query);
+  if (it == queries_.end() || !it->second.on_reply) return;
+  runner.PostCall([on_reply = it->second.on_reply, reply = action.reply] { (*on_reply)(reply); });
+}
+
+void OpenQueries::Post(const QueryEnded& action, CallbackRunner& runner) {
   auto node = queries_.extract(action.query);
   if (node.empty() || !node.mapped().on_end) return;
-  context_.runner()->PostCall(
+  runner.PostCall(
       [on_end = std::move(node.mapped().on_end), summary = action.summary] { on_end(summary); });
 }
 

@@ -13,11 +13,38 @@
 #include "absl/status/statusor.h"
 #include "gossip/node.h"
 #include "gossip/protocol/action.h"
+#include "gossip/protocol/protocol_values.h"
 
 namespace sotto {
 
+class CallbackRunner;
 class NodeContext;
+class Protocol;
 class StatementSigner;
+
+// These check an application's request, and return what to sign. The simulator uses them too.
+// Only an answer can come without a draft.
+absl::StatusOr<Say> PrepareAppEvent(Protocol& protocol, Instant now, std::string_view name,
+                                    std::string_view payload, bool coalesce);
+absl::StatusOr<Say> PrepareAppQuery(Protocol& protocol, Instant now, const QueryParams& params);
+absl::StatusOr<Say> PrepareAppAnswer(Protocol& protocol, Instant now, const QueryId& query,
+                                     std::string_view payload);
+
+// The callbacks of a node's queries that have not ended.
+class OpenQueries {
+ public:
+  void Add(const QueryId& query, QueryReplyCallback on_reply, QueryEndCallback on_end);
+  void Post(const QueryReplied& action, CallbackRunner& runner);
+  void Post(const QueryEnded& action, CallbackRunner& runner);
+
+ private:
+  struct Callbacks {
+    std::shared_ptr<const QueryReplyCallback> on_reply;
+    QueryEndCallback on_end;
+  };
+
+  std::map<QueryId, Callbacks> queries_;
+};
 
 class AppEvents {
  public:
@@ -32,14 +59,9 @@ class AppEvents {
   void Perform(const QueryEnded& action);
 
  private:
-  struct OpenQuery {
-    std::shared_ptr<const QueryReplyCallback> on_reply;
-    QueryEndCallback on_end;
-  };
-
   NodeContext& context_;
   StatementSigner& signer_;
-  std::map<QueryId, OpenQuery> queries_;
+  OpenQueries queries_;
 };
 
 }  // namespace sotto

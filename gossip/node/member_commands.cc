@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/node_context.h"
 #include "gossip/node/view_publisher.h"
@@ -45,14 +46,16 @@ absl::Status MemberCommands::Forget(std::string_view name) {
   return absl::OkStatus();
 }
 
+absl::Status SortAndCheckTags(std::vector<Tag>* tags) {
+  std::sort(tags->begin(), tags->end());
+  if (AreValidTags(*tags)) return absl::OkStatus();
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kTagsInvalid,
+                    "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
+                    "most 512 bytes in total");
+}
+
 absl::Status MemberCommands::SetTags(std::vector<Tag> tags) {
-  std::sort(tags.begin(), tags.end());
-  if (!AreValidTags(tags)) {
-    return CodedError(
-        absl::StatusCode::kInvalidArgument, codes::kTagsInvalid,
-        "tags must have distinct keys made of [A-Za-z0-9._-], printable values, and at "
-        "most 512 bytes in total");
-  }
+  SOTTO_RETURN_IF_ERROR(SortAndCheckTags(&tags));
   context_.protocol().SetTags(SteadyNow(), std::move(tags));
   context_.RunActions();
   views_.Publish();

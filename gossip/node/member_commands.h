@@ -19,6 +19,9 @@ namespace sotto {
 class NodeContext;
 class ViewPublisher;
 
+// INVALID_ARGUMENT TAGS_INVALID.
+absl::Status SortAndCheckTags(std::vector<Tag>* tags);
+
 class MemberCommands {
  public:
   MemberCommands(NodeContext& context, ViewPublisher& views) : context_(context), views_(views) {}

@@ -17,11 +17,7 @@ absl::Status CheckNewOffers(const NodeContext& context, const StateDocument& cur
                             const StateUpdate& update) {
   if (!current.rule) return absl::OkStatus();
   for (const Service& service : update.offer) {
-    const std::string& id = service.id.empty() ? service.name : service.id;
-    if (const auto held = current.entries->find(ServiceKey(id)); held != current.entries->end()) {
-      const auto before = DecodeServiceRecord(id, held->second);
-      if (before && before->name == service.name) continue;
-    }
+    if (HasInstance(*current.entries, service)) continue;
     const std::lock_guard turn(context.lock());
     SOTTO_RETURN_IF_ERROR(context.CheckOwnRule(Permission::kService, service.name));
   }
@@ -36,6 +32,14 @@ absl::Status CheckNotLeft(const StateUpdate& update, const Standing& standing) {
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kNodeNotReady,
       "this node is leaving or has left the cluster, so it cannot publish state or services");
+}
+
+bool HasInstance(const StateEntries& entries, const Service& service) {
+  const std::string& id = service.id.empty() ? service.name : service.id;
+  const auto held = entries.find(ServiceKey(id));
+  if (held == entries.end()) return false;
+  const auto before = DecodeServiceRecord(id, held->second);
+  return before && before->name == service.name;
 }
 
 StateWriter::StateWriter(NodeContext& context,

@@ -22,6 +22,8 @@ struct Standing;
 
 // FAILED_PRECONDITION NODE_NOT_READY if the update adds something that no member would see.
 absl::Status CheckNotLeft(const StateUpdate& update, const Standing& standing);
+// Whether `entries` has an instance with the id and the name of `service`.
+bool HasInstance(const StateEntries& entries, const Service& service);
 
 class StateWriter {
  public:
