@@ -68,6 +68,8 @@ Node& Agent::node() { return *parts_->node; }
 
 Leases& Agent::leases() { return parts_->leases->driver(); }
 
+Cluster& Agent::cluster() { return *parts_->cluster; }
+
 std::vector<MemberInfo> Agent::Members(bool all) const {
   if (parts_->fork.InChild()) return {};
   const std::lock_guard lock(parts_->stop_mutex);

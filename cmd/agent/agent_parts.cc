@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/agent_cluster.h"
 #include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
@@ -205,6 +206,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
   parts.leases->SetNode(parts.node.get());
+  parts.cluster = MakeAgentCluster(config.node.name, *parts.node, parts.leases->driver());
   parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));
   return absl::OkStatus();
 }

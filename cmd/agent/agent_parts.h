@@ -52,6 +52,7 @@
 
 namespace sotto {
 
+class Cluster;
 class PausedLoop;
 class StaleProber;
 class Ticker;
@@ -66,7 +67,7 @@ struct AgentRuntime {
 
 struct AgentParts {
   AgentParts();
-  // Do not call Start then. `node`, `leases`, `events` and `join_server` stay null.
+  // Do not call Start then. `node`, `leases`, `cluster`, `events` and `join_server` stay null.
   explicit AgentParts(AgentRuntime runtime);
   // Locks the state directory, reads the keys, raises the boot number and starts everything.
   // `config` and `log` must be set. The feed's `on_view` and `log` are filled in here.
@@ -133,6 +134,7 @@ struct AgentParts {
   std::unique_ptr<LeaseService> leases;
   std::unique_ptr<PausedLoop> timer_loop;  // null with AgentHost::io
   std::unique_ptr<PausedLoop> protocol_loop;
+  std::unique_ptr<Cluster> cluster;  // the application's callbacks use it until the node stops
 
   std::unique_ptr<Node> node;
 
