@@ -12,6 +12,7 @@
 #include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_leases.h"
+#include "gossip/testing/sim_cluster_member.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::testing {
@@ -54,14 +55,18 @@ std::string SecondsText(std::chrono::nanoseconds at) {
 class SimCluster::Impl {
  public:
   explicit Impl(const SimOptions& options)
-      : world_(ToWorld(options)), ears_(options.nodes), bus_(world_, options.bus) {
+      : members_(options.nodes),
+        world_(ToWorld(options)),
+        ears_(options.nodes),
+        bus_(world_, options.bus) {
     world_.Watch([this](uint32_t node, const Event& event) { Hear(node, event); });
     world_.WatchSaid([this](uint32_t node, const Action& action) {
       if (const auto* datagram = std::get_if<DeliverDatagram>(&action)) Take(node, *datagram);
       if (const auto* lease = std::get_if<DeliverLeaseDatagram>(&action)) {
         leases_.Receive(node, *lease);
       }
-      if (const auto* asked = std::get_if<DeliverQuery>(&action)) bus_.OnQuery(node, asked->query);
+      if (const auto* asked = std::get_if<DeliverQuery>(&action)) RouteQuery(node, asked->query);
+      members_[node]->Perform(action);
       const auto* said = std::get_if<DeliverUserEvent>(&action);
       if (!said) return;
       Say(world_.name(node) + " hears event " + said->event.name + " of " + said->event.from);
@@ -72,8 +77,20 @@ class SimCluster::Impl {
       const auto* changed = std::get_if<StateChanged>(&action);
       if (changed) changes[changed->document.member] = changed->document;
       ChangeState(node, changes);
+      if (members_[node]) members_[node]->Perform(action);
       bus_.OnStateChanged(node);
     });
+  }
+
+  // A stored callback may own an application object whose destructor calls its Cluster.
+  ~Impl() {
+    for (uint32_t node = 0; node < world_.size(); ++node) Crash(node);
+  }
+
+  Cluster& cluster(uint32_t node) {
+    SOTTO_CHECK(members_[node] != nullptr && "start the node before calling cluster()");
+    used_members_.insert(members_[node]);
+    return *members_[node];
   }
 
   SimBus& bus() { return bus_; }
@@ -92,6 +109,7 @@ class SimCluster::Impl {
 
   // A process begins: its listeners begin anew as well.
   void Boot(uint32_t node, const std::function<void()>& start) {
+    Crash(node);
     Ear& ear = ears_[node];
     ++ear.epoch;
     ear.sequence = 0;
@@ -101,11 +119,37 @@ class SimCluster::Impl {
     ClusterState::Changes gone;
     for (const StateDocument* document : ear.state->Documents()) gone.try_emplace(document->member);
     ear.state = ear.state->With(gone, false);
-    bus_.Stop(node);
     start();
     bus_.Start(node);
     leases_.Start(node);
+    members_[node] = std::make_shared<SimMember>(
+        world_, node, bus_, leases_.At(node).shared_from_this(),
+        SimMember::Host{.view = std::bind_front(&Impl::View, this, node),
+                        .update_state = std::bind_front(&Impl::UpdateState, this, node),
+                        .log = std::bind_front(&Impl::Say, this)});
     Schedule(node);
+  }
+
+  void Crash(uint32_t node) {
+    if (!world_.running(node)) return;
+    members_[node]->Stop();
+    bus_.Stop(node);
+    leases_.Stop(node);
+    world_.Crash(node);
+    members_[node]->CleanUp();
+  }
+
+  absl::StatusOr<uint64_t> UpdateState(uint32_t node, const StateUpdate& update) {
+    const bool is_running = world_.running(node);
+    const auto version = [&] { return is_running ? world_.core(node).own_state().version : 0; };
+    if (is_running) SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, world_.core(node).standing()));
+    SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, version()));
+    const StateEntries& stored = world_.stored_state(node);
+    SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(stored, update));
+    if (entries == stored) return version();
+    Say(world_.name(node) + " updates its state");
+    world_.SetState(node, std::move(entries));
+    return version();
   }
 
   void Add(uint32_t node, WatchCallback callback) {
@@ -226,11 +270,19 @@ class SimCluster::Impl {
     bus_.OnEvent(node, event);
   }
 
+  // As on a real node, a query that no subscription handles gets an empty answer.
+  void RouteQuery(uint32_t node, const ReceivedQuery& query) {
+    if (query.name == kTopicGapQueryName) return bus_.OnQuery(node, query);
+    if (!IsShellQuery(query.name) && members_[node]->HasQueryHandler()) return Put(node, query);
+    world_.Answer(node, query.id, {});
+  }
+
   void Put(uint32_t node, WatchBody body) {
     Ear& ear = ears_[node];
-    ++ear.sequence;
+    WatchItem item{ear.epoch, ++ear.sequence, std::move(body), nullptr};
+    if (members_[node]) members_[node]->Publish(item);
     if (ear.callbacks.empty()) return;
-    ear.queue.push_back(WatchItem{ear.epoch, ear.sequence, std::move(body), nullptr});
+    ear.queue.push_back(std::move(item));
     Schedule(node);
   }
 
@@ -266,6 +318,9 @@ class SimCluster::Impl {
     DeliverState(node);
   }
 
+  // These come first, so that they outlive every stored callback.
+  std::vector<std::shared_ptr<SimMember>> members_;    // each node's latest process, or null
+  std::set<std::shared_ptr<SimMember>> used_members_;  // all that cluster() has returned
   sim::World world_;
   std::vector<Ear> ears_;
   SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
@@ -288,6 +343,11 @@ const std::string& SimCluster::Name(uint32_t node) const {
   return impl_->world().name(node);
 }
 
+Cluster& SimCluster::cluster(uint32_t node) {
+  impl_->CheckNode(node);
+  return impl_->cluster(node);
+}
+
 // ---- processes ----------------------------------------------------------------------------------
 
 void SimCluster::Start(uint32_t node) {
@@ -306,9 +366,7 @@ void SimCluster::StartAll() {
 void SimCluster::Crash(uint32_t node) {
   impl_->CheckNode(node);
   impl_->Say("crash " + Name(node));
-  impl_->world().Crash(node);
-  impl_->leases().Stop(node);
-  impl_->bus().Stop(node);
+  impl_->Crash(node);
 }
 
 void SimCluster::Restart(uint32_t node) {
@@ -367,15 +425,8 @@ bool SimCluster::running(uint32_t node) const {
 // ---- member state and services ------------------------------------------------------------------
 
 absl::StatusOr<uint64_t> SimCluster::UpdateState(uint32_t node, const StateUpdate& update) {
-  sim::World& world = impl_->world();
-  const auto version = [&] { return running(node) ? world.core(node).own_state().version : 0; };
-  if (running(node)) SOTTO_RETURN_IF_ERROR(CheckNotLeft(update, world.core(node).standing()));
-  SOTTO_RETURN_IF_ERROR(CheckStateVersion(update, version()));
-  SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(world.stored_state(node), update));
-  if (entries == world.stored_state(node)) return version();
-  impl_->Say(Name(node) + " updates its state");
-  world.SetState(node, std::move(entries));
-  return version();
+  impl_->CheckNode(node);
+  return impl_->UpdateState(node, update);
 }
 
 absl::Status SimCluster::Offer(uint32_t node, Service service) {
@@ -415,13 +466,7 @@ absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::
                                    std::chrono::milliseconds timeout,
                                    std::function<void(absl::Status)> done) {
   SOTTO_CHECK(running(node));
-  const std::optional<MemberInfo> to = impl_->world().core(node).Find(member);
-  SOTTO_RETURN_IF_ERROR(CheckSend(member, to, payload.size()));
-  return impl_->bus().At(node).Send(
-      *to, std::move(payload), timeout,
-      [runner = impl_->bus().Runner(node).shared_from_this(), done](absl::Status status) {
-        if (done) runner->PostCall([done, status = std::move(status)] { done(status); });
-      });
+  return impl_->bus().Send(node, member, std::move(payload), timeout, std::move(done));
 }
 
 void SimCluster::OnMessage(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {

@@ -85,7 +85,7 @@ class SimCluster {
 
   // ---- member state and services ----------------------------------------------------------------
   // As the methods of Node. A node that is not running starts with the result. A restart keeps the
-  // keys and the instances, as in sottod.
+  // keys and the instances, as in sottod. It drops the instances that cluster() offered.
   absl::StatusOr<uint64_t> UpdateState(uint32_t node, const StateUpdate& update);
   absl::Status Offer(uint32_t node, Service service);
   absl::Status Withdraw(uint32_t node, std::string_view id);
@@ -115,7 +115,7 @@ class SimCluster {
   // Puts a group into the node's certificate. Call it before the node starts.
   void SetGroup(uint32_t node, MemberGroup group);
   // The node receives these rules, and keeps them across restarts. For a modified daemon, lift the
-  // limit on that node alone. Only topics() and leases() refuse a call locally.
+  // limit on that node alone. Only cluster(), topics() and leases() refuse a call locally.
   void SetRules(uint32_t node, const GroupRules& rules);
 
   // ---- the network ------------------------------------------------------------------------------
@@ -148,7 +148,7 @@ class SimCluster {
   // Some node runs, and every one that does sees exactly those as alive, and all tables are equal.
   bool Agreed() const;
   // What Node::Watch gives at this node: a snapshot at each start, under a new epoch, then every
-  // event, also those of SendEvent, and the queries of cluster(). Called during Run…; any method
+  // event, also those of SendEvent, and the queries that cluster() handles. Called during Run…; any method
   // but Run… may be called from it. Several callbacks for one node hear in the order in which they
   // were added.
   void OnEvent(uint32_t node, WatchCallback callback);

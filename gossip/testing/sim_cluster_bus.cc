@@ -8,6 +8,9 @@
 #include <string>
 #include <utility>
 
+#include "gossip/base/status_macros.h"
+#include "gossip/bus/message_receivers.h"
+
 namespace sotto::testing {
 namespace {
 
@@ -46,7 +49,7 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
         })),
         driver_(std::make_shared<BusDriver>(*this, world_.name(node),
                                             std::make_shared<std::recursive_mutex>(), runner_,
-                                            owner.limits_)) {}
+                                            std::make_shared<MessageReceivers>(), owner.limits_)) {}
 
   BusDriver& driver() { return *driver_; }
   CallbackRunner& runner() { return *runner_; }
@@ -142,11 +145,16 @@ class SimBus::Process final : public BusHost, public std::enable_shared_from_thi
   }
 
   void Deliver(const bus::DeliverMessage& message) override {
-    runner_->PostCall([this, message] {
-      const MessageCallback callback = owner_.on_message_[node_];  // it may set another
-      if (callback) callback({message.from, *message.payload});
-      driver_->FinishMessage(message.ticket,
-                             callback ? bus::Outcome::kDelivered : bus::Outcome::kRefused);
+    runner_->Post([this, message] {
+      bus::Outcome outcome = bus::Outcome::kFailed;  // if a receiver throws
+      runner_->Run(nullptr, [&] {
+        const ReceivedMessage received{message.from, *message.payload};
+        const MessageCallback callback = owner_.on_message_[node_];  // it may set another
+        if (callback) callback(received);
+        const bool is_received = driver_->receivers().Deliver(received) || callback;
+        outcome = is_received ? bus::Outcome::kDelivered : bus::Outcome::kRefused;
+      });
+      driver_->FinishMessage(message.ticket, outcome);
     });
   }
 
@@ -272,6 +280,18 @@ void SimBus::BreakStreams(uint32_t node) {
 
 void SimBus::SetMessageCallback(uint32_t node, MessageCallback callback) {
   on_message_[node] = std::move(callback);
+}
+
+absl::Status SimBus::Send(uint32_t node, std::string_view member, std::string payload,
+                          std::chrono::milliseconds timeout,
+                          std::function<void(absl::Status)> done) {
+  const std::optional<MemberInfo> to = world_.core(node).Find(member);
+  SOTTO_RETURN_IF_ERROR(CheckSend(member, to, payload.size()));
+  return At(node).Send(
+      *to, std::move(payload), timeout,
+      [runner = Runner(node).shared_from_this(), done = std::move(done)](absl::Status status) {
+        if (done) runner->PostCall([done, status = std::move(status)] { done(status); });
+      });
 }
 
 BusDriver& SimBus::At(uint32_t node) { return processes_[node]->driver(); }

@@ -4,9 +4,12 @@
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_BUS_H_
 #define SOTTO_GOSSIP_TESTING_SIM_CLUSTER_BUS_H_
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "gossip/bus/bus_driver.h"
@@ -30,6 +33,9 @@ class SimBus {
   void OnQuery(uint32_t node, const ReceivedQuery& query);
   void BreakStreams(uint32_t node);
   void SetMessageCallback(uint32_t node, MessageCallback callback);
+  // As Node::SendAsync, for a running node, but it does not check the sender's group rule.
+  absl::Status Send(uint32_t node, std::string_view member, std::string payload,
+                    std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   BusDriver& At(uint32_t node);
   CallbackRunner& Runner(uint32_t node);
 

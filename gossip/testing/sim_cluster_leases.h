@@ -25,7 +25,7 @@ class SimLeases {
   void Start(uint32_t node);
   void Stop(uint32_t node);
   void Receive(uint32_t node, const DeliverLeaseDatagram& datagram);
-  Leases& At(uint32_t node) { return *hosts_[node].driver; }
+  LeaseDriver& At(uint32_t node) { return *hosts_[node].driver; }
 
  private:
   struct Host {

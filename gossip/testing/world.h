@@ -90,6 +90,10 @@ class World {
   void MeasureRoundTrip(uint32_t node, uint32_t peer);
   void SetFindings(uint32_t node, std::vector<std::string> findings);
   void AddContact(uint32_t node, uint32_t contact);
+  // Signs and sends what `prepare` returns, unless the core has refused it. For an event or a
+  // query, the result is its id.
+  std::optional<Hash256> SignAndSend(uint32_t node, const char* what,
+                                     const std::function<Say(Protocol&, Instant)>& prepare);
   // False if it may not say that now.
   bool SendEvent(uint32_t node, const std::string& name, const std::string& payload = {});
   // The query's id, or nothing if it may not be asked now. What comes of it: see WatchSaid.

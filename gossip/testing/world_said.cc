@@ -18,32 +18,33 @@ bool World::FinishSay(Node& node, const Say& say) {
   return true;
 }
 
-bool World::SendEvent(uint32_t index, const std::string& name, const std::string& payload) {
-  bool said = false;
+std::optional<Hash256> World::SignAndSend(uint32_t index, const char* what,
+                                          const std::function<Say(Protocol&, Instant)>& prepare) {
+  bool is_sent = false;
   Node& node = At(index);
-  Input(node, "event", [&](Protocol& core, Instant now) {
-    said = FinishSay(node, core.PrepareEvent(now, name, payload, true));
-  });
-  return said;
-}
-
-std::optional<Hash256> World::Query(uint32_t index, const QueryRequest& request) {
-  bool said = false;
-  Node& node = At(index);
-  Input(node, "query", [&](Protocol& core, Instant now) {
-    said = FinishSay(node, core.PrepareQuery(now, request));
-  });
-  if (!said) return std::nullopt;
+  Input(node, what,
+        [&](Protocol& core, Instant now) { is_sent = FinishSay(node, prepare(core, now)); });
+  if (!is_sent) return std::nullopt;
   return node.last_said;
 }
 
+bool World::SendEvent(uint32_t index, const std::string& name, const std::string& payload) {
+  const auto prepare = [&](Protocol& core, Instant now) {
+    return core.PrepareEvent(now, name, payload, true);
+  };
+  return SignAndSend(index, "event", prepare).has_value();
+}
+
+std::optional<Hash256> World::Query(uint32_t index, const QueryRequest& request) {
+  return SignAndSend(index, "query",
+                     [&](Protocol& core, Instant now) { return core.PrepareQuery(now, request); });
+}
+
 bool World::Answer(uint32_t index, const Hash256& query, const std::string& payload) {
-  bool said = false;
-  Node& node = At(index);
-  Input(node, "answer", [&](Protocol& core, Instant now) {
-    said = FinishSay(node, core.PrepareAnswer(now, query, payload));
-  });
-  return said;
+  const auto prepare = [&](Protocol& core, Instant now) {
+    return core.PrepareAnswer(now, query, payload);
+  };
+  return SignAndSend(index, "answer", prepare).has_value();
 }
 
 bool World::SendDatagram(uint32_t index, const std::string& to, const std::string& payload) {
