@@ -43,7 +43,7 @@ foreach(name agent registry)
 endforeach()
 find_package(GTest REQUIRED)
 add_executable(catalog_test catalog.cc catalog_test.cc)
-target_link_libraries(catalog_test sotto::testing GTest::gmock_main)
+target_link_libraries(catalog_test sotto::testing GTest::gtest_main)
 """
 
 
@@ -79,7 +79,7 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
     debian = [f"{ROOT}/tests/package/debian_root.py", "--keep", "embedder", "--mount",
               f"{work}:{work}", "trixie"]
     install = from_the_page("sh", "apt-get install").strip()
-    run(*debian, "--online", f"apt-get update && {install} -y libgmock-dev", limit=1800)
+    run(*debian, "--online", f"apt-get update && {install} -y libgtest-dev", limit=1800)
     jobs = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or os.cpu_count() or 1)
     # This step has no network.
     run(*debian, f"! command -v bazel && ! command -v java && cd {folder} &&"

@@ -39,6 +39,6 @@ def bazel_7(folder: str) -> Bazel:
     conda.install(prefix, "bazel=7")
     print(conda.versions(prefix, "bazel"), flush=True)
     bazel = Bazel(folder, "env", f"JAVA_HOME={prefix}/lib/jvm", f"{prefix}/bin/bazel", limit=3600)
-    install_base = bazel("--batch", "info", "--noenable_bzlmod", "install_base").split()[-1]
+    install_base = bazel("info", "--noenable_bzlmod", "install_base").split()[-1]
     bazel.set(settings(f"{folder}.modules", install_base))
     return bazel

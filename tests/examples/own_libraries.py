@@ -59,7 +59,7 @@ def bazel_workspace(work: str) -> Bazel:
     bazel.set(registry_modules.settings(f"{work}/registry", f"{work}/libraries"))
     bazel.set(from_the_page("", "--host_cxxopt") + from_the_page("", "tools/deps:absl"))
     # pkg-config finds no system library. A cached object would come without its list of headers.
-    bazel.set("build --repo_env=PKG_CONFIG_LIBDIR=/nonexistent --disk_cache= --dynamic_mode=off\n")
+    bazel.set("build --repo_env=PKG_CONFIG_LIBDIR=/nonexistent --disk_cache=\n")
     return bazel
 
 
@@ -81,7 +81,7 @@ def configure_cmake(work: str) -> str:
           + from_the_page("cmake", "SOTTO_PARENT_TARGETS")
           + f'set(SOTTO_SERVER ON)\nadd_subdirectory("{ROOT}" sotto)\n' + team_code.CMAKE_TARGETS)
     # Ninja would delete the lists of headers.
-    run("cmake", "-S", folder, "-B", build, "-G", "Unix Makefiles", f"-DPREFIX={work}/libraries",
+    run("cmake", "-S", folder, "-B", build, "-G", "Unix Makefiles", f"-DCONDA={work}/libraries",
         "-DSOTTO_CONFIG=fastbuild",
         *(f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in CMAKE_PACKAGES))
     return build
@@ -112,7 +112,7 @@ def expect_no_system_copy(built: str, prefix: str) -> None:
 def join_and_rotate(catalogd: str, released: Programs) -> None:
     with temporary_directory() as folder, Cluster(folder, released) as cluster:
         def key_of(node: str) -> object:
-            return cluster.data(node, "status")["keys"]
+            return cluster.data(node, "status")["key"]["id"]
 
         cluster.init("released")
         cluster.join("catalog", cluster.invite("released"), start=False)

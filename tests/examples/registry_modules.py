@@ -25,7 +25,8 @@ string_flag = rule(implementation = lambda _: [], build_setting = config.string(
 def library(name: str, **attributes: list[str]) -> str:
     """A cc_library with all headers of its package."""
     headers = 'glob(["**/*.h", "**/*.inc", "**/*pp"], allow_empty = True)'
-    return f"cc_library(name = {name!r}, textual_hdrs = {headers}, **{attributes!r})\n"
+    others = ", ".join(f"{key} = {value!r}" for key, value in attributes.items())
+    return f"cc_library(name = {name!r}, textual_hdrs = {headers}, {others})\n"
 
 
 class Modules:

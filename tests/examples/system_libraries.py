@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Tests how Bazel finds the system's libraries, in a small workspace with sotto's rules.
-A step of tools/check --all.
+"""Tests how Bazel finds the system's libraries, in a small workspace with sotto's rules, and how
+an embedder replaces them. A step of tools/check --all.
 
   tests/examples/system_libraries.py    uses the `bazel` on PATH
 """
@@ -12,12 +12,31 @@ import shutil
 import tempfile
 import unittest
 
-from embedding import ROOT, Bazel, Failure, run, write
+from embedding import ROOT, Bazel, Failure, from_the_page, run, write
 
 BUILD = """\
 load("@rules_cc//cc:defs.bzl", "cc_binary")
 
 cc_binary(name = "app", srcs = ["app.cc"], deps = ["//tools/deps:ldns"])
+"""
+
+LIBRARY_FLAGS = ("absl", "boost", "json", "libmariadb", "libpq", "openssl", "protobuf", "sqlite",
+                 "tomlplusplus")
+EMBEDDER_WORKSPACE = f"""\
+local_repository(name = "sotto", path = "{ROOT}")
+load("@sotto//tools/bazel:repositories.bzl", "sotto_repositories")
+sotto_repositories()
+"""
+EMBEDDER_BUILD = f"""\
+package(default_visibility = ["//visibility:public"])
+
+cc_test(name = "app", srcs = ["app.cc"], deps = ["@sotto//:server", "@sotto//:testing"])
+
+[cc_library(name = name, defines = ["OWN_" + name]) for name in {LIBRARY_FLAGS}]
+
+cc_binary(name = "own_protoc", srcs = ["app.cc"])
+
+cc_library(name = "boringssl", defines = ["OPENSSL_IS_BORINGSSL"])
 """
 
 
@@ -74,6 +93,35 @@ class SystemLibraries(unittest.TestCase):
         self.assertNotIn("-L/", self.bazel("aquery", ":app"))
         self.bazel.set(f"build --repo_env=CC=gcc --repo_env=PKG_CONFIG_PATH={prefix}\n")
         self.assertEqual(run(self.bazel.build("app")), "the prefix\n")
+
+
+class ReplacedLibraries(unittest.TestCase):
+    """Needs Debian's Bazel. own_libraries.py runs a whole build with a later one."""
+
+    def setUp(self) -> None:
+        work = self.enterContext(tempfile.TemporaryDirectory(prefix="sotto-replaced."))
+        write(f"{work}/app/WORKSPACE", EMBEDDER_WORKSPACE)
+        write(f"{work}/app/BUILD.bazel", EMBEDDER_BUILD)
+        self.bazel = self.enterContext(Bazel(f"{work}/app"))
+        self.bazel.set(from_the_page("", "--host_cxxopt"))
+
+    def test_each_flag_replaces_a_library_that_need_not_be_installed(self) -> None:
+        self.bazel.set("build --repo_env=PKG_CONFIG_LIBDIR=/nonexistent\n")
+        with self.assertRaisesRegex(Failure, "sotto needs Abseil"):
+            self.bazel("build", "--nobuild", ":app")
+        for name in LIBRARY_FLAGS:
+            self.bazel.set(f"build --@sotto//tools/deps:{name}=//:{name}\n")
+        self.bazel.set("build --@sotto//tools/deps:protoc=//:own_protoc\n")
+        commands = self.bazel("aquery", "--noinclude_artifacts", "deps(:app)")
+        self.assertEqual(set(re.findall(r"-DOWN_(\w+)", commands)), set(LIBRARY_FLAGS))
+        self.assertEqual(set(re.findall(r"(\w*protoc) -I", commands)), {"own_protoc"})
+        self.assertEqual(set(re.findall(r"\s-l(?!external_)(\w+)", commands)),
+                         {"m", "pthread", "stdc"})
+
+    def test_boringssl_is_rejected(self) -> None:
+        self.bazel.set("build --@sotto//tools/deps:openssl=//:boringssl\n")
+        with self.assertRaisesRegex(Failure, "sotto needs OpenSSL 3 or later, but .* BoringSSL"):
+            self.bazel("build", "--copt=-Wfatal-errors", "@sotto//crypto")
 
 
 if __name__ == "__main__":

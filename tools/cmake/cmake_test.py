@@ -1,6 +1,6 @@
 """Checks that the CMake build agrees with the Bazel build. It configures, and compiles no library.
 
-tests/examples/from_git.py and current_libraries.py run the whole build.
+tests/examples/from_git.py, own_libraries.py and current_libraries.py run the whole build.
 """
 
 import functools
@@ -31,6 +31,24 @@ add_library(own INTERFACE)
 target_link_libraries(own INTERFACE sotto::sotto sotto::testing absl::status)
 install(TARGETS own EXPORT own)
 install(EXPORT own DESTINATION lib/cmake/own)
+"""
+
+# Defines its own libraries. Each has an include directory with the name of its target.
+PARENT_TARGETS = ("Boost::asio", "Boost::beast", "Boost::json", "Boost::locale", "OpenSSL::Crypto",
+                  "OpenSSL::SSL", "PostgreSQL::PostgreSQL", "SQLite::SQLite3",
+                  "tomlplusplus::tomlplusplus")
+PARENT = f"""\
+cmake_minimum_required(VERSION 3.24)
+project(parent CXX)
+foreach(target {" ".join(PARENT_TARGETS)})
+  string(MAKE_C_IDENTIFIER ${{target}} name)
+  add_library(${{name}} INTERFACE)
+  add_library(${{target}} ALIAS ${{name}})
+  target_include_directories(${{name}} INTERFACE /own/${{target}})
+endforeach()
+set(SOTTO_PARENT_TARGETS ON)
+set(SOTTO_PROGRAMS ON)
+add_subdirectory("{ROOT}" sotto)
 """
 
 
@@ -112,6 +130,17 @@ class CMake(unittest.TestCase):
         exported, = glob.glob(f"{WORK.name}/server/CMakeFiles/Export/*/sottoTargets.cmake")
         self.assertRegex(read(exported), r"(?s)add_library\(sotto::server .*/libboost_json")
         self.assertNotIn("Boost::", read(exported))
+
+    def test_the_parent_projects_libraries_need_not_be_installed(self) -> None:
+        os.mkdir(f"{WORK.name}/parent")
+        with open(f"{WORK.name}/parent/CMakeLists.txt", "w", encoding="utf-8") as file:
+            file.write(PARENT)
+        done = configure(f"{WORK.name}/parent", "own", "-DCMAKE_EXPORT_COMPILE_COMMANDS=ON",
+                         *(f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON"
+                           for name in ("Boost", "OpenSSL", "SQLite3")))
+        self.assertEqual(done.returncode, 0, done.stderr)
+        commands = read(f"{WORK.name}/own/compile_commands.json")
+        self.assertEqual(set(re.findall(r"/own/(\w+::\w+)", commands)), set(PARENT_TARGETS))
 
     def test_one_error_lists_all_missing_dependencies(self) -> None:
         done = configure(ROOT, "missing", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON",
