@@ -35,7 +35,7 @@ class Modules:
 
     def linkopts(self, *names: str) -> list[str]:
         """The libraries have full paths. They need the prefix's newer libstdc++."""
-        return [f"-Wl,-rpath,{self.prefix}/lib", "-Wl,--as-needed",
+        return [f"-Wl,-rpath,{self.prefix}/lib",
                 *(path for name in (*names, "stdc++")
                   for path in sorted(glob.glob(f"{self.prefix}/lib/lib{name}.so")))]
 
