@@ -20,6 +20,7 @@
 #include "cmd/config/http_bind.h"
 #include "cmd/http/http_listener.h"
 #include "cmd/server/server.h"
+#include "gossip/cluster.h"
 #include "store/files/state_directory.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/in_child.h"
@@ -152,6 +153,17 @@ TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirStateAndInstances) {
   const ClusterStateRef state = node().State();
   EXPECT_EQ(SelectStateKeys(*state->StateOf("app")->entries),
             (StateEntries{{"by-operator", "1"}, {"by-program", "2"}}));
+}
+
+TEST_F(EmbeddedServer, TheClusterInterfaceKeepsTheOperatorsTagsAndInstances) {
+  SOTTO_ASSERT_OK(Start());
+  Command("/v1/services", R"({"name":"db","port":5432})");
+  Cluster& cluster = server_->agent().cluster();
+  SOTTO_ASSERT_OK(cluster.SetTags({{"role", "cache"}}));
+  EXPECT_EQ(Tags(), "role=cache zone=a");
+  SOTTO_ASSERT_OK(cluster.Offer({.name = "web", .port = 80}));
+  EXPECT_THAT(Get("/v1/services/local"), HasSubstr(R"("source":"program")"));
+  EXPECT_THAT(cluster.Withdraw("db"), HasCode("SERVICE_IN_CONFIG"));
 }
 
 TEST_F(EmbeddedServer, AHostDrainCoversTheProgramsInstances) {
