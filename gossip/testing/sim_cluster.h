@@ -148,9 +148,9 @@ class SimCluster {
   // Some node runs, and every one that does sees exactly those as alive, and all tables are equal.
   bool Agreed() const;
   // What Node::Watch gives at this node: a snapshot at each start, under a new epoch, then every
-  // event, also those of SendEvent, and the queries that cluster() handles. Called during Run…; any method
-  // but Run… may be called from it. Several callbacks for one node hear in the order in which they
-  // were added.
+  // event, also those of SendEvent, and the queries that cluster() handles. Called during Run…;
+  // any method but Run… may be called from it. Several callbacks for one node run in the order in
+  // which they were added.
   void OnEvent(uint32_t node, WatchCallback callback);
   // As NodeOptions::on_datagram; a later one replaces it.
   void OnDatagram(uint32_t node, std::function<void(const ReceivedMessage&)> callback);
