@@ -10,6 +10,7 @@ SOTTO_RELEASED_0_5 names a directory with the programs of 0.5.0. Without it, the
 """
 
 import argparse
+import importlib
 import os
 import pathlib
 import re
@@ -29,7 +30,6 @@ from local_cluster import Cluster, Programs, temporary_directory
 from waiting import wait_for
 
 sys.path.append(f"{ROOT}/tests/e2e")
-from released_test import RELEASE_0_5, released_programs  # noqa: E402
 
 PACKAGES = ("libabseil", "libboost-devel", "libprotobuf", "libsqlite", "openssl")
 CMAKE_PACKAGES = ("absl", "Boost", "OpenSSL", "Protobuf", "SQLite3")
@@ -138,7 +138,8 @@ WAYS = {"bazel": build_with_bazel, "cmake": build_with_cmake}
 def check(work: str, ways: list[str]) -> None:
     conda.install(f"{work}/libraries", *PACKAGES, "openssl=3")
     print(conda.versions(f"{work}/libraries", *PACKAGES), flush=True)
-    released = released_programs(*RELEASE_0_5)
+    releases = importlib.import_module("released_test")
+    released = releases.released_programs(*releases.RELEASE_0_5)
     for way in ways:
         built = WAYS[way](work)
         expect_no_system_copy(built, f"{work}/libraries")
