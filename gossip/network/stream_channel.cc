@@ -298,6 +298,10 @@ bool StreamChannel::HasInput() {
   return ::poll(&socket, 1, 0) != 0;
 }
 
+bool StreamChannel::HasReceivedBytes() {
+  return BIO_number_read(SSL_get_rbio(stream_.native_handle())) > 0;
+}
+
 void StreamChannel::CancelWait() {
   error_code ignored;
   stream_.lowest_layer().cancel(ignored);

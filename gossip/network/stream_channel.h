@@ -71,6 +71,8 @@ class StreamChannel : public std::enable_shared_from_this<StreamChannel> {
   void CancelWait();
   // Whether the socket has unread bytes or was closed by the peer. Does not wait.
   bool HasInput();
+  // Whether TLS has read anything from the peer.
+  bool HasReceivedBytes();
 
   // Says goodbye by TLS within a second, then closes.
   boost::asio::awaitable<void> Shutdown();

@@ -86,6 +86,12 @@ void Protocol::HandleStreamHost(Instant now, std::string_view member, const Boot
   router_->At(now).detector.prober().OnStreamHost(member, boot_id, takes);
 }
 
+StreamPingStep Protocol::PollStreamPing(Instant now, uint64_t nonce) {
+  return router_->At(now).detector.prober().streams().Poll(nonce);
+}
+
+void Protocol::AllowHangUps() { router_->local.AddCapability(kCapabilityHangUp); }
+
 void Protocol::HandleSyncFinished(Instant now, SyncId id, SyncOutcome outcome, const Source* peer) {
   router_->At(now).OnSyncFinished(id, outcome, peer);
 }

@@ -62,6 +62,8 @@ class Protocol {
 
   // Call it before Start. `check` says whether the signer of an Alive is ephemeral (decision 0031).
   void SetEphemeralCheck(std::function<bool(const Statement&)> check);
+  // Call it before Start if the driver ignores a connection that closes before TLS.
+  void AllowHangUps();
 
   // ---- the driver's inputs ----------------------------------------------------------------------
   // Begins. With contacts, asks each for its table before it announces, for its name may be alive
@@ -99,6 +101,8 @@ class Protocol {
   // What the kernel of a member's host said to a stream of ours: it takes it, or it refuses it at
   // each of the member's addresses. Of a process that is no longer the member's it says nothing.
   void HandleStreamHost(Instant now, std::string_view member, const BootId& boot_id, bool takes);
+  // The stream of this ping has connected. A driver that skips this call always starts TLS.
+  StreamPingStep PollStreamPing(Instant now, uint64_t nonce);
   void HandleSyncFinished(Instant now, SyncId id, SyncOutcome outcome, const Source* peer);
   // A member has opened a stream to this node.
   void HandleDialled(Instant now);

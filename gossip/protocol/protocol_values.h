@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "gossip/base/member.h"
+#include "gossip/base/time.h"
 #include "gossip/protocol/said.h"
 #include "gossip/protocol/statement.h"
 
@@ -30,6 +31,15 @@ struct Source {
   std::string name;
   BootId boot_id;
   bool to_former = false;  // addressed to our boot id from before HandleRebooted
+};
+
+// A bit of AliveClaims::capabilities. The member ignores a connection that closes before TLS.
+inline constexpr uint64_t kCapabilityHangUp = 16;
+
+// What a SendStreamPing does once TCP has connected. The default is to start TLS.
+struct StreamPingStep {
+  bool hangs_up = false;
+  Duration wait{};  // unless it is zero, the driver polls again after this time
 };
 
 enum class SyncOutcome : uint8_t {

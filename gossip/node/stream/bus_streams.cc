@@ -136,7 +136,7 @@ boost::asio::awaitable<absl::Status> BusStreams::Connect(SessionPartsRef parts,
 boost::asio::awaitable<bool> BusStreams::Adopt(std::shared_ptr<Conversation> talk,
                                                uint64_t session) {
   // A subscriber dials first, so a publisher knows the distance before its first message.
-  ReportRoundTrip(context_, talk->peer().name, talk->channel());
+  ReportRoundTrip(context_, talk->peer().name, talk->channel().RoundTrip());
   const auto accepted = driver_->Accept(talk->peer().name, talk->peer().boot_id, session,
                                         MemberGroupOf(*talk->channel().peer().certificate));
   if (!accepted) co_return false;

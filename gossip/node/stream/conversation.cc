@@ -89,6 +89,8 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(SessionPartsRef parts, StreamTarg
       attempt->timer.cancel();
       if (!ec && !attempt->late && attempt->socket.is_open()) {
         if (target.on_host) target.on_host(true);
+        ReportRoundTrip(parts->context, target.expected_name,
+                        TcpRoundTrip(attempt->socket.native_handle()));
         co_return std::move(attempt->socket);
       }
       if (attempt->late) ec = asio::error::timed_out;
@@ -106,6 +108,20 @@ awaitable<absl::StatusOr<tcp::socket>> Connect(SessionPartsRef parts, StreamTarg
   co_return last;
 }
 
+// Waits until the protocol has decided whether a connected ping needs its handshake.
+awaitable<bool> NeedsHandshake(SessionPartsRef parts, uint64_t nonce) {
+  NodeContext& context = parts->context;
+  asio::steady_timer pause(context.executor());
+  while (!context.stopped()) {
+    const StreamPingStep step = context.protocol().PollStreamPing(SteadyNow(), nonce);
+    context.RunActions();
+    if (step.wait == Duration()) co_return !step.hangs_up;
+    pause.expires_after(std::chrono::nanoseconds(step.wait.nanos()));
+    co_await pause.async_wait(use_awaitable);
+  }
+  co_return false;
+}
+
 std::shared_ptr<StreamChannel> DialedChannel(const SessionParts& parts, tcp::socket socket,
                                              const StreamTarget& target) {
   ++parts.context.stats().tls_dialed;
@@ -120,7 +136,6 @@ std::shared_ptr<StreamChannel> DialedChannel(const SessionParts& parts, tcp::soc
   };
   channel->WatchSegments(target.on_path_trouble ? SegmentWatch::kPatienceMin : kHandshakePatience,
                          {parts.context.IfRunning(on_stalled), target.on_path_trouble});
-  ReportRoundTrip(parts.context, target.expected_name, *channel);
   return channel;
 }
 
@@ -590,6 +605,13 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
     *status = socket.status();
     co_return nullptr;
   }
+  if (target.ping_nonce) {
+    const bool is_needed = co_await NeedsHandshake(parts, *target.ping_nonce);
+    if (!is_needed) {
+      *status = absl::CancelledError("the ping no longer needs a stream");
+      co_return nullptr;
+    }
+  }
   const auto channel = DialedChannel(*parts, *std::move(socket), target);
   auto talk = std::make_shared<Conversation>(parts, channel, false);
   *status = co_await talk->Open(DialWait(*parts, target, target.handshake_timeout));
@@ -627,8 +649,8 @@ awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target) {
   channel->Close();
 }
 
-void ReportRoundTrip(NodeContext& context, const std::string& member, StreamChannel& channel) {
-  const std::optional<Duration> measured = channel.RoundTrip();
+void ReportRoundTrip(NodeContext& context, const std::string& member,
+                     std::optional<Duration> measured) {
   if (!measured || context.stopped()) return;
   context.protocol().HandleRoundTrip(SteadyNow(), member, *measured);
   context.RunActions();

@@ -14,6 +14,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -48,6 +49,8 @@ struct StreamTarget {
   BootId process{};  // of the member; zero for a contact
   // Told early when the stream is stuck although the peer is running.
   std::function<void()> on_path_trouble{};
+  // The nonce of a SendStreamPing. The protocol may delay or cancel its handshake.
+  std::optional<uint64_t> ping_nonce{};
 };
 
 // One authenticated conversation, either side.
@@ -154,7 +157,8 @@ boost::asio::awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts
 // only a revocation. It sends no key or member list.
 boost::asio::awaitable<void> PresentCertificate(SessionPartsRef parts, StreamTarget target);
 // Gives the kernel's measurement to the protocol. Dial() does this as soon as TCP has connected.
-void ReportRoundTrip(NodeContext& context, const std::string& member, StreamChannel& channel);
+void ReportRoundTrip(NodeContext& context, const std::string& member,
+                     std::optional<Duration> measured);
 // Counts what passed, and says goodbye.
 boost::asio::awaitable<void> Finish(std::shared_ptr<Conversation> talk);
 

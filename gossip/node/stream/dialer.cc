@@ -27,6 +27,7 @@ StreamTarget Dialer::TargetOf(const Statement& alive) const {
 void Dialer::Perform(const SendStreamPing& action) {
   NodeContext& context = sessions_.context;
   StreamTarget target = TargetOf(*action.to);
+  target.ping_nonce = action.nonce;
   target.on_host = context.IfRunning([&context, to = action.to](bool accepts) {
     context.protocol().HandleStreamHost(SteadyNow(), to->subject, to->alive->boot_id, accepts);
     context.RunActions();

@@ -84,9 +84,7 @@ void BrokenLinks::Retest() {
     if (member.suspicion) continue;
     const uint64_t nonce = ctx_.nonce_rng.Next();
     gossip_.Send(member, {{Ping{nonce}}, {}});
-    if (++link.unanswered % kPingsBetweenDials == kPingsBeforeDial) {
-      ctx_.actions.push_back(SendStreamPing{member.alive, nonce});
-    }
+    if (++link.unanswered % kPingsBetweenDials == kPingsBeforeDial) streams_.Dial(member, nonce);
     if (IsConfirmed(link)) {
       // `_sotto/reach` would otherwise report the link as working for three more probes.
       member.first_probe = MemberEntry::FirstProbe::kEnded;

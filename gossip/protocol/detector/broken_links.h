@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gossip/protocol/context.h"
+#include "gossip/protocol/detector/fallback_streams.h"
 #include "gossip/protocol/dissemination/disseminator.h"
 #include "gossip/protocol/membership/membership.h"
 
@@ -20,8 +21,9 @@ namespace sotto {
 
 class BrokenLinks {
  public:
-  BrokenLinks(ProtocolContext& ctx, Membership& members, Disseminator& gossip)
-      : ctx_(ctx), members_(members), gossip_(gossip) {}
+  BrokenLinks(ProtocolContext& ctx, Membership& members, Disseminator& gossip,
+              FallbackStreams& streams)
+      : ctx_(ctx), members_(members), gossip_(gossip), streams_(streams) {}
 
   // A relay has acked a probe before the member itself did.
   void NoteRelayed(uint32_t member, const MemberEntry& relay);
@@ -59,6 +61,7 @@ class BrokenLinks {
   ProtocolContext& ctx_;
   Membership& members_;
   Disseminator& gossip_;
+  FallbackStreams& streams_;
   std::map<uint32_t, Link> links_;  // by row number
   uint32_t last_tested_ = 0;
   std::optional<uint32_t> last_relay_;  // the first guess for a link that has none

@@ -12,6 +12,10 @@
 
 namespace sotto {
 
+// A repeated ping has its own nonce, because its ack measures no round trip. Applying this function
+// again gives the probe's nonce.
+constexpr uint64_t RepeatNonce(uint64_t nonce) { return ~nonce; }
+
 struct Probe {
   uint32_t member = 0;
   BootId boot_id;

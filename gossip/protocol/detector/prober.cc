@@ -20,10 +20,6 @@ constexpr int kRepeatsPerTimeout = 8;
 constexpr int kRelayedTrips = 2;
 constexpr int kAcceptedStreamTrips = kNewStreamTrips - 1;
 
-// A repeated ping has its own nonce, because its ack measures no round trip. Applying this function
-// again gives the probe's nonce.
-uint64_t RepeatNonce(uint64_t nonce) { return ~nonce; }
-
 using FirstProbe = MemberEntry::FirstProbe;
 
 // Updates what `_sotto/reach` reports.
@@ -223,10 +219,8 @@ void Prober::OnProbeTimeout(uint64_t nonce) {
   }
   AskRelays(nonce, *target, probe.is_check ? 0 : ctx_.options.indirect_probes);
   const bool repeats = ctx_.options.quick_checks && !probe.unsent && suspicions_.SuggestsLoss();
-  const bool needs_stream = target->probes_since_stream < target->probes_since_datagram ||
-                            health_.hearing().ReliesOnStreams();
-  probe.stream_waits = repeats && !probe.is_check && !needs_stream;
-  if (!probe.stream_waits) ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+  probe.stream_waits = repeats && !probe.is_check && !streams_.LacksUdp(*target);
+  if (!probe.stream_waits) streams_.Dial(*target, nonce, probe.ends);
   if (repeats) RepeatPing(nonce);
 }
 
@@ -256,7 +250,7 @@ void Prober::RepeatPing(uint64_t nonce) {
   const Duration stream_after = WaitFor(target, ctx_.options.probe_timeout, kRelayedTrips);
   if (probe.stream_waits && next > probe.started + stream_after) {
     probe.stream_waits = false;
-    ctx_.actions.push_back(SendStreamPing{target->alive, nonce});
+    streams_.Dial(*target, nonce, probe.ends);
   }
 }
 
@@ -364,6 +358,7 @@ void Prober::Succeed(uint64_t nonce) {
 
 bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
   meter_.OnAck(from, nonce);
+  streams_.NoteAck(from.number, nonce);
   const bool is_repeat = probes_.Find(nonce) == nullptr;
   if (is_repeat) nonce = RepeatNonce(nonce);
   const Probe* probe = probes_.Find(nonce);
@@ -383,6 +378,7 @@ bool Prober::OnAck(MemberEntry& from, uint64_t nonce) {
     from.probes_since_datagram = 0;
   } else {
     links_.NoteRelayed(probe->member, from);
+    streams_.NoteAck(probe->member, nonce);
   }
   Succeed(nonce);
   return true;

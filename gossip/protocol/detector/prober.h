@@ -1,7 +1,8 @@
 // SWIM's probe: a direct ping, then indirect pings and a stream, and a suspicion if all fail.
 // Probes may overlap. It also sends the pings that the application asks for.
 //
-// Ownership: it owns the probe order, the open probes, BrokenLinks and RoundTripMeter.
+// Ownership: it owns the probe order, the open probes, FallbackStreams, BrokenLinks and
+// RoundTripMeter.
 // Threads: none.
 // Errors: an ack with an unknown nonce is ignored.
 #ifndef SOTTO_GOSSIP_PROTOCOL_DETECTOR_PROBER_H_
@@ -14,6 +15,7 @@
 
 #include "gossip/protocol/context.h"
 #include "gossip/protocol/detector/broken_links.h"
+#include "gossip/protocol/detector/fallback_streams.h"
 #include "gossip/protocol/detector/health_monitor.h"
 #include "gossip/protocol/detector/probe_order.h"
 #include "gossip/protocol/detector/probes.h"
@@ -33,9 +35,11 @@ class Prober {
         gossip_(gossip),
         health_(health),
         suspicions_(suspicions),
-        links_(ctx, members, gossip),
+        streams_(ctx, members, gossip, health.hearing()),
+        links_(ctx, members, gossip, streams_),
         meter_(ctx, members, gossip) {}
 
+  FallbackStreams& streams() { return streams_; }
   BrokenLinks& links() { return links_; }
   RoundTripMeter& meter() { return meter_; }
   bool ReliesOnStreams() const { return health_.hearing().ReliesOnStreams(); }
@@ -110,6 +114,7 @@ class Prober {
   Disseminator& gossip_;
   HealthMonitor& health_;
   Suspicions& suspicions_;
+  FallbackStreams streams_;
   BrokenLinks links_;
   RoundTripMeter meter_;
   ProbeOrder order_;

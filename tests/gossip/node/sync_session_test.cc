@@ -7,6 +7,7 @@
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include "gossip/network/udp_transport.h"
 #include "gossip/node/node_core.h"
 #include "gossip/node/stream/outboxes.h"
 #include "tests/gossip/node_fixture.h"
@@ -34,15 +35,20 @@ class SyncSession : public NodeTest {
     return host;
   }
 
-  // The host advertises a port that serves streams and discards datagrams. It rarely probes.
-  std::shared_ptr<NodeCore> AddTcpOnlyHost(const std::string& name) {
+  std::pair<tcp::acceptor, asio::ip::udp::socket> OpenPort() {
     const auto loopback = asio::ip::address_v4::loopback();
-    asio::ip::udp::socket sink(io_, asio::ip::udp::v4());
+    asio::ip::udp::socket udp(io_, asio::ip::udp::v4());
     tcp::acceptor acceptor(io_);
     for (boost::system::error_code in_use = asio::error::address_in_use; in_use;) {
       acceptor = tcp::acceptor(io_, tcp::endpoint(loopback, 0));
-      sink.bind({loopback, acceptor.local_endpoint().port()}, in_use);
+      udp.bind({loopback, acceptor.local_endpoint().port()}, in_use);
     }
+    return {std::move(acceptor), std::move(udp)};
+  }
+
+  // The host advertises a port that serves streams and discards datagrams. It rarely probes.
+  std::shared_ptr<NodeCore> AddTcpOnlyHost(const std::string& name) {
+    auto [acceptor, sink] = OpenPort();
     NodeOptions options = Options(name);
     options.advertise = {AddressText(acceptor.local_endpoint())};
     options.protocol.probe_interval = Duration::Minutes(10);
@@ -118,6 +124,7 @@ class SyncSession : public NodeTest {
     ASSERT_TRUE(host.parts().keys.SetKeys(keys, key->id()).ok());
   }
 
+  void Poll() { io_.poll(); }
   KeptStreams& kept() { return kept_; }
 
   // Sends every message to `to` in the way that a release without the bus needs.
@@ -266,6 +273,76 @@ TEST_F(SyncSession, ASuspectThatOnlyTcpReachesRefutesOverTheStream) {
   ASSERT_TRUE(RunUntil([&] { return protocol.Find("suspect")->state == MemberState::kAlive; }));
   EXPECT_GT(protocol.Find("suspect")->incarnation, before.incarnation);
   EXPECT_EQ(prober->parts().Stats().udp_bytes_received, 0u);
+}
+
+tcp::endpoint BoundTo(NodeCore& host) { return ToTcp(host.parts().transport->bound().front()); }
+
+// The member advertises the test's port, which drops datagrams until a probe has connected. If a
+// busy machine makes the ack late, the test closes that stream and waits for the next probe.
+TEST_F(SyncSession, AProbeHangsUpBeforeTlsOnceUdpAnswers) {
+  auto port = OpenPort();
+  tcp::acceptor& acceptor = port.first;
+  asio::ip::udp::socket& udp = port.second;
+  acceptor.non_blocking(true);
+  NodeOptions options = Options("prober");
+  options.protocol = ProtocolOptions::Lan();
+  options.protocol.outage_tolerance = Duration::Seconds(30);
+  const auto prober = AddHost(options);
+  options = Options("member");
+  options.advertise = {AddressText(acceptor.local_endpoint())};
+  options.join = {AddressText(BoundTo(*prober))};
+  const tcp::endpoint member = BoundTo(*AddHost(options));
+  ASSERT_TRUE(ComesToKnow(*prober, 2));
+
+  const Protocol& protocol = prober->parts().context.protocol();
+  tcp::socket stream(acceptor.get_executor());
+  std::string bytes(2'048, '\0');
+  EXPECT_TRUE(RunUntil([&] {
+    boost::system::error_code error;
+    if (!stream.is_open()) acceptor.accept(stream, error);
+    const bool forwards = stream.is_open() || protocol.Find("member")->state != MemberState::kAlive;
+    while (udp.available() > 0) {
+      const size_t size = udp.receive(asio::buffer(bytes));
+      if (forwards) udp.send_to(asio::buffer(bytes, size), {member.address(), member.port()});
+    }
+    Poll();
+    if (!stream.is_open()) return false;
+    stream.non_blocking(true);
+    if (stream.read_some(asio::buffer(bytes), error) > 0) stream.close();
+    return error == asio::error::eof;
+  }));
+  EXPECT_GT(protocol.counters().probes_answered, 0u);
+}
+
+TEST_F(SyncSession, AHangUpBeforeTlsIsNoRefusal) {
+  const auto refused = std::make_shared<std::vector<std::string>>();
+  NodeOptions options = Options("listener");
+  options.log = [refused](const LogRecord& record) {
+    if (record.event == "stream_refused") refused->push_back(record.fields.front().second);
+  };
+  const auto host = AddHost(options);
+  uint64_t accepted = 0;
+  // Returns the caller's address once the node has closed the connection.
+  const auto send_and_hang_up = [&](std::string_view text) {
+    tcp::socket caller(host->parts().context.executor());
+    caller.connect(BoundTo(*host));
+    ++accepted;
+    EXPECT_TRUE(RunUntil([&] { return host->parts().Stats().tls_accepted == accepted; }));
+    caller.send(asio::buffer(text));
+    caller.shutdown(tcp::socket::shutdown_send);
+    caller.non_blocking(true);
+    EXPECT_TRUE(RunUntil([&] {
+      char byte = 0;
+      boost::system::error_code error;
+      caller.read_some(asio::buffer(&byte, 1), error);
+      return error && error != asio::error::would_block;
+    }));
+    return AddressText(caller.local_endpoint());
+  };
+  send_and_hang_up("");
+  const std::string stranger = send_and_hang_up("this is not TLS");
+  ASSERT_TRUE(RunUntil([&] { return !refused->empty(); }));
+  EXPECT_EQ(*refused, std::vector{stranger});
 }
 
 TEST_F(SyncSession, AnAgentQueryIsAnsweredWithoutUdp) {

@@ -267,6 +267,112 @@ TEST_F(ProberPart, AnUnansweredProbeTriesARelayAndAStreamAndThenSuspects) {
   EXPECT_EQ(a.state, MemberState::kSuspect);
 }
 
+class FallbackStreamsPart : public ProberPart {
+ protected:
+  void SetUp() override {
+    Activate();
+    Announce(kCapabilityHangUp);
+    target.knows_us = true;
+  }
+
+  void Announce(uint64_t capabilities) {
+    StatementDraft draft{StatementKind::kAlive, "target", kFirst, {}};
+    draft.capabilities = capabilities;
+    members.AdoptAlive(target, FakeSign(draft, MakeFakeProcess("target")));
+  }
+  // Runs a probe until it dials, and returns its nonce.
+  uint64_t Dial() {
+    prober.StartProbe(target);
+    prober.OnProbeTimeout(RunTo(TimerKind::kProbeTimeout));
+    Take<SendPacket>();
+    return Take<SendStreamPing>().at(0).nonce;
+  }
+  StreamPingStep Poll(uint64_t nonce) { return prober.streams().Poll(nonce); }
+  Duration TimeUntilHandshake(uint64_t nonce) {
+    const Instant connected = ctx.now;
+    StreamPingStep step = Poll(nonce);
+    for (; step.wait > Duration(); step = Poll(nonce)) ctx.now += step.wait;
+    EXPECT_FALSE(step.hangs_up);
+    return ctx.now - connected;
+  }
+
+  MemberEntry& target = AddAlive("target");
+  MemberEntry& relay = AddAlive("relay");
+};
+
+TEST_F(FallbackStreamsPart, HangsUpAfterADirectOrRelayedAck) {
+  for (MemberEntry* from : {&target, &relay}) {
+    const uint64_t nonce = Dial();
+    ASSERT_GT(Poll(nonce).wait, Duration());
+    ASSERT_TRUE(prober.OnAck(*from, nonce));
+    EXPECT_TRUE(Poll(nonce).hangs_up);
+  }
+}
+
+TEST_F(FallbackStreamsPart, TheAckOfARepeatedPingCompletesTheProbe) {
+  const uint64_t nonce = Dial();
+  Poll(nonce);
+  const Ping repeated = std::get<Ping>(Take<SendPacket>().at(0).packet.messages.at(0));
+  EXPECT_TRUE(prober.OnAck(target, repeated.nonce));
+  EXPECT_TRUE(Poll(nonce).hangs_up);
+}
+
+TEST_F(FallbackStreamsPart, OtherAcksDoNotEndTheStream) {
+  const uint64_t nonce = Dial();
+  prober.OnAck(AddAlive("unasked"), nonce);
+  prober.OnAck(target, nonce + 1);
+  EXPECT_FALSE(Poll(nonce).hangs_up);
+}
+
+TEST_F(FallbackStreamsPart, OnlyTheFirstProbeWaitsAfterUdpIsLost) {
+  const uint64_t nonce = Dial();
+  EXPECT_EQ(TimeUntilHandshake(nonce), Duration::Millis(50));
+  prober.OnStreamAck(nonce);
+  EXPECT_EQ(TimeUntilHandshake(Dial()), Duration());
+}
+
+TEST_F(FallbackStreamsPart, DoesNotWaitForAMemberThatNeverSentADatagram) {
+  target.knows_us = false;
+  EXPECT_EQ(TimeUntilHandshake(Dial()), Duration());
+}
+
+TEST_F(FallbackStreamsPart, DoesNotWaitOnALongLink) {
+  members.SetRoundTrip(target, Duration::Millis(80));
+  EXPECT_EQ(TimeUntilHandshake(Dial()), Duration());
+}
+
+TEST_F(FallbackStreamsPart, DoesNotWaitAfterASlowConnect) {
+  const uint64_t nonce = Dial();
+  ctx.now += Duration::Millis(200);
+  EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
+}
+
+TEST_F(FallbackStreamsPart, FetchesARefutationAtOnceEvenAfterAnAck) {
+  const uint64_t nonce = Dial();
+  members.Apply(target, SuspectBy("relay", "target"));
+  suspicions.Suspect(target, "relay");
+  EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
+  prober.OnAck(target, nonce);
+  EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
+}
+
+TEST_F(FallbackStreamsPart, NeverHangsUpOnAnOlderRelease) {
+  Announce(kCapabilityStreamQueries);
+  const uint64_t nonce = Dial();
+  prober.OnAck(target, nonce);
+  EXPECT_EQ(TimeUntilHandshake(nonce), Duration());
+}
+
+TEST_F(FallbackStreamsPart, OnlyADirectAckEndsTheTestOfABrokenLink) {
+  prober.links().NoteRelayed(target.number, relay);
+  for (int i = 0; i < 4; ++i) prober.links().Retest();
+  const uint64_t nonce = Take<SendStreamPing>().at(0).nonce;
+  prober.OnAck(relay, nonce);
+  EXPECT_FALSE(Poll(nonce).hangs_up);
+  prober.OnAck(target, nonce);
+  EXPECT_TRUE(Poll(nonce).hangs_up);
+}
+
 using PingRelayPart = DisseminatorPart;
 
 TEST_F(PingRelayPart, ReturnsTheRequestWhenTheTargetAcks) {
