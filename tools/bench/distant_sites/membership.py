@@ -30,7 +30,7 @@ class _Idle(NamedTuple):
 
 def _await_members(cluster: Cluster, names: list[str]) -> None:
     wait_for(f"{type(cluster).__name__} lists exactly {names}",
-             lambda: bool(cluster.all_see(names)), 90)
+             lambda: bool(cluster.all_see(names)), 90, interval_s=0.02)
 
 
 def _beside_serf(link: Link, measure: Callable[[SiteNetwork, Cluster], Result],

@@ -65,7 +65,8 @@ class Simulated(Cluster):
             counters = self.counters()
             return counters if counters["joined_ns"] else {}
 
-        now = wait_for("the node has all members and services", counters_after_join, JOIN_LIMIT_S)
+        now = wait_for("the node has all members and services", counters_after_join, JOIN_LIMIT_S,
+                       interval_s=0.02)
         cpu_s = common.cpu_seconds(self._fixture.pid(self._node))
         self.daemons()[0].offer(FIRST_PORT)
         return {"join_s": (now["joined_ns"] - self._started_ns) / 1e9, "join_cpu_s": cpu_s,
