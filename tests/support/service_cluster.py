@@ -11,7 +11,7 @@ import urllib.request
 
 from host_network import HostNetwork
 from local_cluster import BUILT, Cluster, Node, Programs, loopback_addresses
-from waiting import wait_for
+from waiting import INTERVAL_S, wait_for
 
 DNS_PORT = 7953
 HTTP_PORT = 7951
@@ -73,7 +73,7 @@ class ServiceCluster(Cluster):
         wanted = {self.host(node).address for node in nodes}
         for observer in observers or range(len(self.names)):
             wait_for(f"{self.names[observer]} resolves {name} to {sorted(wanted)}",
-                     lambda: self.resolve(observer, name) == wanted)
+                     lambda: self.resolve(observer, name) == wanted, interval_s=INTERVAL_S)
         return time.monotonic() - began
 
 
