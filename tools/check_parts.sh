@@ -1,6 +1,6 @@
 # The parts of tools/check, which sources this file and defines run, step, build, tests and suite.
 
-all_parts=(default extended lint packaging packages includes optimised asan tsan simulation fuzz)
+all_parts=(default extended packaging lint packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
 all_parts+=(databases sites soak previous mutations)
 
@@ -53,22 +53,37 @@ find_unused_tests() {
   done
 }
 
+# Lint uses the CPU time that the tests leave. With autogroups, the kernel compares nice values only
+# within a session. So lint gets its own session, and lowers that session's priority too.
+lint_job=
+start_lint() {
+  setsid sh -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"' sh \
+    timeout 7200 tools/lint >"$work/lint" 2>&1 </dev/null &
+  lint_job=$!
+}
+
+# Succeeds if lint was started in the background and has passed.
+await_lint() {
+  local begin=$SECONDS
+  [ -n "$lint_job" ] || return 1
+  echo "== lint, started in the background"
+  ! jobs -pr | grep -qx "$lint_job" || echo 0 2>/dev/null >"/proc/$lint_job/autogroup"
+  wait "$lint_job" && cat "$work/lint" && echo "lint: exit 0 after $((SECONDS - begin)) s"
+}
+
 check_extended() {
-  # Uses the CPU while the tests wait. The part lint then skips the files that have passed.
-  if is_selected lint; then
-    timeout 3600 nice -n 19 tools/lint >/dev/null 2>&1 </dev/null &
-  fi
+  [[ " ${unfinished[*]} " != *" lint "* ]] || start_lint
   suite "extended suite" 5400 --config=extended //...
   step "generated reference" 600 tools/reference --check
   step "purity of the core: the dependency graph" 600 tools/purity --query
   step "purity of the core: planted includes are found" 1200 tools/purity --planted
   find_unused_tests
-  wait
 }
 
 check_lint() {
   local good skips
-  run lint 2400 bash -o pipefail -c 'tools/lint | tee "$0"' "$work/lint" || failures+=(lint)
+  await_lint || run lint 2400 bash -o pipefail -c 'tools/lint | tee "$0"' "$work/lint" ||
+    failures+=(lint)
   read -r good _ _ _ skips _ < <(grep -E '^[0-9]+ passed, ' "$work/lint")
   passed=$((passed + good)) skipped=$((skipped + skips))
 }

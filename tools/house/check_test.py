@@ -76,6 +76,13 @@ class Check(unittest.TestCase):
         self.assertLessEqual(CI_ONLY, set(self.calls[self.calls.index("tools/setup ci"):]))
         self.assertNotIn("leaves out", self.output)
 
+    def test_lint_runs_once_and_beside_the_packaging(self) -> None:
+        self.write("tools/lint", SHELL + "timeout 60 sh -c 'until grep -q out_of_tree calls; do "
+                   "sleep 0.1; done' && echo 3 passed, 0 failed, 0 skipped\n")
+        self.assertEqual(self.totals(".ci/run")[1:], (0, 0))
+        self.assertEqual(self.calls.count("tools/lint"), 1)
+        self.assertIn("\n3 passed, 0 failed, 0 skipped\n", self.output)
+
     def test_it_lists_the_ten_slowest_tests(self) -> None:
         results = [json.dumps({"id": {"testResult": {"label": f"//slow:{n}"}}, "testResult": {
             "testAttemptDurationMillis": f"{n}000", "cachedLocally": n == 12}})
@@ -112,7 +119,7 @@ class Check(unittest.TestCase):
     def test_a_failed_build_ends_the_run(self) -> None:
         self.write("bin/bazel", SHELL + "exit 1\n")
         self.assertEqual(self.totals(".ci/run")[1], 2)
-        self.assertIn("did not finish: default extended lint packaging", self.output)
+        self.assertIn("did not finish: default extended packaging lint", self.output)
         self.assertFalse(CI_ONLY & set(self.calls))
         self.totals(".ci/run", "--keep-going")
         self.assertLessEqual(CI_ONLY, set(self.calls))
