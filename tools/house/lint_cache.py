@@ -1,8 +1,8 @@
 """Remembers which inputs passed a check, so an unchanged input is not checked again.
 
 An entry is an empty file in ~/.cache/sotto/passed, named after a hash of the inputs and of the
-installed packages. Deleting the directory is always safe. Without a writable cache, every check
-runs.
+installed compilers and headers. Deleting the directory is always safe. Without a writable cache,
+every check runs.
 """
 
 import contextlib
@@ -14,6 +14,17 @@ import re
 from typing import Iterable
 
 _INCLUDE = re.compile(rb'^#include (?:"([^"]+)"|<(sotto/[^>]+)>)', re.M)
+_TOOLCHAIN_PACKAGE = re.compile(rb"Package: \S*(clang|llvm|protobuf|protoc|-dev\n)")
+
+
+@functools.cache
+def toolchain_digest(dpkg_status: str = "/var/lib/dpkg/status") -> bytes:
+    """A hash of the packages that can change a finding: clang, protoc and all headers."""
+    try:
+        packages = pathlib.Path(dpkg_status).read_bytes().split(b"\n\n")
+    except OSError:
+        return b"unreadable"
+    return hashlib.sha256(b"".join(filter(_TOOLCHAIN_PACKAGE.match, packages))).digest()
 
 
 @functools.cache
@@ -50,8 +61,8 @@ class Entry:
     """One check on one set of files, with the contents that they have now."""
 
     def __init__(self, check: str, files: Iterable[str]) -> None:
-        key = hashlib.sha256(check.encode())
-        for path in ("/var/lib/dpkg/status", *sorted(files)):
+        key = hashlib.sha256(toolchain_digest() + check.encode())
+        for path in sorted(files):
             key.update(b"\0" + path.encode() + b"\0" + _digest(path))
         cache = os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")
         self._path = pathlib.Path(cache, "sotto", "passed", key.hexdigest())

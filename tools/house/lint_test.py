@@ -13,7 +13,7 @@ import unittest
 TOOLS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 ROOT = pathlib.Path(TOOLS).parent
 sys.path.insert(0, TOOLS)
-from house import lint_batches, source_files  # noqa: E402
+from house import lint_batches, lint_cache, source_files  # noqa: E402
 
 needs_clang_tidy = unittest.skipUnless(shutil.which("clang-tidy-14"), "Debian 13 lacks it")
 
@@ -218,6 +218,18 @@ class Configuration(unittest.TestCase):
 
 
 class Cache(unittest.TestCase):
+    def test_only_compilers_and_headers_invalidate_it(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+
+        def digest(package: str, version: int) -> bytes:
+            status = pathlib.Path(folder, f"{package}-{version}")
+            status.write_text(f"Package: acl\n\nPackage: {package}\nVersion: {version}\n\n")
+            return lint_cache.toolchain_digest(str(status))
+
+        self.assertEqual(digest("nginx", 1), digest("nginx", 2))
+        for package in ("clang-tidy-14", "libllvm14", "protobuf-compiler", "libstdc++-12-dev"):
+            self.assertNotEqual(digest(package, 1), digest(package, 2), package)
+
     @needs_clang_tidy
     def test_a_source_is_checked_again_when_its_header_changes(self) -> None:
         with tempfile.TemporaryDirectory() as folder:
