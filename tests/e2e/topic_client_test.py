@@ -43,6 +43,11 @@ def publish_at_exit(path, topic):
     atexit.register(Client(path).publisher(topic).publish, "goodbye")
 
 
+def wait_for_failure(publisher):
+    """The publisher's thread stores the error shortly before it becomes idle."""
+    wait_for("the failure", lambda: publisher._error and publisher._finished == publisher._taken)
+
+
 class RealDaemon(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -140,7 +145,7 @@ class RealDaemon(unittest.TestCase):
         link = self.enterContext(temporary_directory()) + "/link"
         publisher = self.enterContext(Client(link).publisher(patience=0))
         publisher.publish("lost", self.topic)
-        wait_for("the failure", lambda: publisher._error)
+        wait_for_failure(publisher)
         os.symlink(self.path, link)
         with self.assertRaisesRegex(SottoError, "DAEMON_UNREACHABLE") as caught:
             publisher.publish(payload, self.topic)
@@ -175,9 +180,9 @@ class RealDaemon(unittest.TestCase):
         link = self.enterContext(temporary_directory()) + "/link"
         with Client(link).publisher(patience=0) as publisher:
             publisher.publish("lost", self.topic)
-            wait_for("the failure", lambda: publisher._error)
+            wait_for_failure(publisher)
             self.assertRaises(SottoError, publisher.publish, "a", self.topic)
-            wait_for("the second failure", lambda: publisher._error)
+            wait_for_failure(publisher)
             os.symlink(self.path, link)
             self.assertRaises(SottoError, publisher.publish, "a", self.topic)
         self.assertEqual(self.received(), [b"a"])

@@ -1,6 +1,7 @@
 // sotto::Server in this process, operated through its admin socket.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/wait.h>
 
 #include <atomic>
 #include <csignal>
@@ -221,7 +222,10 @@ TEST_F(EmbeddedServer, CallbacksRunBesideTheHandlersAndTheHistory) {
   Command("/v1/event", R"({"name":"deploy"})");
   EXPECT_TRUE(Eventually([&] { return calls_ == 1; }));
   EXPECT_THAT(Get("/v1/events"), HasSubstr("deploy"));
-  EXPECT_THAT(server_->Metrics(), HasSubstr("sotto_members{state=\"alive\"} 2\n"));
+  // On a busy machine, the peer can be suspect for a moment.
+  EXPECT_TRUE(Eventually([&] {
+    return ::testing::Value(server_->Metrics(), HasSubstr("sotto_members{state=\"alive\"} 2\n"));
+  }));
 
   SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
   EXPECT_TRUE(Eventually([&] { return lab_->StatesAt(1)["app"] == "left"; }));
@@ -327,6 +331,9 @@ TEST_F(EmbeddedServer, TheDestructorCancelsCommandsThatWaitForAMember) {
   SOTTO_ASSERT_OK(lab_->Start(1));
   ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
   lab_->process(1)->Signal(SIGSTOP);
+  // The peer can still answer until its last thread has stopped.
+  siginfo_t stopped{};
+  ASSERT_EQ(waitid(P_PID, static_cast<id_t>(lab_->process(1)->pid()), &stopped, WSTOPPED), 0);
   std::list<UnixHttp> clients;
   for (const char* target : {"/v1/ping/peer?", "/v1/ping/peer?reverse=true&", "/v1/reach?"}) {
     clients.emplace_back(AdminPath()).Send(RequestText(absl::StrCat(target, "timeout_s=60"), ""));

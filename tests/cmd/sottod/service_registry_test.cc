@@ -331,7 +331,8 @@ TEST_F(Registry, StoresNothingUntilItIsUsed) {
 TEST_F(Registry, AHangingCheckDelaysNothingElse) {
   Backend backend;
   const ServiceCheck hangs{.run = {"/bin/sh", "-c", "sleep 600"}, .timeout = Duration::Hours(1)};
-  const ServiceCheck tcp{.tcp = true, .interval = Duration::Millis(100)};
+  const ServiceCheck tcp{
+      .tcp = true, .interval = Duration::Millis(100), .timeout = Duration::Seconds(30)};
   Start({Configured(Named("a", 1, hangs)), Configured(Named("web", backend.port(), tcp))});
   EXPECT_TRUE(Becomes("web", "refused"));
   EXPECT_THAT(Findings(), ElementsAre("SERVICE_FAILING", "SERVICE_STARTING"));

@@ -81,6 +81,19 @@ class HandlerTest : public testing::Test {
     return run;
   }
 
+  // Runs a script that times out in `loop`. On a busy machine, the timeout can interrupt `setup`
+  // instead. The script then runs again with more time.
+  ProgramResult TimeOutAfter(const std::string& setup, const std::string& loop,
+                             milliseconds grace) {
+    const std::string ready = dir_.File("ready");
+    ProgramRun run = Of(setup + "; echo > " + ready + "; " + loop, milliseconds(300));
+    run.grace = grace;
+    for (;; run.timeout *= 2) {
+      ProgramResult result = RunProgram(run, stop_);
+      if (!ReadFile(ready).empty() || run.timeout > seconds(4)) return result;
+    }
+  }
+
   std::string Out() const { return ReadFile(dir_.File("out")); }
 
   TempDir dir_;
@@ -194,11 +207,12 @@ TEST_F(HandlerTest, AnAnswerThatIsTooLongIsRefusedWhole) {
 
 TEST_F(HandlerTest, AtItsLimitTheWholeGroupEnds) {
   const std::string pids = dir_.File("pids");
-  const std::string body = "echo $$ > " + pids +
-                           "; (trap '' TERM; echo $$; sleep 1000) & echo $! >> " + pids +
-                           "; trap '' TERM; while :; do sleep 1000; done";
+  const std::string setup = "echo $$ > " + pids +
+                            "; (trap '' TERM; echo $$; sleep 1000) & echo $! >> " + pids +
+                            "; trap '' TERM";
   const auto begin = Clock::now();
-  const ProgramResult result = RunProgram(Of(body, milliseconds(300)), stop_);
+  const ProgramResult result =
+      TimeOutAfter(setup, "while :; do sleep 1000; done", milliseconds(100));
   EXPECT_THAT(result.status, HasCode("HANDLER_TIMEOUT"));
   EXPECT_LT(Clock::now() - begin, seconds(15));
   const auto lines = LinesOf(ReadFile(pids));
@@ -210,10 +224,9 @@ TEST_F(HandlerTest, AtItsLimitTheWholeGroupEnds) {
 
 TEST_F(HandlerTest, SigtermComesFirstSoThatItCanTidyUp) {
   const std::string out = dir_.File("out");
-  ProgramRun run = Of("trap 'echo tidied > " + out + "; exit 0' TERM; while :; do sleep 0.01; done",
-                      milliseconds(500));
-  run.grace = seconds(20);
-  EXPECT_THAT(RunProgram(run, stop_).status, HasCode("HANDLER_TIMEOUT"));
+  const ProgramResult result = TimeOutAfter("trap 'echo tidied > " + out + "; exit 0' TERM",
+                                            "while :; do sleep 0.01; done", seconds(20));
+  EXPECT_THAT(result.status, HasCode("HANDLER_TIMEOUT"));
   EXPECT_EQ(Out(), "tidied\n");
 }
 
@@ -310,6 +323,11 @@ class RunnerTest : public HandlerTest {
   std::string Log() {
     std::lock_guard lock(mutex_);
     return log_;
+  }
+
+  // A worker counts a run before it logs the failure.
+  bool WaitForLog(const std::string& text) {
+    return Eventually([&] { return Log().find(text) != std::string::npos; }, seconds(20));
   }
 
   std::mutex mutex_;
@@ -436,8 +454,8 @@ TEST_F(RunnerTest, AFailedOrLateQueryHandlerAnswersNothing) {
   EXPECT_TRUE(runner_->OnQuery({"gw-2", "b", "", 1, false}, Clock::now(), never));
   ASSERT_TRUE(WaitForRuns(2));
   EXPECT_EQ(runner_->Stats()[0].failed, 2u);
-  EXPECT_THAT(Log(), HasSubstr("code=HANDLER_FAILED"));
-  EXPECT_THAT(Log(), HasSubstr("code=HANDLER_TOO_LATE"));
+  EXPECT_TRUE(WaitForLog("code=HANDLER_FAILED")) << Log();
+  EXPECT_TRUE(WaitForLog("code=HANDLER_TOO_LATE")) << Log();
   EXPECT_THAT(runner_->Stats()[0].last_error, HasSubstr("HANDLER_TOO_LATE"));
 }
 
@@ -448,7 +466,7 @@ TEST_F(RunnerTest, AProgramThatOthersCameToWriteIsNotRun) {
   Died("gw-3");
   ASSERT_TRUE(WaitForRuns(1));
   EXPECT_EQ(Out(), "");
-  EXPECT_THAT(Log(), HasSubstr("code=FILE_WRITABLE"));
+  EXPECT_TRUE(WaitForLog("code=FILE_WRITABLE")) << Log();
 }
 
 TEST_F(RunnerTest, AChangeOfHandlersLeavesTheOthersAlone) {
@@ -474,11 +492,14 @@ TEST_F(RunnerTest, ItsThreadsHaveAName) {
   Start({Config({"*"}, "h", "true")});
   Died("gw-3");
   ASSERT_TRUE(WaitForRuns(1));
-  size_t named = 0;
-  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
-    named += ReadFile(thread.path() / "comm") == "sotto-handler\n" ? 1 : 0;
-  }
-  EXPECT_EQ(named, 1u);
+  // The kernel can still list a thread that the previous case has joined.
+  EXPECT_TRUE(Eventually([] {
+    size_t named = 0;
+    for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
+      named += ReadFile(thread.path() / "comm") == "sotto-handler\n" ? 1 : 0;
+    }
+    return named == 1;
+  }));
 }
 
 TEST_F(RunnerTest, TheEndOfTheDaemonIsTheEndOfItsPrograms) {

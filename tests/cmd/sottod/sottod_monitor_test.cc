@@ -176,13 +176,16 @@ TEST_F(MonitorTest, EventStreamClientsAreCounted) {
 TEST_F(MonitorTest, ThreadsHaveNames) {
   EXPECT_EQ(Ask("GET /livez").status, 200);
   std::multiset<std::string> names;
-  for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
-    std::string name;
-    std::getline(std::ifstream(thread.path() / "comm"), name);
-    names.insert(name);
-  }
-  EXPECT_EQ(names.count("sotto-http"), 1u);
-  EXPECT_EQ(names.count("sotto-looks"), 1u);
+  // The kernel can still list a thread that the previous case has joined.
+  EXPECT_TRUE(Eventually([&names] {
+    names.clear();
+    for (const auto& thread : std::filesystem::directory_iterator("/proc/self/task")) {
+      std::string name;
+      std::getline(std::ifstream(thread.path() / "comm"), name);
+      names.insert(name);
+    }
+    return names.count("sotto-http") == 1 && names.count("sotto-looks") == 1;
+  })) << ::testing::PrintToString(names);
   EXPECT_EQ(names.count("sotto-commands"), 0u) << "nobody has sent one";
 }
 
