@@ -47,7 +47,7 @@ Complaint WithEmbeddedAdvice(const Context& context, Complaint complaint) {
   const auto advice =
       std::ranges::find_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
   if (advice != complaint.lines.end()) {
-    advice->second = is_stopped ? kStartEmbedderAdvice
+    advice->second = is_stopped ? "Start the program that embeds this node, or read its log."
                                 : "Try again with a longer --timeout. If that fails too, check the "
                                   "program that embeds this node.";
   }

@@ -12,9 +12,6 @@
 
 namespace sotto::cli {
 
-inline constexpr const char* kStartEmbedderAdvice =
-    "Start the program that embeds this node, or read its log.";
-
 // The configuration file of the node that the command addresses, if that node is embedded.
 std::optional<std::string> EmbeddedConfigPath(const Context& context);
 

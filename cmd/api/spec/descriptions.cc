@@ -46,7 +46,7 @@ constexpr FieldDescription kFieldDescriptions[] = {
     {TypeOf<Note>, "members", "The members that the finding is about, if they are known."},
     {TypeOf<Status>, "ready", "Whether the node passes the checks of /readyz/issuer."},
     {TypeOf<Status>, "not_ready_reason", "Why the node is not ready."},
-    {TypeOf<Status>, "embedded", "True if the node runs inside another program than sottod."},
+    {TypeOf<Status>, "embedded", "True if the node runs in a program other than sottod."},
     {TypeOf<Certificate>, "expiry", "Whether it has expired or expires soon."},
     {TypeOf<Event>, "seq", "The event's sequence number on this node."},
     {TypeOf<Event>, "t", "When this node saw the event."},

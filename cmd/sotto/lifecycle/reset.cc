@@ -214,7 +214,8 @@ int Print(Context& context, const Host& host, const ResetPlan& plan) {
     }
     out << Escape("Removed the node" + (name.empty() ? "" : " " + name))
         << ". This host is ready for `sotto init`, `sotto join` or `sotto restore`.\n";
-    if (host.daemon.is_embedded) out << "To embed the node again, pass --no-start to them.\n";
+    if (host.daemon.is_embedded)
+      out << "To embed the node again, add --no-start to that command.\n";
     for (const ResetPlan::Kept& one : plan.kept) {
       out << Escape("Kept " + one.path + ": " + one.reason + ".") << '\n';
     }

@@ -194,12 +194,12 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
       complaint.Add("state", "and " + std::to_string(more) + " more: sotto status");
     }
   }
-  if (ErrorCode(last_error) == codes::kDaemonUnreachable && EmbeddedConfigPath(context)) {
-    complaint.Add("state", RewordForEmbedded(Describe(last_error)));
-    complaint.Add("do", kStartEmbedderAdvice);
-  } else if (!last_error.ok()) {
-    complaint.Add("state", Describe(last_error));
-    complaint.Add("do", "sotto explain " + ErrorCode(last_error));
+  if (!last_error.ok()) {
+    const std::string code = ErrorCode(last_error);
+    const Complaint cause = WithEmbeddedAdvice(
+        context, {kExitFailed, code, Describe(last_error), {{"do", "sotto explain " + code}}});
+    complaint.Add("state", cause.message);
+    complaint.Add("do", cause.lines.front().second);
   } else {
     complaint.Add("do", "Run `sotto status` and `sotto members --all` for details.");
   }

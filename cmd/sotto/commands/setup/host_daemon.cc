@@ -25,6 +25,8 @@ namespace {
 // sottod needs at most 10 s to leave and exit.
 constexpr std::chrono::seconds kStopWithin{20};
 constexpr double kAskWithinS = 2;
+// After the loss of the state directory, only the answer shows whose process it is.
+constexpr double kAskWithoutStateWithinS = 10;
 
 // The kernel's answer is valid in this PID namespace, and does not need a responsive daemon.
 pid_t ListenerOf(const std::string& socket_path) {
@@ -79,12 +81,14 @@ HostDaemon FindDaemon(const Config& config) {
   HostDaemon daemon;
   daemon.is_embedded = StateDirectory(config.node.state_dir).IsEmbedded();
   if (pid <= 0) return daemon;
-  const api::ApiClient client(config.admin.socket, kAskWithinS);
+  const bool is_in_use = NodeState::IsInUse(config.node.state_dir);
+  const api::ApiClient client(config.admin.socket,
+                              is_in_use ? kAskWithinS : kAskWithoutStateWithinS);
   const auto status = client.Call(api::kGetStatus);
   // Another node on this machine may use the same default socket.
   const bool is_ours = status.ok() ? status->data.node == config.node.name &&
                                          status->data.cluster == config.node.cluster
-                                   : NodeState::IsInUse(config.node.state_dir);
+                                   : is_in_use;
   if (!is_ours) return daemon;
   daemon.pid = pid;
   // The mark is missing if the state directory was lost.
