@@ -58,5 +58,8 @@ def sotto_library(name, files = None, exclude = [], units = [], copts = SOTTO_CO
         hdrs = [file for file in found if file.endswith(".h")],
         # After a #line directive, GCC takes a source for a header.
         copts = copts + ["-Wno-subobject-linkage"],
+        # An embedder's cc_test would link this as a shared library. With --as-needed, the linker
+        # would then drop the system libraries that only this library uses.
+        linkstatic = True,
         **kwargs
     )

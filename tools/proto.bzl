@@ -39,5 +39,6 @@ def sotto_proto_library(name, srcs):
         name = name,
         srcs = [name + ".cc"],
         hdrs = headers,
+        linkstatic = True,  # see library.bzl
         deps = ["//tools/deps:protobuf"],
     )

@@ -36,6 +36,8 @@ cc_test(name = "app", srcs = ["app.cc"], deps = ["@sotto//:server", "@sotto//:te
 
 cc_binary(name = "own_protoc", srcs = ["app.cc"])
 
+cc_test(name = "small_test", srcs = ["app.cc"], deps = ["@sotto//gossip/base"])
+
 cc_library(name = "boringssl", defines = ["OPENSSL_IS_BORINGSSL"])
 """
 
@@ -95,7 +97,7 @@ class SystemLibraries(unittest.TestCase):
         self.assertEqual(run(self.bazel.build("app")), "the prefix\n")
 
 
-class ReplacedLibraries(unittest.TestCase):
+class Embedder(unittest.TestCase):
     """Needs Debian's Bazel. own_libraries.py runs a whole build with a later one."""
 
     def setUp(self) -> None:
@@ -117,6 +119,11 @@ class ReplacedLibraries(unittest.TestCase):
         self.assertEqual(set(re.findall(r"(\w*protoc) -I", commands)), {"own_protoc"})
         self.assertEqual(set(re.findall(r"\s-l(?!external_)(\w+)", commands)),
                          {"m", "pthread", "stdc"})
+
+    def test_a_cc_test_loads_the_system_libraries_that_only_sotto_uses(self) -> None:
+        write(f"{self.bazel.folder}/app.cc", '#include "gossip/base/escape.h"\n'
+              'int main() { puts(sotto::ValidUtf8("ran").c_str()); }\n')
+        self.assertEqual(run(self.bazel.build("small_test")), "ran\n")
 
     def test_boringssl_is_rejected(self) -> None:
         self.bazel.set("build --@sotto//tools/deps:openssl=//:boringssl\n")
