@@ -63,6 +63,6 @@ class DaemonTest(unittest.TestCase):
             return done.stdout
 
         report = failure()
-        self.assertIn("a cache stays stale", report)
+        self.assertIn("a cache stays stale", report.split(": Failure")[1], "the first failure")
         seed, = re.findall(r"SOTTO_SIM_SEED=(\d+)", report)
         self.assertEqual(failure(SOTTO_SIM_SEED=seed), report)

@@ -69,7 +69,7 @@ struct Deployment {
     sim.Heal();
     for (uint32_t node = 0; node < sim.size(); ++node) {
       if (sim.running(node)) continue;
-      sim.Restart(node);
+      sim.Start(node);
       catalogs[node] = Catalog::Start(sim.cluster(node), database).value();
     }
     EXPECT_TRUE(sim.RunUntil([&] { return sim.Agreed(); }, 120s));
