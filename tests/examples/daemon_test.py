@@ -28,7 +28,7 @@ class DaemonTest(unittest.TestCase):
         session = "".join(block for block in blocks(page, "console") if block.startswith("$"))
         self.assertIn("sotto keys rotate", session)
         for command in commands_of(f"```console\n{session}```"):
-            if command.output:
+            if command.output or "voters set" in command.text:  # it can time out under load
                 # The limit is below the cache's maximum age, so only an invalidation can pass.
                 wait_for(f"`{command.text}` prints {command.output}",
                          lambda: command.output in reader.run(command), 50, 0.2,

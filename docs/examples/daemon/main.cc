@@ -38,6 +38,7 @@ std::string HandleRequest(Catalog& catalog, const std::string& request) {
 auto ServeRequests(sotto::Cluster& cluster, Catalog& catalog) {
   const auto on_item = [&cluster, &catalog](const sotto::WatchItem& item) {
     const auto* query = std::get_if<sotto::ReceivedQuery>(&item.body);
+    // Other queries are left to the operator's handlers, and time out if there is none.
     if (!query || query->name != "catalog") return;
     cluster.Answer(query->id, HandleRequest(catalog, query->payload)).IgnoreError();
   };
@@ -67,10 +68,10 @@ int main(int argc, char** argv) {
     std::cerr << "usage: catalogd SOTTOD_TOML DATA_DIRECTORY\n";
     return 2;
   }
-  const sigset_t signals = BlockSignals();  // before Start, whose threads inherit the mask
-  const auto server = sotto::Server::Start({
-      .config_file = argv[1], .on_left = [] { kill(getpid(), SIGTERM); },  // after `sotto leave`
-  });
+  // Block the signals first, because the server's threads inherit the mask.
+  const sigset_t signals = BlockSignals();
+  const auto stop = [] { kill(getpid(), SIGTERM); };  // after `sotto leave`
+  const auto server = sotto::Server::Start({.config_file = argv[1], .on_left = stop});
   PrintIfError(server.status());
   if (!server.ok()) return 1;
 
@@ -79,7 +80,8 @@ int main(int argc, char** argv) {
   PrintIfError(signal.status());
   if (!signal.ok()) return 1;
 
-  // SIGUSR1 is a planned restart, so the node stays a member.
+  // SIGUSR1 is a planned restart, so the node stays a member. The stop succeeds even if other
+  // members are unreachable.
   const std::chrono::seconds timeout(5);
   PrintIfError(*signal == SIGUSR1 ? (*server)->PrepareRestart(timeout) : (*server)->Leave(timeout));
 }
