@@ -34,8 +34,8 @@ install(EXPORT own DESTINATION lib/cmake/own)
 """
 
 # Defines its own libraries. Each has an include directory with the name of its target.
-PARENT_TARGETS = ("Boost::asio", "Boost::beast", "Boost::json", "Boost::locale", "OpenSSL::Crypto",
-                  "OpenSSL::SSL", "PostgreSQL::PostgreSQL", "SQLite::SQLite3",
+PARENT_TARGETS = ("Boost::algorithm", "Boost::asio", "Boost::beast", "Boost::json", "Boost::locale",
+                  "OpenSSL::Crypto", "OpenSSL::SSL", "PostgreSQL::PostgreSQL", "SQLite::SQLite3",
                   "tomlplusplus::tomlplusplus")
 PARENT = f"""\
 cmake_minimum_required(VERSION 3.24)
@@ -141,6 +141,11 @@ class CMake(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr)
         commands = read(f"{WORK.name}/own/compile_commands.json")
         self.assertEqual(set(re.findall(r"/own/(\w+::\w+)", commands)), set(PARENT_TARGETS))
+
+        # The compiler would take a missing part of Boost from the system.
+        with open(f"{WORK.name}/parent/CMakeLists.txt", "w", encoding="utf-8") as file:
+            file.write(PARENT.replace("Boost::beast", ""))
+        self.assertIn("sotto needs Boost::beast", configure(f"{WORK.name}/parent", "own").stderr)
 
     def test_one_error_lists_all_missing_dependencies(self) -> None:
         done = configure(ROOT, "missing", "-DCMAKE_DISABLE_FIND_PACKAGE_absl=ON",

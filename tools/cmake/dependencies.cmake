@@ -33,6 +33,24 @@ macro(sotto_find_headers result target)
   endif()
 endmacro()
 
+# Sets `result` to the parent's targets for these Boost libraries. An installed Boost has one target
+# for all headers. Boost's source tree has one for each library.
+function(sotto_boost_from_parent result)
+  set(targets ${sotto_parent_boost})
+  list(GET targets 0 first)
+  get_target_property(is_installed ${first} IMPORTED)
+  foreach(name IN LISTS ARGN)
+    if(TARGET Boost::${name})
+      list(APPEND targets Boost::${name})
+    elseif(NOT is_installed OR name STREQUAL "json")
+      message(FATAL_ERROR
+        "sotto needs Boost::${name} from the parent project, because a program can have only one "
+        "Boost. Add ${name} to your Boost libraries before you add sotto.")
+    endif()
+  endforeach()
+  set(${result} ${targets} PARENT_SCOPE)
+endfunction()
+
 find_package(Threads REQUIRED)
 
 if(NOT TARGET absl::status)
@@ -40,10 +58,9 @@ if(NOT TARGET absl::status)
 endif()
 sotto_require(absl::status "Abseil" libabsl-dev)
 
-# An installed Boost has one target for all headers. Boost's source tree has one for each library.
 sotto_from_parent(sotto_parent_boost Boost::headers Boost::asio)
 if(sotto_parent_boost)
-  set(sotto_boost ${sotto_parent_boost})
+  sotto_boost_from_parent(sotto_boost asio)
 else()
   find_package(Boost 1.81 CONFIG QUIET)
   sotto_require(Boost_FOUND "Boost 1.81 or later" "libboost-dev, or libboost1.81-dev on Debian 12")
@@ -85,21 +102,21 @@ find_path(SOTTO_MARIADB_INCLUDE_DIR mariadb_version.h PATH_SUFFIXES mariadb mysq
 sotto_require(SOTTO_MARIADB_INCLUDE_DIR "MariaDB Connector/C" libmariadb-dev)
 
 if(SOTTO_SERVER OR SOTTO_PROGRAMS)
-  if(NOT sotto_parent_boost)
+  if(sotto_parent_boost)
+    sotto_boost_from_parent(sotto_server_boost beast json locale)
+  else()
     find_package(Boost 1.81 CONFIG QUIET COMPONENTS json)
-  elseif(NOT TARGET Boost::json)
-    message(FATAL_ERROR
-      "sotto::server needs Boost::json from the parent project, because a program can have only "
-      "one Boost. Add the component json to your Boost before you add sotto.")
+    set(sotto_server_boost Boost::json)
   endif()
   sotto_require(Boost::json "Boost.JSON" "libboost-json-dev, or libboost-json1.81-dev on Debian 12")
-  sotto_from_parent(sotto_server_boost Boost::algorithm Boost::beast Boost::locale)
-  list(APPEND sotto_server_boost Boost::json ${sotto_parent_boost})
   sotto_find_headers(SOTTO_TOML_INCLUDE_DIR tomlplusplus::tomlplusplus toml++/toml.h)
   sotto_require(SOTTO_TOML_INCLUDE_DIR "toml++" libtomlplusplus-dev)
 endif()
 
 if(SOTTO_PROGRAMS)
+  if(sotto_parent_boost)
+    sotto_boost_from_parent(sotto_programs_boost algorithm)
+  endif()
   find_path(SOTTO_CLI11_INCLUDE_DIR CLI/CLI.hpp)
   sotto_require(SOTTO_CLI11_INCLUDE_DIR "CLI11" libcli11-dev)
   find_path(SOTTO_MUSTACHE_INCLUDE_DIR kainjow/mustache.hpp)

@@ -21,8 +21,8 @@ target_include_directories(sotto_commands SYSTEM PUBLIC
   "${SOTTO_CLI11_INCLUDE_DIR}" "${SOTTO_LDNS_INCLUDE_DIR}" "${SOTTO_MUSTACHE_INCLUDE_DIR}"
   "${SOTTO_MNL_INCLUDE_DIR}" "${SOTTO_TOML_INCLUDE_DIR}")
 target_link_libraries(sotto_commands PUBLIC
-  sotto_server ${sotto_server_boost} OpenSSL::SSL protobuf::libprotobuf "${SOTTO_CRYPT_LIBRARY}"
-  resolv)
+  sotto_server ${sotto_server_boost} ${sotto_programs_boost} OpenSSL::SSL protobuf::libprotobuf
+  "${SOTTO_CRYPT_LIBRARY}" resolv)
 
 function(sotto_program name main)
   add_executable(${name})
