@@ -132,6 +132,7 @@ class SimCluster::Impl {
 
   void Crash(uint32_t node) {
     if (!world_.running(node)) return;
+    earlier_exceptions_[node] = CountExceptions(node);
     members_[node]->Stop();
     bus_.Stop(node);
     leases_.Stop(node);
@@ -217,6 +218,9 @@ class SimCluster::Impl {
           text += " " + member.name + "=" + std::string(ToString(member.state));
         }
       }
+      if (const uint64_t count = CountExceptions(node)) {
+        text += "; exceptions in its callbacks: " + std::to_string(count);
+      }
       text += "\n";
     }
     for (const std::string& line : lines_) text += "  " + line + "\n";
@@ -240,6 +244,11 @@ class SimCluster::Impl {
     uint64_t sequence = 0;
     bool scheduled = false;
   };
+
+  // Over all of the node's processes.
+  uint64_t CountExceptions(uint32_t node) const {
+    return earlier_exceptions_[node] + (world_.running(node) ? members_[node]->exceptions() : 0);
+  }
 
   void ChangeState(uint32_t node, const ClusterState::Changes& changes) {
     ears_[node].state = ears_[node].state->With(changes, world_.is_state_ready(node));
@@ -326,6 +335,7 @@ class SimCluster::Impl {
   SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
   SimBus bus_;
   std::deque<std::string> lines_;
+  std::vector<uint64_t> earlier_exceptions_ = std::vector<uint64_t>(world_.size());
 };
 
 SimCluster::SimCluster(uint32_t nodes, uint64_t seed)

@@ -59,6 +59,7 @@ class SimMember final : public Cluster {
   // Takes state changes and query results, and ignores other actions.
   void Perform(const Action& action);
   bool HasQueryHandler() const { return watchers_.CountQueryHandlers() > 0; }
+  uint64_t exceptions() const { return runner_->exceptions(); }
   // Call it before the process ends. View() and State() keep their last values.
   void Stop();
   // Call it after the process has ended. It drops the open queries and the message receivers. It

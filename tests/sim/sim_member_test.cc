@@ -105,6 +105,15 @@ TEST_F(SimMemberTest, ACallbackMayRestartItsOwnNode) {
   EXPECT_THAT(sent, HasCode("MESSAGE_UNCONFIRMED"));
 }
 
+TEST_F(SimMemberTest, TheReportCountsExceptionsAcrossARestart) {
+  const auto fail = [](const WatchItem& item) { static_cast<void>(item.view->members.at(9)); };
+  const auto watch = sim_->cluster(0).Watch(fail);
+  sim_->RunFor(1ms);
+  EXPECT_THAT(sim_->Report(), ::testing::HasSubstr("exceptions in its callbacks: 1\n"));
+  sim_->Restart(0);
+  EXPECT_THAT(sim_->Report(), ::testing::HasSubstr("exceptions in its callbacks: 1\n"));
+}
+
 TEST_F(SimMemberTest, APendingTimerMayOwnTheApplication) {
   absl::Status withdrawn;
   const auto destroy = [&](Cluster* cluster) { withdrawn = cluster->Withdraw("web"); };
