@@ -40,6 +40,7 @@ class Members {
  public:
   virtual ~Members() = default;
   virtual Cluster& At(uint32_t index) = 0;
+  // It waits longer than any timeout or TTL in these tests.
   virtual bool Await(const std::function<bool()>& condition) = 0;
   virtual void Leave(uint32_t index) = 0;
 };
@@ -57,7 +58,7 @@ class RealMembers final : public Members {
 
   Cluster& At(uint32_t index) override { return agents_[index]->cluster(); }
   bool Await(const std::function<bool()>& condition) override {
-    return Eventually(condition, kPatience);
+    return Eventually(condition, 2 * kPatience);
   }
   void Leave(uint32_t index) override { SOTTO_EXPECT_OK(agents_[index]->Leave(kPatience)); }
 
@@ -95,7 +96,7 @@ class SimulatedMembers final : public Members {
 
   Cluster& At(uint32_t index) override { return sim_.cluster(index); }
   bool Await(const std::function<bool()>& condition) override {
-    return sim_.RunUntil(condition, kPatience);
+    return sim_.RunUntil(condition, 2 * kPatience);
   }
   void Leave(uint32_t index) override { sim_.Leave(index); }
 
@@ -274,6 +275,7 @@ TEST_P(ClusterContract, TopicsAndLocksWorkAndHandlesOutliveTheMembers) {
   const auto topic = n1().topics().Subscribe("cache", [this](const TopicItem& item) {
     if (item.kind == TopicItem::kMessage) Record(std::string(item.payload));
   });
+  SOTTO_ASSERT_OK(topic);
   ASSERT_TRUE(members_->Await([&] { return !n0().topics().Subscribers("cache").empty(); }));
   for (const char* key : {"a", "b"}) SOTTO_ASSERT_OK(n0().topics().Publish("cache", key, {}));
   EXPECT_THAT(Take(2), ElementsAre("a", "b"));
@@ -285,6 +287,7 @@ TEST_P(ClusterContract, TopicsAndLocksWorkAndHandlesOutliveTheMembers) {
                             [this](const absl::Status& status) { Record(status.ToString()); });
     has_voters = Take(1) == std::vector<std::string>{"OK"};
   }
+  ASSERT_TRUE(has_voters);
   auto first = n0().leases().Request("job", {.ttl = kPatience}).value();
   ASSERT_TRUE(members_->Await([&] { return first->Token().has_value(); }));
   const auto token = first->Token();
