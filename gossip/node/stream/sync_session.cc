@@ -395,7 +395,8 @@ awaitable<void> ServeStream(SessionPartsRef parts, BusStreams* bus, QueryStreams
   absl::Status status = co_await talk->Open();
   if (!status.ok()) {
     channel->Close();
-    if (!channel->HasReceivedBytes()) co_return;  // a probe hangs up once UDP has answered
+    // A probe hangs up before TLS once UDP has answered.
+    if (!channel->HasReceivedBytes() && ErrorCode(status) != codes::kStreamTimeout) co_return;
     // A peer that went away is no refusal.
     if (IsRefusal(status) || ErrorCode(status).rfind(codes::kTlsRefused, 0) == 0) {
       parts->context.reporter().Refuse(status,

@@ -23,9 +23,10 @@ class FallbackStreams {
                   const Hearing& hearing)
       : ctx_(ctx), members_(members), gossip_(gossip), hearing_(hearing) {}
 
+  static bool AllowsHangUp(const MemberEntry& member);
   // Whether the last acks of this member, or of all members, came over streams.
   bool LacksUdp(const MemberEntry& member) const;
-  // The stream spends only a small part of the time until `ack_due` on waiting.
+  // The stream spends at most an eighth of the time until `ack_due` on waiting.
   void Dial(const MemberEntry& member, uint64_t nonce, Instant ack_due = Instant::Never());
   // The member has acked this ping or a repetition, directly or through a relay.
   void NoteAck(uint32_t member, uint64_t nonce);

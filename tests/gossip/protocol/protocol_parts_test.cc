@@ -301,7 +301,7 @@ class FallbackStreamsPart : public ProberPart {
 };
 
 TEST_F(FallbackStreamsPart, HangsUpAfterADirectOrRelayedAck) {
-  for (MemberEntry* from : {&target, &relay}) {
+  for (MemberEntry* from : {&relay, &target}) {
     const uint64_t nonce = Dial();
     ASSERT_GT(Poll(nonce).wait, Duration());
     ASSERT_TRUE(prober.OnAck(*from, nonce));
@@ -337,7 +337,7 @@ TEST_F(FallbackStreamsPart, DoesNotWaitForAMemberThatNeverSentADatagram) {
 }
 
 TEST_F(FallbackStreamsPart, DoesNotWaitOnALongLink) {
-  members.SetRoundTrip(target, Duration::Millis(80));
+  prober.meter().OnStream(&target, Duration::Millis(80));
   EXPECT_EQ(TimeUntilHandshake(Dial()), Duration());
 }
 
@@ -371,6 +371,14 @@ TEST_F(FallbackStreamsPart, OnlyADirectAckEndsTheTestOfABrokenLink) {
   EXPECT_FALSE(Poll(nonce).hangs_up);
   prober.OnAck(target, nonce);
   EXPECT_TRUE(Poll(nonce).hangs_up);
+}
+
+TEST_F(FallbackStreamsPart, StopsWaitingOnALinkThatCarriesOnlyTcp) {
+  ASSERT_TRUE(prober.OnAck(relay, Dial()));
+  for (int i = 0; i < 4; ++i) prober.links().Retest();
+  EXPECT_GT(TimeUntilHandshake(Take<SendStreamPing>().at(0).nonce), Duration());
+  prober.links().OnStreamAck(target);
+  EXPECT_EQ(TimeUntilHandshake(Dial()), Duration());
 }
 
 using PingRelayPart = DisseminatorPart;
