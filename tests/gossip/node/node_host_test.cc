@@ -122,8 +122,7 @@ TEST_F(NodeHostTest, WhoHangsUpWhileItWaitsCostsNoHandshake) {
   release.set_value();
   options = Options("b");
   options.join = {Address(*a)};
-  options.protocol.probe_interval = Duration::Minutes(10);
-  options.protocol.probe_timeout = Duration::Minutes(5);  // no late ack makes it dial and hang up
+  options.protocol.probe_interval = Duration::Minutes(10);  // a probe could connect and hang up
   auto b = Start(std::move(options));
   EXPECT_TRUE(Eventually([&] { return Alive(*a) == 2 && Alive(*b) == 2; }));
   EXPECT_TRUE(Eventually([&] { return a->Stats().tls_accepted == b->Stats().tls_dialed; }));
