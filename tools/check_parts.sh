@@ -58,17 +58,20 @@ find_unused_tests() {
 lint_job=
 start_lint() {
   setsid sh -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"' sh \
-    timeout 7200 tools/lint >"$work/lint" 2>&1 </dev/null &
+    timeout 3600 tools/lint >"$work/lint" 2>&1 </dev/null &
   lint_job=$!
 }
 
 # Succeeds if lint was started in the background and has passed.
 await_lint() {
-  local begin=$SECONDS
+  local begin=$SECONDS code=0
   [ -n "$lint_job" ] || return 1
   echo "== lint, started in the background"
   ! jobs -pr | grep -qx "$lint_job" || echo 0 2>/dev/null >"/proc/$lint_job/autogroup"
-  wait "$lint_job" && cat "$work/lint" && echo "lint: exit 0 after $((SECONDS - begin)) s"
+  wait "$lint_job" || code=$?
+  cat "$work/lint"
+  echo "background lint: exit $code after $((SECONDS - begin)) s"
+  return $code
 }
 
 check_extended() {
@@ -82,6 +85,7 @@ check_extended() {
 
 check_lint() {
   local good skips
+  # The background run can time out on a busy machine. A second run skips the files that passed.
   await_lint || run lint 2400 bash -o pipefail -c 'tools/lint | tee "$0"' "$work/lint" ||
     failures+=(lint)
   read -r good _ _ _ skips _ < <(grep -E '^[0-9]+ passed, ' "$work/lint")

@@ -26,7 +26,8 @@ def wait_for(what: str, condition: Callable[[], Value], seconds: float = LIMIT_S
 
     An exception in `retry_on` counts as false. The timeout's message ends with `details()`.
     Without `interval_s`, a long wait polls a slow condition less often. Such a condition usually
-    runs a program, and takes CPU time from the daemons.
+    runs a program, and takes CPU time from the daemons. Pass `interval_s` to measure a time,
+    or to catch a state that lasts under a second.
     """
     began = time.monotonic()
     while True:

@@ -83,6 +83,13 @@ class Check(unittest.TestCase):
         self.assertEqual(self.calls.count("tools/lint"), 1)
         self.assertIn("\n3 passed, 0 failed, 0 skipped\n", self.output)
 
+    def test_lint_runs_again_after_a_timeout_in_the_background(self) -> None:
+        self.write("tools/lint", SHELL + "mkdir ran && exit 124\n"
+                   "echo 3 passed, 0 failed, 0 skipped\n")
+        self.assertEqual(self.totals(".ci/run")[1:], (0, 0))
+        self.assertEqual(self.calls.count("tools/lint"), 2)
+        self.assertIn("background lint: exit 124", self.output)
+
     def test_it_lists_the_ten_slowest_tests(self) -> None:
         results = [json.dumps({"id": {"testResult": {"label": f"//slow:{n}"}}, "testResult": {
             "testAttemptDurationMillis": f"{n}000", "cachedLocally": n == 12}})
