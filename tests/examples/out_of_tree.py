@@ -27,8 +27,8 @@ import tempfile
 import time
 from typing import Callable, NamedTuple
 
-from embedding import (EXAMPLES, ROOT, Bazel, Cluster, Failure, Member, from_the_page,
-                       join_and_leave, run, write)
+from embedding import (EXAMPLES, ROOT, Bazel, Cluster, Failure, Member, expect_tests_pass,
+                       from_the_page, join_and_leave, run, write)
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -234,9 +234,7 @@ def build_with_cmake(prefix: str, folder: str, *options: str) -> str:
     write(f"{folder}/CMakeLists.txt", CMAKE)
     run("cmake", "-S", folder, "-B", f"{folder}/build", f"-DCMAKE_PREFIX_PATH={prefix}", *options)
     run("cmake", "--build", f"{folder}/build", "--parallel", "2")
-    told = run(f"{folder}/build/catalog_test")
-    if "[  PASSED  ]" not in told:
-        raise Failure(f"catalog_test: {told}")
+    expect_tests_pass(f"{folder}/build/catalog_test")
     return f"{folder}/build/watcher"
 
 
@@ -278,9 +276,7 @@ def check_packages(work: str, config: str) -> None:
     programs = Programs(prefix, f"{work}/programs")
     programs.build_all()
     clock.tell(f"{len(BUILDS)} programs: built")
-    output = run(programs.path("catalog_test", VARIANTS[0]))
-    if "[  PASSED  ]" not in output:
-        raise Failure(f"catalog_test: {output}")
+    expect_tests_pass(programs.path("catalog_test", VARIANTS[0]))
     cluster = Cluster(prefix, f"{work}/packages-cluster")
     try:
         cluster.add("daemon")
