@@ -55,9 +55,9 @@ class DaemonTest(unittest.TestCase):
                       without_layout((ROOT / EXAMPLE / "MODULE.bazel").read_text()))
 
     def test_a_cache_that_ignores_gaps_fails_with_a_seed_that_replays_it(self):
-        def failure(**variables):
+        def failure(test="*Random*", **variables):
             done = subprocess.run([BIN.parent / "tests/examples/ignores_gaps",
-                                   "--gtest_filter=*Random*", "--gtest_print_time=0"],
+                                   f"--gtest_filter={test}", "--gtest_print_time=0"],
                                   env=variables, capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
             return done.stdout
@@ -66,3 +66,5 @@ class DaemonTest(unittest.TestCase):
         self.assertIn("a cache stays stale", report.split(": Failure")[1], "the first failure")
         seed, = re.findall(r"SOTTO_SIM_SEED=(\d+)", report)
         self.assertEqual(failure(SOTTO_SIM_SEED=seed), report)
+        # The variable selects the seed. The README's test finds the bug too.
+        self.assertIn("SOTTO_SIM_SEED=99\n", failure("*AfterAPartition", SOTTO_SIM_SEED="99"))
