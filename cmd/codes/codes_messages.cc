@@ -13,7 +13,7 @@ constexpr CodeInfo kMessagesPages[] = {
      "Send less data, or use Node::Send, which accepts up to 1 MiB."},
     {"MEMBER_BUSY", "The message was not delivered because the receiver's queue is full.",
      "The receiving application processes messages more slowly than they arrive.",
-     "Retry later, and check whether the receiver's on_message callback is slow."},
+     "Retry later, and check whether the receiver's callback is slow."},
     {"MEMBER_IS_SELF", "A node cannot ping itself or send itself a message.",
      "The target name is this node's own name.", "Specify another member."},
     {"MEMBER_UNREACHABLE",
@@ -28,12 +28,12 @@ constexpr CodeInfo kMessagesPages[] = {
      "Retry after earlier messages have completed."},
     {"MESSAGE_FAILED",
      "The message was delivered, but the receiving application failed to process it.",
-     "The receiver's on_message callback threw an exception. The message may have been partly "
-     "processed.",
+     "The receiver's callback threw an exception. The message may have been partly processed.",
      "Check the receiving application's log and its callback_exceptions counter."},
     {"MESSAGE_REFUSED", "The member does not accept direct messages.",
-     "The member has no on_message callback. sottod never has one.",
-     "Send the message to a node whose application sets on_message."},
+     "The member uses neither on_message nor WatchMessages. sottod uses neither.",
+     "Send the message to a node whose application receives messages. Retry if that application "
+     "has just started."},
     {"MESSAGE_TIMEOUT", "The receiver did not acknowledge the message in time.",
      "The network or the receiving application is slow. The message may still have been "
      "delivered.",
