@@ -225,6 +225,17 @@ class CheckerTest(unittest.TestCase):
         isolated = blocked({"h0"}, Traffic.GOSSIP, at=NOW - 2)
         self.assertEqual(reported(OWN_TAG_LOST, SERVES_ALL, isolated), set())
 
+    def test_a_port_that_reopens_may_be_served_only_just_after_a_partition(self):
+        def healed(at):
+            links = {("h0", other) for other in MEMBERS - {"h0"}}
+            return together(OWN_TAG_LOST, SERVES_ALL,
+                            add(Block(EVERY_MACHINE, at - 1, links, Traffic.GOSSIP, at)))
+
+        closed = add(Period("h3", NOW - 5, State.PORT_CLOSED, NOW - 1))
+        self.assertEqual(reported(healed(NOW - 5), closed), set())
+        for plant in healed(NOW - 5), together(healed(NOW - 15), closed):
+            self.assertEqual(reported(plant), {"dead_backends_are_not_served"})
+
     def test_only_a_node_that_was_cut_off_while_it_started_may_stay_unready(self):
         silent = change(Lookup, "h0", END, served=set(), served_by_tag={})
         cut_off = blocked({"h0"}, Traffic.GOSSIP, at=NOW)

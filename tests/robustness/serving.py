@@ -121,6 +121,9 @@ class _Series:
         self._deadline = deadline if within_s == math.inf else min(self._deadline, deadline)
         is_right = (self._backend in lookup.answer(self._tag)) == reason.is_served
         is_settling = is_right and (reason != Reason.HEALTHY or self._backend in lookup.alive)
+        if reason == Reason.NOT_NEEDED and within_s > 0:
+            # A failed probe also removes the instance, before its time after a partition is over.
+            is_settling &= not self._refuses(self._timeline.between(now - self._probe_s, now))
         self._right_since = min(self._right_since, now) if is_settling else math.inf
         self._wrong_since = math.inf if is_right else min(self._wrong_since, now)
         settle_s = 0 if reason in (Reason.NOT_NEEDED, Reason.LEFT) else _SETTLE_S
