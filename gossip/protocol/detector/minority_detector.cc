@@ -86,6 +86,11 @@ void MinorityDetector::PingSampleByStream() {
   }
 }
 
+void MinorityDetector::OnMemberReturned(const MemberEntry& member) {
+  census_.AllowNext(ctx_.now);
+  if (!member.ephemeral) census_.NoteReturned(member.number);
+}
+
 void MinorityDetector::OnStreamAck() {
   if (!census_.EndByStream()) return;
   ctx_.Cancel(TimerKind::kCensus);
@@ -109,13 +114,15 @@ void MinorityDetector::OnTimer() {
   const auto heard = std::ranges::count_if(asked, is_heard);
   const auto ephemeral =
       std::ranges::count_if(std::span(asked).subspan(census_.voters()), is_heard);
+  const auto returned = std::ranges::count_if(census_.returned(), is_heard);
   // The members stop sending once they declare this node dead, which can precede the census.
   const Instant unanswered_from =
       std::min(census_.began(), hearing_.answered() + ctx_.options.probe_interval * 3 / 2);
   const Census::Heard since = {.members = static_cast<size_t>(heard),
                                .anybody = hearing_.heard() >= unanswered_from,
                                .answers = hearing_.answered() >= census_.began(),
-                               .ephemeral = static_cast<size_t>(ephemeral)};
+                               .ephemeral = static_cast<size_t>(ephemeral),
+                               .returned = static_cast<size_t>(returned)};
   if (!census_.EndRound(ctx_.now, since, members_.CountVoters().known)) return PingSample();
   Update();
   if (census_.few_answer()) ctx_.Arm(TimerKind::kCensus, census_.after());

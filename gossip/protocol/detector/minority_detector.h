@@ -29,7 +29,7 @@ class MinorityDetector {
   // The same, but with the shorter pause that applies while no member replies.
   void HurryCensus();
   // A dead member has returned. The last census is outdated, so the next one need not wait.
-  void OnMemberReturned() { census_.AllowNext(ctx_.now); }
+  void OnMemberReturned(const MemberEntry& member);
   void NoteReply() { census_.Answer(); }
   void OnStreamAck();
   void OnTimer();

@@ -113,7 +113,7 @@ void PeerLifecycle::OnAlive(MemberEntry& member, const StatementRef& previous, b
     if (was_dead) {
       detector_.suspicions().history().Returned(member.name, alive->incarnation);
       sync_.reconnector().Hurry();
-      health_.minority().OnMemberReturned();
+      health_.minority().OnMemberReturned(member);
       detector_.scan().OnMemberReturned();
     }
   } else if (member.state == MemberState::kSuspect && risen) {

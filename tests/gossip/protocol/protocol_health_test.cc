@@ -379,6 +379,29 @@ TEST(Minority, IsLessThanHalfAndSaidOnceEachWay) {
   EXPECT_GE(d.Count(EventKind::kReconnected), 1u);
 }
 
+TEST(Minority, MembersThatReturnDuringACensusCountIfTheyAreHeard) {
+  for (const bool are_heard : {true, false}) {
+    CoreDriver d;
+    d.Meet({"a", "b", "c", "d"});
+    d.Answer({"a", "d"});
+    d.RunFor(Duration::Minutes(2));
+    ASSERT_EQ(d.Count(EventKind::kDied), 2u);
+    d.Answer("a", false);
+    // Two suspicions start a census of "a" and "d".
+    d.Accuse("a", "d", d.IncarnationOf("d"));
+    d.RunFor(Duration::Millis(1));
+    d.Accuse("d", "a", d.IncarnationOf("a"));
+    d.Tell("d", d.AliveOf("d", Inc(1, 9)));
+    for (const char* name : {"b", "c"}) {
+      d.Answer(name, are_heard);
+      d.Tell("d", d.AliveOf(name, Inc(1, 9)));
+      if (are_heard) d.Receive(name, {{Ping{1}}, {}});
+    }
+    d.RunFor(Duration::Seconds(3));
+    EXPECT_EQ(d.Count(EventKind::kMinority), are_heard ? 0u : 1u);
+  }
+}
+
 // Returns the names of six ephemeral peers. The peers "a" and "b" are permanent.
 std::vector<std::string> MeetEphemeral(CoreDriver& d) {
   const std::vector<std::string> names = {"web-1", "web-2", "web-3", "web-4", "web-5", "web-6"};
