@@ -17,13 +17,13 @@ void Census::Begin(Instant now, uint64_t nonce, std::vector<uint32_t> asked, siz
   asked_ = std::move(asked);
 }
 
-void Census::NoteReturned(uint32_t member) {
-  if (IsOpen() && std::ranges::find(asked_, member) == asked_.end()) returned_.insert(member);
+void Census::NoteArrival(uint32_t member) {
+  if (IsOpen() && std::ranges::find(asked_, member) == asked_.end()) arrivals_.insert(member);
 }
 
 void Census::Close() {
   asked_.clear();
-  returned_.clear();
+  arrivals_.clear();
   nonce_ = 0;
 }
 
@@ -52,7 +52,7 @@ bool Census::EndRound(Instant now, const Heard& heard, size_t known) {
   const size_t reached = (counts_self_ ? 1 : 0) + (voters_ == 0 ? 0 : living_ * votes / voters_);
   Close();
   is_unanswered_ = heard.anybody && !heard.answers;
-  few_answer_ = (reached + heard.returned) * 2 < known;
+  few_answer_ = (reached + heard.arrivals) * 2 < known;
   if (few_answer_) after_ = now + kAgain;
   return true;
 }

@@ -38,9 +38,9 @@ class Census {
   // How many leading entries of asked() count toward the majority.
   size_t voters() const { return voters_; }
   const std::vector<uint32_t>& asked() const { return asked_; }
-  // A dead member has returned while the census is open. The sample does not represent it.
-  void NoteReturned(uint32_t member);
-  const std::set<uint32_t>& returned() const { return returned_; }
+  // A member has joined or returned while the census is open. The sample does not represent it.
+  void NoteArrival(uint32_t member);
+  const std::set<uint32_t>& arrivals() const { return arrivals_; }
   uint64_t nonce() const { return nonce_; }
   Instant began() const { return began_; }
 
@@ -57,7 +57,7 @@ class Census {
     bool anybody = false;
     bool answers = false;
     size_t ephemeral = 0;  // included in `members`
-    size_t returned = 0;   // of returned(); not included in `members`
+    size_t arrivals = 0;   // of arrivals(); not included in `members`
   };
   // Returns true if the census is complete: enough members responded, or this was the last round.
   // `known` counts the listed members, live or dead, including this node.
@@ -90,7 +90,7 @@ class Census {
   uint64_t nonce_ = 0;           // 0 while no census is open
   uint64_t stream_nonce_ = 0;    // of the last census that used TCP
   size_t voters_ = 0;
-  std::set<uint32_t> returned_;
+  std::set<uint32_t> arrivals_;
   Instant mostly_silent_at_ = Instant::Never();
   int round_ = 0;
   bool counts_self_ = true;

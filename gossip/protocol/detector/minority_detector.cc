@@ -86,9 +86,8 @@ void MinorityDetector::PingSampleByStream() {
   }
 }
 
-void MinorityDetector::OnMemberReturned(const MemberEntry& member) {
-  census_.AllowNext(ctx_.now);
-  if (!member.ephemeral) census_.NoteReturned(member.number);
+void MinorityDetector::NoteArrival(const MemberEntry& member) {
+  if (!member.ephemeral) census_.NoteArrival(member.number);
 }
 
 void MinorityDetector::OnStreamAck() {
@@ -114,7 +113,7 @@ void MinorityDetector::OnTimer() {
   const auto heard = std::ranges::count_if(asked, is_heard);
   const auto ephemeral =
       std::ranges::count_if(std::span(asked).subspan(census_.voters()), is_heard);
-  const auto returned = std::ranges::count_if(census_.returned(), is_heard);
+  const auto arrivals = std::ranges::count_if(census_.arrivals(), is_heard);
   // The members stop sending once they declare this node dead, which can precede the census.
   const Instant unanswered_from =
       std::min(census_.began(), hearing_.answered() + ctx_.options.probe_interval * 3 / 2);
@@ -122,7 +121,7 @@ void MinorityDetector::OnTimer() {
                                .anybody = hearing_.heard() >= unanswered_from,
                                .answers = hearing_.answered() >= census_.began(),
                                .ephemeral = static_cast<size_t>(ephemeral),
-                               .returned = static_cast<size_t>(returned)};
+                               .arrivals = static_cast<size_t>(arrivals)};
   if (!census_.EndRound(ctx_.now, since, members_.CountVoters().known)) return PingSample();
   Update();
   if (census_.few_answer()) ctx_.Arm(TimerKind::kCensus, census_.after());

@@ -29,7 +29,9 @@ class MinorityDetector {
   // The same, but with the shorter pause that applies while no member replies.
   void HurryCensus();
   // A dead member has returned. The last census is outdated, so the next one need not wait.
-  void OnMemberReturned(const MemberEntry& member);
+  void OnMemberReturned() { census_.AllowNext(ctx_.now); }
+  // The member has joined, or has returned after a death or a leave.
+  void NoteArrival(const MemberEntry& member);
   void NoteReply() { census_.Answer(); }
   void OnStreamAck();
   void OnTimer();

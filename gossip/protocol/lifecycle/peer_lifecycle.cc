@@ -110,10 +110,11 @@ void PeerLifecycle::OnAlive(MemberEntry& member, const StatementRef& previous, b
     sync_.reconnector().Remove(member.name);
     const bool was_known = std::exchange(member.told, true);
     members_.Emit(was_known ? EventKind::kReturned : EventKind::kJoined, member);
+    health_.minority().NoteArrival(member);
     if (was_dead) {
       detector_.suspicions().history().Returned(member.name, alive->incarnation);
       sync_.reconnector().Hurry();
-      health_.minority().OnMemberReturned(member);
+      health_.minority().OnMemberReturned();
       detector_.scan().OnMemberReturned();
     }
   } else if (member.state == MemberState::kSuspect && risen) {

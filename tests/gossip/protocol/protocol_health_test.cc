@@ -402,6 +402,19 @@ TEST(Minority, MembersThatReturnDuringACensusCountIfTheyAreHeard) {
   }
 }
 
+TEST(Minority, AMemberThatJoinsDuringACensusCounts) {
+  CoreDriver d;
+  d.Meet({"a", "b", "c"});
+  d.Answer({"a", "late"});
+  d.RunFor(Duration::Millis(1));
+  d.Accuse("a", "b", d.IncarnationOf("b"));
+  d.Accuse("a", "c", d.IncarnationOf("c"));
+  d.Meet("late");
+  d.RunFor(Duration::Seconds(30));
+  EXPECT_EQ(d.Count(EventKind::kDied), 2u);
+  EXPECT_EQ(d.Count(EventKind::kMinority), 0u);  // 3 of 5
+}
+
 // Returns the names of six ephemeral peers. The peers "a" and "b" are permanent.
 std::vector<std::string> MeetEphemeral(CoreDriver& d) {
   const std::vector<std::string> names = {"web-1", "web-2", "web-3", "web-4", "web-5", "web-6"};
