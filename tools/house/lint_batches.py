@@ -10,6 +10,7 @@ SOURCES_MAX = 60
 # The headers of these directories declare names that other sources use for something else.
 # All other sources are grouped by their top-level directory.
 _SEPARATE = ("cmd/agent/", "cmd/server/", "cmd/sotto/", "cmd/sottod/", "cmd/web/",
+             "tests/cmd/agent/cluster_contract_test.cc",  # declares sotto::testing
              "tests/cmd/agent/", "tests/cmd/sotto/", "tests/cmd/sottod/", "tests/cmd/",
              "tests/crypto/", "tests/e2e/", "tests/fuzz/", "tests/gossip/protocol/",
              "tests/gossip/", "tests/sim/agent/", "tests/sim/")
