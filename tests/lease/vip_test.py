@@ -98,7 +98,8 @@ class VipTest(VipCase):
     def test_an_address_under_two_lock_names_has_one_holder(self):
         first = self.compete(0)
         self.expect_holders(0)
-        self.expect(lambda: "_sotto/vip/vip" in self.sotto(1, "state", "ls", "_sotto/vip/"))
+        attempt = self.system.cluster.attempt  # the state may not be ready yet
+        self.expect(lambda: "_sotto/vip/vip" in attempt(1, "state", "ls", "_sotto/vip/").stdout)
         argv = self.system.sotto(1, "vip", "renamed", "FD77:0::100/64@eth0", GROUP[0])
         self.system.spawn(1, argv, "contender")
         self.expect_finding(1, "uses fd77::100 under the lock vip")
