@@ -1,6 +1,6 @@
 // The application: a cache on every node, and a job on one node at a time.
 //
-// It uses sotto only through sotto::Cluster, and has no clock or thread of its own. The same class
+// It uses sotto only through sotto::Cluster, reads no clock and starts no thread. The same class
 // therefore runs on a server (main.cc) and in the simulator (catalog_test.cc).
 // Any thread may call any method.
 #ifndef SOTTO_DOCS_EXAMPLES_DAEMON_CATALOG_H_

@@ -1,4 +1,4 @@
-// A directory with one file per key. It stands in for a database server on one machine.
+// A directory with one file per key. On one machine, it replaces a database server.
 #ifndef SOTTO_DOCS_EXAMPLES_DAEMON_FILE_DATABASE_H_
 #define SOTTO_DOCS_EXAMPLES_DAEMON_FILE_DATABASE_H_
 

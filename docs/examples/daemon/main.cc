@@ -33,7 +33,7 @@ std::string HandleRequest(Catalog& catalog, const std::string& request) {
   return value.ok() ? *value : value.status().ToString();
 }
 
-// `sotto query catalog REQUEST` stands in for your own API. Serve a real one on your own threads,
+// `sotto query catalog REQUEST` is a placeholder for your API. Serve a real one on your threads,
 // because sotto's callbacks run one at a time.
 auto ServeRequests(sotto::Cluster& cluster, Catalog& catalog) {
   const auto on_item = [&cluster, &catalog](const sotto::WatchItem& item) {
