@@ -481,6 +481,8 @@ absl::Status Node::SendAsync(std::string_view member, std::string payload,
 
 Topics& Node::topics() { return impl_->topics(); }
 
+MessageReceivers& Node::message_receivers() { return *impl_->inbox().receivers(); }
+
 void Node::SendLeaseDatagram(std::string_view member, std::string payload) {
   impl_->Run(
       [&](NodeParts& parts) { parts.messaging.SendLeaseDatagram(member, std::move(payload)); });

@@ -71,6 +71,7 @@ struct ReceivedMessage {
   std::string payload;
 };
 
+class MessageReceivers;
 class Node;
 
 struct NodeOptions {
@@ -466,6 +467,8 @@ class Node {
   size_t CountQueryHandlers() const;
   // For Server: Join, Leave, Send and Ping stop waiting, now and later, with NODE_NOT_READY.
   void CancelWaits();
+  // For Agent, which implements Cluster::WatchMessages with it.
+  MessageReceivers& message_receivers();
 
  private:
   Node();

@@ -55,7 +55,7 @@ class AgentCluster final : public Cluster {
     return node_.SendAsync(member, std::move(payload), timeout, std::move(done));
   }
   std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) override {
-    return MessageReceivers::Of(node_).Add(std::move(callback));
+    return node_.message_receivers().Add(std::move(callback));
   }
 
   Topics& topics() override { return node_.topics(); }

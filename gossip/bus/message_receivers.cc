@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "gossip/bus/bus_driver.h"
-
 namespace sotto {
 
 class MessageReceivers::Receiver {
@@ -50,10 +48,6 @@ class MessageReceivers::Handle final : public Cluster::Subscription {
   const std::weak_ptr<MessageReceivers> owner_;
   const std::shared_ptr<Receiver> receiver_;
 };
-
-MessageReceivers& MessageReceivers::Of(Node& node) {
-  return static_cast<BusDriver&>(node.topics()).receivers();  // Node::topics() is its bus driver
-}
 
 MessageReceivers::MessageReceivers(Cluster::MessageCallback first) : first_(std::move(first)) {}
 

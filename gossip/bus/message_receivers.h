@@ -16,9 +16,6 @@ namespace sotto {
 
 class MessageReceivers : public std::enable_shared_from_this<MessageReceivers> {
  public:
-  // The receivers of a real node.
-  static MessageReceivers& Of(Node& node);
-
   // `first` is NodeOptions::on_message, and may be null.
   explicit MessageReceivers(Cluster::MessageCallback first = nullptr);
 
