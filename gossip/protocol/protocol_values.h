@@ -33,9 +33,6 @@ struct Source {
   bool to_former = false;  // addressed to our boot id from before HandleRebooted
 };
 
-// A bit of AliveClaims::capabilities. The member ignores a connection that closes before TLS.
-inline constexpr uint64_t kCapabilityHangUp = 16;
-
 // What a SendStreamPing does once TCP has connected. The default is to start TLS.
 struct StreamPingStep {
   bool hangs_up = false;

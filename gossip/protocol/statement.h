@@ -61,6 +61,8 @@ inline constexpr uint64_t kCapabilityState = 1;
 inline constexpr uint64_t kCapabilityLeases = 2;
 inline constexpr uint64_t kCapabilityBus = 4;
 inline constexpr uint64_t kCapabilityStreamQueries = 8;
+// The member ignores a connection that closes before TLS.
+inline constexpr uint64_t kCapabilityHangUp = 16;
 inline constexpr uint64_t kCapabilityTopicPrefixes = 32;
 // The member enforces the rules of limited groups.
 inline constexpr uint64_t kCapabilityGroupRules = 64;
