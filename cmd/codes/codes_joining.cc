@@ -38,8 +38,8 @@ constexpr CodeInfo kJoiningPages[] = {
      "One of the two processes stopped, or a firewall or proxy closed the connection.",
      "Run the same `sotto join` command again. The token is still valid for this host."},
     {"GUEST_TIMEOUT", "The inviting host did not respond in time.",
-     "The host is overloaded, another program is on its port, or its sottod is too old to support "
-     "join tokens.",
+     "The host is overloaded, another program is on its port, or it runs release 0.1.0, which has "
+     "no join tokens.",
      "Run the same `sotto join` command again. If it still fails, check `sotto version` on the "
      "inviting host."},
     {"GUEST_WRONG_HOST", "The host at the token's address is not the host that issued the token.",

@@ -333,9 +333,11 @@ constexpr CodeInfo kKeysPages[] = {
     {"STATE_EXHAUSTED", "The node's restart counter (boot number) has reached its maximum.",
      "A corrupt or forged membership update raised it to the highest value.",
      "Give the node a new name and a certificate for that name with `sotto certs issue NAME`."},
-    {"STATE_IN_USE", "Another sottod is using this state directory.",
-     "sottod is already running, or two configurations have the same node.state_dir.",
-     "Check `systemctl status sottod`. Give each daemon its own node.state_dir."},
+    {"STATE_IN_USE", "Another process is using this state directory.",
+     "sottod or a program that embeds sotto is running, or two configurations have the same "
+     "node.state_dir.",
+     "Check `systemctl status sottod`, or stop the embedding program. Give each daemon its own "
+     "node.state_dir."},
     {"STATE_OTHER_NODE", "The state directory belongs to another node or cluster.",
      "The directory was copied, or node.name or node.cluster was changed.",
      "Give this node its own node.state_dir. If you renamed the node intentionally, delete the "

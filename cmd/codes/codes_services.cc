@@ -28,10 +28,11 @@ constexpr CodeInfo kServicePages[] = {
      "Names, labels and ports appear in DNS and in other hosts' configuration files, so they are "
      "restricted. The settings of a check have limits too.",
      "Correct the field. docs/reference/services.md lists the allowed values."},
-    {"SERVICE_IN_CONFIG", "The API cannot replace or remove an instance of the configuration.",
-     "A [[service]] section defines an instance with this id.",
-     "Edit that section and run `sotto reload`. To stop serving the instance for now, run `sotto "
-     "services drain ID`."},
+    {"SERVICE_IN_CONFIG", "This call cannot replace or remove an instance defined elsewhere.",
+     "A [[service]] section defines this id. On an embedded server, the program and the admin API "
+     "also cannot change each other's instances.",
+     "Use another id, or change the instance where it is defined. After editing a section, run "
+     "`sotto reload`. To stop serving the instance for now, run `sotto services drain ID`."},
     {"SERVICE_NOT_PUBLISHED", "The other members do not see one of this node's service instances.",
      "The node has more than 64 instances, or its keys and services exceed 64 KiB or 512 entries.",
      "Remove keys with `sotto state unset` or instances with `sotto services rm`. sottod retries "

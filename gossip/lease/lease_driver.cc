@@ -119,8 +119,9 @@ absl::Status CheckVoterChange(const VoterChange& change, const NodeView& view) {
       return InvalidLock(name + " cannot vote, because its group is limited. Name another host");
     }
     if (!MaySupportLeases(*member)) {
-      return InvalidLock(name +
-                         " cannot vote, because its version of sotto has no locks. Upgrade it");
+      return InvalidLock(
+          name +
+          " cannot vote, because its version of sotto has no locks. Upgrade it to 0.2.0 or later");
     }
   }
   return CheckGoneVoters(change, view);

@@ -448,8 +448,8 @@ absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest&
   if (!gift.withheld.empty() && !request.takes_withheld_key()) {
     return CodedError(
         absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,
-        "the cluster's database was restored, and lacks the current key. Upgrade this host, or "
-        "resolve STORE_EXPOSED on the issuer. The token is still valid");
+        "the cluster's database was restored, and lacks the current key. Upgrade this host to "
+        "0.4.0 or later, or resolve STORE_EXPOSED on the issuer. The token is still valid");
   }
   invite::JoinAnswer answer;
   answer.set_keeps_limits(true);
