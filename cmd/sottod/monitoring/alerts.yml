@@ -181,10 +181,12 @@ groups:
           description: "Run `sotto status` to see the command that helps."
 
       # A restarted node also rejects the packets that were encrypted for its previous process.
+      # Each restart therefore excuses two changes of the counter: its reset and that burst.
       - alert: SottoFramesForged
         expr: >-
           rate(sotto_frames_dropped_total{reason="bad_tag"}[5m]) > 0
-          unless on (job, instance) changes(sotto_start_time_seconds[5m]) > 0
+          unless ignoring (reason) changes(sotto_frames_dropped_total{reason="bad_tag"}[5m])
+            <= ignoring (reason) 2 * changes(sotto_start_time_seconds[5m])
         for: 5m
         labels: {severity: warning}
         annotations:

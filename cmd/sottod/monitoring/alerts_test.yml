@@ -463,6 +463,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="SottoFramesForged"}', value: 1}
 
+  - name: forged packets alert on a host that restarts every nine minutes
+    interval: 15s
+    input_series:
+      - {series: 'sotto_start_time_seconds{job="sotto", instance="a"}', values: "0 15x35 555x35"}
+      - {series: 'sotto_frames_dropped_total{job="sotto", instance="a", reason="bad_tag"}', values: "0 1+1x35 1+1x35"}
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[1h]) > bool 10
+        eval_time: 17m
+        exp_samples:
+          - {labels: '{alertname="SottoFramesForged", alertstate="firing", severity="warning", job="sotto", instance="a", reason="bad_tag"}', value: 1}
+
   # From here on, each value is the number of minutes for which the alert has fired.
   - name: a crashed host's alerts have its target labels
     interval: 1m
