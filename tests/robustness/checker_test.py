@@ -1,6 +1,7 @@
 """Plants one fault at a time in a correct history. Only the matching invariant may report it."""
 
 import dataclasses
+import itertools
 import signal
 import unittest
 
@@ -243,6 +244,20 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(silent, cut_off, started), set())
         for excuse in cut_off, started:
             self.assertEqual(reported(silent, excuse), {"healthy_backends_are_served"})
+
+    def test_hosts_that_never_met_need_a_third_member(self):
+        def never_lists(node, other):
+            rest = MEMBERS - {other}
+            return lambda records: [
+                dataclasses.replace(record, alive=rest, served=rest, served_by_tag=by_tag(rest))
+                if isinstance(record, Lookup) and record.machine == node else record
+                for record in records]
+
+        causes = [never_lists("h1", "h3"), never_lists("h3", "h1"),
+                  blocked({"h1", "h3"}, Traffic.GOSSIP, at=0)]
+        self.assertEqual(reported(*causes), set())
+        for two in itertools.combinations(causes, 2):
+            self.assertEqual(reported(*two), {"healthy_backends_are_served"})
 
     def test_a_restarting_daemon_may_be_listed_only_while_it_flushes(self):
         invariant = checker.stopped_daemons_are_declared_dead

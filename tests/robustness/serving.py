@@ -68,6 +68,7 @@ class _Moment:
     since: float
     state: Interval
     members: Set[str]
+    strangers: Set[str]  # they have never listed the node, and the node has never listed them
 
     def __post_init__(self) -> None:
         # The member list can change between its read and the DNS queries, so two reads must agree.
@@ -209,6 +210,12 @@ class _Series:
         if (any(state.has(end, State.RETURNING) for end in ends)
                 and self._backend not in moment.alive):
             return False
+        # Strangers have no address of each other, so a third member must introduce them.
+        if self._backend in moment.strangers and not any(
+                state.has_tcp(end, third) or state.has_udp(end, third)
+                for end in ends for third in moment.members - set(ends)
+                if not state.has(third, *_CANNOT_CONNECT)):
+            return False
         return state.has_tcp(*ends) or state.has_udp(*ends) or any(
             all(state.has_udp(end, relay) and state.has_tcp(end, relay) for end in ends)
             and not state.has(relay, State.RETURNING, *_CANNOT_CONNECT)
@@ -217,8 +224,12 @@ class _Series:
 
 def _judge_all(history: History) -> Iterator[Judgement]:
     timeline, lookups = Timeline(history), collections.defaultdict(list)
+    met_at: dict[frozenset[str], float] = collections.defaultdict(lambda: math.inf)
     for lookup in history.all(Lookup):
         lookups[lookup.machine].append(lookup)
+        for other in lookup.live | lookup.dead | lookup.left | {lookup.machine}:
+            pair = frozenset((lookup.machine, other))
+            met_at[pair] = min(met_at[pair], lookup.at)
     for node, own in lookups.items():
         series = {(backend, tag): _Series(timeline, history, node, backend, tag)
                   for backend in lookups for tag in ("", tag_of(backend))}
@@ -226,7 +237,8 @@ def _judge_all(history: History) -> Iterator[Judgement]:
             state = timeline.between(previous.at, lookup.until)
             members = {machine for machine in lookups if lookups[machine][0].at <= lookup.at
                        and not state.has(machine, State.EVICTED)}
-            moment = _Moment(lookup, following, previous.at, state, members)
+            strangers = {other for other in members if met_at[frozenset((node, other))] > lookup.at}
+            moment = _Moment(lookup, following, previous.at, state, members, strangers)
             for (backend, _), one in series.items():
                 judgement = one.judge(moment)
                 if {node, backend} <= members and not state.has(node, State.DOWN):
