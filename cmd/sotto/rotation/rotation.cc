@@ -143,7 +143,13 @@ bool Rotation::Open() {
   if (pause_->interrupted()) return Stop(RotationEnd::kInterrupted);
   // sottod has already retried a database that it reports as down.
   const bool is_database_down = !status_.store.ok && status_.store.code.starts_with("DB_");
-  const auto prepared = is_database_down ? Start() : Patiently([this] { return Start(); });
+  const auto start = [this] {
+    absl::StatusOr<PreparedKey> key = Start();
+    const std::string code = ErrorCode(key.status());
+    record_.may_have_started |= code == codes::kDaemonGone || code == codes::kDaemonTimeout;
+    return key;
+  };
+  const auto prepared = is_database_down ? start() : Patiently(start);
   if (!prepared.ok()) return Stop(RotationEnd::kFailed, prepared.status());
   if (prepared->key.generation == 0) {
     return Stop(RotationEnd::kFailed,

@@ -67,6 +67,7 @@ struct RotationRecord {
   bool removed = false;
   bool automatic = false;         // the daemons finish the rotation without this program
   bool is_leak_recorded = false;  // the daemons know that the older keys have leaked
+  bool may_have_started = false;  // the daemon did not answer a request for the new key
   KeySecurity security;           // of the last look
   Step step = Step::kPrepare;
   std::string retire_at;  // of the old key, UTC; or empty

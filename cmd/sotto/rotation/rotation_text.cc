@@ -47,11 +47,11 @@ std::string AgeText(const KeyHolder& member) {
   return member.seen_s ? HumanDuration(*member.seen_s) : std::string();
 }
 
-// "down (dead), last seen 2h ago".
+// "down (dead), keys as of 2h ago". The host can have run long after its last report on its keys.
 std::string DownText(const KeyHolder& member) {
   const std::string down = member.state.empty() ? "down" : "down (" + member.state + ")";
   const std::string age = AgeText(member);
-  return age.empty() ? down : down + ", last seen " + age + " ago";
+  return age.empty() ? down : down + ", keys as of " + age + " ago";
 }
 
 // How a host that is down gets the key.
@@ -119,7 +119,11 @@ std::string ActiveStateText(const RotationRecord& record) {
 // Which key the cluster uses after a rotation that did not finish.
 std::string StateText(const RotationRecord& record, const RotationOrder& order) {
   if (record.to.generation == 0) {
-    if (!record.is_leak_recorded && !order.after_eviction) return "nothing was changed";
+    if (!record.is_leak_recorded && !order.after_eviction) {
+      if (!record.may_have_started) return "nothing was changed";
+      return "the rotation may have started, because a request got no answer. Check `sotto keys "
+             "status` once this node responds";
+    }
     return std::string("the old key is still in use") +
            (record.automatic ? ". The members replace it as soon as they can" : "");
   }
@@ -334,7 +338,8 @@ Complaint FailedComplaint(const RotationRecord& record, const RotationOrder& ord
   if (complaint.code == codes::kDbTimeout) complaint.exit = kExitTryAgain;
   const bool is_started = record.to.generation != 0;
   const bool is_leak_recorded = record.is_leak_recorded && complaint.exit != kExitForbidden;
-  if (!is_started && !is_leak_recorded && !order.after_eviction) return complaint;
+  if (!is_started && !record.may_have_started && !is_leak_recorded && !order.after_eviction)
+    return complaint;
   // The code's own line describes only the failed call. The state of the rotation matters more.
   EraseLines("state", &complaint);
   complaint.Add("state", StateText(record, order));

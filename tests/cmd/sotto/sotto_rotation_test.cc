@@ -397,6 +397,19 @@ TEST(Steps, ADaemonThatIsAwayFromTheStartIsSaidAtOnce) {
   EXPECT_THAT(world.calls, IsEmpty());
 }
 
+TEST(Steps, AnUnansweredRequestMayHaveStartedTheRotation) {
+  RotationWorld crashed;
+  crashed.Fail("prepare", Unavailable("DAEMON_GONE"), 1);
+  crashed.Fail("prepare", Unavailable("DAEMON_UNREACHABLE"), 100);
+  const Shown shown = RunIt(crashed, {}, "plain");
+  EXPECT_EQ(shown.exit, 4);
+  EXPECT_THAT(shown.text, HasSubstr("the rotation may have started"));
+
+  RotationWorld stopped;
+  stopped.Fail("prepare", Unavailable("DAEMON_UNREACHABLE"), 100);
+  EXPECT_THAT(RunIt(stopped, {}, "plain").text, ::testing::Not(HasSubstr("may have started")));
+}
+
 TEST(Steps, RefusalsAreNotTriedAgain) {
   for (const char* code : {"KEY_RING_FULL", "STORE_MOVED", "KEY_ROLLBACK", "STORE_NOT_SHARED"}) {
     RotationWorld world;
