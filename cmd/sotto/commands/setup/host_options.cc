@@ -130,11 +130,10 @@ void IgnoreOtherConfig(Context& context, const HostOptions& options) {
     return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored);
   };
   if (given.empty() || resolve(given) == resolve(used)) return;
-  context.err()
-      << Escape(
-             "warning: This command uses " + used + ", not " + given +
-             " from --config or SOTTO_CONFIG. Only --dir DIR chooses where a new node's files go.")
-      << '\n';
+  std::string text =
+      "This command uses " + used + ", not " + given + " from --config or SOTTO_CONFIG.";
+  if (options.dir.empty()) text += " Only --dir DIR chooses where a new node's files go.";
+  context.err() << "warning: " << Escape(text) << '\n';
   given.clear();
 }
 
