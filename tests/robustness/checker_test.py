@@ -72,8 +72,8 @@ def together(*plants):
     return plant_all
 
 
-def reported(*plants, patience=1):
-    return set(checker.check(History(patience, records=together(*plants)(correct_history()))))
+def reported(*plants, **fields):
+    return set(checker.check(History(records=together(*plants)(correct_history()), **fields)))
 
 
 def blocked(side, traffic, others=MEMBERS, at=50):
@@ -245,7 +245,7 @@ class CheckerTest(unittest.TestCase):
         for excuse in cut_off, started:
             self.assertEqual(reported(silent, excuse), {"healthy_backends_are_served"})
 
-    def test_hosts_that_never_met_need_a_third_member(self):
+    def test_hosts_that_never_met_need_a_third_member_or_the_database(self):
         def never_lists(node, other):
             rest = MEMBERS - {other}
             return lambda records: [
@@ -258,6 +258,8 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(*causes), set())
         for two in itertools.combinations(causes, 2):
             self.assertEqual(reported(*two), {"healthy_backends_are_served"})
+        self.assertEqual(reported(*causes, has_shared_database=True),
+                         {"healthy_backends_are_served"})
 
     def test_a_restarting_daemon_may_be_listed_only_while_it_flushes(self):
         invariant = checker.stopped_daemons_are_declared_dead

@@ -283,6 +283,7 @@ class History:
     log_file: TextIO | None = None
     records: list[Record] = dataclasses.field(default_factory=list)
     round_trip_s: float = 0  # of the longest link between sites
+    has_shared_database: bool = False
     _start: float = dataclasses.field(default_factory=time.monotonic)
     _unix_start: float = dataclasses.field(default_factory=time.time)
 

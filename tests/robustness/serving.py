@@ -20,6 +20,7 @@ from timeline import Interval, Timeline
 
 # The product's timers. Patience multiplies only the margin that is added to them.
 _RECONNECT_S = 12
+_DISCOVERY_S = 60
 _NOT_READY_S = 10
 _PROBE_S = 4
 _STALE_AFTER_RETURN_S = 10
@@ -97,6 +98,7 @@ class _Series:
     def __init__(self, timeline: Timeline, history: History, node: str, backend: str,
                  tag: str) -> None:
         self._timeline, self._patience = timeline, history.patience
+        self._has_discovery = history.has_shared_database
         self._reconnect_s = _RECONNECT_S + round_trips.RECONNECT * history.round_trip_s
         self._probe_s = _PROBE_S + round_trips.BACKEND_PROBE * history.round_trip_s
         self._node, self._backend, self._tag = node, backend, tag
@@ -200,6 +202,17 @@ class _Series:
                 and not since.has(self._backend, *_MAY_CHANGE)
                 and not since.has(self._node, State.STARTING))
 
+    def _can_learn_address(self, moment: _Moment) -> bool:
+        """Hosts that never met need discovery through the database, or a third member."""
+        state, ends = moment.state, (self._node, self._backend)
+        recently = self._timeline.between(moment.since - _DISCOVERY_S, moment.lookup.until)
+        if self._has_discovery and not any(
+                recently.has(end, State.NO_DATABASE, State.DOWN) for end in ends):
+            return True
+        return any(state.has_tcp(end, third) or state.has_udp(end, third)
+                   for end in ends for third in moment.members - set(ends)
+                   if not state.has(third, *_CANNOT_CONNECT))
+
     def _is_connected(self, moment: _Moment) -> bool:
         """Either protocol keeps a member alive, and so does a third member that relays."""
         state, ends = moment.state, (self._node, self._backend)
@@ -210,11 +223,7 @@ class _Series:
         if (any(state.has(end, State.RETURNING) for end in ends)
                 and self._backend not in moment.alive):
             return False
-        # Strangers have no address of each other, so a third member must introduce them.
-        if self._backend in moment.strangers and not any(
-                state.has_tcp(end, third) or state.has_udp(end, third)
-                for end in ends for third in moment.members - set(ends)
-                if not state.has(third, *_CANNOT_CONNECT)):
+        if self._backend in moment.strangers and not self._can_learn_address(moment):
             return False
         return state.has_tcp(*ends) or state.has_udp(*ends) or any(
             all(state.has_udp(end, relay) and state.has_tcp(end, relay) for end in ends)
