@@ -300,7 +300,11 @@ Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder
   const std::vector<std::string> waiting = NamesOf(record.progress.Of(Kind::kWaiting));
   if (!waiting.empty()) complaint.Add("what", "still waiting for " + JoinNames(waiting));
   complaint.Add("state", StateText(record, order));
-  if (record.to.generation == 0) return complaint.Add("do", "run " + CommandText(order));
+  if (record.to.generation == 0) {
+    const bool may_be_done = record.may_have_started && !order.now && !order.after_eviction;
+    return complaint.Add(
+        "do", (may_be_done ? "if no new key is active, run " : "run ") + CommandText(order));
+  }
   complaint.Add("do", ResumeText(record, order));
   if (record.step == Step::kSpread && !record.activated && !order.now && !order.after_eviction) {
     complaint.Add("do", "or run `sotto keys remove " + Number(record.to.generation) +

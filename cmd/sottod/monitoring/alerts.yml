@@ -182,6 +182,7 @@ groups:
 
       # A restarted node also rejects the packets that were encrypted for its previous process.
       # Each restart therefore excuses two changes of the counter: its reset and that burst.
+      # A host that restarts at about every third scrape raises only SottoKeepsRestarting.
       - alert: SottoFramesForged
         expr: >-
           rate(sotto_frames_dropped_total{reason="bad_tag"}[5m]) > 0

@@ -405,6 +405,15 @@ TEST(Steps, AnUnansweredRequestMayHaveStartedTheRotation) {
   EXPECT_EQ(shown.exit, 4);
   EXPECT_THAT(shown.text, HasSubstr("the rotation may have started"));
 
+  RotationWorld hung;
+  hung.Fail("prepare", Unavailable("DAEMON_TIMEOUT"), 100);
+  EXPECT_THAT(RunIt(hung, {}, "plain").text, HasSubstr("the rotation may have started"));
+
+  RotationWorld interrupted;
+  interrupted.Fail("prepare", Unavailable("DAEMON_GONE"), 100);
+  interrupted.At(2, [&] { interrupted.stop = true; });
+  EXPECT_THAT(RunIt(interrupted, {}, "plain").text, HasSubstr("if no new key is active, run"));
+
   RotationWorld stopped;
   stopped.Fail("prepare", Unavailable("DAEMON_UNREACHABLE"), 100);
   EXPECT_THAT(RunIt(stopped, {}, "plain").text, ::testing::Not(HasSubstr("may have started")));
