@@ -11,6 +11,7 @@ from history import (EVERY_MACHINE, FORBIDDEN_LOCK, TAGS, AccessRemoval, Address
                      Change, Claim, Command, Demand, Effect, EvictionConfirmed, Exit, Frame, Goal,
                      History, Lease, Lookup, ManualStep, Period, Played, Published, SanitizerReport,
                      Snapshot, State, StateRead, Traffic, Usage, VoterChange, VoterView, tag_of)
+from votes import Votes
 
 MEMBERS = {"h0", "h1", "h2", "h3", "h4"}
 END = 85
@@ -326,3 +327,18 @@ class CheckerTest(unittest.TestCase):
         failed = together(NO_LOCKS, SHARED_TAG_LOST, add(VoterChange("h0", 9, 9, {"h4"}, False)))
         self.assertEqual(reported(failed), {"locks_are_granted"})
         self.assertEqual(reported(failed, add(VoterView("h0", 10, {"h4": "voting"}))), set())
+
+    def test_a_frozen_daemon_changes_the_voters_when_it_resumes(self):
+        def checked(old_voter, reported_at):
+            """The start of each window in which locks must be available."""
+            records = [record for record in correct_history() if not isinstance(record, Lease)]
+            records += [VoterChange("h0", 10, 10, {old_voter}, True),
+                        Period("h2", 20, State.DOWN, 60),
+                        VoterChange("h2", 30, 40, {"h0"}, False),
+                        *(VoterView("h0", at, {"h0": "voting"}) for at in range(reported_at, END))]
+            return {int(at) for at, _, _ in Votes(History(records=records)).windows}
+
+        frozen, resumed = set(range(45, 60)), set(range(60, 70))
+        self.assertEqual(checked("h2", 61) & (frozen | resumed), resumed)
+        self.assertLessEqual(frozen | resumed, checked("h1", 61))
+        self.assertLessEqual(frozen | resumed, checked("h2", 45))

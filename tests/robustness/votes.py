@@ -1,11 +1,13 @@
 """Decides when locks must be available, and to which machines."""
 
 import collections
+import dataclasses
 import functools
 from collections.abc import Sequence, Set
 
 import round_trips
-from history import AddressProbe, History, Lease, Lookup, Published, State, VoterChange, VoterView
+from history import (AddressProbe, History, Lease, Lookup, Period, Published, State, VoterChange,
+                     VoterView)
 from timeline import Exempt, Timeline
 
 # An exemption ends early when the machine gets a lock again.
@@ -32,7 +34,8 @@ class Votes:
         self._restorations: dict[str, list[tuple[float, float]]] = collections.defaultdict(list)
         self._names = {message.machine: message.name for message in history.all(Published)}
         changes = history.all(VoterChange)
-        self._changes = [change for change in changes if self._took_effect(change, changes)]
+        self._changes = [self._as_run(change, changes, history.all(Period))
+                         for change in changes if self._took_effect(change, changes)]
         for view in self._views:
             if view.states.get(self._names.get(view.machine, view.machine)) == "voting":
                 self._restorations[view.machine].append((view.at, view.at))
@@ -50,7 +53,18 @@ class Votes:
                 machine for machine in self._machines
                 if not exempt.covers(machine, at, at + length)})
 
-    def _took_effect(self, change: VoterChange, changes: Sequence[VoterChange]) -> bool:
+    def _as_run(self, change: VoterChange, changes: Sequence[VoterChange],
+                periods: Sequence[Period]) -> VoterChange:
+        """A frozen daemon runs a timed-out command when it resumes."""
+        for period in periods:
+            if ((period.machine, period.state) == (change.machine, State.DOWN)
+                    and period.at <= change.at and change.until < period.until
+                    and not self._took_effect(change, changes, by=period.until)):
+                return dataclasses.replace(change, at=period.until, until=period.until)
+        return change
+
+    def _took_effect(self, change: VoterChange, changes: Sequence[VoterChange],
+                     by: float = float("inf")) -> bool:
         """A failed command counts if a member reports its new list, or an unfinished change."""
         end = min((later.at for later in changes if later.succeeded and later.at > change.until),
                   default=float("inf"))
@@ -60,7 +74,7 @@ class Votes:
         return change.succeeded or any(
             is_new and view.states.keys() == self.names(change.voters)
             or {"changing", "resetting"} & {*view.states.values()}
-            for view in self._views if change.at <= view.at <= end)
+            for view in self._views if change.at <= view.at <= min(end, by))
 
     def _add_window(self, at: float, until: float, working: Set[str]) -> None:
         start, lists = at - _RECONNECT_S, self.possible_lists(at, until)
