@@ -369,7 +369,7 @@ bool ProtocolRouter::OnSyncTable(const Source& from, const SyncTable& table) {
 }
 
 void ProtocolRouter::OnSyncFinished(SyncId id, SyncOutcome outcome, const Source* peer) {
-  const OpenSync finished = sync.syncs().Finish(id, outcome);
+  const OpenSync finished = sync.syncs().Finish(id, outcome, peer);
   const bool reached =
       peer && outcome != SyncOutcome::kUnreachable && outcome != SyncOutcome::kSelf;
   if (reached) {

@@ -27,6 +27,8 @@ struct LinkQuality {
   bool drops_datagrams = false;
   // Added to each message of a stream, as on an overloaded machine. The kernel accepts at once.
   Duration stream_delay;
+  // Connections that are opened in this direction time out, and datagrams pass.
+  bool drops_streams = false;
 };
 
 class Network {

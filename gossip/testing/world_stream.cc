@@ -70,7 +70,8 @@ void World::Dial(Node& client, const StartSync& start) {
 
 bool World::PathStands(const Exchange& exchange) const {
   return !network_.IsCut(exchange.client, exchange.server) &&
-         !network_.IsCut(exchange.server, exchange.client);
+         !network_.IsCut(exchange.server, exchange.client) &&
+         !network_.Quality(exchange.client, exchange.server).drops_streams;
 }
 
 void World::Continue(const std::shared_ptr<Exchange>& exchange, int legs,

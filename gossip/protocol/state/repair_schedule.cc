@@ -10,6 +10,7 @@ namespace sotto {
 namespace {
 
 constexpr size_t kBackoffsMax = 1'024;
+constexpr size_t kDifferingMax = 64;
 
 }  // namespace
 
@@ -19,16 +20,20 @@ void RepairSchedule::NoteOwn(Instant now, uint64_t digest) {
   demand_backoff_ = {std::min(demand_backoff_.until, now + limits_.settle), 0};
   by_member_.clear();
   by_digest_.clear();
+  std::erase_if(differing_, [digest](const auto& entry) { return entry.second == digest; });
   if (difference_ && difference_->digest == digest) difference_.reset();
 }
 
 void RepairSchedule::NoteTheirs(Instant now, uint32_t member, uint64_t digest, bool is_urgent) {
   const bool is_settled = now >= changed_at_ + limits_.settle;
+  std::erase_if(differing_, [member](const auto& entry) { return entry.first == member; });
   if (digest == own_) {
     if (difference_ && difference_->member == member) difference_.reset();
     if (is_settled && !difference_) differing_since_ = Instant::Never();
     return;
   }
+  if (differing_.size() == kDifferingMax) differing_.erase(differing_.begin());
+  differing_.emplace_back(member, digest);
   differing_since_ = std::min(differing_since_, now);
   if (difference_ || !(is_settled || is_urgent || IsOverdue(now))) return;
   const auto is_paused = [now](const Backoffs& backoffs, uint64_t key) {
@@ -73,6 +78,11 @@ void RepairSchedule::Finished(Instant now, bool learned) {
   }
   Extend(by_member_[taken_.member], now);
   Extend(by_digest_[*taken_.digest], now);
+}
+
+bool RepairSchedule::Differs(uint32_t member) const {
+  return std::ranges::any_of(differing_,
+                             [member](const auto& entry) { return entry.first == member; });
 }
 
 void RepairSchedule::Extend(Backoff& backoff, Instant now) const {

@@ -11,6 +11,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "gossip/base/time.h"
 
@@ -40,6 +42,10 @@ class RepairSchedule {
   void Finished(Instant now, bool learned);
   void ResetDemandBackoff() { demand_backoff_.failures = 0; }
 
+  // Whether the member's last digest differed. Only recent digests are kept.
+  bool Differs(uint32_t member) const;
+  void ForgetDigests() { differing_.clear(); }
+
  private:
   struct Difference {
     uint32_t member = 0;
@@ -63,7 +69,8 @@ class RepairSchedule {
   Instant changed_at_;
   std::optional<Difference> difference_;
   Instant differing_since_ = Instant::Never();
-  Difference taken_;  // by the last TakeDue
+  std::vector<std::pair<uint32_t, uint64_t>> differing_;  // member and digest, oldest first
+  Difference taken_;                                      // by the last TakeDue
   Backoff demand_backoff_;
   Backoffs by_member_;
   Backoffs by_digest_;

@@ -6,6 +6,8 @@
 #include <utility>
 #include <variant>
 
+#include "gossip/protocol/sync/fallback_peer.h"
+
 namespace sotto {
 namespace {
 
@@ -189,11 +191,22 @@ const MemberEntry* StateReplicator::TakeFetchPeer() {
   return host_.members().FindLiving(*std::exchange(returned_owner_, std::nullopt));
 }
 
+bool StateReplicator::IsUsefulPeer(const MemberEntry& member) const {
+  if (!SupportsState(member)) return false;
+  return readiness_.IsCatchingUp() ? !readiness_.HasCompared(member)
+                                   : repair_.Differs(member.number);
+}
+
 void StateReplicator::StartSync() {
   if (sync_ || !host_.self().IsParticipating()) return;
   const std::optional<uint32_t> differing = repair_.TakeDue(host_.now());
   const MemberEntry* peer = differing ? host_.members().FindLiving(*differing) : TakeFetchPeer();
   if (!peer || !SupportsState(*peer)) return;
+  // A ready node's fetch keeps its peer, because only that peer is known to have the document.
+  if (needs_fallback_ && (differing || readiness_.IsCatchingUp())) {
+    peer = &PickFallbackPeer(host_.members(), *peer,
+                             [this](const MemberEntry& member) { return IsUsefulPeer(member); });
+  }
   sync_starts_.Spend(host_.now(), kStateSyncs);
   ++host_.counters().state_syncs;
   sync_.emplace(RunningSync{{host_.members(), store_}, peer->number, differing.has_value()});
@@ -203,6 +216,8 @@ void StateReplicator::StartSync() {
 void StateReplicator::OnSyncFinished(SyncReason reason, SyncOutcome outcome) {
   if (!IsEnabled()) return;
   if (reason == SyncReason::kState && sync_) {
+    if (sync_->is_repair || readiness_.IsCatchingUp()) needs_fallback_ = IsSyncFailure(outcome);
+    if (sync_->is_repair && Succeeded(outcome)) repair_.ForgetDigests();
     const MemberEntry* peer = host_.members().Find(sync_->member);
     // After the timeout, one unverifiable document must not keep this node from answering.
     if (peer && Succeeded(outcome) && sync_->client.is_finished() &&

@@ -70,6 +70,8 @@ class StateReplicator : public Extension {
   // Answers a member that has sent this process one of its own heads.
   void SendOwnHead(const MemberEntry& to);
   const MemberEntry* TakeFetchPeer();
+  // Whether a sync with the member may bring documents that this node lacks.
+  bool IsUsefulPeer(const MemberEntry& member) const;
   // True if any document was new.
   bool TakeDocuments(const Source& from, const StateExchange& message);
   // Runs after every input: updates the readiness and arms the next sync.
@@ -85,6 +87,7 @@ class StateReplicator : public Extension {
   RepairSchedule repair_;
   StateReadiness readiness_;
   std::optional<RunningSync> sync_;
+  bool needs_fallback_ = false;  // the last repair, or the last sync of a starting node, failed
   TokenBucket sync_starts_;
   std::optional<StateRevision> own_revision_;  // the last one signed
   TokenBucket head_replies_;

@@ -4,6 +4,8 @@
 #include <cstddef>
 #include <vector>
 
+#include "gossip/protocol/sync/fallback_peer.h"
+
 namespace sotto {
 namespace {
 
@@ -105,7 +107,12 @@ void AntiEntropy::ConsiderHashSync() {
   std::erase_if(differing, [this](const auto& view) { return IsFruitless(view.second); });
   if (differing.empty()) return;
   const auto& [member, hash] = differing[ctx_.sync_rng.Below(differing.size())];
-  StartHashSync(*member, hash);
+  if (hash_sync_failures_ == 0) return StartHashSync(*member, hash);
+  const MemberEntry& peer = PickFallbackPeer(members_, *member, [&](const MemberEntry& other) {
+    return other.view && *other.view != own && other.viewed >= members_.hash_changed_at() &&
+           !IsFruitless(*other.view);
+  });
+  StartHashSync(peer, peer.view.value_or(hash));
 }
 
 void AntiEntropy::OnViewWithoutGossip(MemberEntry& from, uint64_t hash) {

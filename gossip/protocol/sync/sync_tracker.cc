@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/sync/fallback_peer.h"
 
 namespace sotto {
 
@@ -28,11 +29,19 @@ void SyncTracker::NoteLearned(std::string_view peer) {
   }
 }
 
-OpenSync SyncTracker::Finish(SyncId id, SyncOutcome outcome) {
+OpenSync SyncTracker::Finish(SyncId id, SyncOutcome outcome, const Source* peer) {
   auto node = open_.extract(id.value);
   SOTTO_CHECK(!node.empty());
   OpenSync& sync = node.mapped();
   if (outcome == SyncOutcome::kMerged && !sync.contact) was_fruitless_ = !sync.learned;
+  if (MemberEntry* member = members_.FindLiving(sync.contact && peer ? peer->name : sync.member)) {
+    if (Succeeded(outcome)) {
+      member->has_synced = true;
+      member->failed_sync = 0;
+    } else if (IsSyncFailure(outcome)) {
+      member->failed_sync = ++failures_;
+    }
+  }
   return std::move(sync);
 }
 

@@ -38,7 +38,8 @@ class SyncTracker {
   OpenSync* Find(SyncReason reason, std::string_view member);
   // A table from `peer` changed this node's table.
   void NoteLearned(std::string_view peer);
-  OpenSync Finish(SyncId id, SyncOutcome outcome);
+  // Also records the result in the member's entry. `peer` may be null.
+  OpenSync Finish(SyncId id, SyncOutcome outcome, const Source* peer);
 
   // Whether `peer` answers a dial to a contact, and not a sync with a member that this node chose.
   bool IsContact(std::string_view peer) const;
@@ -52,6 +53,7 @@ class SyncTracker {
   const Membership& members_;
   std::map<uint64_t, OpenSync> open_;
   uint64_t next_id_ = 1;
+  uint32_t failures_ = 0;
   bool was_fruitless_ = false;  // the last merge with a member changed nothing
 };
 
