@@ -329,16 +329,17 @@ class CheckerTest(unittest.TestCase):
         self.assertEqual(reported(failed, add(VoterView("h0", 10, {"h4": "voting"}))), set())
 
     def test_a_frozen_daemon_changes_the_voters_when_it_resumes(self):
-        def checked(old_voter, reported_at):
+        def checked(old_voter, reported_at, frozen_from=20):
             """The start of each window in which locks must be available."""
             records = [record for record in correct_history() if not isinstance(record, Lease)]
             records += [VoterChange("h0", 10, 10, {old_voter}, True),
-                        Period("h2", 20, State.DOWN, 60),
+                        Period("h2", frozen_from, State.DOWN, 60),
                         VoterChange("h2", 30, 40, {"h0"}, False),
                         *(VoterView("h0", at, {"h0": "voting"}) for at in range(reported_at, END))]
             return {int(at) for at, _, _ in Votes(History(records=records)).windows}
 
         frozen, resumed = set(range(45, 60)), set(range(60, 70))
         self.assertEqual(checked("h2", 61) & (frozen | resumed), resumed)
+        self.assertEqual(checked("h2", 61, frozen_from=31) & (frozen | resumed), resumed)
         self.assertLessEqual(frozen | resumed, checked("h1", 61))
         self.assertLessEqual(frozen | resumed, checked("h2", 45))

@@ -34,7 +34,7 @@ class Votes:
         self._restorations: dict[str, list[tuple[float, float]]] = collections.defaultdict(list)
         self._names = {message.machine: message.name for message in history.all(Published)}
         changes = history.all(VoterChange)
-        self._changes = [self._as_run(change, changes, history.all(Period))
+        self._changes = [self._with_effective_time(change, changes, history.all(Period))
                          for change in changes if self._took_effect(change, changes)]
         for view in self._views:
             if view.states.get(self._names.get(view.machine, view.machine)) == "voting":
@@ -53,12 +53,12 @@ class Votes:
                 machine for machine in self._machines
                 if not exempt.covers(machine, at, at + length)})
 
-    def _as_run(self, change: VoterChange, changes: Sequence[VoterChange],
-                periods: Sequence[Period]) -> VoterChange:
+    def _with_effective_time(self, change: VoterChange, changes: Sequence[VoterChange],
+                             periods: Sequence[Period]) -> VoterChange:
         """A frozen daemon runs a timed-out command when it resumes."""
         for period in periods:
             if ((period.machine, period.state) == (change.machine, State.DOWN)
-                    and period.at <= change.at and change.until < period.until
+                    and period.at <= change.until < period.until
                     and not self._took_effect(change, changes, by=period.until)):
                 return dataclasses.replace(change, at=period.until, until=period.until)
         return change
