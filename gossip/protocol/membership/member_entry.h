@@ -103,9 +103,9 @@ struct MemberEntry {
   uint8_t probes_since_datagram = UINT8_MAX;
   uint8_t probes_since_stream = UINT8_MAX;
 
-  // The results of the syncs that this node started with it.
+  // The results of the syncs that this node started with the member's current process.
   bool has_synced = false;
-  uint32_t failed_sync = 0;  // 0 unless the last one failed; later failures have higher numbers
+  uint32_t sync_failure_order = 0;  // 0 unless the last sync failed; higher for a later failure
 
   Instant heard;  // when its present process was last heard, or else heard of
   // When that process last replied, which shows that it also receives. It starts like `heard`.

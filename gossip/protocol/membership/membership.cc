@@ -160,6 +160,8 @@ void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
     member.hello_after = ctx_.now;
     member.rtt.reset();
     member.view.reset();
+    member.has_synced = false;
+    member.sync_failure_order = 0;
     member.first_probe = MemberEntry::FirstProbe::kNone;
     member.probes_since_datagram = member.probes_since_stream = UINT8_MAX;
   }

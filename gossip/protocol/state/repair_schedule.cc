@@ -32,10 +32,11 @@ void RepairSchedule::NoteTheirs(Instant now, uint32_t member, uint64_t digest, b
     if (is_settled && !difference_) differing_since_ = Instant::Never();
     return;
   }
+  differing_since_ = std::min(differing_since_, now);
+  if (!(is_settled || is_urgent || IsOverdue(now))) return;
   if (differing_.size() == kDifferingMax) differing_.erase(differing_.begin());
   differing_.emplace_back(member, digest);
-  differing_since_ = std::min(differing_since_, now);
-  if (difference_ || !(is_settled || is_urgent || IsOverdue(now))) return;
+  if (difference_) return;
   const auto is_paused = [now](const Backoffs& backoffs, uint64_t key) {
     const auto found = backoffs.find(key);
     return found != backoffs.end() && now < found->second.until;
@@ -83,6 +84,13 @@ void RepairSchedule::Finished(Instant now, bool learned) {
 bool RepairSchedule::Differs(uint32_t member) const {
   return std::ranges::any_of(differing_,
                              [member](const auto& entry) { return entry.first == member; });
+}
+
+void RepairSchedule::Redirect(uint32_t member) {
+  if (member == taken_.member || !taken_.digest) return;
+  for (const auto& [other, digest] : differing_) {
+    if (other == member) taken_ = {member, digest, taken_.since, taken_.is_urgent};
+  }
 }
 
 void RepairSchedule::Extend(Backoff& backoff, Instant now) const {

@@ -44,6 +44,8 @@ class RepairSchedule {
 
   // Whether the member's last digest differed. Only recent digests are kept.
   bool Differs(uint32_t member) const;
+  // The sync that TakeDue asked for goes to this member, so Finished pauses this member.
+  void Redirect(uint32_t member);
   void ForgetDigests() { differing_.clear(); }
 
  private:

@@ -206,6 +206,7 @@ void StateReplicator::StartSync() {
   if (needs_fallback_ && (differing || readiness_.IsCatchingUp())) {
     peer = &PickFallbackPeer(host_.members(), *peer,
                              [this](const MemberEntry& member) { return IsUsefulPeer(member); });
+    if (differing) repair_.Redirect(peer->number);
   }
   sync_starts_.Spend(host_.now(), kStateSyncs);
   ++host_.counters().state_syncs;

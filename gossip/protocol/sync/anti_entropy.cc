@@ -107,7 +107,7 @@ void AntiEntropy::ConsiderHashSync() {
   std::erase_if(differing, [this](const auto& view) { return IsFruitless(view.second); });
   if (differing.empty()) return;
   const auto& [member, hash] = differing[ctx_.sync_rng.Below(differing.size())];
-  if (hash_sync_failures_ == 0) return StartHashSync(*member, hash);
+  if (!needs_fallback_) return StartHashSync(*member, hash);
   const MemberEntry& peer = PickFallbackPeer(members_, *member, [&](const MemberEntry& other) {
     return other.view && *other.view != own && other.viewed >= members_.hash_changed_at() &&
            !IsFruitless(*other.view);
@@ -138,6 +138,7 @@ void AntiEntropy::StartHashSync(const MemberEntry& member, uint64_t their_hash) 
 void AntiEntropy::OnHashSyncFinished(const OpenSync& sync, SyncOutcome outcome) {
   const ProtocolOptions& options = ctx_.options;
   hash_sync_in_flight_ = false;
+  needs_fallback_ = IsSyncFailure(outcome);
   if (!Succeeded(outcome)) {
     hash_sync_after_ = ctx_.now + (outcome == SyncOutcome::kBusy
                                        ? syncs_.BusyPause()

@@ -78,6 +78,7 @@ class AntiEntropy {
   int hash_sync_attempts_ = 0;  // syncs that changed nothing
   int hash_sync_failures_ = 0;
   bool hash_sync_in_flight_ = false;
+  bool needs_fallback_ = false;  // the last hash sync failed
 };
 
 }  // namespace sotto

@@ -1,7 +1,7 @@
 // Chooses the peer for a sync that follows a failed one.
 //
-// Acks normally choose the peer, but they show only that UDP works. About half of them come from
-// the successor on the probe ring, so every retry could dial the same blocked port.
+// A node normally syncs with the sender of an ack, which shows only that UDP works. About half of
+// the acks come from one member of the probe ring, so every retry could dial the same blocked port.
 // Threads: none. Errors: none.
 #ifndef SOTTO_GOSSIP_PROTOCOL_SYNC_FALLBACK_PEER_H_
 #define SOTTO_GOSSIP_PROTOCOL_SYNC_FALLBACK_PEER_H_
@@ -14,24 +14,26 @@
 
 namespace sotto {
 
-// A busy reply is neither a success nor a failure.
+// A busy reply shows that TCP works. The usual choice follows it, which spreads the load.
 constexpr bool IsSyncFailure(SyncOutcome outcome) {
   return !Succeeded(outcome) && outcome != SyncOutcome::kBusy;
 }
 
-// Prefers a living member whose last sync succeeded, then an untried one, then the oldest failure.
-// Returns `usual` unless a member that passes `is_useful` ranks higher.
+// Prefers a member whose last sync succeeded, then an untried one, then the one that failed longest
+// ago. Returns `usual` unless a member that passes `is_useful` ranks higher. Among equal members,
+// the most recent reply wins, so that nodes do not all pick the same one.
 template <std::predicate<const MemberEntry&> Filter>
 const MemberEntry& PickFallbackPeer(const Membership& members, const MemberEntry& usual,
                                     const Filter& is_useful) {
   const auto rank = [](const MemberEntry* member) {
-    return std::pair(member->failed_sync, !member->has_synced);
+    return std::pair(member->sync_failure_order, !member->has_synced);
   };
   const MemberEntry* best = &usual;
   for (const MemberEntry* member : members.living()) {
-    if (member->state == MemberState::kAlive && rank(member) < rank(best) && is_useful(*member)) {
-      best = member;
-    }
+    const bool is_better = rank(member) == rank(best)
+                               ? best != &usual && member->answered > best->answered
+                               : rank(member) < rank(best);
+    if (is_better && member->state == MemberState::kAlive && is_useful(*member)) best = member;
   }
   return *best;
 }

@@ -37,9 +37,9 @@ OpenSync SyncTracker::Finish(SyncId id, SyncOutcome outcome, const Source* peer)
   if (MemberEntry* member = members_.FindLiving(sync.contact && peer ? peer->name : sync.member)) {
     if (Succeeded(outcome)) {
       member->has_synced = true;
-      member->failed_sync = 0;
+      member->sync_failure_order = 0;
     } else if (IsSyncFailure(outcome)) {
-      member->failed_sync = ++failures_;
+      member->sync_failure_order = ++failures_;
     }
   }
   return std::move(sync);

@@ -38,8 +38,8 @@ class SyncTracker {
   OpenSync* Find(SyncReason reason, std::string_view member);
   // A table from `peer` changed this node's table.
   void NoteLearned(std::string_view peer);
-  // Also records the result in the member's entry. `peer` may be null.
-  OpenSync Finish(SyncId id, SyncOutcome outcome, const Source* peer);
+  // Also records the result in the member's entry. `peer` identifies a contact.
+  OpenSync Finish(SyncId id, SyncOutcome outcome, const Source* peer = nullptr);
 
   // Whether `peer` answers a dial to a contact, and not a sync with a member that this node chose.
   bool IsContact(std::string_view peer) const;

@@ -315,5 +315,26 @@ TEST(RepairScheduleTest, AnUnreachableMemberDoesNotDelaySyncsWithOthers) {
   EXPECT_EQ(schedule.NextDue(), Instant::Never()) << "this digest has just been tried";
 }
 
+TEST(RepairScheduleTest, ARedirectedSyncPausesTheMemberThatWasDialed) {
+  constexpr Duration kSecond = Duration::Seconds(1);
+  Instant now = Instant::FromNanos(1);
+  RepairSchedule schedule({kSecond, kSecond * 15, kSecond * 30}, now);
+  schedule.NoteTheirs(now, 2, 20, false);
+  EXPECT_FALSE(schedule.Differs(2)) << "gossip may still remove this difference";
+  now += kSecond;
+  schedule.NoteTheirs(now, 1, 10, false);
+  schedule.NoteTheirs(now, 2, 20, false);
+  EXPECT_TRUE(schedule.Differs(2));
+  now += kSecond;
+  ASSERT_EQ(schedule.TakeDue(now), 1u);
+  schedule.Redirect(2);
+  schedule.Finished(now, false);
+  schedule.NoteTheirs(now, 2, 20, false);
+  schedule.NoteTheirs(now, 1, 10, false);
+  EXPECT_EQ(schedule.TakeDue(now + kSecond), 1u);
+  schedule.NoteOwn(now + kSecond, 20);
+  EXPECT_FALSE(schedule.Differs(2));
+}
+
 }  // namespace
 }  // namespace sotto::testing
