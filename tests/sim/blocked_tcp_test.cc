@@ -36,6 +36,13 @@ class BlockedTcpTest : public ::testing::Test {
     }
   }
 
+  static void BlockAllTcp(World& world, uint32_t node) {
+    for (uint32_t other = 0; other < world.size(); ++other) {
+      world.network().Set(node, other, {.drops_streams = true});
+      world.network().Set(other, node, {.drops_streams = true});
+    }
+  }
+
   static void MissGossip(World& world) {
     SetFirewall(world, true);
     world.RunFor(Duration::Millis(900));
@@ -43,9 +50,10 @@ class BlockedTcpTest : public ::testing::Test {
   }
 
   // Each value is too large for a datagram, so kNode keeps trying to fetch it.
-  static void KeepWriting(World& world, int count = 0) {
-    world.SetState(kBlocked, {{"k", std::to_string(count) + std::string(3'000, 'v')}});
-    world.After(Duration::Seconds(2), [&world, count] { KeepWriting(world, count + 1); });
+  static void KeepWriting(World& world, uint32_t writer, int count = 0) {
+    world.SetState(writer, {{"k", std::to_string(count) + std::string(3'000, 'v')}});
+    world.After(Duration::Seconds(2),
+                [&world, writer, count] { KeepWriting(world, writer, count + 1); });
   }
 
   static std::string ValueOf(const World& world, uint32_t owner) {
@@ -57,7 +65,7 @@ TEST_F(BlockedTcpTest, AStartingNodeIsReadyAfterOneFailedDial) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     World world({.seed = seed, .nodes = seed % 2 == 0 ? 4U : 12U});
     StartBehindFirewall(world);
-    KeepWriting(world);
+    KeepWriting(world, kBlocked);
     world.Restart(kNode);
     ASSERT_TRUE(world.RunUntil([&] { return world.is_state_ready(kNode); }, Duration::Seconds(6)))
         << seed;
@@ -87,6 +95,24 @@ TEST_F(BlockedTcpTest, AMissedMembershipChangeIsRepaired) {
   }
 }
 
+// The fetch may wait for the running dial and for a repair. Each takes 3 s to fail.
+TEST_F(BlockedTcpTest, AFetchFromAReachableMemberGoesBeforeThoseFromBlockedMembers) {
+  for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
+    World world({.seed = seed, .nodes = 6});
+    StartBehindFirewall(world);
+    for (const uint32_t writer : {1, 2, 4, 5}) {
+      BlockAllTcp(world, writer);
+      KeepWriting(world, writer);
+    }
+    world.RunFor(Duration::Seconds(30 + static_cast<int64_t>(seed)));
+    const std::string large(3'000, 'v');
+    world.SetState(kReachable, {{"k", large}});
+    EXPECT_TRUE(
+        world.RunUntil([&] { return ValueOf(world, kReachable) == large; }, Duration::Seconds(7)))
+        << seed;
+  }
+}
+
 // A successful sync with another member would be wasted, and would hide STATE_SYNC_FAILING.
 TEST_F(BlockedTcpTest, ADocumentThatOnlyABlockedMemberHasIsRequestedFromNoOtherMember) {
   ProtocolOptions no_routine_syncs = ProtocolOptions::Lan();
@@ -94,10 +120,7 @@ TEST_F(BlockedTcpTest, ADocumentThatOnlyABlockedMemberHasIsRequestedFromNoOtherM
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     World world({.seed = seed, .nodes = 4, .protocol = no_routine_syncs});
     StartBehindFirewall(world);
-    for (uint32_t other = 0; other < world.size(); ++other) {
-      world.network().Set(kBlocked, other, {.drops_streams = true});
-      world.network().Set(other, kBlocked, {.drops_streams = true});
-    }
+    BlockAllTcp(world, kBlocked);
     const std::string large(3'000, 'v');
     world.SetState(kBlocked, {{"k", large}});
     // Every dial to kReachable is now counted as a busy reply.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <tuple>
 #include <utility>
 
 #include "gossip/protocol/state/delta.h"
@@ -97,8 +98,11 @@ bool StateReceiver::NeedsFetch() const {
 }
 
 const MemberEntry* StateReceiver::TakeFetch() {
-  const auto oldest = std::ranges::min_element(waiting_, {}, [](const auto& entry) {
-    return std::pair(!entry.second.can_fetch, entry.second.order);
+  // Only one sync runs at a time, so a dial that will probably time out goes last.
+  const auto oldest = std::ranges::min_element(waiting_, {}, [this](const auto& entry) {
+    const auto& [name, waiting] = entry;
+    const MemberEntry* peer = host_.members().Find(waiting.sender.empty() ? name : waiting.sender);
+    return std::tuple(!waiting.can_fetch, peer && peer->sync_failure_order != 0, waiting.order);
   });
   if (oldest == waiting_.end() || !oldest->second.can_fetch) return nullptr;
   const MemberEntry* owner = host_.members().FindLiving(oldest->first);
