@@ -50,7 +50,7 @@ constexpr char kSession[] =
     "completion_type = 0";
 constexpr char kResetWaitTimeout[] = "SET SESSION wait_timeout = DEFAULT";
 constexpr char kAuthPlugins[] =
-    "mysql_native_password,client_ed25519,caching_sha2_password,sha256_password";
+    "mysql_native_password,client_ed25519,parsec,caching_sha2_password,sha256_password";
 
 struct ErrorRow {
   unsigned number;
@@ -620,7 +620,7 @@ class MysqlDriver : public SqlDriver {
   }
 
   void SetOptions(MYSQL* mysql) const {
-    const my_bool yes = 1;
+    const my_bool tls = url_.tls ? 1 : 0;
     const unsigned off = 0;
     const unsigned protocol = url_.hosts.empty() ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
     lib_.mysql_options(mysql, MYSQL_OPT_NONBLOCK, nullptr);
@@ -629,9 +629,10 @@ class MysqlDriver : public SqlDriver {
     lib_.mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
     lib_.mysql_options(mysql, MYSQL_INIT_COMMAND, kSession);
     lib_.mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH, kAuthPlugins);
+    // Connector/C 3.4 verifies by default, and then demands TLS.
+    lib_.mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &tls);
     if (!url_.tls) return;
-    lib_.mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
-    lib_.mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &yes);
+    lib_.mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &tls);
     lib_.mysql_options(mysql, MYSQL_OPT_SSL_CA, url_.ca_file.c_str());
     lib_.mysql_options(mysql, MARIADB_OPT_TLS_VERSION, "TLSv1.2,TLSv1.3");
   }

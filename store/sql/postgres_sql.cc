@@ -449,9 +449,10 @@ using LibpqSettings = std::vector<std::pair<std::string, std::string>>;
 // The default of each keyword that the loaded libpq would read from the environment. The keywords
 // depend on its version, and it rejects those that it does not know.
 LibpqSettings DefaultSettings(const Libpq& lib) {
-  // libpq reports no default for these.
+  // libpq reports no default for these. An empty require_auth would refuse every password login.
   constexpr std::pair<std::string_view, const char*> kUnreported[] = {
-      {"require_auth", ""},
+      {"require_auth", "password,md5,gss,sspi,scram-sha-256,none"},
+      {"sslcrldir", kNoFile},
       {"sslcertmode", "allow"},
       {"min_protocol_version", "3.0"},
       {"max_protocol_version", "3.0"}};
@@ -513,9 +514,7 @@ class PostgresDriver : public SqlDriver {
         {"sslcert", kNoFile},
         {"sslkey", kNoFile},
         {"sslcrl", kNoFile},
-        {"sslcrldir", kNoFile},
         {"sslcompression", "0"},
-        {"sslsni", "1"},
         {"ssl_min_protocol_version", "TLSv1.2"},
         {"ssl_max_protocol_version", "TLSv1.3"},
         {"channel_binding", "prefer"},
