@@ -38,7 +38,6 @@ _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
 _CONTENT_LENGTH = re.compile(rb"\ncontent-length: *(\d+)")
 _EXIT_WAIT_MIN_S = 1.0  # lets a publisher without patience reach a healthy sottod
-_RETRY_WAIT_S = 3.0  # after a publish() that raised, an equal one within this time is a retry
 _OPEN_PUBLISHERS: set["Publisher"] = set()
 _quote_topic = functools.lru_cache(maxsize=1024)(functools.partial(quote, safe=""))
 
@@ -221,7 +220,6 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._queue: list[Any] = []  # payloads for the default topic, and (topic, payload) pairs
         self._room = _MESSAGE_BYTES_MAX  # approximate, because publish() takes no lock
         self._is_sending = False  # the thread will look at the queue again, and nothing has failed
-        self._raised: tuple[object, float] | None = None  # the last publish(): message and time
         self._taken = self._finished = 0.0  # counts of messages
         self._error: SottoError | None = None
         self._changed = self._conditions.setdefault(os.getpid(), threading.Condition())
@@ -243,17 +241,13 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
             with self._conditions.setdefault(os.getpid(), threading.Condition()):
                 if os.getpid() != self._pid:
                     self._start()
-                raised, self._raised = self._raised, None
-                if raised and raised[0] == message and time.monotonic() - raised[1] < _RETRY_WAIT_S:
-                    return  # the call that raised has queued this message
                 self._changed.wait_for(
                     lambda: self._room >= 0 or not self._queue or self._is_closed)
         self._queue.append(message)
         if not self._is_sending:
             with self._changed:
                 self._check_open()
-                self._raised = (message, time.monotonic()) if self._error and self._queue else None
-                self._is_sending = bool(self._queue) and not self._raised
+                self._is_sending = bool(self._queue)
                 self._changed.notify_all()
                 self._raise_error()
 
@@ -270,7 +264,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
         self._is_closed |= and_close
         if os.getpid() == self._pid:
             with self._changed:
-                self._is_sending, self._raised = False, None
+                self._is_sending = False
                 queued = self._taken + len(self._queue)
                 self._changed.notify_all()
                 if not self._changed.wait_for(lambda: self._finished >= queued, timeout):
@@ -301,7 +295,7 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                 changed.wait_for(lambda: self._queue or self._is_closed)
                 if os.getpid() != pid:
                     return
-                self._is_sending = not (self._error or self._raised or self._is_closed)
+                self._is_sending = not (self._error or self._is_closed)
                 changed.notify_all()
                 if not (messages := self._take()):
                     self._finished = math.inf  # it is closed, so no flush may wait any more
@@ -315,7 +309,6 @@ class Publisher(contextlib.AbstractContextManager["Publisher"]):
                         return
                     with changed:
                         self._error, self._is_sending = error, False
-                        self._raised = None  # its message may be lost, so a retry must send it
                         if error.code in (*_RESTARTING, "DAEMON_TIMEOUT"):
                             self._take()  # sottod hangs or stays down, so drop the whole queue
                             break

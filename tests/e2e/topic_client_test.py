@@ -13,7 +13,6 @@ import subprocess
 import sys
 import threading
 import unittest
-from unittest import mock
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from local_cluster import Cluster, temporary_directory  # noqa: E402
@@ -152,30 +151,20 @@ class RealDaemon(unittest.TestCase):
         self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).code, "DAEMON_UNREACHABLE")
         return publisher
 
-    @mock.patch("sotto_client._RETRY_WAIT_S", 0)
     def test_an_old_error_discards_no_new_message(self):
         with self.publisher_that_raised_for("new") as publisher:
-            self.assertEqual(next(self.items).payload, b"new")
+            self.assertEqual(self.items.read(timeout=LIMIT_S).payload, b"new")
             publisher.publish("new", self.topic)
         self.assertEqual(self.received(), [b"new"])
 
-    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
-    def test_a_retry_after_an_old_error_sends_the_message_once(self):
+    def test_each_call_after_an_old_error_sends_its_message(self):
         for size in (1, 600_000):
-            for later, expected in (("", b"a"), ("a", b"a"), ("aa", b"aa"), ("ba", b"aba")):
+            for later in ("", "a", "aa", "ba"):
                 with self.publisher_that_raised_for("a" * size) as publisher:
                     for letter in later:
                         publisher.publish(letter * size, self.topic)
-                self.assertEqual(bytes(each[0] for each in self.received()), expected, later)
+                self.assertEqual("".join(chr(each[0]) for each in self.received()), "a" + later)
 
-    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
-    def test_the_message_of_a_call_that_raised_does_not_wait_for_a_retry(self):
-        with self.publisher_that_raised_for("a") as publisher:
-            self.assertEqual(self.items.read(timeout=LIMIT_S).payload, b"a")
-            publisher.publish("a", self.topic)
-        self.assertEqual(self.received(), [])
-
-    @mock.patch("sotto_client._RETRY_WAIT_S", 10 * LIMIT_S)
     def test_a_retry_is_sent_if_the_first_copy_failed(self):
         link = self.enterContext(temporary_directory()) + "/link"
         with Client(link).publisher(patience=0) as publisher:
