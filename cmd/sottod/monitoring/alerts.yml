@@ -283,9 +283,13 @@ groups:
           summary: "Service {{ or $labels.exported_service $labels.service }} has no served instance"
           description: "At least one node sees none. Run `sotto services` to see why each instance is out of service."
 
+      # It compares only the target and the service's name, because target labels can change.
       - alert: SottoServiceGone
         expr: >-
-          (sotto_served_instances offset 1h unless sotto_served_instances)
+          max without (subject) (label_replace(label_replace(sotto_served_instances offset 1h,
+          "subject", "$1", "service", "(.+)"), "subject", "$1", "exported_service", "(.+)")
+          unless on (job, instance, subject) label_replace(label_replace(sotto_served_instances,
+          "subject", "$1", "service", "(.+)"), "subject", "$1", "exported_service", "(.+)"))
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info
         for: 2m
         labels: {severity: warning}

@@ -267,6 +267,21 @@ tests:
               description: "The last instance was removed. `sotto events` shows where. This alert ends after an hour."
       - {eval_time: 125m, alertname: SottoServiceGone, exp_alerts: []}
 
+  - name: a new target label removes no service
+    interval: 1m
+    input_series:
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web"}', values: "1x60 stale"}
+      - {series: 'sotto_served_instances{job="sotto", instance="a", service="web", team="x"}', values: "_x61 1x10"}
+      - {series: 'sotto_node_info{job="sotto", instance="a"}', values: "1x60 stale"}
+      - {series: 'sotto_node_info{job="sotto", instance="a", team="x"}', values: "_x61 1x10"}
+      # With a target label named "service", Prometheus renames the metric's own label.
+      - {series: 'sotto_served_instances{job="sotto", instance="b", service="web"}', values: "1x60 stale"}
+      - {series: 'sotto_served_instances{job="sotto", instance="b", service="x", exported_service="web"}', values: "_x61 1x10"}
+      - {series: 'sotto_node_info{job="sotto", instance="b"}', values: "1x60 stale"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", service="x"}', values: "_x61 1x10"}
+    alert_rule_test:
+      - {eval_time: 65m, alertname: SottoServiceGone, exp_alerts: []}
+
   - name: a fresh short-lived certificate or revocation list is silent
     interval: 1m
     input_series:
