@@ -23,6 +23,7 @@
 #include "cmd/web/web_server.h"
 #include "cmd/web/web_settings.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
 
 extern char** environ;
@@ -69,11 +70,23 @@ std::string ErrorLines(const absl::Status& status) {
 
 void Complain(const absl::Status& status) { std::cerr << ErrorLines(status); }
 
+// `bind` is the address in use, which a reload does not change. Any address other than loopback has
+// logins, because CheckOpen demands them.
+std::string PlainHttpWarning(const WebSettings& settings, const Endpoint& bind) {
+  if (IsLoopback(bind) || !settings.certificate.empty() || settings.behind_proxy) return "";
+  return WithJournalPriority(
+      "warning: sotto-web serves logins over plain HTTP, so passwords, tokens and cookies cross "
+      "the network unencrypted. Set certificate and key in web.toml, or behind_proxy if a proxy "
+      "terminates TLS.\n",
+      LogLevel::kWarn);
+}
+
 // Reloads the configuration. A reload without a signal logs only what is new.
 class Reloader {
  public:
-  Reloader(std::string path, WebServer* server) : path_(std::move(path)), server_(server) {
-    last_ = Reloaded();
+  Reloader(std::string path, const WebSettings& settings, WebServer* server)
+      : path_(std::move(path)), bind_(settings.bind), server_(server) {
+    last_ = Reloaded(settings);
   }
 
   // Returns whether the configuration was applied.
@@ -86,9 +99,11 @@ class Reloader {
   }
 
  private:
-  std::string Reloaded() const {
+  std::string Reloaded(const WebSettings& settings) const {
     return WithJournalPriority(
-        "reloaded the configuration; listening on " + server_->address() + "\n", LogLevel::kInfo);
+               "reloaded the configuration; listening on " + server_->address() + "\n",
+               LogLevel::kInfo) +
+           PlainHttpWarning(settings, bind_);
   }
 
   absl::StatusOr<std::string> Apply() {
@@ -96,12 +111,13 @@ class Reloader {
     if (!settings.ok()) return settings.status();
     const auto needs_restart = server_->Reload(*settings);
     if (!needs_restart.ok()) return needs_restart.status();
-    if (needs_restart->empty()) return Reloaded();
-    return absl::StrCat(Reloaded(), "warning: restart sotto-web to apply the change to ",
+    if (needs_restart->empty()) return Reloaded(*settings);
+    return absl::StrCat(Reloaded(*settings), "warning: restart sotto-web to apply the change to ",
                         absl::StrJoin(*needs_restart, " and "), "\n");
   }
 
   const std::string path_;
+  const Endpoint bind_;
   WebServer* const server_;
   std::string last_;
 };
@@ -135,8 +151,9 @@ int Run(const std::string& path) {
                    settings->is_open() ? " without authentication (open to all local users)" : "",
                    "\n"),
       LogLevel::kInfo);
+  std::cerr << PlainHttpWarning(*settings, settings->bind);
   NotifyServiceManager("READY=1");
-  Reloader reloader(path, server->get());
+  Reloader reloader(path, *settings, server->get());
   while (true) {
     siginfo_t request{};
     const int signal = sigtimedwait(&signals, &request, &kLookAgain);
