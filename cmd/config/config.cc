@@ -138,7 +138,8 @@ class Loader {
       result_.findings.push_back({FindingLevel::kError, ErrorCode(text.status()), path,
                                   std::string(text.status().message()),
                                   ErrorCode(text.status()) == codes::kFileMissing
-                                      ? absl::StrCat("sotto --config ", path, " config init")
+                                      ? "Check the path, or set up this host with `sotto init` or "
+                                        "`sotto join`. With --dir DIR, they write DIR/sottod.toml."
                                       : ""});
       return;
     }

@@ -71,9 +71,17 @@ absl::StatusOr<std::shared_ptr<DaemonLog>> OpenServerLog(const Config& config,
 
 std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& view) {
   std::vector<HealthNote> notes;
-  const bool has_outside_contact = std::any_of(
-      config.gossip.join.begin(), config.gossip.join.end(),
-      [&](const auto& contact) { return IsOutsideThisMachine(contact, config.gossip.bind); });
+  // On a single machine, `sotto join` stores the token's DNS names beside loopback contacts.
+  const bool has_loopback_contact =
+      std::ranges::any_of(config.gossip.join, [](const auto& contact) {
+        const absl::StatusOr<Endpoint> address = ParseEndpoint(contact);
+        return address.ok() && IsLoopback(*address);
+      });
+  const bool has_outside_contact =
+      std::ranges::any_of(config.gossip.join, [&](const auto& contact) {
+        if (has_loopback_contact && !ParseEndpoint(contact).ok()) return false;
+        return IsOutsideThisMachine(contact, config.gossip.bind);
+      });
   const bool has_outside_listener =
       std::any_of(view.bound.begin(), view.bound.end(),
                   [](const Endpoint& endpoint) { return !IsLoopback(endpoint); });

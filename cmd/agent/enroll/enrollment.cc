@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
@@ -18,6 +19,7 @@
 #include "cmd/agent/enroll/token_search.h"
 #include "cmd/agent/settings.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
@@ -128,15 +130,17 @@ AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
     const bool is_usable = std::ranges::any_of(config.gossip.bind, [&](const std::string& bound) {
       return bound.starts_with('[') == contact.starts_with('[');
     });
-    if (is_usable) config.gossip.join.push_back(contact);
+    const bool is_dns_name = !ParseEndpoint(contact).ok();
+    if (is_usable || is_dns_name) config.gossip.join.push_back(contact);
   }
   return config;
 }
 
 Enrollment EnrollmentOf(const Joined& joined, const std::string& name, const InviteToken& token) {
-  return {
-      joined.cluster,  name,           TokenIdOf(token), joined.gift.profile, joined.gift.store_url,
-      joined.uses_kek, joined.contacts};
+  std::vector<std::string> contacts = joined.contacts;
+  contacts.insert(contacts.end(), token.dns_names.begin(), token.dns_names.end());
+  return {joined.cluster,  name,    TokenIdOf(token), joined.gift.profile, joined.gift.store_url,
+          joined.uses_kek, contacts};
 }
 
 // Whether the issuer's offer fits this node. `trusted_ca` is a file, which is only read.

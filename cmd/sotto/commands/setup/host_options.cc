@@ -86,6 +86,18 @@ bool ServiceCanRead(const HostPlace& place, const std::string& file) {
   return true;
 }
 
+absl::Status CheckSocketFits(const HostPlace& place) {
+  if (place.socket.size() <= kSocketPathBytesMax) return absl::OkStatus();
+  const absl::Status status =
+      CodedError(absl::StatusCode::kFailedPrecondition, codes::kConfigInvalid,
+                 absl::StrCat("the path of the admin socket would have ", place.socket.size(),
+                              " bytes: ", place.socket));
+  return WithLine(
+      WithLine(status, "why",
+               absl::StrCat("A Unix socket path is limited to ", kSocketPathBytesMax, " bytes.")),
+      "do", "Use a --dir with a shorter absolute path. In a test, try `mktemp -d -p /tmp`.");
+}
+
 }  // namespace
 
 void AddHostOptions(Verb& verb, HostOptions* options, const std::string& default_bind) {
@@ -112,6 +124,7 @@ absl::StatusOr<FirstConfig> SettingsOf(const HostOptions& options, const HostPla
       first.bind.empty() ? kDefaultPort : ParseOwnAddress(first.bind.front(), 0)->address.port;
   SOTTO_ASSIGN_OR_RETURN(first.advertise, ParseAddresses(options.advertise, port, "--advertise"));
   SOTTO_ASSIGN_OR_RETURN(first.tags, ParseTags(options.tags));
+  SOTTO_RETURN_IF_ERROR(CheckSocketFits(place));
   first.params.name = "node";  // the caller reports a bad name with its own code
   first.params.join = {};
   first.params.folder = place.folder;

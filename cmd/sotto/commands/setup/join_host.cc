@@ -16,6 +16,7 @@
 #include "cmd/agent/enroll/join_client.h"
 #include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/address.h"
 #include "cmd/config/automatic_bind.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
@@ -67,6 +68,17 @@ FirstConfig WithAnswer(FirstConfig first, const Joined& joined) {
   if (params.store_url.empty()) params.password_file.clear();
   if (!joined.gift.profile.empty()) params.profile = joined.gift.profile;
   return first;
+}
+
+// The token's DNS names still lead to the cluster after all its addresses have changed. A token can
+// hold an invalid or repeated name, which the configuration would refuse.
+void AddDnsContacts(const InviteToken& token, std::vector<std::string>* contacts) {
+  for (const std::string& name : token.dns_names) {
+    const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(name, kDefaultPort);
+    if (address.ok() && std::ranges::count(*contacts, ToString(*address)) == 0) {
+      contacts->push_back(ToString(*address));
+    }
+  }
 }
 
 absl::StatusOr<Config> ConfigOf(const FirstConfig& first, const HostPlace& place) {
@@ -165,6 +177,7 @@ absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
   }
   UseAnsweringAddress(&joined);
   first = WithAnswer(std::move(first), joined);
+  AddDnsContacts(token, &first.params.join);
   const bool uses_password = !first.params.password_file.empty();
   if (!uses_password && !flags.password_file.empty()) {
     context.Note(
