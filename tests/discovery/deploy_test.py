@@ -1,10 +1,11 @@
-"""Runs the deploy script of docs/services.md, unchanged, on three nodes behind nginx."""
+"""Runs the deploy script of docs/services.md, unchanged, on three nodes."""
 
 import contextlib
 import os
 import pathlib
 import re
 import shlex
+import signal
 import sys
 import threading
 import unittest
@@ -14,7 +15,7 @@ from web_traffic import Client, WebServer
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
 from service_cluster import ServiceCluster  # noqa: E402
-from source_tree import ROOT  # noqa: E402
+from source_tree import BIN, ROOT  # noqa: E402
 from waiting import wait_for  # noqa: E402
 
 PORT = 8080
@@ -32,19 +33,12 @@ esac
 """
 
 
-class RollingDeploy(DiscoveryCase):
+class DeployCase(DiscoveryCase):
     def setUp(self):
         super().setUp()
         self.cluster = self.enterContext(ServiceCluster(self.folder, 3))
         self.cluster.form()
-        self.host = self.cluster.addresses[0]
         self.running = {}
-        for node in ALL:
-            self.start_server(node, "old")
-            self.cluster.run(node, "services", "add", "web", str(PORT), "--http", "/")
-        self.cluster.wait_for_addresses("web", ALL)
-        self.client = self.enterContext(
-            contextlib.closing(Client(self.host, self.start_balancer("nginx"))))
 
     def start_server(self, node, release):
         self.running[node] = WebServer(f"{release}-{node + 1}", self.cluster.addresses[node], PORT)
@@ -61,6 +55,18 @@ class RollingDeploy(DiscoveryCase):
         os.symlink("/bin/sleep", f"{self.folder}/sleep")
         return self.spawn("deploy", ["/bin/sh", "-c", script], {"PATH": self.folder},
                           cwd=self.folder)
+
+
+class RollingDeploy(DeployCase):
+    def setUp(self):
+        super().setUp()
+        self.host = self.cluster.addresses[0]
+        for node in ALL:
+            self.start_server(node, "old")
+            self.cluster.run(node, "services", "add", "web", str(PORT), "--http", "/")
+        self.cluster.wait_for_addresses("web", ALL)
+        self.client = self.enterContext(
+            contextlib.closing(Client(self.host, self.start_balancer("nginx"))))
 
     def deploy(self, release_starts):
         """Performs the restarts that the script asks for, and returns its exit status."""
@@ -91,6 +97,45 @@ class RollingDeploy(DiscoveryCase):
     def test_a_release_that_never_starts_stops_at_the_first_host(self):
         self.assertEqual(self.deploy(release_starts=False), 6, self.log("deploy"))
         self.expect_servers("old-2", "old-3")
+
+
+class EmbeddedDeploy(DeployCase):
+    """The node restarts with the program, which offers its instance once the port listens."""
+
+    def start_program(self, node):
+        self.cluster.spawn(self.cluster.name(node), [f"{BIN.parent}/tests/discovery/late_offer",
+                                                     self.cluster.config(node)])
+        self.cluster.wait_for_members()
+
+    def listen_and_offer(self, node, release):
+        self.start_server(node, release)
+        self.cluster.send_signal(node, signal.SIGUSR2)
+
+    def served_members(self, observer):
+        rows = self.cluster.data(observer, "services", "web", "--served")
+        return {row["member"] for row in rows}
+
+    def test_the_script_waits_for_the_node_and_then_for_its_offer(self):
+        for node in ALL:
+            self.cluster.stop(node)
+            self.start_program(node)
+            self.listen_and_offer(node, "old")
+        script, request = self.start_script(), f"{self.folder}/restart"
+        for node in ALL:
+            wait_for("the restart", lambda: read(request), details=lambda: self.log("deploy"))
+            earlier = self.log("deploy")
+            observer, others = (node + 1) % 3, set(self.cluster.names) - {self.cluster.name(node)}
+            self.running.pop(node).close()
+            self.cluster.stop(node)
+            os.remove(request)
+            self.wait_for_log("deploy", "DAEMON_UNREACHABLE",
+                              earlier.count("DAEMON_UNREACHABLE") + 1)
+            self.start_program(node)
+            self.wait_for_log("deploy", "SERVICE_UNKNOWN", earlier.count("SERVICE_UNKNOWN") + 1)
+            self.assertEqual(self.served_members(observer), others)
+            self.listen_and_offer(node, "new")
+        self.assertEqual(script.wait(180), 0, self.log("deploy"))
+        wait_for("all are served", lambda: self.served_members(0) == set(self.cluster.names))
 
 
 if __name__ == "__main__":
