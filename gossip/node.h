@@ -138,8 +138,8 @@ struct NodeOptions {
   // the answer is empty.
   std::function<std::string(const ReceivedQuery&)> on_agent_query;
 
-  // This member's first keys and service instances. Pass them here and not after Start, so that
-  // the other members never see a restarted node without them.
+  // This member's first keys and service instances. The other members never see a restarted node
+  // without them. List an instance only if its port already listens; otherwise call Offer later.
   StateEntries state;
   std::vector<Service> services;
   // Stores this member's keys (not its services) before UpdateState publishes a change of them. It
