@@ -42,7 +42,7 @@ class DaemonTest(unittest.TestCase):
 
     def test_the_cli_operates_the_readmes_program(self):
         reader = self.follow("README.md", "tests/examples")
-        reader.run(Command("", "sotto leave --yes && wait $!"))
+        reader.run(Command("", "sotto --config ~/shop-b/sottod.toml leave --yes && wait $!"))
 
     def test_the_readmes_other_excerpts_are_from_the_example(self):
         def without_layout(starlark):
