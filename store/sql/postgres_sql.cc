@@ -553,7 +553,8 @@ class PostgresDriver : public SqlDriver {
                                                            SqlTime deadline) const {
     const EnglishMessages english;
     HandshakeDeadline until(url_, deadline);
-    Conn conn = Start(place, attrs);
+    const bool libpq_checks_attrs = lib_.PQlibVersion() >= 140000;
+    Conn conn = Start(place, libpq_checks_attrs ? attrs : "any");
     if (conn == nullptr) {
       return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, url_.display,
                      "out of memory");
@@ -576,7 +577,25 @@ class PostgresDriver : public SqlDriver {
     if (lib_.PQsetnonblocking(conn.get(), 1) != 0) {
       return internal::DbLost(url_.display, lib_.PQerrorMessage(conn.get()));
     }
-    return std::make_unique<PostgresConnection>(lib_, url_.display, std::move(conn));
+    auto connection = std::make_unique<PostgresConnection>(lib_, url_.display, std::move(conn));
+    if (!libpq_checks_attrs && attrs != "any") {
+      SOTTO_RETURN_IF_ERROR(CheckSessionAttrs(*connection, attrs, until.get()));
+    }
+    return connection;
+  }
+
+  // Replaces the check of target_session_attrs in libpq 13, which knows only "read-write".
+  absl::Status CheckSessionAttrs(SqlConnection& connection, std::string_view attrs,
+                                 SqlTime deadline) const {
+    const SqlStatement query = attrs == "primary" || attrs == "standby"
+                                   ? SqlStatement{"SELECT pg_is_in_recovery(), false", {}}
+                                   : internal::ReadOnlyQuery(dialect());
+    SOTTO_ASSIGN_OR_RETURN(const SqlResult result, connection.Run(query.sql(), {}, deadline));
+    const bool is_read_only = internal::SaysReadOnly(result);
+    if (is_read_only == (attrs == "read-only" || attrs == "standby")) return absl::OkStatus();
+    if (is_read_only) return internal::DbReadOnly(url_.display);
+    return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, url_.display,
+                   "the server does not match target_session_attrs=" + std::string(attrs));
   }
 
   absl::Status Refused(PGconn* conn) const {
