@@ -18,6 +18,7 @@ from pathlib import Path
 import portable_hosts
 import portable_image
 import portable_nodes
+import portable_readme
 import portable_tls
 import portable_vip
 from debian_host import Failure
@@ -54,6 +55,7 @@ STEPS = {"paths": check_paths,
          "cluster": portable_nodes.check_cluster,
          "tls": lambda release: portable_tls.check_groups(f"{release.work}/amd64/bin"),
          "databases": portable_nodes.check_databases,
+         "readme": portable_readme.check_database_and_rotation,
          "hosts": portable_hosts.check_hosts,
          "vip": portable_vip.check_vip,
          "image": portable_image.check_image,
