@@ -80,6 +80,12 @@ class Contents(unittest.TestCase):
                 input=source, check=False, text=True, capture_output=True)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    def test_the_list_of_released_headers_covers_the_installation(self):
+        listed = set(map(contents.installed_header, contents.released_headers(ROOT)))
+        public = {f"include/{path}" for library in contents.LIBRARIES for path in library.headers}
+        self.assertEqual(set(contents.header_files(ROOT)) - public - listed, set(),
+                         f"add these to {contents.RELEASED_HEADERS}")
+
     def test_a_face_that_does_not_compile_is_an_error(self):
         broken = contents.LIBRARIES[0]._replace(headers=("sotto/nothing.h",))
         with self.assertRaisesRegex(contents.ContentsError, "nothing.h does not compile"):
