@@ -98,8 +98,9 @@ check_packaging() {
   step "build the packages" 3600 tools/package/deb --out "$SOTTO_DEBS" --config fastbuild || return
   SOTTO_BUILT=$("${bazel[@]}" info bazel-bin 2>/dev/null </dev/null) \
     step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
-  tests "the packages and the Helm chart" 1800 --config=manual //tests/package:deb_test \
-    //tests/container:chart_test
+  tests "the packages, the Helm chart and the database clients" 1800 --config=manual \
+    //tests/package:deb_test //tests/container:chart_test \
+    //tests/compatibility:database_clients_test
 }
 
 check_packages() {
