@@ -166,6 +166,8 @@ struct NodeOptions {
   // They publish the result with ApplyTags and ApplyState. Null: the change is published as it is.
   std::function<absl::Status(Node&, std::vector<Tag>)> merge_tags;
   std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services;
+  // Whether the pause after a failed Knock grows from 10 s to 10 minutes. Otherwise it stays 10 s.
+  bool backs_off_hints = true;
 };
 
 // What the node has counted since it started.

@@ -22,10 +22,9 @@ struct Joiner::PendingJoin {
   int answered = 0;
 };
 
-Joiner::Joiner(NodeContext& context, ViewPublisher& views,
-               const std::vector<std::string>& configured)
-    : context_(context), views_(views) {
-  for (const std::string& address : configured) {
+Joiner::Joiner(NodeContext& context, ViewPublisher& views, const NodeOptions& options)
+    : context_(context), views_(views), hint_limits_(options.backs_off_hints) {
+  for (const std::string& address : options.join) {
     contacts_.push_back({.address = address, .configured = true});
   }
 }

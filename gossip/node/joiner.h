@@ -33,8 +33,8 @@ class Joiner {
  public:
   using JoinCallback = std::function<void(absl::StatusOr<int>)>;
 
-  // `configured` are the contacts that the protocol was created with.
-  Joiner(NodeContext& context, ViewPublisher& views, const std::vector<std::string>& configured);
+  // `options.join` has the contacts that the protocol was created with.
+  Joiner(NodeContext& context, ViewPublisher& views, const NodeOptions& options);
 
   // Calls `done` once, with the number of contacts that answered.
   void Join(const std::vector<std::string>& addresses, std::chrono::milliseconds timeout,

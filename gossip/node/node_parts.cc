@@ -113,7 +113,7 @@ NodeParts::NodeParts(const NodeOptions& options, Resources& resources)
       keys(context, cipher, views, options.courier),
       trust(context, signer, keys, events, views, options, resources.tls),
       responder(context, events, keys, trust, views, options),
-      joiner(context, views, options.join),
+      joiner(context, views, options),
       commands(context, views),
       rtt(context, options.seed),
       boot_number(context, options.persist_boot),

@@ -26,7 +26,7 @@ void OneOffJoins::End(Instant now, std::string_view address, bool answered) {
   --in_flight_;
   entry.failures = answered ? 0 : std::min(entry.failures + 1, 32);
   entry.rests_until =
-      now + (answered ? kPauseAnswered : DoublingPause(kPauseMin, kPauseMax, entry.failures - 1));
+      now + (answered ? kPauseAnswered : DoublingPause(kPauseMin, pause_max_, entry.failures - 1));
 }
 
 // The one that rests for the shortest time is the least loss.

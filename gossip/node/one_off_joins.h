@@ -27,6 +27,9 @@ class OneOffJoins {
   static constexpr size_t kRememberedMax = 256;
   static constexpr RateLimit kLimit = RateLimit::PerSecond(16, 1);
 
+  // Without `backs_off`, the pause stays at kPauseMin.
+  explicit OneOffJoins(bool backs_off = true) : pause_max_(backs_off ? kPauseMax : kPauseMin) {}
+
   // Whether the address may be dialled now; it counts as in flight until End.
   bool Begin(Instant now, std::string_view address);
   void End(Instant now, std::string_view address, bool answered);
@@ -43,6 +46,7 @@ class OneOffJoins {
 
   void MakeRoom();
 
+  Duration pause_max_;
   std::map<std::string, Entry, std::less<>> entries_;
   size_t in_flight_ = 0;
   TokenBucket bucket_;

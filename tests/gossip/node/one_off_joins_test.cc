@@ -24,6 +24,17 @@ TEST(OneOffJoins, AFailedAddressRestsEverLonger) {
   }
 }
 
+TEST(OneOffJoins, WithoutBackoffThePauseStaysShort) {
+  OneOffJoins list(/*backs_off=*/false);
+  Instant now;
+  for (int attempt = 0; attempt < 5; ++attempt) {
+    ASSERT_TRUE(list.Begin(now, "a:1"));
+    list.End(now, "a:1", false);
+    EXPECT_FALSE(list.Begin(now + Duration::Seconds(9), "a:1"));
+    now = now + Duration::Seconds(10);
+  }
+}
+
 TEST(OneOffJoins, OneThatAnsweredRestsForAMoment) {
   OneOffJoins list;
   Instant now;
