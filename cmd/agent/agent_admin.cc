@@ -20,6 +20,7 @@
 #include "cmd/agent/events/change_report.h"
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/findings/database.h"
+#include "cmd/agent/findings/network.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/limited_groups.h"
@@ -62,6 +63,8 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   if (parts.discovery != nullptr && is_store_ok) {
     const absl::Status status = parts.discovery->Report();
     if (!status.ok()) notes.push_back(DiscoveryNote(status));
+    const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
+    if (!addresses.empty()) notes.push_back(findings::kReplicasUnreached.Note(NameList(addresses)));
   }
   for (HealthNote& note : parts.eviction_guard->Notes()) notes.push_back(std::move(note));
   if (parts.leases) {
@@ -293,6 +296,7 @@ AgentStatus AgentAdmin::Status() const {
   out.unix_ms = parts_.env->UnixMs();
   out.now = Instant::FromNanos(now_ns);
   if (parts_.leases) out.locks = parts_.leases->Statistics();
+  out.is_replica = IsReplica(parts_.config);
   out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keys->Report();
   out.store = SummarizeStore(parts_.database->display_url(), report, out.unix_ms);

@@ -61,6 +61,8 @@ struct AgentConfig {
     std::string cert;
     std::string key;
     std::string crl;
+    // Makes the node a replica (docs/replicas.md). Only sottod and Server take it.
+    std::string ca_key = {};
   };
 
   Node node;

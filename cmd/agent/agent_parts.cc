@@ -167,6 +167,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
+  // A replica dials only running nodes, and must find them soon after a network repair.
+  options.backs_off_hints = !IsReplica(config);
   options.expected_members = parts.roster().Awaited();
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
@@ -218,7 +220,8 @@ CertContext CertContextOf(AgentParts& parts) {
           own.state_dir,
           parts.env,
           std::bind_front(&Scheduler::Wake, &parts.runner),
-          [&parts] { return parts.eviction_guard->is_evicted(); }};
+          [&parts] { return parts.eviction_guard->is_evicted(); },
+          IsReplica(parts.config)};
 }
 
 void MakeCertificateServices(AgentParts& parts) {
@@ -279,7 +282,8 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
   if (config.discovery.enabled) {
     const std::chrono::milliseconds interval(config.discovery.interval.millis());
     parts.discovery = std::make_unique<DiscoveryKeeper>(
-        DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log},
+        DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log,
+                                 IsReplica(config)},
         parts.database, node);
   }
   MakeCertificateServices(parts);

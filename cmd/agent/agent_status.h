@@ -65,6 +65,7 @@ struct AgentStatus {
   std::vector<std::string> failed_voters;
   std::set<std::string> ephemeral;  // filled only while a voter has failed
   std::set<KeyId> former_keys;
+  bool is_replica = false;
 };
 
 // Whether the members have a key that this node lacks while it cannot read their shared database.

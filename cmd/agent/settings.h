@@ -17,6 +17,11 @@
 
 namespace sotto {
 
+// Whether the node signs its own certificate, and expects its peers to be replaced at each deploy.
+inline bool IsReplica(const AgentConfig& config) { return !config.tls.ca_key.empty(); }
+// Replicas have no issuer, so this page replaces the advice to run `ca rotate` or `invite`.
+inline constexpr char kReplicaCaGuide[] = "docs/replicas.md#replace-the-ca";
+
 // When running as root, returns the state directory's owner, who may also own secret files. Returns
 // nullopt for other users, or if the directory is missing.
 std::optional<uid_t> ServiceOwner(const AgentConfig& config);

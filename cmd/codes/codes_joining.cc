@@ -109,7 +109,8 @@ constexpr CodeInfo kJoiningPages[] = {
     {"NO_ISSUER", "This node cannot issue certificates.",
      "It is not an issuer: it does not have the CA private key.",
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "
-     "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`."},
+     "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`. "
+     "Identical replicas follow docs/replicas.md instead."},
     {"RENEWAL_REFUSED", "This node rejected a renewed certificate.",
      "The new certificate is for another node, or it expires no later than the current one. "
      "A node also refuses a certificate until it has stored the new CA.",

@@ -375,7 +375,8 @@ constexpr CodeInfo kKeysPages[] = {
      "node keeps its keys, but cannot change them or restart.",
      "Correct store.url, or restore this cluster's own dump. If the database is a copy that the "
      "other cluster does not use, run `sotto store take-over` on one host. If this host should be "
-     "a member of the other cluster, rejoin it."},
+     "a member of the other cluster, rejoin it. An identical replica needs that cluster's CA: "
+     "docs/replicas.md."},
     {"STORE_SAME", "The source and destination are the same database.",
      "One of the two URLs is probably mistyped.",
      "Give two different databases: `sotto store copy --from URL --to OTHER_URL`."},

@@ -12,7 +12,8 @@ constexpr CodeInfo kReachPages[] = {
      "Set gossip.advertise to the HOST:PORT that the other nodes can reach, and restart sottod. "
      "Test it from another host with `nc -vz HOST 7950`. UDP must be open on the same port."},
     {"CONTACTS_UNREACHED",
-     "This node has not reached any seed node in gossip.join since it started.",
+     "This node has not reached any seed node in gossip.join since it started, or a replica cannot "
+     "reach other running replicas.",
      "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
      "port. sottod keeps retrying, and this warning clears when one responds.",
      "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, "

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
-#include "crypto/pki/pem_text.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 
@@ -21,13 +21,6 @@ constexpr std::string_view kCa = "sync.tls.ca";
 constexpr std::string_view kCert = "sync.tls.cert";
 constexpr std::string_view kKey = "sync.tls.key";
 constexpr std::string_view kCrl = "sync.tls.crl";
-
-bool HoldsPrivateKey(const std::string& text) {
-  const internal::PemText pem(text);
-  return std::any_of(pem.blocks().begin(), pem.blocks().end(), [](const internal::PemBlock& block) {
-    return !block.label.empty() && block.IsPrivateKey();
-  });
-}
 
 bool IsReadableByOthers(const std::string& path) {
   struct stat info {};
@@ -57,6 +50,7 @@ class CertificateChecker {
         std::move(fix));
   }
   std::string Reissue() const {
+    if (IsReplica(config_)) return "Check that the CA was created for the name in node.cluster.";
     return absl::StrCat("sotto certs issue ", config_.node.name, " --renew --dir DIR");
   }
 
@@ -99,7 +93,8 @@ class CertificateChecker {
           Reissue());
     }
     for (const ValidityFinding& found :
-         JudgeValidity(ValidityItemsOf(**pair, *trust_), config_.node.name, now_)) {
+         JudgeValidity(ValidityItemsOf(**pair, *trust_), config_.node.name, now_,
+                       IsReplica(config_) ? kReplicaCaGuide : "")) {
       const std::string_view key = found.kind == ValidityKind::kNode        ? kCert
                                    : found.kind == ValidityKind::kAuthority ? kCa
                                                                             : kCrl;

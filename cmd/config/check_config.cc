@@ -15,9 +15,11 @@
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"
@@ -195,11 +197,28 @@ class Checker {
     *ca_pem = EffectiveCaPem(state_dir, config_.node.cluster, std::move(*ca_pem));
   }
 
+  // A check writes nothing, so it examines a pair like the one that the next start would store.
+  void SignTrialPair(TlsTexts* texts) {
+    absl::StatusOr<PemPair> pair = SignReplicaCertificate(config_, now_);
+    if (pair.ok()) {
+      texts->cert = std::move(pair->certificate_pem);
+      texts->key = std::move(pair->key_pem);
+      return;
+    }
+    findings_.push_back({FindingLevel::kError, ErrorCode(pair.status()),
+                         loaded_.OriginOf("sync.tls.ca_key"), std::string(pair.status().message()),
+                         ""});
+  }
+
   void CheckTls() {
-    TlsTexts texts{ReadFile("sync.tls.ca", config_.tls.ca, false),
-                   ReadFile("sync.tls.cert", config_.tls.cert, false),
-                   ReadFile("sync.tls.key", config_.tls.key, true),
-                   ReadFile("sync.tls.crl", config_.tls.crl, false)};
+    TlsTexts texts{ReadFile("sync.tls.ca", config_.tls.ca, false)};
+    if (!IsReplica(config_) || options_.is_start) {
+      texts.cert = ReadFile("sync.tls.cert", config_.tls.cert, false);
+      texts.key = ReadFile("sync.tls.key", config_.tls.key, true);
+    } else if (texts.ca) {
+      SignTrialPair(&texts);
+    }
+    texts.crl = ReadFile("sync.tls.crl", config_.tls.crl, false);
     if (texts.cert && texts.key) {
       PemPair pair{*std::move(texts.cert), *std::move(texts.key)};
       if (texts.ca) UseEffectiveCa(&*texts.ca, &pair);

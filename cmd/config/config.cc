@@ -18,6 +18,7 @@
 #include "cmd/config/drop_ins.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/config/own_address.h"
+#include "cmd/config/replica_settings.h"
 #include "cmd/config/schema.h"
 #include "cmd/config/services/dns_domain.h"
 #include "cmd/config/services/ip_network.h"
@@ -150,6 +151,7 @@ class Loader {
   ConfigResult Finish() {
     SetAll();
     WorkOutDefaults();
+    if (IsReplica(config())) ApplyReplicaSettings();
     // What a file that was not read would have set is unknown: to complain about it hides the one
     // thing that is wrong.
     if (!is_unread_) CheckAll();
@@ -232,6 +234,13 @@ class Loader {
     const absl::StatusOr<std::string> path = SqlitePath(url);
     if (path.ok()) url = absl::StrCat("sqlite:", Absolute(*path, found->second.folder));
     url = StoreUrlIn(config().node.state_dir, named_dir, url);
+  }
+
+  void ApplyReplicaSettings() {
+    Settings layer = ReplicaSettings(config(), chosen_);
+    for (const Setting& setting : layer.settings) setting.spec->set(config(), setting.value);
+    if (is_unread_) layer.findings.clear();
+    Apply(std::move(layer));
   }
 
   // Any other setting is overridden by a later layer. Of two sources of a KEK, the one that wins in
@@ -625,13 +634,17 @@ Environment SottoEnvironment() {
 ConfigResult LoadConfig(const ConfigSources& sources) {
   Loader loader;
   const std::string path = sources.path.empty() ? std::string(kDefaultConfigPath) : sources.path;
-  const bool is_denied = IsDenied(path);
-  const bool has_file = !sources.path.empty() || is_denied || access(path.c_str(), F_OK) == 0;
+  const bool wants_file = !IsReplicaWithoutFile(sources);
+  const bool is_denied = wants_file && IsDenied(path);
+  const bool has_file =
+      wants_file && (!sources.path.empty() || is_denied || access(path.c_str(), F_OK) == 0);
   if (has_file) loader.ApplyFile(path);
-  std::vector<std::string> directories = {FolderOf(path) + "/conf.d"};
+  std::vector<std::string> directories;
+  if (wants_file) directories.push_back(FolderOf(path) + "/conf.d");
   std::string mounted = Variable(sources.env, kDropInsVariable);
   while (mounted.ends_with('/')) mounted.pop_back();
-  if (!mounted.empty() && mounted != directories.front()) directories.push_back(mounted);
+  if (!mounted.empty() && std::ranges::count(directories, mounted) == 0)
+    directories.push_back(mounted);
   for (const std::string& directory : directories) {
     DropIns drop_ins = is_denied ? DropIns() : FindDropIns(directory);
     for (const std::string& file : drop_ins.files) loader.ApplyFile(file);
@@ -643,7 +656,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   const auto missing =
       std::find_if(result.findings.begin(), result.findings.end(),
                    [](const auto& one) { return one.code == codes::kConfigMissing; });
-  if (!has_file && missing != result.findings.end()) {
+  if (wants_file && !has_file && missing != result.findings.end()) {
     missing->fix =
         absl::StrCat(path, " does not exist. Name another file with --config or ",
                      "SOTTO_CONFIG, or set up this host with `sotto init` or `sotto join`.");

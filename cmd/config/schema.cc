@@ -360,6 +360,10 @@ constexpr KeySpec kSchema[] = {
     Reloadable(Key<&Config::tls, &Tls::crl>(
         "sync.tls.crl", kPath, "",
         "file with the certificate revocation list (PEM or DER); default: none")),
+    Key<&Config::tls, &Tls::ca_key>(
+        "sync.tls.ca_key", kPath, "",
+        "file with the CA's private key, for identical replicas that sign their own certificates; "
+        "replaces cert and key, and changes other defaults (docs/replicas.md); default: none"),
 
     Key<&Config::admin, &Admin::socket>(
         "admin.socket", kPath, "",

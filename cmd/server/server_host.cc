@@ -9,6 +9,7 @@
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/config/own_address.h"
+#include "cmd/config/replica_settings.h"
 #include "cmd/server/start_checks.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -18,17 +19,20 @@ namespace sotto {
 namespace {
 
 absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
+  ConfigSources sources{options.config_file, SottoEnvironment(), {}};
+  for (const std::string& text : options.overrides) {
+    SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
+  }
+  if (IsReplicaWithoutFile(sources)) return sources;
   // The path becomes absolute, because the program may change its directory before a reload.
   std::error_code error;
   const std::filesystem::path path = std::filesystem::absolute(options.config_file, error);
   if (options.config_file.empty() || error) {
     return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
-                        "config_file: set it to the file that `sotto init` or `sotto join` wrote");
+                        "config_file: set it to the file that `sotto init` or `sotto join` wrote. "
+                        "Identical replicas set SOTTO_SYNC__TLS__CA_KEY instead: docs/replicas.md");
   }
-  ConfigSources sources{path.string(), SottoEnvironment(), {}};
-  for (const std::string& text : options.overrides) {
-    SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
-  }
+  sources.path = path.string();
   return sources;
 }
 

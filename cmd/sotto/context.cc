@@ -15,6 +15,7 @@
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/config.h"
+#include "cmd/config/replica_settings.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/container/image_advice.h"
 #include "cmd/sotto/embedded_advice.h"
@@ -273,6 +274,10 @@ absl::StatusOr<std::string> Context::SocketPath() const {
   }
   SOTTO_RETURN_IF_ERROR(CheckSocketPath(path));
   return path;
+}
+
+bool Context::HasReplicaVariables() const {
+  return IsReplicaWithoutFile({flags_.config, SottoEnvironment(), {}});
 }
 
 std::string Context::ConfigPath() const {

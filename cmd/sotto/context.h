@@ -127,6 +127,8 @@ class Context {
   absl::StatusOr<std::string> SocketPath() const;
   // The configuration file that verbs read: --config, else the default path.
   std::string ConfigPath() const;
+  // Whether the variables alone describe a replica. ConfigPath is then another node's file.
+  bool HasReplicaVariables() const;
   // A client of that daemon; the deadline is --timeout, or five seconds.
   absl::StatusOr<ApiClient> Client() const;
   // --timeout, or `fallback_s` if it was not given.

@@ -19,14 +19,16 @@ std::optional<std::string> EmbeddedConfigPath(const Context& context) {
     std::error_code ignored;
     return std::filesystem::weakly_canonical(path, ignored);
   };
+  const auto is_embedded = [&](const std::string& path) {
+    const Config config = LoadConfig({path, SottoEnvironment(), {}}).config;
+    return resolve(config.admin.socket) == resolve(*socket) &&
+           StateDirectory(config.node.state_dir).IsEmbedded();
+  };
+  if (context.HasReplicaVariables() && is_embedded("")) return "";
   // --dir puts the configuration beside the socket.
   for (const std::string& path : {context.ConfigPath(), FolderOf(*socket) + "/sottod.toml"}) {
     if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) continue;
-    const Config config = LoadConfig({path, SottoEnvironment(), {}}).config;
-    if (resolve(config.admin.socket) == resolve(*socket) &&
-        StateDirectory(config.node.state_dir).IsEmbedded()) {
-      return path;
-    }
+    if (is_embedded(path)) return path;
   }
   return std::nullopt;
 }

@@ -13,6 +13,7 @@
 namespace sotto::cli {
 
 // The configuration file of the node that the command addresses, if that node is embedded.
+// The path is empty for a replica without a file.
 std::optional<std::string> EmbeddedConfigPath(const Context& context);
 
 // Replaces the advice for a daemon that does not answer, if the addressed node is embedded.

@@ -55,8 +55,9 @@ int64_t WithoutBackdating(int64_t start_unix_s, int64_t end_unix_s) {
 
 class ValidityChecker {
  public:
-  ValidityChecker(std::span<const ValidityItem> items, std::string_view node, int64_t now)
-      : items_(items), node_(node), now_(now) {
+  ValidityChecker(std::span<const ValidityItem> items, std::string_view node, int64_t now,
+                  std::string_view ca_guide)
+      : items_(items), node_(node), now_(now), ca_guide_(ca_guide) {
     // The names that lead up from the node's certificate.
     for (const ValidityItem& item : items_) {
       if (item.kind == ValidityKind::kNode) above_.insert(item.issuer);
@@ -84,6 +85,15 @@ class ValidityChecker {
  private:
   void Add(const ValidityItem& item, ValidityLevel level, std::string_view code, std::string text,
            std::string fix) {
+    const bool needs_new_ca = code == codes::kCertExpired || code == codes::kCertExpiresSoon ||
+                              code == codes::kCaExpiresSoon;
+    if (!ca_guide_.empty() && needs_new_ca && level != ValidityLevel::kNote) {
+      text = absl::StrCat(
+          item.kind == ValidityKind::kNode ? "the node's certificate" : "the CA " + item.subject,
+          code == codes::kCertExpired ? " expired on " : " expires on ", Day(item.not_after_unix_s),
+          ". Replace the CA");
+      fix = ca_guide_;
+    }
     findings_.push_back({level, item.kind, std::string(code), std::move(text), std::move(fix)});
   }
 
@@ -185,6 +195,7 @@ class ValidityChecker {
   const std::span<const ValidityItem> items_;
   const std::string_view node_;
   const int64_t now_;
+  const std::string_view ca_guide_;
   std::set<std::string> above_;
   std::vector<ValidityFinding> findings_;
 };
@@ -252,8 +263,9 @@ int64_t RenewalDueAt(const Certificate& certificate) {
 }
 
 std::vector<ValidityFinding> JudgeValidity(std::span<const ValidityItem> items,
-                                           std::string_view node, int64_t now_unix_s) {
-  return ValidityChecker(items, node, now_unix_s).Run();
+                                           std::string_view node, int64_t now_unix_s,
+                                           std::string_view ca_guide) {
+  return ValidityChecker(items, node, now_unix_s, ca_guide).Run();
 }
 
 std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const TrustStore& trust) {

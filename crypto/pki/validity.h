@@ -67,9 +67,10 @@ bool HaveSameSigner(const Certificate& one, const Certificate& other);
 int64_t RenewalDueAt(const Certificate& certificate);
 
 // What a node called `node` uses: its certificate, the authorities above it and those of its
-// bundle, its lists.
+// bundle, its lists. A `ca_guide` names the page to follow where no command can renew them.
 std::vector<ValidityFinding> JudgeValidity(std::span<const ValidityItem> items,
-                                           std::string_view node, int64_t now_unix_s);
+                                           std::string_view node, int64_t now_unix_s,
+                                           std::string_view ca_guide = {});
 
 // The items of a pair and a bundle.
 std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const TrustStore& trust);

@@ -114,8 +114,9 @@ constexpr StateFileInfo kRows[] = {
      Kind::kData, Rejoin::kUpdate, "An embedded agent's cluster and name",
      "The agent needs a new token to start"},
     {StateFile::kPki, "pki", nullptr, Access::kSecret, Loss::kReader, Kind::kForeign,
-     Rejoin::kUpdate, "A directory with an embedded agent's certificates and keys",
-     "The agent needs a new token to start"},
+     Rejoin::kUpdate,
+     "A directory with the certificates and keys of an embedded agent or a replica",
+     "The agent needs a new token to start. A replica signs a new certificate"},
     // A backup includes it, so that a restore does not start sottod.
     {StateFile::kEmbedded, "embedded", "sotto-embedded 1", Access::kPrivate, Loss::kHarmless,
      Kind::kData, Rejoin::kKeep, "A marker that a program with an embedded server runs the node",

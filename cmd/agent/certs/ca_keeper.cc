@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/removal.h"
@@ -275,6 +276,7 @@ CaStatus CaKeeper::Status() {
 }
 
 absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
+  if (context_.is_replica) return ReplicaIsNoIssuer();
   const MutexLock work(work_mutex_);
   const TrustStoreRef trust = env_.Trust();
   if (!is_compromised) SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(Hosts()));

@@ -8,6 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_announcement.h"
+#include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/certs/staged_ca.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
@@ -200,6 +201,7 @@ absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
+  if (context_.is_replica) return ReplicaIsNoIssuer();
   if (is_removing_) return Pending("it is deleting its CA key");
   if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
   SOTTO_RETURN_IF_ERROR(

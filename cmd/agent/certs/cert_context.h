@@ -27,6 +27,7 @@ struct CertContext {
   AgentEnv* env = nullptr;
   std::function<void(Reconciler*)> wake;  // Scheduler::Wake
   std::function<bool()> is_evicted;
+  bool is_replica = false;
 };
 
 }  // namespace sotto

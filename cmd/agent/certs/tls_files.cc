@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -10,9 +11,13 @@
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/renewed_pair.h"
+#include "cmd/agent/certs/replica_certificate.h"
+#include "cmd/agent/settings.h"
 #include "cmd/agent/state_loss.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/pki/pem_text.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -99,6 +104,13 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
 
 std::string RevocationText(std::string text) { return text.empty() ? "\n" : std::move(text); }
 
+bool HoldsPrivateKey(const std::string& text) {
+  const internal::PemText pem(text);
+  return std::any_of(pem.blocks().begin(), pem.blocks().end(), [](const internal::PemBlock& block) {
+    return !block.label.empty() && block.IsPrivateKey();
+  });
+}
+
 TlsMaterial ToMaterial(const TlsFiles& files) {
   TlsMaterial material{files.ca_pem, files.cert_pem, files.key_pem, files.crl_pem};
   material.evicted = files.evicted;
@@ -106,6 +118,7 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
 }
 
 absl::Status PrepareIdentity(const AgentConfig& config) {
+  if (IsReplica(config)) return StoreReplicaCertificate(config, UnixMillis() / 1000);
   const std::string& state_dir = config.node.state_dir;
   if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRejoinUnfinished,

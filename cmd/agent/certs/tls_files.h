@@ -21,13 +21,13 @@ namespace sotto {
 struct TlsFiles {
   std::string ca_pem, cert_pem, key_pem, crl_pem;
   std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
-  std::string evicted;     // what the state folder says of them: evicted_file.h
+  std::string evicted;     // the cluster record, with evictions, CAs and issuers: evicted_file.h
 };
 // The first error, with the setting's name in it. `also_owner` as in FileRules.
 absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
                                                 std::optional<uid_t> also_owner = std::nullopt);
 // Reads the files that the node uses. These include the renewed certificate and key, if any
-// (renewed_pair.h), and the list of evicted members.
+// (renewed_pair.h), and the cluster record.
 absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config,
                                       std::optional<uid_t> also_owner = std::nullopt);
 
@@ -38,10 +38,13 @@ absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::stri
 // is refused, and not the same as no file.
 std::string RevocationText(std::string text);
 
+bool HoldsPrivateKey(const std::string& text);
+
 TlsMaterial ToMaterial(const TlsFiles& files);
 
 // Call it before the certificates are checked. It lets an issuer replace its own certificate if a
-// CA rotation has retired it. FAILED_PRECONDITION REJOIN_UNFINISHED.
+// CA rotation has retired it. A replica signs its certificate here (replica_certificate.h).
+// FAILED_PRECONDITION REJOIN_UNFINISHED.
 absl::Status PrepareIdentity(const AgentConfig& config);
 
 }  // namespace sotto

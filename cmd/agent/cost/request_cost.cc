@@ -15,6 +15,7 @@
 #include "cmd/agent/cost/voter_cost.h"
 #include "cmd/agent/findings/costs.h"
 #include "cmd/agent/keys/unmet.h"
+#include "cmd/agent/settings.h"
 #include "crypto/pki/limited_groups.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/error_details.h"
@@ -151,6 +152,7 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
       list = survey.value_or(lease::Result()).list;
     }
     add(CostOfVoterList(list.Names(), change.voters));
+    if (IsReplica(parts.config)) warnings.push_back(findings::kVotersOnReplica.Note());
   }
   if (!change.group.empty() && !change.allow.empty()) {
     add(CostOfGroupRule(parts, change.group, change.allow));

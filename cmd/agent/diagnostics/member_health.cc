@@ -18,6 +18,7 @@
 #include "cmd/agent/findings/keys.h"
 #include "cmd/agent/findings/network.h"
 #include "cmd/agent/hosts/member_list.h"
+#include "cmd/agent/settings.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -231,7 +232,8 @@ void AddStore(const AgentStatus& s, Notes& notes) {
 void AddCertificates(const AgentStatus& s, Notes& notes) {
   std::vector<ValidityItem> items;
   for (const CertificateSummary& one : s.certificates) items.push_back(ToValidityItem(one));
-  for (const ValidityFinding& found : JudgeValidity(items, s.node, s.unix_ms / 1000)) {
+  const char* ca_guide = s.is_replica ? kReplicaCaGuide : "";
+  for (const ValidityFinding& found : JudgeValidity(items, s.node, s.unix_ms / 1000, ca_guide)) {
     const auto& finding = found.level == ValidityLevel::kBroken ? findings::kValidityEnded
                                                                 : findings::kValidityWarning;
     HealthNote note = finding.WithCode(found.code)
@@ -239,7 +241,7 @@ void AddCertificates(const AgentStatus& s, Notes& notes) {
                           .Note(found.text, found.fix);
     if (found.kind == ValidityKind::kNode) {
       note.members = {s.node};
-    } else if (found.level == ValidityLevel::kBroken) {
+    } else if (found.level == ValidityLevel::kBroken && !s.is_replica) {
       note.text += findings::RejoinAdvice(s.node);
     }
     notes.push_back(std::move(note));
@@ -256,7 +258,7 @@ bool IsRefusalOfPeer(const std::string& code) {
 bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
   // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
   if (HasNote(notes, codes::kCaRejoinPending)) return false;
-  if (NeedsDatabaseForKey(s)) return false;
+  if (s.is_replica || NeedsDatabaseForKey(s)) return false;
   if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
   return std::ranges::any_of(s.refusals, [](const Refusal& refusal) {
     return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||

@@ -72,6 +72,8 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
       options.store.when_down != "refuse") {
     return BadOption("store.when_down", "must be \"cached\", \"cached-plain\" or \"refuse\"");
   }
+  if (IsReplica(options))
+    return BadOption("tls.ca_key", "works only with sotto::Server and sottod");
   const bool has_own = HasOwnCertificates(options);
   if (has_own && !options.token.empty()) {
     return BadOption("token",

@@ -37,6 +37,10 @@ inline constexpr auto kLosesVoterMajority =
             "IP addresses stop.")
         .At(kRed);
 inline constexpr auto kLosesVoter = Case<2>(kLockVoterDownKind, "$0 is a lock voter. $1");
+inline constexpr auto kVotersOnReplica = Case<0>(
+    kLockNoMajorityKind,
+    "this node is a replica, and replicas lose their votes at each deploy. Name only voters "
+    "that keep their name and volume: docs/replicas.md#locks");
 inline constexpr auto kShortensVoterList =
     Case<5>(kLockVoterDownKind,
             "the new voter list ($0) tolerates $1. It replaces the whole list ($2), which "

@@ -169,6 +169,10 @@ inline constexpr auto kSeedsUnreached = Case<1>(
     kContactsUnreachedKind,
     "this node has not reached any of its seed addresses: $0. Other members have joined this node, "
     "but the nodes at those addresses may form a separate cluster. Check gossip.join");
+inline constexpr auto kReplicasUnreached = Case<1>(
+    kContactsUnreachedKind,
+    "the database lists running replicas that this node cannot reach: $0. Check that the network "
+    "allows UDP and TCP to those addresses, and that all replicas trust the same CAs");
 inline constexpr auto kSeedsAwaited = Case<0>(kContactsUnreachedKind,
                                               "this node has not reached another member since it "
                                               "started; it keeps retrying its seed addresses")

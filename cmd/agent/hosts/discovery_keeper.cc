@@ -1,6 +1,7 @@
 #include "cmd/agent/hosts/discovery_keeper.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/algorithm/container.h"
@@ -60,6 +61,19 @@ std::vector<Endpoint> AddressesOfLiving(const NodeView& view) {
   return out;
 }
 
+// Like JoinCandidates, but it keeps the order. Crashed replicas leave many older rows.
+std::vector<std::string> CandidatesInOrder(const std::vector<DiscoveryRow>& rows,
+                                           const std::vector<Endpoint>& own,
+                                           const std::vector<Endpoint>& known,
+                                           std::mt19937_64& random) {
+  std::vector<std::string> out;
+  for (const DiscoveryRow& row : rows) {
+    for (std::string& address : JoinCandidates({row}, own, known, random))
+      out.push_back(std::move(address));
+  }
+  return out;
+}
+
 std::mt19937_64 Seeded() { return std::mt19937_64(RandomSeed64().value_or(1)); }
 
 }  // namespace
@@ -90,7 +104,7 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
 
 std::vector<std::string> FirstHints(const std::shared_ptr<Database>& database,
                                     const std::string& cluster, const std::string& node,
-                                    const std::vector<std::string>& own) {
+                                    const std::vector<std::string>& own, bool newest_first) {
   absl::StatusOr<DiscoveryRows> rows =
       DiscoveryTable(database, cluster, node).Read(In(kCallDeadline));
   if (!rows.ok()) return {};
@@ -102,7 +116,8 @@ std::vector<std::string> FirstHints(const std::shared_ptr<Database>& database,
   // A process of our name that answers elsewhere was there first.
   std::vector<std::string> out;
   if (rows->own) out = JoinCandidates({*rows->own}, endpoints, {}, random);
-  for (std::string& address : JoinCandidates(rows->others, endpoints, {}, random)) {
+  const auto choose = newest_first ? CandidatesInOrder : JoinCandidates;
+  for (std::string& address : choose(rows->others, endpoints, {}, random)) {
     if (out.size() >= kHintsMax) break;
     if (std::find(out.begin(), out.end(), address) == out.end()) out.push_back(std::move(address));
   }
@@ -127,6 +142,11 @@ absl::Status DiscoveryKeeper::Report() const {
   const absl::Status& status = write_status_.ok() ? read_status_ : write_status_;
   // Key management reports this, and notices sooner when it has ended.
   return ErrorCode(status) == codes::kStoreOtherCluster ? absl::OkStatus() : status;
+}
+
+std::vector<std::string> DiscoveryKeeper::UnreachableReplicas() const {
+  const std::lock_guard lock(mutex_);
+  return read_status_.ok() ? unreachable_ : std::vector<std::string>();
 }
 
 void DiscoveryKeeper::Stop(bool remove) {
@@ -239,18 +259,34 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadRows(bool urgent)
   return std::move(page.others);
 }
 
+absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const NodeView& view) {
+  SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline)));
+  may_have_expired_rows_ = true;  // this read omits them
+  std::set<std::string> live;
+  for (const MemberInfo& member : view.members) {
+    if (IsLiving(member.state)) live.insert(DiscoveryId(options_.cluster, member.name));
+  }
+  std::erase_if(rows.others, [&](const DiscoveryRow& row) { return live.contains(row.id); });
+  UnmetReplicas::Verdict verdict =
+      unmet_.Update(rows.others, Clock::now().time_since_epoch() / milliseconds(1));
+  const std::lock_guard lock(mutex_);
+  unreachable_ = std::move(verdict.unreachable);
+  return std::move(verdict.to_dial);
+}
+
 void DiscoveryKeeper::Look(const NodeView& view, bool urgent) {
-  int dials = urgent ? kUrgentJoins : 1;
+  int dials = urgent || options_.is_replica ? kUrgentJoins : 1;
   std::vector<DiscoveryRow> rows;
   const absl::Status status = WithTable([&]() -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadRows(urgent));
+    SOTTO_ASSIGN_OR_RETURN(rows, options_.is_replica ? ReadReplicaRows(view) : ReadRows(urgent));
     return absl::OkStatus();
   });
   Note("read", status, &read_status_);
   if (!status.ok()) return;
   std::vector<Endpoint> own = view.bound;
   own.insert(own.end(), view.advertised.begin(), view.advertised.end());
-  std::vector<std::string> candidates = JoinCandidates(rows, own, AddressesOfLiving(view), random_);
+  const auto choose = options_.is_replica ? CandidatesInOrder : JoinCandidates;
+  std::vector<std::string> candidates = choose(rows, own, AddressesOfLiving(view), random_);
   if (candidates.size() > kOfferedMax) candidates.resize(kOfferedMax);
   for (const std::string& address : candidates) {
     if (dials == 0) return;

@@ -6,7 +6,9 @@
 // never met find each other so, and a table full of junk costs a failed dial now and then. Where a
 // living member is at home nobody dials.
 // Each look reads one page of the table. A node reads all rows once when it begins to miss members.
-// Threads: Report from any; Stop by the owner. Ownership: the node is borrowed until Stop.
+// A replica reads all rows at each look, and dials those of running nodes (unmet_replicas.h).
+// Threads: Report and UnreachableReplicas from any; Stop by the owner.
+// Ownership: the node is borrowed until Stop.
 #ifndef SOTTO_CMD_AGENT_HOSTS_DISCOVERY_KEEPER_H_
 #define SOTTO_CMD_AGENT_HOSTS_DISCOVERY_KEEPER_H_
 
@@ -23,6 +25,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/hosts/unmet_replicas.h"
 #include "gossip/base/log.h"
 #include "gossip/base/member.h"
 #include "gossip/node.h"
@@ -37,6 +40,7 @@ class DiscoveryKeeper {
     std::string cluster, node;
     std::chrono::milliseconds interval{60'000};
     LogSink log;
+    bool is_replica = false;
   };
 
   DiscoveryKeeper(Options options, std::shared_ptr<Database> database, Node* node);
@@ -47,6 +51,8 @@ class DiscoveryKeeper {
 
   // What keeps this node from being found, or from finding others; OK: nothing.
   absl::Status Report() const;
+  // The addresses of running nodes that this replica cannot connect to.
+  std::vector<std::string> UnreachableReplicas() const;
   // Ends the thread; with `remove`, this node's row goes. Blocks for some seconds at most.
   void Stop(bool remove);
 
@@ -59,6 +65,7 @@ class DiscoveryKeeper {
   void Write(const NodeView& view);
   void Look(const NodeView& view, bool urgent);
   absl::StatusOr<std::vector<DiscoveryRow>> ReadRows(bool urgent);
+  absl::StatusOr<std::vector<DiscoveryRow>> ReadReplicaRows(const NodeView& view);
   // Runs `work`, once more where the table was missing and could be made.
   absl::Status WithTable(const std::function<absl::Status()>& work);
   void Note(std::string_view doing, const absl::Status& status, absl::Status* held);
@@ -68,13 +75,15 @@ class DiscoveryKeeper {
   DiscoveryTable table_;
   Node* const node_;
 
-  mutable std::mutex mutex_;  // guards the next four
+  mutable std::mutex mutex_;  // guards the next five
   std::condition_variable changed_;
   bool stop_ = false;
   absl::Status write_status_, read_status_;
+  std::vector<std::string> unreachable_;
 
   // By the thread alone.
   std::mt19937_64 random_;
+  UnmetReplicas unmet_{options_.interval.count()};
   bool written_ = false;
   bool may_have_expired_rows_ = true;
   // The result of one complete read, while this node misses members.
@@ -96,7 +105,7 @@ std::vector<std::string> JoinCandidates(const std::vector<DiscoveryRow>& rows,
 // read.
 std::vector<std::string> FirstHints(const std::shared_ptr<Database>& database,
                                     const std::string& cluster, const std::string& node,
-                                    const std::vector<std::string>& own);
+                                    const std::vector<std::string>& own, bool newest_first = false);
 
 }  // namespace sotto
 

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
+#include "cmd/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
@@ -30,10 +31,13 @@ void UseReachableAddress(const AgentConfig& config, const std::vector<KnownPeer>
 }
 
 // Ephemeral peers may have stopped for good, so they are dialed once and are not contacts.
-// Those that still run keep dialing the permanent members.
-std::vector<std::string> TakeEphemeralPeers(const AgentConfig& config,
-                                            const std::set<std::string>& gone, PeerBook* peers) {
+// Those that still run keep dialing the permanent members. A replica treats all peers this way.
+std::vector<std::string> TakeEphemeralPeers(const AgentConfig& config, std::set<std::string> gone,
+                                            PeerBook* peers) {
   const std::vector<KnownPeer> book = peers->Peers();
+  if (IsReplica(config)) {
+    for (const KnownPeer& peer : book) gone.insert(peer.name);
+  }
   std::vector<std::string> addresses = DropGonePeers(gone, peers);
   if (peers->left() && !config.gossip.rejoin_after_leave) return {};
   for (std::string& address : addresses) UseReachableAddress(config, book, &address);
@@ -124,7 +128,8 @@ FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_numbe
   if (database != nullptr) {
     const AgentConfig::Gossip& gossip = config.gossip;
     out.hints = FirstHints(database, config.node.cluster, config.node.name,
-                           gossip.advertise.empty() ? gossip.bind : gossip.advertise);
+                           gossip.advertise.empty() ? gossip.bind : gossip.advertise,
+                           /*newest_first=*/IsReplica(config));
     if (!out.hints.empty()) {
       log({LogLevel::kInfo, "hints", {{"addresses", absl::StrJoin(out.hints, ",")}}});
     }

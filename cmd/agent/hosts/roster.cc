@@ -165,6 +165,7 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
   if (view.now < updated_) return;
   const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
   updated_ = view.now;
+  has_met_member_ |= options_.is_replica;
   gone_.clear();
   NameCursor delays(ephemeral_s);
   auto next = hosts_.begin();

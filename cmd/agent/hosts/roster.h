@@ -46,6 +46,8 @@ class Roster {
     // Dates deaths, returns and tombstones. A wrong clock affects only the age of a death, and
     // which tombstones are accepted.
     std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
+    // A sole replica may never meet a member, so the roster acts as if it had met one.
+    bool is_replica = false;
   };
 
   struct Census {

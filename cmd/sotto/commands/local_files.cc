@@ -61,7 +61,7 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
   ConfigSources sources;
   sources.path = context.ConfigPath();
   sources.env = SottoEnvironment();
-  if (IsUnreadable(sources.path)) {
+  if (!context.HasReplicaVariables() && IsUnreadable(sources.path)) {
     return WithLine(CodedError(absl::StatusCode::kPermissionDenied, codes::kConfigInvalid,
                                "permission denied for the configuration file " + sources.path),
                     "do", kUnreadableFix);
@@ -89,7 +89,7 @@ ConfigResult LoadConfigured(const Context& context) {
 }
 
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
-  if (IsUnreadable(context.ConfigPath())) {
+  if (!context.HasReplicaVariables() && IsUnreadable(context.ConfigPath())) {
     return {{FindingLevel::kError, codes::kConfigInvalid, context.ConfigPath(),
              "permission denied for the configuration file", kUnreadableFix}};
   }

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/service_user.h"
@@ -29,6 +30,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -119,6 +121,11 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
 // would have left on the disk. sottod recovers from that.
 absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& place,
                                  double timeout_s) {
+  if (IsReplica(loaded.config)) {
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kConfigContradiction,
+        "a replica has nothing to restore. Back up the database and the CA instead");
+  }
   // The service's user can edit the configuration, so it must not make root read other files.
   const ServiceUser as_service(loaded.config.node.state_dir);
   const absl::StatusOr<std::string> database = SqlitePath(loaded.config.store.url);

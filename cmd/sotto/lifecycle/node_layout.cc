@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "cmd/config/replica_settings.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
@@ -41,8 +42,9 @@ std::string Absolute(const std::string& path) {
 
 absl::StatusOr<ConfigResult> Load(const HostPlace& place, const std::vector<std::string>& sets) {
   // Like sottod, this accepts a node whose settings are all in the environment.
-  const bool has_file = !place.is_service || FileExists(place.config);
-  ConfigSources sources{has_file ? place.config : "", SottoEnvironment(), {}};
+  ConfigSources sources{"", SottoEnvironment(), {}};
+  const bool needs_file = !place.is_service && !IsReplicaWithoutFile(sources);
+  if (needs_file || FileExists(place.config)) sources.path = place.config;
   for (const std::string& text : sets) SOTTO_RETURN_IF_ERROR(ParseOverride(text, &sources));
   ConfigResult loaded = LoadConfig(sources);
   if (loaded.ok()) return loaded;
@@ -53,6 +55,11 @@ absl::StatusOr<ConfigResult> Load(const HostPlace& place, const std::vector<std:
 }  // namespace
 
 absl::StatusOr<HostPlace> DefaultPlace(const Context& context, const std::string& dir) {
+  // A replica's commands must not touch the files or the unit of the host's sottod.
+  if (dir.empty() && context.HasReplicaVariables()) {
+    SOTTO_ASSIGN_OR_RETURN(const Config config, LoadSettings(context));
+    return DefaultPlace(context, config.node.state_dir);
+  }
   HostPlace place;
   place.config = Absolute(dir.empty() ? context.ConfigPath() : dir + "/sottod.toml");
   place.folder = FolderOf(place.config);

@@ -7,7 +7,9 @@
 #include <string_view>
 
 #include "cmd/agent/certs/effective_ca.h"
+#include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/groups/stored_rules.h"
+#include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/config/check_config.h"
@@ -109,6 +111,7 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
 }
 
 absl::Status Install(Context& context, const Config& config, const IssuerFlags& flags) {
+  if (IsReplica(config)) return ReplicaIsNoIssuer();
   SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(config, ServiceOwner(config), "become an issuer"));
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));

@@ -129,8 +129,9 @@ class Doctor {
   }
 
   Finding LookAtConfig() {
-    const std::string path = context_.ConfigPath();
-    if (access(path.c_str(), R_OK) != 0) {
+    const bool has_file = !context_.HasReplicaVariables();
+    const std::string path = has_file ? context_.ConfigPath() : "the replica's configuration";
+    if (has_file && access(path.c_str(), R_OK) != 0) {
       if (errno == EACCES) {
         return {Level::kSkipped, "permission denied for " + path, "Run the command with sudo."};
       }
@@ -508,7 +509,8 @@ int Examine(Context& context, const std::string& only) {
   if (!client.ok()) {
     checks = {{"config", [&] {
                  Finding finding = FailureOf(client.status());
-                 if (absl::IsPermissionDenied(client.status())) return finding;
+                 if (absl::IsPermissionDenied(client.status()) || context.HasReplicaVariables())
+                   return finding;
                  finding.fix =
                      "sotto --config " + ShellQuote(context.ConfigPath()) + " config check";
                  return finding;

@@ -1,0 +1,32 @@
+#include "cmd/agent/hosts/unmet_replicas.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto {
+
+UnmetReplicas::Verdict UnmetReplicas::Update(const std::vector<DiscoveryRow>& rows,
+                                             int64_t now_ms) {
+  const int64_t stopped_after_ms = 4 * interval_ms_;
+  const int64_t unreachable_after_ms = 6 * interval_ms_;
+  const std::map<std::string, History> before = std::exchange(histories_, {});
+  Verdict verdict;
+  for (const DiscoveryRow& row : rows) {
+    History history{row.last_ping_ms, now_ms, now_ms};
+    if (const auto found = before.find(row.id); found != before.end()) {
+      const History& last = found->second;
+      if (last.last_ping_ms == row.last_ping_ms) history.changed_ms = last.changed_ms;
+      if (now_ms - last.changed_ms <= stopped_after_ms)
+        history.running_since_ms = last.running_since_ms;
+    }
+    histories_[row.id] = history;
+    if (now_ms - history.changed_ms > stopped_after_ms) continue;
+    verdict.to_dial.push_back(row);
+    if (history.changed_ms - history.running_since_ms >= unreachable_after_ms)
+      verdict.unreachable.push_back(row.address());
+  }
+  std::ranges::sort(verdict.unreachable);
+  return verdict;
+}
+
+}  // namespace sotto

@@ -1,0 +1,100 @@
+#include "cmd/config/replica_settings.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/error_codes.h"
+#include "store/files/state_files.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::string_view kCaKeySetting = "sync.tls.ca_key";
+constexpr char kReplicaOrigin[] = "default with sync.tls.ca_key";
+
+using GivenSettings = std::map<const KeySpec*, Setting>;
+
+// Null if the setting is not given. An empty text asks for the default.
+const Setting* FindGiven(const GivenSettings& given, std::string_view key) {
+  const auto found = given.find(FindKey(key));
+  const bool is_given = found != given.end() && found->second.value != Value(std::string());
+  return is_given ? &found->second : nullptr;
+}
+
+std::vector<Setting> ReplicaDefaults(const Config& config, const GivenSettings& given) {
+  std::vector<Setting> defaults;
+  const auto add = [&](std::string_view key, Value value) {
+    if (FindGiven(given, key) != nullptr) return;
+    defaults.push_back({FindKey(key), std::move(value), kReplicaOrigin, ""});
+  };
+  const auto given_or = [&](std::string_view key, Duration fallback) {
+    const Setting* setting = FindGiven(given, key);
+    return setting == nullptr ? fallback : std::get<Duration>(setting->value);
+  };
+  // A departed replica never returns, and its record keeps old cluster keys in use.
+  constexpr Duration kShow = Duration::Minutes(1);
+  constexpr Duration kKeep = Duration::Minutes(3);
+  for (const auto& [show, keep] : {std::pair{"gossip.show_dead", "gossip.keep_dead"},
+                                   std::pair{"gossip.show_left", "gossip.keep_left"}}) {
+    add(show, std::min(kShow, given_or(keep, kKeep)));
+    add(keep, std::max(kKeep, given_or(show, kShow)));
+  }
+  add("discovery.interval", Duration::Seconds(5));
+  add("gossip.bind", std::vector<std::string>{"auto"});
+  const std::filesystem::path directory = config.node.state_dir;
+  add("admin.socket", (directory / "admin.sock").string());
+  add("sync.tls.cert", (directory / InfoOf(StateFile::kPki).name / "node.crt").string());
+  add("sync.tls.key", (directory / InfoOf(StateFile::kPki).name / "node.key").string());
+  return defaults;
+}
+
+std::vector<ConfigFinding> ReplicaErrors(const Config& config, const GivenSettings& given) {
+  std::vector<ConfigFinding> errors;
+  const auto add = [&](std::string_view key, const std::string& problem, std::string fix) {
+    const Setting* setting = FindGiven(given, key);
+    const bool is_given = setting != nullptr;
+    errors.push_back(
+        SettingError(key, is_given ? codes::kConfigContradiction : codes::kConfigMissing,
+                     is_given ? setting->origin : "configuration", problem, std::move(fix)));
+  };
+  for (const char* key : {"sync.tls.cert", "sync.tls.key"}) {
+    if (FindGiven(given, key) == nullptr) continue;
+    add(key, "a node with sync.tls.ca_key creates its own certificate and key",
+        "Remove one of the two settings.");
+  }
+  if (FindGiven(given, "node.state_dir") == nullptr) {
+    add("node.state_dir",
+        "a node with sync.tls.ca_key needs its own directory, because the default is that of the "
+        "host's sottod",
+        "Name a scratch directory, such as SOTTO_NODE__STATE_DIR=/tmp/sotto.");
+  }
+  if (config.store.url.starts_with("sqlite:")) {
+    add("store.url", "nodes with sync.tls.ca_key need one database server instead of SQLite files",
+        "Set store.url to a PostgreSQL or MySQL database.");
+  } else if (!config.discovery.enabled) {
+    add("discovery.enabled", "nodes with sync.tls.ca_key find each other through the database",
+        "Remove this setting.");
+  }
+  return errors;
+}
+
+}  // namespace
+
+bool IsReplicaWithoutFile(const ConfigSources& sources) {
+  const auto variable = sources.env.find(EnvironmentName(kCaKeySetting));
+  bool has_ca_key = variable != sources.env.end() && !variable->second.empty();
+  for (const auto& [key, text] : sources.overrides) {
+    if (key == kCaKeySetting) has_ca_key = !text.empty();
+  }
+  return has_ca_key && sources.path.empty();
+}
+
+Settings ReplicaSettings(const Config& config, const GivenSettings& given) {
+  return {.settings = ReplicaDefaults(config, given), .findings = ReplicaErrors(config, given)};
+}
+
+}  // namespace sotto

@@ -1,0 +1,24 @@
+// The defaults and rules that apply when sync.tls.ca_key makes a node a replica.
+//
+// Threads: pure functions.
+#ifndef SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_
+#define SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_
+
+#include <map>
+
+#include "cmd/config/config.h"
+#include "cmd/config/settings.h"
+
+namespace sotto {
+
+// Whether the variables or overrides set sync.tls.ca_key, and no file is named. The default file
+// is then not read, because it belongs to the host's own sottod.
+bool IsReplicaWithoutFile(const ConfigSources& sources);
+
+// The layer that completes a replica's `given` settings, with an error for each that cannot work.
+// `config` has the given values and the ordinary defaults.
+Settings ReplicaSettings(const Config& config, const std::map<const KeySpec*, Setting>& given);
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_

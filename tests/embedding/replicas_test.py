@@ -1,0 +1,188 @@
+"""Identical replicas form a cluster from PostgreSQL and a mounted CA, as an ordinary user.
+
+Each replica has its own network namespace. The even ones run sottod, and the odd ones catalogd.
+"""
+
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import unittest
+
+from embedded_cluster import EXAMPLE
+from host_network import HostNetwork
+from local_cluster import BUILT, Cluster, Host, skip_without_root, temporary_directory
+from postgres import Postgres
+from waiting import wait_for
+
+USER = 65534
+AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--pdeathsig=keep"]
+DATABASE_HOST = 6
+SHORT_TIMERS = {"SOTTO_DISCOVERY__INTERVAL": "1s", "SOTTO_STORE__POLL": "1s",
+                "SOTTO_GOSSIP__KEEP_DEAD": "3s", "SOTTO_GOSSIP__KEEP_LEFT": "3s"}
+
+
+def writable_memory(pid):
+    with open(f"/proc/{pid}/maps") as maps, open(f"/proc/{pid}/mem", "rb", 0) as memory:
+        for span, mode, *_ in map(str.split, maps):
+            begin, end = (int(address, 16) for address in span.split("-"))
+            if mode.startswith("rw"):
+                with contextlib.suppress(OSError):  # unmapped meanwhile
+                    yield os.pread(memory.fileno(), end - begin, begin)
+
+
+class ReplicasTest(unittest.TestCase):
+    def setUp(self):
+        skip_without_root()
+        self.root = pathlib.Path(self.enterContext(temporary_directory()))
+        self.root.chmod(0o755)
+        for program in (*BUILT, EXAMPLE.sottod):  # the user cannot enter the build directory
+            shutil.copy(program, self.root)
+        self.network = self.enterContext(contextlib.closing(HostNetwork(DATABASE_HOST + 1)))
+        self.pods = self.enterContext(Cluster(str(self.root)))
+        self.database = Postgres(self.pods, self.root / "db", self.network.ip(DATABASE_HOST),
+                                 prefix=self.network.command(DATABASE_HOST, []))
+        self.addCleanup(self.database.crash)
+        self.key = base64.b64encode(os.urandom(32)).decode()
+        self.database.query(
+            "SET ROLE sotto; CREATE TABLE Systems (Name varchar(64) PRIMARY KEY, "
+            "Value varchar(1024)); "
+            f"INSERT INTO Systems VALUES ('ClusterEncryptionKey', '{self.key}')")
+        for ca in "old", "new":
+            self.pods.local("admin", "certs", "ca", "create", "--cluster", "shop", "--dir", ca)
+        self.mount("old", "old")
+
+    def mount(self, signer, *trusted):
+        """Writes the secret with the owner and mode that Kubernetes gives it."""
+        for name, sources in ("ca.key", [signer]), ("ca.crt", trusted):
+            path = self.root / name
+            path.write_text("".join((self.root / ca / name).read_text() for ca in sources))
+            os.chown(path, 0, USER)
+            path.chmod(0o440)
+
+    def host(self, pod):
+        volume = self.root / f"p{pod}"
+        volume.mkdir(exist_ok=True)
+        volume.chmod(0o2777)  # an emptyDir
+        return Host(prefix=self.network.command(pod, AS_USER), directory=f"{volume}/state",
+                    environment={"SOTTO_NODE__CLUSTER": "shop", "SOTTO_NODE__NAME": f"p{pod}",
+                                 "SOTTO_NODE__STATE_DIR": str(volume),
+                                 "SOTTO_STORE__URL": self.database.url,
+                                 "SOTTO_STORE__PASSWORD": "env:DB_PASSWORD",
+                                 "DB_PASSWORD": self.database.password,
+                                 "SOTTO_SYNC__TLS__CA": f"{self.root}/ca.crt",
+                                 "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **SHORT_TIMERS})
+
+    def launch(self, *pods):
+        for pod in pods:
+            host = self.host(pod)
+            self.pods.place(f"p{pod}", host)
+            argv = ["./catalogd", "", f"p{pod}"] if pod % 2 else ["./sottod"]
+            self.pods.spawn(f"p{pod}", [*host.prefix, *argv], host.environment, cwd=self.root)
+
+    def attempt(self, pod, *argv):
+        host = self.host(pod)
+        return self.pods.execute([*host.prefix, *argv], host.environment)
+
+    def sotto(self, pod, *words):
+        done = self.attempt(pod, "./sotto", *words)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr + self.pods.log_tails())
+        return done.stdout + done.stderr
+
+    def meet(self, *pods):
+        self.pods.wait_for_members(*(f"p{pod}" for pod in pods))
+
+    def codes(self, pod):
+        status = json.loads(self.attempt(pod, "./sotto", "-o", "json", "status").stdout)
+        return {note["code"] for note in status["data"]["notes"]}
+
+    def stored_key(self):
+        return self.database.query(
+            "SELECT Value FROM Systems WHERE Name = 'ClusterEncryptionKey'")[0]
+
+    def age_member_rows(self):
+        self.database.query("UPDATE ClusterMembers SET LastSeenAt = LastSeenAt - 600000")
+
+    def test_replicas_keep_the_existing_key_and_rotate_it(self):
+        self.sotto(0, "config", "check")
+        self.launch(0, 1, 2)
+        self.meet(0, 1, 2)
+        self.assertEqual(self.stored_key(), self.key)
+        self.sotto(0, "wait", "--healthy")
+        self.sotto(1, "keys", "rotate")
+        self.sotto(2, "keys", "verify")
+        self.assertNotEqual(self.stored_key(), self.key)
+        self.assertIn("is a replica", self.sotto(0, "lock", "voters", "set", "p0"))
+        for command in "issuer add --ca-dir .", "ca rotate --compromised --yes", "evict p1 --yes":
+            self.assertIn("docs/replicas.md", self.attempt(0, "./sotto", *command.split()).stderr)
+
+    def test_no_file_or_memory_keeps_the_ca_key(self):
+        lines = (self.root / "ca.key").read_bytes().splitlines()[1:-1]
+        scalar = base64.b64decode(b"".join(lines))[36:68]  # its place in a PKCS #8 key for P-256
+        forms = {"PEM": lines[1][:24], "DER": scalar[8:24], "BIGNUM": scalar[8:24][::-1]}
+        self.launch(0, 1)
+        self.meet(0, 1)
+        for name in "p0", "p1":
+            files = [path.read_bytes() for path in (self.root / name).rglob("*") if path.is_file()]
+            places = [*files, *writable_memory(self.pods.pid(name))]
+            self.assertTrue(any(self.database.password.encode() in place for place in places))
+            found = [form for form, text in forms.items() if any(text in place for place in places)]
+            self.assertEqual(found, [], name)
+
+    def test_blocked_replicas_warn_and_stay_ready(self):
+        self.network.cut_one_way(0, 1)
+        self.network.cut_one_way(1, 0)
+        self.network.apply()
+        self.launch(0, 1)
+        for pod in 0, 1:
+            self.sotto(pod, "wait", "--ready")
+            wait_for("the warning", lambda: "CONTACTS_UNREACHED" in self.codes(pod))
+            self.sotto(pod, "wait", "--ready")
+        self.network.heal()
+        self.meet(0, 1)
+        self.sotto(0, "wait", "--healthy")
+
+    def test_a_sole_replica_becomes_ready_and_retires_old_keys(self):
+        self.launch(0, 1)
+        self.meet(0, 1)
+        wait_for("p0 stores its peer", (self.pods.home("p0") / "peers").exists)
+        self.pods.kill("p1")
+        self.pods.kill("p0")
+        self.age_member_rows()
+        self.launch(0)
+        self.sotto(0, "wait", "--ready")
+        wait_for("the row of p1 is deleted",
+                 lambda: "p1" not in self.database.query("SELECT Name FROM ClusterMembers"))
+        self.sotto(0, "keys", "rotate", "--retire-after", "1s")
+        wait_for("the old key is removed", lambda: not self.database.query(
+            "SELECT State FROM ClusterKeys WHERE State = 'RETIRED'"))
+
+    def test_three_deploys_replace_the_ca(self):
+        self.launch(0)
+        self.meet(0)
+        steps = ("old", "old", "new"), ("new", "old", "new"), ("new", "new")
+        for pod, secret in enumerate(steps, 1):
+            self.mount(*secret)
+            self.launch(pod)
+            self.meet(pod - 1, pod)
+            self.sotto(pod, "keys", "rotate", "--now", "--yes")
+            self.pods.stop(f"p{pod - 1}")
+
+    def test_another_ca_writes_nothing_until_it_takes_over(self):
+        self.launch(0)
+        self.meet(0)
+        self.pods.stop("p0")
+        self.age_member_rows()
+        self.mount("new", "new")
+        everything = "SELECT schema_to_xml('public', true, true, '')"
+        before = self.database.query(everything)
+        refused = self.attempt(2, "./sottod")
+        self.assertEqual(refused.returncode, os.EX_CONFIG)
+        self.assertIn("STORE_OTHER_CLUSTER", refused.stderr)
+        self.assertEqual(self.database.query(everything), before)
+        self.sotto(3, "store", "take-over", "--yes")
+        self.launch(4, 5)
+        self.meet(4, 5)
+        self.assertNotEqual(self.stored_key(), self.key)
