@@ -163,7 +163,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
   return is_new;
 }
 
-absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
+absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline, bool any_age) {
   DiscoveryRows rows;
   const auto read = [&](SqlTransaction& transaction) -> absl::Status {
     rows = DiscoveryRows();
@@ -176,8 +176,8 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline) {
                          "ClusterDiscovery WHERE Type = ? AND ClusterName = ? AND LastPingAt > ? "
                          "AND LastPingAt < ? AND LENGTH(Hostname) <= ",
                          kHostBytesMax, " ORDER BY LastPingAt DESC LIMIT ", kDiscoveryRowsMax),
-            {kDiscoveryType, std::string_view(cluster_), now_ms - kDiscoveryStaleMs,
-             now_ms + kDiscoveryStaleMs}));
+            {kDiscoveryType, std::string_view(cluster_), any_age ? 0 : now_ms - kDiscoveryStaleMs,
+             any_age ? INT64_MAX : now_ms + kDiscoveryStaleMs}));
     for (size_t i = 0; i < result.rows.size(); ++i) {
       if (!IsOfCluster(result, i, 1, cluster_)) continue;
       std::optional<DiscoveryRow> row = ReadDiscoveryRow(result, i);

@@ -74,7 +74,8 @@ class DiscoveryTable {
   // No row is added while Systems is empty (data_load.h).
   absl::StatusOr<bool> Register(std::string_view host, uint16_t port, SqlTime deadline);
   // The living rows of this cluster. The server scans the whole table, as it does for CleanUp.
-  absl::StatusOr<DiscoveryRows> Read(SqlTime deadline);
+  // `any_age` adds the stale rows, which can be those of running nodes with another clock.
+  absl::StatusOr<DiscoveryRows> Read(SqlTime deadline, bool any_age = false);
   // Reads the next kDiscoveryPageRows rows by primary key, and wraps around at the table's end.
   // The first page starts after this node's row. One thread at a time.
   absl::StatusOr<DiscoveryPage> ReadNextPage(SqlTime deadline);

@@ -17,7 +17,7 @@ constexpr CodeInfo kReachPages[] = {
      "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
      "port. sottod keeps retrying, and this warning clears when one responds.",
      "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, "
-     "run `sotto join HOST:7950`."},
+     "run `sotto join HOST:7950`. Between replicas, open the port and compare sync.tls.ca."},
     {"MEMBER_DEAD", "A member has stopped answering.",
      "Its host or its sottod is down, or the network is partitioned. This does not affect the "
      "other members' health.",

@@ -50,7 +50,9 @@ class CertificateChecker {
         std::move(fix));
   }
   std::string Reissue() const {
-    if (IsReplica(config_)) return "Check that the CA was created for the name in node.cluster.";
+    if (IsReplica(config_))
+      return "Check that " + config_.tls.ca + " was created for the cluster " +
+             config_.node.cluster + " (node.cluster).";
     return absl::StrCat("sotto certs issue ", config_.node.name, " --renew --dir DIR");
   }
 

@@ -119,6 +119,11 @@ Complaint WithoutTokens(Complaint complaint) {
   return complaint;
 }
 
+std::string_view AdviceForReplica(std::string_view code) {
+  if (code == codes::kNoIssuer) return "Replicas have no issuer. See docs/replicas.md.";
+  return code == codes::kDaemonUnreachable ? "Start the replica, or read its log." : "";
+}
+
 // What programs read where they would have found the answer.
 json::value JsonOf(const Complaint& complaint) {
   json::object error{{"schema", "sotto.error/1"},
@@ -185,7 +190,9 @@ bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 
 int Context::Fail(const Complaint& complaint) {
   Complaint shown = WithoutTokens(complaint);
-  if (const auto advice = AdviceForImage(shown.code); !advice.empty() && !Exists("/bin/sh")) {
+  std::string_view advice = HasReplicaVariables() ? AdviceForReplica(shown.code) : "";
+  if (advice.empty() && !Exists("/bin/sh")) advice = AdviceForImage(shown.code);
+  if (!advice.empty()) {
     for (auto& [label, text] : shown.lines) {
       if (label == "do") text = advice;
     }

@@ -37,6 +37,7 @@ class ReplicasTest(unittest.TestCase):
     def setUp(self):
         skip_without_root()
         self.root = pathlib.Path(self.enterContext(temporary_directory()))
+        self.timers = SHORT_TIMERS
         self.root.chmod(0o755)
         for program in (*BUILT, EXAMPLE.sottod):  # the user cannot enter the build directory
             shutil.copy(program, self.root)
@@ -73,7 +74,7 @@ class ReplicasTest(unittest.TestCase):
                                  "SOTTO_STORE__PASSWORD": "env:DB_PASSWORD",
                                  "DB_PASSWORD": self.database.password,
                                  "SOTTO_SYNC__TLS__CA": f"{self.root}/ca.crt",
-                                 "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **SHORT_TIMERS})
+                                 "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **self.timers})
 
     def launch(self, *pods):
         for pod in pods:
@@ -114,6 +115,7 @@ class ReplicasTest(unittest.TestCase):
         self.sotto(1, "keys", "rotate")
         self.sotto(2, "keys", "verify")
         self.assertNotEqual(self.stored_key(), self.key)
+        self.assertIn("nothing to restore", self.attempt(0, "./sotto", "backup", "p0/b").stderr)
         self.assertIn("is a replica", self.sotto(0, "lock", "voters", "set", "p0"))
         for command in "issuer add --ca-dir .", "ca rotate --compromised --yes", "evict p1 --yes":
             self.assertIn("docs/replicas.md", self.attempt(0, "./sotto", *command.split()).stderr)
@@ -158,6 +160,17 @@ class ReplicasTest(unittest.TestCase):
         self.sotto(0, "keys", "rotate", "--retire-after", "1s")
         wait_for("the old key is removed", lambda: not self.database.query(
             "SELECT State FROM ClusterKeys WHERE State = 'RETIRED'"))
+
+    def test_a_starting_replica_does_not_act_as_the_leader(self):
+        self.timers = {}
+        self.launch(0, 1)
+        self.meet(0, 1)
+        self.pods.stop("p1")
+        self.age_member_rows()
+        self.launch(2)
+        self.meet(0, 2)
+        self.sotto(2, "keys", "rotate")
+        self.assertIn("p1", self.database.query("SELECT Name FROM ClusterMembers"))
 
     def test_three_deploys_replace_the_ca(self):
         self.launch(0)

@@ -40,11 +40,10 @@ absl::StatusOr<CertificateRef> FindCaOfKey(const AgentConfig& config, const Trus
   for (const CertificateRef& ca : trust.authorities()) bundle += ToPem(*ca);
   const absl::StatusOr<CredentialsRef> match = Credentials::FromPem(bundle, key_pem);
   if (match.ok()) return (*match)->certificate();
-  if (ErrorCode(match.status()) != codes::kCertKeyMismatch) return match.status();
-  return AdvisedError(
-      absl::StatusCode::kFailedPrecondition, codes::kCertKeyMismatch,
-      absl::StrCat(config.tls.ca_key, " is not the key of any CA in ", config.tls.ca,
-                   ". Use both files from the same `sotto certs ca create`"));
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, ErrorCode(match.status()),
+                      absl::StrCat(config.tls.ca_key, " is not the key of any CA in ",
+                                   config.tls.ca, ": ", match.status().message(),
+                                   ". Use both files from the same `sotto certs ca create`"));
 }
 
 absl::StatusOr<PemPair> SignWithCaKey(const AgentConfig& config, const TrustStore& trust,

@@ -260,15 +260,15 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadRows(bool urgent)
 }
 
 absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const NodeView& view) {
-  SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline)));
-  may_have_expired_rows_ = true;  // this read omits them
+  SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline), /*any_age=*/true));
+  may_have_expired_rows_ = true;
   std::set<std::string> live;
   for (const MemberInfo& member : view.members) {
     if (IsLiving(member.state)) live.insert(DiscoveryId(options_.cluster, member.name));
   }
   std::erase_if(rows.others, [&](const DiscoveryRow& row) { return live.contains(row.id); });
   UnmetReplicas::Verdict verdict =
-      unmet_.Update(rows.others, Clock::now().time_since_epoch() / milliseconds(1));
+      unmet_.Update(rows.others, Clock::now().time_since_epoch() / milliseconds(1), UnixMillis());
   const std::lock_guard lock(mutex_);
   unreachable_ = std::move(verdict.unreachable);
   return std::move(verdict.to_dial);

@@ -165,7 +165,9 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
   if (view.now < updated_) return;
   const int64_t elapsed_ms = has_met_member_ ? (view.now - updated_).millis() : 0;
   updated_ = view.now;
-  has_met_member_ |= options_.is_replica;
+  if (!first_updated_) first_updated_ = view.now;
+  if (const auto& after = options_.settles_alone_after)
+    has_met_member_ |= view.now - *first_updated_ >= *after;
   gone_.clear();
   NameCursor delays(ephemeral_s);
   auto next = hosts_.begin();

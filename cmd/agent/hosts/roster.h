@@ -46,8 +46,8 @@ class Roster {
     // Dates deaths, returns and tombstones. A wrong clock affects only the age of a death, and
     // which tombstones are accepted.
     std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
-    // A sole replica may never meet a member, so the roster acts as if it had met one.
-    bool is_replica = false;
+    // A sole replica may never meet a member, so after this time it acts as if it had.
+    std::optional<Duration> settles_alone_after = {};
   };
 
   struct Census {
@@ -222,6 +222,7 @@ class Roster {
   bool has_met_member_ = false;
   bool is_self_ephemeral_ = false;
   Instant updated_;
+  std::optional<Instant> first_updated_;
   bool is_new_ = true;     // it knew no host at its start, and has not received a key history
   std::mutex save_mutex_;  // held during Save; guards on_disk_
   std::string on_disk_ = "none";

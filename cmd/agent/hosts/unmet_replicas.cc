@@ -1,12 +1,13 @@
 #include "cmd/agent/hosts/unmet_replicas.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 namespace sotto {
 
-UnmetReplicas::Verdict UnmetReplicas::Update(const std::vector<DiscoveryRow>& rows,
-                                             int64_t now_ms) {
+UnmetReplicas::Verdict UnmetReplicas::Update(const std::vector<DiscoveryRow>& rows, int64_t now_ms,
+                                             int64_t unix_ms) {
   const int64_t stopped_after_ms = 4 * interval_ms_;
   const int64_t unreachable_after_ms = 6 * interval_ms_;
   const std::map<std::string, History> before = std::exchange(histories_, {});
@@ -18,6 +19,8 @@ UnmetReplicas::Verdict UnmetReplicas::Update(const std::vector<DiscoveryRow>& ro
       if (last.last_ping_ms == row.last_ping_ms) history.changed_ms = last.changed_ms;
       if (now_ms - last.changed_ms <= stopped_after_ms)
         history.running_since_ms = last.running_since_ms;
+    } else if (std::abs(unix_ms - row.last_ping_ms) >= kDiscoveryStaleMs) {
+      history.changed_ms -= stopped_after_ms + 1;  // a stale row counts only once it changes
     }
     histories_[row.id] = history;
     if (now_ms - history.changed_ms > stopped_after_ms) continue;

@@ -1,5 +1,5 @@
 // Follows the discovery rows of nodes that are not live members, to tell running nodes from
-// crashed ones. Only a running node changes its row. No clocks of two hosts are compared.
+// crashed ones. Only a running node changes its row. That holds whatever its clock says.
 //
 // Threads: not safe. It has no clock, and cannot fail.
 #ifndef SOTTO_CMD_AGENT_HOSTS_UNMET_REPLICAS_H_
@@ -17,7 +17,7 @@ namespace sotto {
 class UnmetReplicas {
  public:
   struct Verdict {
-    std::vector<DiscoveryRow> to_dial;     // new or recently changed, in the given order
+    std::vector<DiscoveryRow> to_dial;     // new and fresh, or recently changed; in the given order
     std::vector<std::string> unreachable;  // the sorted addresses of rows that keep changing
   };
 
@@ -25,7 +25,7 @@ class UnmetReplicas {
   explicit UnmetReplicas(int64_t interval_ms) : interval_ms_(interval_ms) {}
 
   // `rows` are all rows without a live member. `now_ms` is on a steady clock.
-  Verdict Update(const std::vector<DiscoveryRow>& rows, int64_t now_ms);
+  Verdict Update(const std::vector<DiscoveryRow>& rows, int64_t now_ms, int64_t unix_ms);
 
  private:
   struct History {

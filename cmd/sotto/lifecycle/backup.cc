@@ -121,11 +121,6 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
 // would have left on the disk. sottod recovers from that.
 absl::StatusOr<Archive> Snapshot(const ConfigResult& loaded, const HostPlace& place,
                                  double timeout_s) {
-  if (IsReplica(loaded.config)) {
-    return AdvisedError(
-        absl::StatusCode::kFailedPrecondition, codes::kConfigContradiction,
-        "a replica has nothing to restore. Back up the database and the CA instead");
-  }
   // The service's user can edit the configuration, so it must not make root read other files.
   const ServiceUser as_service(loaded.config.node.state_dir);
   const absl::StatusOr<std::string> database = SqlitePath(loaded.config.store.url);
@@ -216,12 +211,18 @@ absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
                       "\"sotto backup\" needs a file name, or - with standard output redirected");
   }
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
-  if (!FileExists(place.config) && (!place.is_service || SottoEnvironment().empty())) {
+  if (!FileExists(place.config) && !context.HasReplicaVariables() &&
+      (!place.is_service || SottoEnvironment().empty())) {
     return WithLine(CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                                "there is no node to back up: " + place.config + " does not exist"),
                     "do", "Select the node with --dir DIR or --config FILE.");
   }
   SOTTO_ASSIGN_OR_RETURN(const LocalNode node, LoadNode(place));
+  if (IsReplica(node.loaded.config)) {
+    return AdvisedError(
+        absl::StatusCode::kFailedPrecondition, codes::kConfigContradiction,
+        "a replica has nothing to restore. Back up the database and the CA instead");
+  }
   SOTTO_RETURN_IF_ERROR(CheckTarget(context, flags.dir, node.loaded.config.admin.socket));
   SOTTO_ASSIGN_OR_RETURN(Archive archive, Snapshot(node.loaded, place, context.TimeoutOr(30)));
   const std::vector<std::string> damage = FindBackupDamage(archive, node.loaded.config);

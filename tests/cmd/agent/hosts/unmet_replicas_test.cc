@@ -18,7 +18,7 @@ class UnmetReplicasTest : public ::testing::Test {
     for (int i = 0; i < count; ++i) {
       if (is_running) --row_.last_ping_ms;
       now_ms_ += kIntervalMs;
-      verdict = unmet_.Update({row_}, now_ms_);
+      verdict = unmet_.Update({row_}, now_ms_, /*unix_ms=*/0);
     }
     return verdict;
   }
@@ -32,7 +32,7 @@ TEST_F(UnmetReplicasTest, ARunningNodeIsUnreachableUntilItIsMet) {
   EXPECT_TRUE(Read(6, true).unreachable.empty());
   EXPECT_THAT(Read(1, true).unreachable, ::testing::ElementsAre("10.0.0.2:7950"));
   EXPECT_EQ(Read(100, true).to_dial.size(), 1U);
-  EXPECT_TRUE(unmet_.Update({}, now_ms_).unreachable.empty());
+  EXPECT_TRUE(unmet_.Update({}, now_ms_, /*unix_ms=*/0).unreachable.empty());
   EXPECT_TRUE(Read(1, true).unreachable.empty());
 }
 
@@ -48,6 +48,12 @@ TEST_F(UnmetReplicasTest, ACrashEndsTheReportAndARestartGetsNewTime) {
   const UnmetReplicas::Verdict restarted = Read(1, true);
   EXPECT_EQ(restarted.to_dial.size(), 1U);
   EXPECT_TRUE(restarted.unreachable.empty());
+}
+
+TEST_F(UnmetReplicasTest, ARowFromAWrongClockIsDialedOnceItChanges) {
+  row_.last_ping_ms = 4 * kDiscoveryStaleMs;
+  EXPECT_TRUE(Read(1, false).to_dial.empty());
+  EXPECT_EQ(Read(1, true).to_dial.size(), 1U);
 }
 
 }  // namespace
