@@ -90,12 +90,6 @@ class AddressChecker {
         BindFix(code, *endpoint));
   }
 
-  bool HasOutsideContact() const {
-    return std::any_of(
-        gossip_.join.begin(), gossip_.join.end(),
-        [this](const std::string& contact) { return IsOutsideThisMachine(contact, gossip_.bind); });
-  }
-
   // What the others will be told to send to.
   void CheckAdvertise() {
     const bool is_given = !gossip_.advertise.empty();
@@ -116,7 +110,7 @@ class AddressChecker {
         Add(refused ? FindingLevel::kError : FindingLevel::kWarning, key, codes::kAddressUnroutable,
             absl::StrCat(text, " is not routable from other hosts"), fix);
       } else if (IsLoopbackHost(address->host)) {
-        Add(HasOutsideContact() ? FindingLevel::kWarning : FindingLevel::kNote, key,
+        Add(HasOutsideContact(gossip_) ? FindingLevel::kWarning : FindingLevel::kNote, key,
             codes::kAddressLoopback,
             absl::StrCat(text, " is a loopback address, so only nodes on this host can reach it"),
             fix);
@@ -211,6 +205,18 @@ std::vector<ConfigFinding> CheckContactNames(
          absl::StrCat("getent hosts ", address->host)});
   }
   return findings;
+}
+
+bool HasOutsideContact(const Config::Gossip& gossip) {
+  // On a single machine, `sotto join` stores the token's DNS names beside loopback contacts.
+  const bool has_loopback_contact = std::ranges::any_of(gossip.join, [](const auto& contact) {
+    const absl::StatusOr<Endpoint> address = ParseEndpoint(contact);
+    return address.ok() && IsLoopback(*address);
+  });
+  return std::ranges::any_of(gossip.join, [&](const auto& contact) {
+    if (has_loopback_contact && !ParseEndpoint(contact).ok()) return false;
+    return IsOutsideThisMachine(contact, gossip.bind);
+  });
 }
 
 std::vector<ConfigFinding> CheckPlaces(const Config& config, std::optional<uid_t> service) {

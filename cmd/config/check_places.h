@@ -23,6 +23,9 @@ std::vector<ConfigFinding> CheckAddresses(const Config& config,
 std::vector<ConfigFinding> CheckContactNames(
     const Config& config, const std::function<bool(const std::string& host)>& has_address);
 
+// Whether gossip.join names a node on another machine.
+bool HasOutsideContact(const Config::Gossip& gossip);
+
 // State folder, admin socket and its group, log. `service`: whom the daemon runs as, if that is not
 // this user.
 std::vector<ConfigFinding> CheckPlaces(const Config& config, std::optional<uid_t> service);

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/findings/network.h"
 #include "cmd/config/check_config.h"
+#include "cmd/config/check_places.h"
 #include "cmd/config/finding_text.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/endpoint_text.h"
@@ -71,17 +72,7 @@ absl::StatusOr<std::shared_ptr<DaemonLog>> OpenServerLog(const Config& config,
 
 std::vector<HealthNote> CheckAdvertised(const Config& config, const NodeView& view) {
   std::vector<HealthNote> notes;
-  // On a single machine, `sotto join` stores the token's DNS names beside loopback contacts.
-  const bool has_loopback_contact =
-      std::ranges::any_of(config.gossip.join, [](const auto& contact) {
-        const absl::StatusOr<Endpoint> address = ParseEndpoint(contact);
-        return address.ok() && IsLoopback(*address);
-      });
-  const bool has_outside_contact =
-      std::ranges::any_of(config.gossip.join, [&](const auto& contact) {
-        if (has_loopback_contact && !ParseEndpoint(contact).ok()) return false;
-        return IsOutsideThisMachine(contact, config.gossip.bind);
-      });
+  const bool has_outside_contact = HasOutsideContact(config.gossip);
   const bool has_outside_listener =
       std::any_of(view.bound.begin(), view.bound.end(),
                   [](const Endpoint& endpoint) { return !IsLoopback(endpoint); });

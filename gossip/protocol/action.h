@@ -71,7 +71,7 @@ struct StartSync {
   bool by_ids = false;  // we should know most of the other's table
 };
 
-// Send this ping over a stream, beside the indirect probes. An answer goes to HandleStreamAck, a
+// Send this ping over a stream, beside the indirect probes. An answer goes to HandleStreamReply, a
 // stream that this machine did not let out to HandleStreamUnsent; silence needs no report.
 // It is no alternative of Action, because programs built on a release may visit all of those.
 struct SendStreamPing {

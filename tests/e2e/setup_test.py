@@ -31,12 +31,15 @@ class Setup(unittest.TestCase):
         self.assertEqual(contacts, [f"{host}:{cluster.host('a').port}"
                                     for host in ("127.0.0.1", "localhost", "0x7f000001")])
         cluster.run("b", "wait", "--healthy", "--timeout", "60s")
+        self.assertIn(" 0 warnings", cluster.execute([*cluster.argv("b"), "--check"]).stderr)
 
     def test_a_boot_script_works_with_the_groups_next_token(self):
         cluster = self.cluster
         cluster.init("a")
         cluster.join("b", self.group_token("localhost", "localhost"))
         cluster.wait_for_members()
+        self.assertIn("already joined",
+                      cluster.join("b", self.group_token("localhost"), start=False))
         cluster.stop("b")
         self.assertIn("already joined",
                       cluster.join("b", self.group_token("localhost"), start=False))

@@ -98,7 +98,10 @@ bool IsOfOwnCluster(const ConfiguredHost& host, const InviteToken& token,
       code != codes::kTokenUnknown) {
     return false;
   }
-  return KnowsIssuerAddress(host, token);
+  // The members report only IP addresses.
+  const bool knows_name =
+      std::ranges::find_first_of(token.dns_names, host.config.gossip.join) != token.dns_names.end();
+  return knows_name || KnowsIssuerAddress(host, token);
 }
 
 // Everything that can refuse the rejoin, before the daemon stops and the token is used. `refusal`
