@@ -66,9 +66,8 @@ constexpr CodeInfo kRotationPages[] = {
     {"KEY_RETURNS", "A retired or removed key cannot be made active again.",
      "A manual edit or a restored backup put an old key back into the Systems or ClusterKeys "
      "table.",
-     "Write the current key back with `sotto keys verify --repair`, or create a new key with "
-     "`sotto keys rotate`. If all other nodes really use the old key, run `sotto keys import "
-     "--from FILE --replace` on this node."},
+     "Write the current key back with `sotto keys verify --repair`. If all other nodes really use "
+     "the old key, run `sotto keys import --from FILE --replace` on this node."},
     {"KEY_REUSED", "An earlier cluster in this database had the active key.",
      "The new cluster kept the key in the Systems table, because another program may read it. "
      "Hosts "
@@ -111,7 +110,8 @@ constexpr CodeInfo kRotationPages[] = {
     {"KEY_STILL_NEEDED",
      "The key cannot be removed because some members have not switched to a newer key.",
      "Those members were down during the rotation. Without this key, they cannot gossip until "
-     "they get a newer key from the database or from another member.",
+     "they get a newer key from the database or from another member. A shared database keeps the "
+     "key until each of them returns, is forgotten or expires.",
      "Start those members, remove them with `sotto forget NAME`, or lock them out with "
      "--yes-lock-out NAME."},
     {"KEY_TABLE_EMPTY", "The ClusterKeys table has no rows for this cluster yet.",

@@ -102,6 +102,15 @@ std::string ForgetCommandFor(const std::vector<std::string>& names) {
   return absl::StrCat("`sotto forget ", names.size() == 1 ? names.front() : "NAME", "`");
 }
 
+// What ends the wait for those of `names` that are down. Empty if all are live.
+std::string DownHostsAdvice(std::vector<std::string> names,
+                            const std::set<std::string_view>& live) {
+  std::erase_if(names, [&](const std::string& name) { return live.contains(name); });
+  if (names.empty()) return "";
+  return absl::StrCat(". The key stays until each host that is down returns, is forgotten (",
+                      ForgetCommandFor(names), ") or expires");
+}
+
 // CheckShared covers the live members.
 absl::Status CheckLegacy(const std::vector<LivingMember>& living, const StoreSharing& sharing) {
   const std::set<std::string_view> live = LiveNames(living);
@@ -360,10 +369,11 @@ RotationPlan PlanRemoval(const ClusterRows& rows, const std::vector<LivingMember
     plan.generation = overdue->generation;
     plan.why = "its retention time has passed";
   } else if (overdue->retire_at_ms + kRemovalPatienceMs <= now_ms) {
-    plan.blocked = Blocked(codes::kKeyStillNeeded,
-                           absl::StrCat("the old cluster key of generation ", overdue->generation,
-                                        " is kept past its retention time, because ",
-                                        NameList(names), " may still encrypt with it"));
+    plan.blocked =
+        Blocked(codes::kKeyStillNeeded,
+                absl::StrCat("the old cluster key of generation ", overdue->generation,
+                             " is kept past its retention time, because ", NameList(names),
+                             " may still encrypt with it", DownHostsAdvice(names, live)));
   }
   return plan;
 }

@@ -120,6 +120,8 @@ TEST(RotationPlan, RemovesWhatNobodyNeedsAfterItsTime) {
   EXPECT_EQ(plan.step, RotationStep::kNone);
   EXPECT_THAT(plan.blocked, HasCode("KEY_STILL_NEEDED"));
   EXPECT_THAT(std::string(plan.blocked.message()), HasSubstr("c may still encrypt with it"));
+  EXPECT_THAT(std::string(PlanRemoval(rows, {}, kNow + 2 * kDay, {}).blocked.message()),
+              HasSubstr("returns, is forgotten (`sotto forget c`) or expires"));
 }
 
 // z has another store, and counts its keys by itself.
