@@ -59,6 +59,15 @@ void AddVerbs(Verb& root, Context& context) {
   AddForget(root);
   AddEvict(root);
   AddReset(root);
+  group("Manage keys, certificates and backups");
+  AddKeys(root);
+  AddKek(root);
+  AddStore(root);
+  AddCerts(root);
+  AddCa(root);
+  AddIssuerVerbs(root);
+  AddBackup(root);
+  AddRestore(root);
   group("Monitor the cluster");
   AddStatus(root);
   AddMembers(root);
@@ -79,15 +88,6 @@ void AddVerbs(Verb& root, Context& context) {
   AddServices(root);
   AddOwner(root);
   AddRender(root);
-  group("Manage keys, certificates and backups");
-  AddKeys(root);
-  AddKek(root);
-  AddStore(root);
-  AddCerts(root);
-  AddCa(root);
-  AddIssuerVerbs(root);
-  AddBackup(root);
-  AddRestore(root);
   group("Troubleshoot");
   AddDoctor(root);
   AddExplain(root);
@@ -450,7 +450,7 @@ void BuildTree(CLI::App& app, Context& context) {
   app.set_help_flag();
   Verb root(&app, &context);
   root.Example("sotto init edge", "Create a cluster named edge on this host")
-      .Example("sotto status", "Show the health of this node");
+      .Example("sotto keys rotate", "Replace the cluster key without downtime");
   AddGlobalFlags(root, &context.flags());
   AddVerbs(root, context);
 }

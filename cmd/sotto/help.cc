@@ -2,9 +2,10 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <sstream>
 #include <utility>
 #include <vector>
+
+#include "cmd/sotto/output/width.h"
 
 namespace sotto::cli {
 namespace {
@@ -14,20 +15,6 @@ using Rows = std::vector<std::pair<std::string, std::string>>;
 constexpr size_t kColumns = 100;
 // A longer name goes on a line of its own, above its description.
 constexpr size_t kNameColumnsMax = 30;
-
-// Appends `text` after `start`. Continuation lines are indented to the width of `start`.
-void AppendWrapped(const std::string& start, const std::string& text, std::string* out) {
-  std::string line = start;
-  std::istringstream words(text);
-  for (std::string word; words >> word;) {
-    if (line.size() > start.size() && line.size() + 1 + word.size() > kColumns) {
-      *out += line + "\n";
-      line.assign(start.size(), ' ');
-    }
-    line += (line.size() > start.size() ? " " : "") + word;
-  }
-  *out += line + "\n";
-}
 
 size_t NameColumnsOf(const Rows& rows) {
   size_t width = 0;
@@ -41,7 +28,7 @@ void AppendRow(const std::string& name, const std::string& text, size_t width, s
   std::string start = "  " + name;
   if (name.size() > width) *out += std::exchange(start, "") + "\n";
   start.resize(width + 4, ' ');
-  AppendWrapped(start, text, out);
+  *out += WrapWords(start, text, kColumns);
 }
 
 void AppendRows(const std::string& title, const Rows& rows, std::string* out) {
@@ -124,12 +111,12 @@ std::string HelpOf(const CLI::App& app, const Context& context) {
     usage.replace(at, 8, " [COMMAND]");
   }
   std::string out = "Usage: " + usage + "\n\n";
-  AppendWrapped("", app.get_description(), &out);
+  out += WrapWords("", app.get_description(), kColumns);
   // The list of all commands has no room for the details. The man page has them.
   if (const std::string details = app.get_footer();
       !details.empty() && app.get_parent() != nullptr) {
     out += "\n";
-    AppendWrapped("", details, &out);
+    out += WrapWords("", details, kColumns);
   }
   AppendCommands(app, &out);
   Rows arguments, options;

@@ -76,6 +76,7 @@ class SystemsRowTest(unittest.TestCase):
             cluster = self.init(name)
             self.assertEqual(self.rows(), {SHARED: self.active(name)})
             self.assertNotEqual(self.active(name), former)
+            self.assertNotIn("existing key", self.output)
             self.rotate(name=name)
             self.expect_notes(cluster)
             self.reset(cluster)
@@ -96,6 +97,7 @@ class SystemsRowTest(unittest.TestCase):
             cluster = self.init()
             self.assertEqual((self.active(), self.rows()[row]), (key, key))
             self.assertEqual(OWN in self.output, row == OWN)
+            self.assertIn("Using the existing key", self.output)
             self.reset(cluster)
 
     def test_another_programs_key_is_adopted_and_noted_until_a_rotation(self):
@@ -110,6 +112,19 @@ class SystemsRowTest(unittest.TestCase):
             self.expect_notes(cluster, "KEY_REUSED")
         self.rotate()
         self.expect_notes(cluster)
+
+    def test_another_programs_key_causes_a_warning_and_blocks_nothing(self):
+        self.write("Version")
+        cluster = self.init()
+        key = cluster.data("a", "keys", "status")["active"]["id"]
+        self.assertIn(f"existing key {key} (AES-192-GCM)", self.output)
+        self.assertIn(f"{key} (generation 1), AES-192-GCM", cluster.run("a", "keys", "status"))
+        for words in (["status"], ["rotate", "--dry-run"], ["rotate"]):
+            output = cluster.run("a", "keys", *words, with_stderr=True)
+            self.assertEqual(output.count("Restart that program"), 1)
+            self.assertNotIn("blocked", output)
+        self.assertEqual(len(output.splitlines()), 7)
+        self.assertIn("(1d)", output)
 
     def test_another_programs_table_also_protects_the_key(self):
         self.sql("CREATE TABLE Posts (Id INT)")

@@ -3,6 +3,7 @@
 #include <wchar.h>
 
 #include <cwchar>
+#include <sstream>
 
 #include "gossip/base/escape.h"
 
@@ -75,6 +76,20 @@ std::string CutToWidth(std::string_view text, size_t columns) {
     end += letter.bytes;
   }
   return std::string(text.substr(0, end));
+}
+
+std::string WrapWords(const std::string& start, const std::string& text, size_t columns) {
+  if (columns == 0) return start + text + "\n";
+  std::string out, line = start;
+  std::istringstream words(text);
+  for (std::string word; words >> word;) {
+    if (line.size() > start.size() && line.size() + 1 + word.size() > columns) {
+      out += line + "\n";
+      line.assign(start.size(), ' ');
+    }
+    line += (line.size() > start.size() ? " " : "") + word;
+  }
+  return out + line + "\n";
 }
 
 }  // namespace sotto::cli

@@ -35,6 +35,10 @@ std::string Measurable(std::string_view text);
 // As much of `text` as fits `columns`; no letter is cut in two.
 std::string CutToWidth(std::string_view text, size_t columns);
 
+// `start` and `text` as complete lines of at most `columns` bytes, indented like the end of
+// `start`. A longer word is not split. With 0 columns, the result is one line.
+std::string WrapWords(const std::string& start, const std::string& text, size_t columns);
+
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_OUTPUT_WIDTH_H_

@@ -40,6 +40,15 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response) {
   return {response.data, response.observer, response.as_of};
 }
 
+std::vector<std::string> DownHostsKeeping(const KeyStatus& status, uint64_t generation) {
+  std::vector<std::string> names;
+  for (const KeyHolder& member : status.members) {
+    if (!member.living && member.in_store && NeedsKey(member, generation))
+      names.push_back(member.name);
+  }
+  return names;
+}
+
 std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status) {
   std::vector<std::string> names;
   for (const KeyHolder& member : status.members) {

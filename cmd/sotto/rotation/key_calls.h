@@ -42,6 +42,10 @@ KeyStatus ReadKeyStatus(const api::Response<api::KeyStatus>& response);
 // The live members that --retire-after does not reach, because they or the daemon are too old.
 std::vector<std::string> MembersWithOwnRetention(const KeyStatus& status);
 
+// The hosts that are down and keep `generation` accepted past its time, because their rows in the
+// daemon's database name no newer key.
+std::vector<std::string> DownHostsKeeping(const KeyStatus& status, uint64_t generation);
+
 class KeyCalls {
  public:
   virtual ~KeyCalls() = default;

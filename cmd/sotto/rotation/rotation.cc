@@ -21,6 +21,12 @@ bool IsThere(const KeyHolder& member, Step step, uint64_t generation) {
   return has.value_or(0) >= generation;
 }
 
+// The two ends of a retention time are recorded moments apart. A day must not read "23h 59m".
+int64_t RoundedSeconds(int64_t ms) {
+  const int64_t unit_s = ms < 590'000 ? 1 : 60;
+  return (std::max<int64_t>(ms, 0) + unit_s * 500) / (unit_s * 1000) * unit_s;
+}
+
 const absl::Status& StatusOf(const absl::Status& status) { return status; }
 template <typename T>
 const absl::Status& StatusOf(const absl::StatusOr<T>& result) {
@@ -85,6 +91,17 @@ RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generat
   return progress;
 }
 
+std::string RotationWarning(const KeyStatus& status, const RotationOrder& order) {
+  std::string text;
+  if (!status.remark.message.empty()) text = status.remark.code + ": " + status.remark.message;
+  if (!status.security || order.after_eviction) return text;
+  for (const api::Requirement& unmet : status.security->unmet) {
+    if (unmet.code != codes::kStoreExposed) continue;
+    text += (text.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
+  }
+  return text;
+}
+
 Rotation::Rotation(KeyCalls* calls, Pause* pause, RotationView* view, RotationOrder order)
     : calls_(calls), pause_(pause), view_(view), order_(std::move(order)) {}
 
@@ -130,12 +147,7 @@ bool Rotation::Open() {
   status_ = *std::move(first);
   record_.cluster = status_.cluster;
   record_.retire_after_s = order_.retire_after_s.value_or(status_.retire_after_s);
-  if (!status_.remark.message.empty())
-    record_.remark = status_.remark.code + ": " + status_.remark.message;
-  for (const auto& unmet : status_.security.value_or(KeySecurity()).unmet) {
-    if (unmet.code != codes::kStoreExposed || order_.after_eviction) continue;
-    record_.remark += (record_.remark.empty() ? "" : ". ") + unmet.code + ": " + unmet.message;
-  }
+  record_.remark = RotationWarning(status_, order_);
   CountDrops();
   // --yes-lock-out may name a host that only other members know. A wrong name locks out nobody.
   const absl::Status named = CheckNames(status_, "--skip", order_.skip);
@@ -226,8 +238,8 @@ bool Rotation::Spread() {
     if (!activated && status_.store.ok && status_.next.generation != record_.to.generation) {
       return Stop(RotationEnd::kFailed,
                   CodedError(absl::StatusCode::kFailedPrecondition, codes::kKeyState,
-                             "generation " + std::to_string(record_.to.generation) +
-                                 " of the cluster key is no longer waiting for activation. It was "
+                             "key " + record_.to.id +
+                                 " is no longer waiting for activation. It was "
                                  "removed, or replaced by another key"));
     }
     const double activation_began = pause_->Now();
@@ -278,8 +290,9 @@ bool Rotation::Retire() {
     if (old.key.generation != record_.from.generation) continue;
     record_.retire_at = old.retire_at;
     const auto from = ParseUtc(status_.active.activated_at), to = ParseUtc(old.retire_at);
-    if (from && to) record_.retire_after_s = std::max<int64_t>(*to - *from, 0) / 1000;
+    if (from && to) record_.retire_after_s = RoundedSeconds(*to - *from);
   }
+  record_.is_old_key_kept = !DownHostsKeeping(status_, record_.from.generation).empty();
   if (order_.now && status_.security) {
     if (!AwaitDestruction()) return false;
   } else if (order_.now && record_.from.generation != 0) {

@@ -54,6 +54,9 @@ struct RotationProgress {
 RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generation,
                             const std::vector<std::string>& skip);
 
+// What the operator must know before the key changes: "CODE: …", or empty.
+std::string RotationWarning(const KeyStatus& status, const RotationOrder& order);
+
 enum class RotationEnd { kDone, kStalled, kInterrupted, kFailed };
 
 // All that is known of the rotation, as it goes on and when it has ended.
@@ -72,6 +75,7 @@ struct RotationRecord {
   Step step = Step::kPrepare;
   std::string retire_at;  // of the old key, UTC; or empty
   int64_t retire_after_s = 0;
+  bool is_old_key_kept = false;            // past `retire_at`, for a host that is down
   std::vector<std::string> own_retention;  // the members that ignore --retire-after
   RotationProgress progress;               // of the last look
   // Frames that members dropped for key reasons meanwhile, and how many members told.

@@ -24,8 +24,6 @@ constexpr double kFreshS = 3;     // what is known is as good as said now
 
 std::string Number(uint64_t number) { return std::to_string(number); }
 
-std::string Generation(const KeyName& key) { return "generation " + Number(key.generation); }
-
 std::vector<std::string> NamesOf(const std::vector<const NodeProgress*>& nodes) {
   std::vector<std::string> names;
   for (const NodeProgress* node : nodes) names.push_back(node->member.name);
@@ -47,13 +45,6 @@ std::string AgeText(const KeyHolder& member) {
   return member.seen_s ? HumanDuration(*member.seen_s) : std::string();
 }
 
-// "down (dead), keys as of 2h ago". The host can have run long after its last report on its keys.
-std::string DownText(const KeyHolder& member) {
-  const std::string down = member.state.empty() ? "down" : "down (" + member.state + ")";
-  const std::string age = AgeText(member);
-  return age.empty() ? down : down + ", keys as of " + age + " ago";
-}
-
 // How a host that is down gets the key.
 std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
   if (member.held.value_or(0) >= record.to.generation) return "already has the new key";
@@ -64,6 +55,18 @@ std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
   }
   if (!record.kek.empty()) return "gets the new key from any member when it returns";
   return "gets the new key when it returns, unless it was locked out earlier";
+}
+
+// "5 undecryptable frames dropped (5 of 6 members reported)".
+std::string DropsText(const RotationRecord& record) {
+  if (record.key_drops_members == 0) return "no member reported its undecryptable frames";
+  const size_t known = std::max(record.progress.nodes.size(), record.key_drops_members);
+  std::string text = HumanCount(record.key_drops) + " undecryptable" +
+                     (record.key_drops == 1 ? " frame" : " frames") + " dropped";
+  if (record.key_drops_members < known) {
+    text += " (" + Number(record.key_drops_members) + " of " + Number(known) + " members reported)";
+  }
+  return text;
 }
 
 // A page's sentence, in the middle of another.
@@ -104,7 +107,7 @@ std::string CauseText(const KeyHolder& member, Step step) {
 
 std::string ActiveStateText(const RotationRecord& record) {
   const RotationProgress& progress = record.progress;
-  std::string text = Generation(record.to) + " is ACTIVE";
+  std::string text = "key " + record.to.id + " is ACTIVE";
   if (progress.step == Step::kActivate && !progress.nodes.empty()) {
     text += ". " + Number(progress.living_reached) + " of " +
             Plural(progress.living, "live member") +
@@ -112,8 +115,9 @@ std::string ActiveStateText(const RotationRecord& record) {
   }
   if (record.from.generation == 0) return text;
   if (record.is_leak_recorded) return text + ". The members still accept the leaked keys";
-  return text + ". The members still accept " + Generation(record.from) +
-         (record.retire_at.empty() ? "" : " until " + MinuteText(record.retire_at) + " UTC");
+  return text + ". The members still accept " + record.from.id +
+         (record.retire_at.empty() ? ""
+                                   : " until at least " + MinuteText(record.retire_at) + " UTC");
 }
 
 // Which key the cluster uses after a rotation that did not finish.
@@ -128,11 +132,11 @@ std::string StateText(const RotationRecord& record, const RotationOrder& order) 
            (record.automatic ? ". The members replace it as soon as they can" : "");
   }
   if (record.activated) return ActiveStateText(record);
-  const std::string to = Generation(record.to), code = ErrorCode(record.status);
+  const std::string to = record.to.id, code = ErrorCode(record.status);
   if (record.step == Step::kActivate && code.starts_with("DAEMON_")) {
     return "every live member has " + to + ", but sottod did not confirm that it activated the key";
   }
-  std::string text = "the active key is still " + Generation(record.from);
+  std::string text = "the active key is still " + record.from.id;
   if (order.now) text += ", which has leaked";
   if (order.after_eviction) text += ", which the evicted host may have";
   if (code == codes::kKeyState) return text;
@@ -157,7 +161,7 @@ std::string ResumeText(const RotationRecord& record, const RotationOrder& order)
     return "run " + CommandText(order) + " again to confirm that the old keys are destroyed";
   }
   if (record.activated && order.now) {
-    return "run `sotto keys remove " + Number(record.from.generation) + "` to destroy the old key";
+    return "run `sotto keys remove " + record.from.id + "` to destroy the old key";
   }
   // After the activation, another `keys rotate` could create one more key. Before it, only the
   // command applies --skip and --retire-after.
@@ -245,8 +249,9 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   Complaint complaint;
   complaint.exit = kExitPartial;
   complaint.code = spread ? codes::kKeySpreadStalled : codes::kKeySealStalled;
-  complaint.message = who + " did not confirm " + (spread ? "receiving " : "encrypting with ") +
-                      Generation(record.to) + " within " + limit;
+  complaint.message = who + " did not confirm " +
+                      (spread ? "receiving key " : "encrypting with key ") + record.to.id +
+                      " within " + limit;
   AddCauses(record, waiting, &complaint);
   complaint.Add("state", StateText(record, order));
   complaint.Add("do", FixText(waiting) + ", then " + ResumeText(record, order));
@@ -258,7 +263,7 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
 Complaint NotDestroyedComplaint(const RotationRecord& record, const RotationOrder& order) {
   const KeySecurity& security = record.security;
   Complaint complaint{kExitPartial, codes::kKeyNotDestroyed, "", {}};
-  const std::string state = Generation(record.to) + " is ACTIVE. ";
+  const std::string state = "key " + record.to.id + " is ACTIVE. ";
   if (record.end == RotationEnd::kFailed) {
     RotationOrder forced = order;
     forced.lock_out.insert(forced.lock_out.end(), security.needing.begin(), security.needing.end());
@@ -307,8 +312,7 @@ Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder
   }
   complaint.Add("do", ResumeText(record, order));
   if (record.step == Step::kSpread && !record.activated && !order.now && !order.after_eviction) {
-    complaint.Add("do", "or run `sotto keys remove " + Number(record.to.generation) +
-                            "` to abandon the new key");
+    complaint.Add("do", "or run `sotto keys remove " + record.to.id + "` to abandon the new key");
   }
   return complaint;
 }
@@ -326,7 +330,7 @@ void AddRemovalAdvice(const RotationRecord& record, Complaint* complaint) {
       needy.push_back(node.member.name);
     }
   }
-  const std::string remove = "`sotto keys remove " + Number(record.from.generation);
+  const std::string remove = "`sotto keys remove " + record.from.id;
   complaint->Add("do", "start or repair " + (needy.empty() ? "those members" : JoinNames(needy)) +
                            ", then run " + remove + "`");
   if (needy.size() != 1) return;
@@ -376,8 +380,14 @@ std::string_view NameOf(Step step) {
   return "";
 }
 
+std::string HeadOf(Step step) {
+  std::string head = " " + NumberText(step) + " " + std::string(NameOf(step));
+  head.resize(15, ' ');
+  return head;
+}
+
 std::string KeyText(const KeyName& key) {
-  return Generation(key) + " (fingerprint " + key.id + ")";
+  return key.id + " (generation " + Number(key.generation) + ")";
 }
 
 std::string MinuteText(const std::string& utc) {
@@ -392,23 +402,13 @@ std::string StandText(const KeyHolder& member, Step step) {
   const std::optional<uint64_t>& has = seal ? member.sealing : member.held;
   const std::string age = AgeText(member);
   if (!has) return "alive but has not reported its keys";
-  return std::string("alive but ") + (seal ? "still encrypts with" : "has only") + " generation " +
-         Number(*has) + (age.empty() || *member.seen_s < kFreshS ? "" : " as of " + age + " ago");
+  return std::string("alive but ") +
+         (seal ? "still encrypts with an old key" : "lacks the new key") +
+         (age.empty() || *member.seen_s < kFreshS ? "" : " as of " + age + " ago");
 }
 
-std::string NodeText(const NodeProgress& node, const RotationRecord& record) {
-  switch (node.kind) {
-    case Kind::kOk:
-      return "ok " + HumanDuration(node.seconds);
-    case Kind::kWaiting:
-      return "waiting " + HumanDuration(node.seconds) + "   " +
-             StandText(node.member, record.progress.step);
-    case Kind::kSkipped:
-      return "skipped   " + StandText(node.member, record.progress.step);
-    case Kind::kAbsent:
-      return DownText(node.member) + "   " + NeedText(node.member, record);
-  }
-  return "";
+std::string WaitingText(const KeyHolder& member, Step step) {
+  return "waiting for " + member.name + ", which is " + StandText(member, step);
 }
 
 std::string ReachedText(const RotationProgress& progress) {
@@ -422,27 +422,15 @@ std::string ReachedText(const RotationProgress& progress) {
 
 std::string BeginText(const RotationRecord& record) {
   std::string text = "Rotating the key of " + record.cluster;
-  if (record.from.generation != 0) text += " from " + KeyText(record.from);
-  text += " to " + KeyText(record.to) + ". ";
-  text += record.automatic ? "The members finish the rotation even if you interrupt this command."
-                           : "If you interrupt this command before step 3/4, run it again.";
-  return record.remark.empty() ? text : text + " Warning: " + record.remark;
-}
-
-std::string DropsText(const RotationRecord& record) {
-  if (record.key_drops_members == 0) return "no member reported its undecryptable frames";
-  const size_t known = std::max(record.progress.nodes.size(), record.key_drops_members);
-  std::string text = HumanCount(record.key_drops) + " undecryptable" +
-                     (record.key_drops == 1 ? " frame" : " frames") + " dropped";
-  if (record.key_drops_members < known) {
-    text += " (" + Number(record.key_drops_members) + " of " + Number(known) + " members reported)";
-  }
-  return text;
+  if (record.from.generation != 0) text += " from " + record.from.id;
+  text += " to " + record.to.id + ".";
+  if (record.automatic) return text;
+  return text + " If you interrupt this command before step 3/4, run it again.";
 }
 
 std::string StepText(Step step, const RotationRecord& record) {
   const RotationProgress& progress = record.progress;
-  const std::string to = Generation(record.to), from = Generation(record.from);
+  const std::string to = record.to.id, from = record.from.id;
   if (step == Step::kPrepare) {
     const std::string kek = record.kek.empty() ? "" : ", encrypted with KEK " + record.kek;
     return (record.resumed ? "new key already stored" : "new key stored") + kek;
@@ -451,11 +439,12 @@ std::string StepText(Step step, const RotationRecord& record) {
     if (record.from.generation == 0) return "there is no older key to retire";
     if (record.removed && record.is_leak_recorded) return "all older keys are destroyed";
     if (record.removed) return from + " is removed";
+    const char* const kept = record.is_old_key_kept ? kKeptForDownHosts : "";
     if (record.retire_at.empty() || record.retire_after_s == 0) {
-      return from + " will be removed as soon as no member needs it";
+      return "members accept " + from + " while a live member needs it" + kept;
     }
     return "members accept " + from + " until " + MinuteText(record.retire_at) + " UTC (" +
-           HumanDuration(static_cast<double>(record.retire_after_s)) + "), then remove it";
+           HumanDuration(static_cast<double>(record.retire_after_s)) + ")" + kept;
   }
   const bool is_one = progress.living == 1;
   std::string text =
@@ -469,6 +458,8 @@ std::string StepText(Step step, const RotationRecord& record) {
   const size_t down = progress.Of(Kind::kAbsent).size();
   if (skipped > 0) text += ", " + Number(skipped) + " skipped";
   if (down > 0 && step == Step::kSpread) text += ", " + Number(down) + " down";
+  const bool is_lossless = record.key_drops == 0 && record.key_drops_members > 0;
+  if (step == Step::kActivate && !is_lossless) text += "; " + DropsText(record);
   return text;
 }
 
@@ -478,14 +469,20 @@ std::string OwnRetentionText(const std::vector<std::string>& names) {
          "hosts run 0.6.0 or later.";
 }
 
-std::string DoneText(const RotationRecord& record) {
-  std::string text = "Done in " + HumanDuration(record.seconds) + ".";
+std::string DownHostsText(const RotationRecord& record) {
+  std::string text;
   for (const auto& [need, names] :
        Grouped(record.progress.Of(Kind::kAbsent),
                [&](const NodeProgress& node) { return NeedText(node.member, record); })) {
-    text += " " + JoinNames(names) + Is(names.size()) + "down. ";
+    text += (text.empty() ? "" : " ") + JoinNames(names) + Is(names.size()) + "down. ";
     text += (names.size() == 1 ? "It " : "Each ") + need + ".";
   }
+  return text;
+}
+
+std::string DoneText(const RotationRecord& record) {
+  std::string text = "Done in " + HumanDuration(record.seconds) + ".";
+  if (const std::string down = DownHostsText(record); !down.empty()) text += " " + down;
   if (record.removed && record.is_leak_recorded) {
     text += " A host that the cluster no longer knows cannot return with an old key.";
   }
@@ -496,9 +493,9 @@ std::string DoneText(const RotationRecord& record) {
             (names.size() == 1 ? " was skipped. It is " : " were skipped. Each is ") + stand + ".";
   }
   if (!record.progress.Of(Kind::kSkipped).empty()) {
-    text += record.removed ? " A skipped member is locked out until it has the new key."
-                           : " A skipped member needs the new key before " +
-                                 Generation(record.from) + " is removed.";
+    text += record.removed
+                ? " A skipped member is locked out until it has the new key."
+                : " A skipped member needs the new key before " + record.from.id + " is removed.";
   }
   return text;
 }

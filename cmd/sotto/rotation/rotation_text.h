@@ -15,25 +15,31 @@ namespace sotto::cli {
 std::string NumberText(Step step);
 // "spread".
 std::string_view NameOf(Step step);
-// "generation 12 (fingerprint 9f3c-21aa)".
+// " 2/4 spread    ", with the same width for each step.
+std::string HeadOf(Step step);
+// "9f3c-21aa (generation 12)".
 std::string KeyText(const KeyName& key);
 // "2026-11-22T14:03:00.000Z" as "2026-11-22 14:03"; what is no time, as it is.
 std::string MinuteText(const std::string& utc);
 
 // What is known of a member that is not through: "alive but reports KEK_MISSING".
 std::string StandText(const KeyHolder& member, Step step);
-// "ok 0.1s", "waiting 9s   alive but has only generation 12".
-std::string NodeText(const NodeProgress& node, const RotationRecord& record);
+// "waiting for gw-3, which is alive but reports KEK_MISSING".
+std::string WaitingText(const KeyHolder& member, Step step);
 // "4 of 6 known members have the new key".
 std::string ReachedText(const RotationProgress& progress);
 
-// "Rotating the key of edge-prod from generation 12 (fingerprint 9f3c-21aa) to …"
+// "Rotating the key of edge-prod from 9f3c-21aa to 41d0-77be."
 std::string BeginText(const RotationRecord& record);
 // "5 of 5 live members have the new key, 1 down".
 std::string StepText(Step step, const RotationRecord& record);
-// "0 undecryptable frames dropped (5 of 6 members reported)".
-std::string DropsText(const RotationRecord& record);
+// Follows an old key's retention time if there are DownHostsKeeping it.
+inline constexpr char kKeptForDownHosts[] =
+    ". After that, the key stays until each host that is down returns, is forgotten (`sotto "
+    "forget`) or expires";
 
+// "gw-6 is down. It gets the new key when …"; empty if no host that lacks the key is down.
+std::string DownHostsText(const RotationRecord& record);
 // "Done in 12s. gw-6 is down. …"
 std::string DoneText(const RotationRecord& record);
 // The warning about MembersWithOwnRetention.

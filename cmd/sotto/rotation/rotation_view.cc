@@ -5,6 +5,7 @@
 #include <cmath>
 #include <map>
 #include <ostream>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,84 +24,103 @@ namespace json = boost::json;
 using Kind = NodeProgress::Kind;
 
 constexpr size_t kBarCells = 20;
-constexpr size_t kHeadColumns = 15;  // " 2/4 spread    "
-constexpr size_t kDoneColumn = 69;
 // The block must not be higher than the terminal, or it could not be drawn over.
-constexpr size_t kOkLinesMax = 4;
-constexpr size_t kOtherLinesMax = 10;
+constexpr size_t kWaitingLinesMax = 10;
+constexpr double kSlowMemberS = 5;
 const char* const kIndent = "       ";
-
-std::string Padded(std::string text, size_t columns) {
-  if (text.size() < columns) text.resize(columns, ' ');
-  return text;
-}
-
-std::string HeadOf(Step step) {
-  return Padded(" " + NumberText(step) + " " + std::string(NameOf(step)), kHeadColumns);
-}
 
 std::string BarOf(size_t part, size_t whole) {
   const size_t full = whole == 0 ? 0 : part * kBarCells / whole;
   return "[" + std::string(full, '#') + std::string(kBarCells - full, '.') + "] ";
 }
 
-// The end of a step: " 2/4 spread    5 of 5 live members have the new key      done 11s".
-std::string DoneLine(Step step, double seconds, const RotationRecord& record) {
-  std::string line = HeadOf(step) + StepText(step, record);
-  if (step == Step::kRetire && !record.removed) return line;
-  line = Padded(line + "  ", kDoneColumn) + "done " + HumanDuration(seconds);
-  if (step == Step::kActivate) line += "   " + DropsText(record);
-  return line;
+// The members that delay the step because they are slow or failing.
+std::vector<const NodeProgress*> DelayingMembers(const RotationProgress& progress) {
+  std::vector<const NodeProgress*> nodes = progress.Of(Kind::kWaiting);
+  std::erase_if(nodes, [](const NodeProgress* node) {
+    return node->seconds < kSlowMemberS && node->member.trouble.empty() &&
+           node->member.state != "suspect";
+  });
+  return nodes;
 }
 
-class TerminalView final : public RotationView {
+// What the terminal and the plain view have in common.
+class TextView : public RotationView {
  public:
-  explicit TerminalView(Context& context) : context_(context) {}
+  void Begin(const RotationRecord& record) override {
+    Print("", BeginText(record));
+    if (!record.remark.empty()) Print("Warning: ", record.remark);
+  }
 
-  void Begin(const RotationRecord& record) override { Print(BeginText(record)); }
+  // After a success, DoneText names the hosts that are down.
+  void End(const RotationRecord& record) override {
+    const std::string down = DownHostsText(record);
+    if (record.end != RotationEnd::kDone && !down.empty()) Print("", down);
+  }
+
+ protected:
+  explicit TextView(Context& context) : context_(context) {}
+
+  Context& context() const { return context_; }
+
+  void Print(const std::string& head, const std::string& text, size_t columns = 0) {
+    context_.err() << WrapWords(head, Escape(text), columns) << std::flush;
+  }
+
+ private:
+  Context& context_;
+};
+
+class TerminalView final : public TextView {
+ public:
+  explicit TerminalView(Context& context) : TextView(context) {}
+
+  void Begin(const RotationRecord& record) override {
+    Erase();
+    TextView::Begin(record);
+  }
 
   void Look(const RotationRecord& record) override {
     Erase();
     std::vector<std::string> lines = {BarLine(record)};
-    AppendOk(record, &lines);
-    // AppendOthers lists the waiting members first.
-    const size_t waiting_begin = lines.size();
-    const size_t waiting_end = waiting_begin + record.progress.Of(Kind::kWaiting).size();
-    AppendOthers(record, &lines);
+    for (const NodeProgress* node : DelayingMembers(record.progress)) {
+      lines.push_back(kIndent + WaitingText(node->member, record.progress.step));
+    }
+    if (lines.size() > kWaitingLinesMax + 1) {
+      const size_t rest = lines.size() - kWaitingLinesMax;
+      lines.resize(kWaitingLinesMax);
+      lines.push_back(kIndent + std::string("and ") + std::to_string(rest) + " more");
+    }
     for (size_t i = 0; i < lines.size(); ++i) {
-      const bool waits = i >= waiting_begin && i < waiting_end;
       std::string line = CutToWidth(Escape(lines[i]), Columns());
-      if (waits && context_.color_err()) line = "\x1b[33m" + line + "\x1b[0m";
-      context_.err() << line << '\n';
+      if (i > 0 && context().color_err()) line = "\x1b[33m" + line + "\x1b[0m";
+      context().err() << line << '\n';
     }
     lines_ = lines.size();
-    context_.err().flush();
+    context().err().flush();
   }
 
-  void StepDone(Step step, double seconds, const RotationRecord& record) override {
+  void StepDone(Step step, double, const RotationRecord& record) override {
     Erase();
-    Print(DoneLine(step, seconds, record));
+    Print(HeadOf(step), StepText(step, record), Columns());
   }
 
   // What stays of a block is its bar: the complaint that follows has the members.
   void End(const RotationRecord& record) override {
-    if (lines_ == 0) return;
-    Erase();
-    Print(BarLine(record));
+    if (lines_ > 0) {
+      Erase();
+      Print("", BarLine(record));
+    }
+    TextView::End(record);
   }
 
  private:
   size_t Columns() const {
-    return static_cast<size_t>(std::max(context_.streams().columns - 1, 20));
-  }
-
-  void Print(const std::string& line) {
-    context_.err() << Escape(line) << '\n';
-    context_.err().flush();
+    return static_cast<size_t>(std::max(context().streams().columns - 1, 20));
   }
 
   void Erase() {
-    if (lines_ > 0) context_.err() << "\x1b[" << lines_ << "A\r\x1b[J";
+    if (lines_ > 0) context().err() << "\x1b[" << lines_ << "A\r\x1b[J";
     lines_ = 0;
   }
 
@@ -110,41 +130,6 @@ class TerminalView final : public RotationView {
            ReachedText(progress);
   }
 
-  void AppendOk(const RotationRecord& record, std::vector<std::string>* lines) const {
-    std::string line = kIndent;
-    size_t count = 0;
-    const auto nodes = record.progress.Of(Kind::kOk);
-    for (size_t i = 0; i < nodes.size(); ++i) {
-      const std::string text = nodes[i]->member.name + "  " + NodeText(*nodes[i], record);
-      const bool starts = line == kIndent;
-      if (!starts && line.size() + 3 + text.size() > Columns()) {
-        if (++count == kOkLinesMax) {
-          line = kIndent + std::string("and ") + std::to_string(nodes.size() - i) + " more";
-          break;
-        }
-        lines->push_back(std::exchange(line, kIndent));
-      }
-      line += (line == kIndent ? "" : "   ") + text;
-    }
-    if (line != kIndent) lines->push_back(line);
-  }
-
-  static void AppendOthers(const RotationRecord& record, std::vector<std::string>* lines) {
-    std::vector<std::string> others;
-    for (const Kind kind : {Kind::kWaiting, Kind::kSkipped, Kind::kAbsent}) {
-      for (const NodeProgress* node : record.progress.Of(kind)) {
-        others.push_back(kIndent + node->member.name + "  " + NodeText(*node, record));
-      }
-    }
-    if (others.size() > kOtherLinesMax) {
-      const size_t rest = others.size() - kOtherLinesMax + 1;
-      others.resize(kOtherLinesMax - 1);
-      others.push_back(kIndent + std::string("and ") + std::to_string(rest) + " more");
-    }
-    lines->insert(lines->end(), others.begin(), others.end());
-  }
-
-  Context& context_;
   size_t lines_ = 0;  // of the block that stands
 };
 
@@ -185,33 +170,26 @@ class Changes {
   std::map<std::string, std::string> said_;
 };
 
-class LinesView final : public RotationView {
+class LinesView final : public TextView {
  public:
-  explicit LinesView(Context& context) : context_(context) {}
+  explicit LinesView(Context& context) : TextView(context) {}
 
-  void Begin(const RotationRecord& record) override { Print(BeginText(record)); }
   void Look(const RotationRecord& record) override {
-    for (const NodeProgress* node : changes_.Of(record)) {
-      Print(NumberText(record.progress.step) + " " + std::string(NameOf(record.progress.step)) +
-            ": " + node->member.name + "  " + NodeText(*node, record));
+    const Step step = record.progress.step;
+    for (const NodeProgress* node : DelayingMembers(record.progress)) {
+      if (named_.insert(node->member.name).second) PrintStep(step, WaitingText(node->member, step));
     }
   }
-  void StepDone(Step step, double seconds, const RotationRecord& record) override {
-    std::string line = NumberText(step) + " " + std::string(NameOf(step)) + ": " +
-                       StepText(step, record) + "; done " + HumanDuration(seconds);
-    if (step == Step::kActivate) line += ", " + DropsText(record);
-    Print(line);
+  void StepDone(Step step, double, const RotationRecord& record) override {
+    PrintStep(step, StepText(step, record));
   }
-  void End(const RotationRecord&) override {}
 
  private:
-  void Print(const std::string& line) {
-    context_.err() << Escape(line) << '\n';
-    context_.err().flush();
+  void PrintStep(Step step, const std::string& text) {
+    Print(NumberText(step) + " " + std::string(NameOf(step)) + ": ", text);
   }
 
-  Context& context_;
-  Changes changes_;
+  std::set<std::string> named_;
 };
 
 json::value TextOrNull(const std::string& text) {

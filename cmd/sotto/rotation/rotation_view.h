@@ -1,5 +1,5 @@
 // How a rotation shows itself on err(), by --progress: a block that redraws on a terminal, one line
-// for each change elsewhere, JSON lines for programs, or nothing.
+// for each step elsewhere, JSON lines for programs, or nothing.
 #ifndef SOTTO_CMD_SOTTO_ROTATION_ROTATION_VIEW_H_
 #define SOTTO_CMD_SOTTO_ROTATION_ROTATION_VIEW_H_
 

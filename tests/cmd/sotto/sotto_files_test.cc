@@ -210,7 +210,8 @@ TEST_F(Files, ThePreparedKeyLiesBesideTheOneInUse) {
   ASSERT_EQ(RunSotto({"--config", Config(), "keys", "import", "--from", Key()}).exit, 0);
   const RunResult first = RunSotto(import);
   ASSERT_EQ(first.exit, 0) << first.err;
-  EXPECT_TRUE(Has(first.err, "sotto keys activate 2")) << first.err;
+  EXPECT_TRUE(Has(first.err, "Run `sotto keys rotate` on this host")) << first.err;
+  EXPECT_FALSE(Has(first.err, "every host")) << first.err;
   const auto data = DataOf(first);
   EXPECT_EQ(data.at("generation").to_number<int>(), 2);
   EXPECT_EQ(data.at("state").as_string(), "prepared");

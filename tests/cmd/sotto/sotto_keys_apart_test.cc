@@ -147,11 +147,21 @@ TEST_F(KeysApart, StatusComparesSeparateDatabasesByFingerprint) {
                  StatusApart({.gw3_held = nullptr, .gw2_held_id = "41d0-77be", .gw3_held_id = ""}));
   const RunResult result = Ask({"status"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.out, HasSubstr("gw-2 and gw-3 use separate databases"));
-  EXPECT_THAT(result.out, HasSubstr("compared by fingerprint"));
+  EXPECT_THAT(result.out, Not(HasSubstr("separate")));
   EXPECT_THAT(result.out, HasSubstr("has key 41d0-77be, which is not in this database"));
   EXPECT_THAT(result.out, HasSubstr("has not reported its keys"));
-  EXPECT_THAT(result.out, Not(HasSubstr("lacks generation")));
+  EXPECT_THAT(result.out, Not(HasSubstr("lacks")));
+}
+
+TEST_F(KeysApart, StatusNotesMixedDatabases) {
+  daemon_.Answer(kAsk, StatusApart({.store = "postgres://db/app"}));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("gw-2 and gw-3 use separate databases"));
+}
+
+TEST_F(KeysApart, AStoppedHostWithItsOwnDatabaseKeepsNoOldKey) {
+  daemon_.Answer(kAsk, StatusApart({}));
+  EXPECT_THAT(Ask({"rotate", "--dry-run", "--retire-after", "1h"}).out,
+              HasSubstr("accept 9f3c-21aa for 1h\n"));
 }
 
 TEST_F(KeysApart, LsDistinguishesMissingKeysFromUnreportedOnes) {
@@ -180,7 +190,8 @@ TEST_F(KeysApart, AKeyCanBeSelectedByFingerprint) {
   daemon_.Answer("POST /v1/keys/remove", Envelope("key_remove", json::object{{"generation", 3}}));
   EXPECT_EQ(Ask({"activate", "41d0-77be"}).exit, 0);
   EXPECT_EQ(Ask({"activate", "41D0-77BE"}).exit, 0);
-  EXPECT_EQ(Ask({"remove", "9f3c-21aa"}).exit, 0);
+  EXPECT_THAT(Ask({"remove", "9f3c-21aa"}).out,
+              HasSubstr("Key 9f3c-21aa (generation 3) is REMOVED"));
   const auto posts = Posts();
   ASSERT_EQ(posts.size(), 3u);
   EXPECT_EQ(posts[0], json::parse(R"({"generation":4})"));

@@ -157,8 +157,7 @@ TEST_F(Keys, RotateGoesThroughAllSteps) {
   EXPECT_THAT(result.out, HasSubstr("Done in "));
   EXPECT_THAT(result.out, HasSubstr("gw-3 is down. It reads the new key from the database"));
   EXPECT_THAT(result.err, HasSubstr("2/4 spread: 2 of 2 live members have the new key, 1 down"));
-  EXPECT_THAT(result.err,
-              HasSubstr("3/4 activate: 2 of 2 live members encrypt with generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("3/4 activate: 2 of 2 live members encrypt with 41d0-77be"));
   EXPECT_THAT(result.err, HasSubstr("until 2026-11-22 13:00 UTC"));
   const auto posts = Posts();
   ASSERT_EQ(posts.size(), 2u);
@@ -199,8 +198,8 @@ TEST_F(Keys, AStalledRotationIsExit3) {
   EXPECT_EQ(result.exit, 3);
   EXPECT_EQ(result.out, "");
   EXPECT_THAT(result.err,
-              HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not confirm receiving generation 13"));
-  EXPECT_THAT(result.err, HasSubstr("\n  state   the active key is still generation 12"));
+              HasSubstr("error KEY_SPREAD_STALLED: gw-2 did not confirm receiving key 41d0-77be"));
+  EXPECT_THAT(result.err, HasSubstr("\n  state   the active key is still 9f3c-21aa"));
   EXPECT_EQ(Posts().size(), 1u);
 }
 
@@ -239,21 +238,23 @@ RunResult RunUntilSignal(const std::vector<std::string>& args, int signal, std::
 }
 
 TEST_F(Keys, CtrlCSaysHowToGoOn) {
-  daemon_->Answer(kAsk, StatusOf({.next = 13}));
+  json::value status = json::parse(StatusOf({.next = 13}));
+  status.at("data").at("members").at(1).at("trouble") = "KEK_MISSING";
+  daemon_->Answer(kAsk, json::serialize(status));
   daemon_->Answer("POST /v1/keys/prepare", Prepared(true));
   for (const int signal : {SIGINT, SIGTERM}) {
     const RunResult rotate =
-        RunUntilSignal({"--target", dir_.File("s"), "keys", "rotate"}, signal, "gw-2  waiting");
+        RunUntilSignal({"--target", dir_.File("s"), "keys", "rotate"}, signal, "waiting for gw-2");
     EXPECT_EQ(rotate.exit, 3);
     EXPECT_THAT(rotate.err, HasSubstr("error INTERRUPTED: interrupted at step 2/4"));
     EXPECT_THAT(rotate.err, HasSubstr("run `sotto keys rotate` to resume at step 2/4"));
-    EXPECT_THAT(rotate.err, HasSubstr("`sotto keys remove 13` to abandon the new key"));
+    EXPECT_THAT(rotate.err, HasSubstr("`sotto keys remove 41d0-77be` to abandon the new key"));
     const RunResult wait = RunUntilSignal({"--target", dir_.File("s"), "keys", "status", "--wait"},
                                           signal, "waiting for gw-2");
     EXPECT_EQ(wait.exit, 3);
     EXPECT_EQ(wait.out, "");
     EXPECT_THAT(wait.err, HasSubstr("error INTERRUPTED: interrupted after"));
-    EXPECT_THAT(wait.err, HasSubstr("still waiting for gw-2 to receive generation 13"));
+    EXPECT_THAT(wait.err, HasSubstr("still waiting for gw-2 to receive key 41d0-77be"));
   }
 }
 
@@ -291,7 +292,7 @@ TEST_F(Keys, ADaemonThatGoesAwayInTheMiddleIsExit3) {
   const RunResult result = Ask({"rotate"});
   EXPECT_EQ(result.exit, 3);
   EXPECT_THAT(result.err, HasSubstr("error DAEMON_GONE"));
-  EXPECT_THAT(result.err, HasSubstr("(generation 13) is PREPARED"));
+  EXPECT_THAT(result.err, HasSubstr("(41d0-77be) is PREPARED"));
   EXPECT_THAT(result.err, HasSubstr("to resume at step 2/4"));
 }
 
@@ -327,9 +328,9 @@ TEST_F(Keys, PrepareNamesTheKeyAndTheNextStep) {
   daemon_->Answer("POST /v1/keys/prepare", Prepared(true));
   const RunResult fresh = Ask({"prepare"});
   EXPECT_EQ(fresh.exit, 0);
-  EXPECT_EQ(fresh.out, "generation 13 (fingerprint 41d0-77be) is PREPARED\n");
-  EXPECT_THAT(fresh.err, HasSubstr("sotto keys activate 13"));
-  EXPECT_EQ(Ask({"prepare"}).out, "generation 13 (fingerprint 41d0-77be) is already PREPARED\n");
+  EXPECT_EQ(fresh.out, "Key 41d0-77be (generation 13) is PREPARED\n");
+  EXPECT_THAT(fresh.err, HasSubstr("sotto keys activate 41d0-77be"));
+  EXPECT_EQ(Ask({"prepare"}).out, "Key 41d0-77be (generation 13) is already PREPARED\n");
 }
 
 TEST_F(Keys, ActivateIsSaidAsItWasAsked) {
@@ -417,6 +418,95 @@ TEST_F(Keys, AKnownDatabaseOutageIsReportedWithoutRetries) {
   EXPECT_THAT(shown, ::testing::Not(HasSubstr("separate database")));
 }
 
+TEST_F(Keys, ADryRunNamesOnlyAnObstacleThatStopsTheCommand) {
+  struct Row {
+    const char* code;
+    bool stops;
+    std::vector<std::string> words = {};
+    bool has_next_rotation = false;
+  };
+  const std::vector<Row> rows = {{"SYSTEMS_SHARED", false},
+                                 {"KEY_STILL_NEEDED", false},
+                                 {"KEY_NOT_ACTIVATED", false},
+                                 {"KEY_SPREAD_STALLED", true},
+                                 {"KEY_SPREAD_STALLED", false, {"--skip", "gw-2"}},
+                                 {"KEY_RING_FULL", true},
+                                 {"KEY_RING_FULL", false, {"--now"}},
+                                 {"PEERS_NOT_REACHED", true},
+                                 {"PEERS_NOT_REACHED", false, {}, true},
+                                 {"STORE_NOT_SHARED", true},
+                                 {"STORE_NOT_SHARED", false, {}, true},
+                                 {"DB_READ_ONLY", true}};
+  for (Row row : rows) {
+    json::value status = json::parse(StatusWithALeftHost({.next = 13}));
+    status.at("data").at("blocked") = json::object{{"code", row.code}, {"message", "because"}};
+    if (row.has_next_rotation) status.at("data").at("next_rotation_at") = "2026-11-21T13:00:00Z";
+    daemon_->Answer(kAsk, json::serialize(status));
+    row.words.insert(row.words.begin(), {"rotate", "--dry-run", "-o", "jsonl"});
+    EXPECT_EQ(json::parse(Ask(row.words).out).at("obstacle"),
+              row.stops ? json::value(row.code) : json::value())
+        << row.code;
+  }
+}
+
+TEST_F(Keys, ADryRunSeesThatAStoppedHostFillsTheKeyRing) {
+  json::value status = json::parse(StatusOf({.active = 15}));
+  for (const int generation : {14, 13, 12}) {
+    status.at("data").at("retiring").as_array().push_back(json::object{{"generation", generation}});
+    daemon_->Answer(kAsk, json::serialize(status));
+    const std::string out = Ask({"rotate", "--dry-run"}).out;
+    EXPECT_EQ(out.find("blocked by: KEY_RING_FULL") != std::string::npos, generation == 12) << out;
+  }
+}
+
+TEST_F(Keys, EachCommandSaysThatAStoppedHostKeepsTheOldKey) {
+  const auto says_so = HasSubstr("until each host that is down returns, is forgotten");
+  AnswerARotation();
+  EXPECT_THAT(Ask({"rotate"}).err, says_so);
+  EXPECT_THAT(Ask({"status"}).out, says_so);
+  EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, says_so);
+}
+
+TEST_F(Keys, StatusInAMinorityDoesNotClaimTheNewestKey) {
+  json::value status = json::parse(StatusOf({.active = 13}));
+  status.at("data").at("members").at(1).at("state") = "dead";
+  status.at("data").at("members").at(1).at("living") = false;
+  daemon_->Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("unreachable, and may use a newer key"));
+}
+
+TEST_F(Keys, WaitingExplainsAnInvalidKeyAndKeepsItsJsonProgress) {
+  for (int run = 0; run < 2; ++run) {
+    daemon_->Answer(kAsk, StatusOf({.next = 13, .store_code = "KEY_BAD_LENGTH"}));
+    daemon_->Answer(kAsk, StatusOf({}));
+  }
+  EXPECT_THAT(Ask({"status", "--wait"}).err, HasSubstr("a fix for KEY_BAD_LENGTH: it is away"));
+  EXPECT_THAT(
+      Ask({"status", "--wait", "--progress", "json"}).err,
+      HasSubstr(
+          "[\"the database to recover (KEY_BAD_LENGTH)\",\"gw-2 to receive generation 13\"]"));
+}
+
+TEST_F(Keys, HistoryRewordsOnlyTablesAndCutsNothing) {
+  daemon_->Answer("GET /v1/keys/history?limit=50", Envelope("key_history", json::parse(R"json([
+      {"action":"remove","actor":"destruction (n2)","detail":"was RETIRED; locked out: n4"},
+      {"action":"activate","actor":"n2 (following the other members)",
+       "detail":"replaces generation 1"},
+      {"action":"prepare","actor":"a member",
+       "detail":"leak by uid 0 on n3 at 2026-11-21T14:02:00.000Z; may lock out n4",
+       "origin":{"reason":"leak","at":"2026-11-21T14:02:00.000Z"}}])json")));
+  RunOptions narrow;
+  narrow.out_is_terminal = true;
+  narrow.columns = 40;
+  const std::string table = Ask({"history"}, narrow).out;
+  EXPECT_THAT(table, HasSubstr("  by n2; locked out: n4\n"));
+  EXPECT_THAT(table, HasSubstr("  by n2\n"));
+  EXPECT_THAT(table, HasSubstr("  rotate --now by uid 0 on n3; may lock out n4\n"));
+  const std::string tsv = Ask({"history", "-o", "tsv"}).out;
+  EXPECT_THAT(tsv, HasSubstr("\tdestruction (n2)\twas RETIRED"));
+  EXPECT_THAT(tsv, HasSubstr("\ta member\tleak by uid 0 on n3 at "));
+}
+
 TEST_F(Keys, ADryRunNamesAHostThatStoppedCleanly) {
   daemon_->Answer(kAsk, StatusWithALeftHost({}));
   EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, HasSubstr("2 live members have it; down: gw-3"));
@@ -480,9 +570,9 @@ TEST_F(Keys, StatusWaitsUntilNothingIsUnderWay) {
   daemon_->Answer(kAsk, StatusOf({.active = 13, .gw2_held = 13, .gw2_sealing = 13}));
   const RunResult result = Ask({"status", "--wait"});
   EXPECT_EQ(result.exit, 0) << result.err;
-  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to receive generation 13"));
-  EXPECT_THAT(result.err, HasSubstr("waiting for generation 13 to be activated"));
-  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to encrypt with generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to receive key 41d0-77be"));
+  EXPECT_THAT(result.err, HasSubstr("waiting for key 41d0-77be to be activated"));
+  EXPECT_THAT(result.err, HasSubstr("waiting for gw-2 to encrypt with key 41d0-77be"));
   EXPECT_THAT(result.err, HasSubstr("the database to recover (DB_REFUSED)"));
   EXPECT_THAT(result.out, HasSubstr("2 of 2 live members encrypt with it"));
 }
@@ -497,7 +587,7 @@ TEST_F(Keys, StatusSaysAtItsDeadlineWhoIsMissing) {
   const RunResult result = Ask({"status", "--wait", "--timeout", "300ms"});
   EXPECT_EQ(result.exit, 6);
   EXPECT_THAT(result.err, HasSubstr("error WAIT_DEADLINE"));
-  EXPECT_THAT(result.err, HasSubstr("still waiting for gw-2 to receive generation 13"));
+  EXPECT_THAT(result.err, HasSubstr("still waiting for gw-2 to receive key 41d0-77be"));
 }
 
 TEST_F(Keys, AnAnswerWithoutTheDatabaseIsSaidToBeIncomplete) {

@@ -267,7 +267,7 @@ TEST(Screens, Refusals) {
   skipped.Fail("remove", Refused("KEY_STILL_NEEDED", "two of them"));
   EXPECT_THAT(
       RunIt(skipped, {.skip = {"gw-3"}, .now = true}, "plain").text,
-      HasSubstr("do      start or repair gw-3 and gw-6, then run `sotto keys remove 12`\n"));
+      HasSubstr("do      start or repair gw-3 and gw-6, then run `sotto keys remove 9f3c-21aa`\n"));
 }
 
 TEST(Steps, NothingIsActivatedBeforeAllThatLiveHoldIt) {
@@ -338,7 +338,7 @@ TEST(Steps, ARefusalBecauseItIsNotSpreadIsWaitedOut) {
   EXPECT_EQ(shown.exit, 3);
   EXPECT_THAT(shown.text, HasSubstr("KEY_SPREAD_STALLED"));
   EXPECT_THAT(shown.text, HasSubstr("is not held by gw-9"));
-  EXPECT_THAT(shown.text, HasSubstr("the active key is still generation 12"));
+  EXPECT_THAT(shown.text, HasSubstr("the active key is still 9f3c-21aa"));
 }
 
 TEST(Steps, WhatTheLeaderActivatedIsNotActivatedAgain) {
@@ -356,7 +356,7 @@ TEST(Steps, AKeyThatSomebodyGaveUpEndsIt) {
   world.At(3, [&] { world.next = 0; });
   const Shown shown = RunIt(world);
   EXPECT_EQ(shown.exit, 5);
-  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: generation 13 of the cluster key is no "
+  EXPECT_THAT(shown.text, HasSubstr("refused KEY_STATE: key 41d0-77be is no "
                                     "longer waiting for activation"));
   EXPECT_THAT(shown.text, Not(HasSubstr("is PREPARED")));
   // Without its database the daemon sees no prepared key: that is no proof.
@@ -448,7 +448,7 @@ TEST(Steps, SuccessMeansANewKeyEvenIfAMemberMissedTheLastOne) {
 TEST(Steps, ZeroMeansAsSoonAsNobodyNeedsIt) {
   RotationWorld world;
   EXPECT_THAT(RunIt(world, {.retire_after_s = 0}).text,
-              HasSubstr("generation 12 will be removed as soon as no member needs it"));
+              HasSubstr("members accept 9f3c-21aa while a live member needs it\n"));
 }
 
 TEST(Steps, TheLineToGoOnWithSaysWhatWasAsked) {
@@ -527,6 +527,26 @@ class CurrentDaemon : public ::testing::Test {
   RotationWorld world_;
 };
 
+TEST_F(CurrentDaemon, AHealthyRotationPrintsSixShortLinesAndNamesNoMember) {
+  for (int i = 7; i <= 30; ++i) world_.member("gw-" + std::to_string(i)).takes_after = i * 0.1;
+  for (const char* progress : {"auto", "plain"}) {
+    RotationWorld world = world_;
+    const Shown shown = RunIt(world, {}, progress, 80);
+    EXPECT_THAT(shown.bytes, Not(HasSubstr("gw-")));
+    EXPECT_THAT(shown.text, ::testing::MatchesRegex("([^\n]{1,80}\n){6}exit 0\n"));
+  }
+}
+
+TEST_F(CurrentDaemon, ASlowFailingOrStoppedMemberIsNamedOnce) {
+  MakeUsual(world_);
+  world_.member("gw-2").takes_after = world_.member("gw-2").seals_after = 8;
+  const std::string text = RunIt(world_).text;
+  for (const char* name : {"gw-2", "gw-3", "gw-6"}) {
+    EXPECT_THAT(text, HasSubstr(name));
+    EXPECT_EQ(text.find(name), text.rfind(name)) << text;
+  }
+}
+
 TEST_F(CurrentDaemon, ARotationIsNotDoneWhileTheKeyIsExposed) {
   world_.security->exposed = {"gw-2"};
   const Shown shown = RunIt(world_, {.timeout_s = 2});
@@ -570,7 +590,7 @@ TEST_F(CurrentDaemon, NowKeepsTheOldKeysForAHostThatIsDown) {
     EXPECT_THAT(
         shown.text,
         AllOf(HasSubstr("KEY_STILL_NEEDED: destroying the old keys would lock out gw-6"),
-              HasSubstr("generation 13 is ACTIVE. The members still accept the leaked keys"),
+              HasSubstr("key 41d0-77be is ACTIVE. The members still accept the leaked keys"),
               HasSubstr("`sotto keys rotate --now --yes-lock-out gw-6`")));
   }
 }
@@ -621,11 +641,11 @@ TEST_F(CurrentDaemon, TheAdviceAfterAStallFitsTheMode) {
                     HasSubstr("or run `sotto keys rotate --skip gw-3 --retire-after 60s`"),
                     Not(HasSubstr("The members activate"))));
   EXPECT_THAT(Stall({.now = true}),
-              AllOf(HasSubstr("generation 12, which has leaked"),
+              AllOf(HasSubstr("9f3c-21aa, which has leaked"),
                     HasSubstr("then run `sotto keys rotate --now` again"),
                     HasSubstr("or run `sotto keys rotate --skip gw-3 --now --yes-lock-out gw-3`")));
   EXPECT_THAT(Stall({.after_eviction = true}),
-              AllOf(HasSubstr("generation 12, which the evicted host may have"),
+              AllOf(HasSubstr("9f3c-21aa, which the evicted host may have"),
                     HasSubstr("then run `sotto keys status --wait`")));
 }
 

@@ -194,7 +194,8 @@ int RunRemoveIssuer(Context& context, const IssuerFlags& flags) {
 void AddIssuerVerbs(Verb& root) {
   Context& context = root.context();
   const auto flags = std::make_shared<IssuerFlags>();
-  Verb issuer = root.Sub("issuer", "Manage the members that hold the CA key");
+  Verb issuer =
+      root.Sub("issuer", "Manage the members that hold the CA key and issue certificates");
   issuer.Example("sotto issuer add gw-2", "On an issuer: make gw-2 a second issuer");
   issuer.Sub("add", "Give a member the CA key, so that it can renew certificates, invite and evict")
       .Word("NAME", &flags->name, false,

@@ -13,6 +13,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "cmd/sotto/output/width.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
 
@@ -60,24 +61,9 @@ int ExplainEvents(Context& context) {
 // `text` broken at spaces, each line after the first indented like it.
 void PrintWrapped(std::ostream& out, const char* label, std::string_view text, size_t columns) {
   constexpr size_t kIndent = 8;
-  const size_t width = columns > kIndent + 20 ? columns - kIndent : 20;
   std::string head = label;
   head.resize(kIndent, ' ');
-  out << head;
-  size_t used = 0;
-  while (!text.empty()) {
-    const size_t end = std::min(text.find(' '), text.size());
-    const std::string_view word = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (used > 0 && used + 1 + word.size() > width) {
-      out << '\n' << std::string(kIndent, ' ');
-      used = 0;
-    }
-    if (used > 0) out << ' ';
-    out << word;
-    used += (used > 0 ? 1 : 0) + word.size();
-  }
-  out << '\n';
+  out << WrapWords(head, std::string(text), std::max(columns, kIndent + 20));
 }
 
 int ExplainCode(Context& context, const std::string& code) {

@@ -1,9 +1,18 @@
 // sotto keys: the tree of its verbs.
 #include "cmd/sotto/commands/keys/keys.h"
 
+#include <ostream>
+
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/output/text.h"
+#include "cmd/sotto/output/width.h"
 
 namespace sotto::cli {
+
+void PrintWrapped(Context& context, const std::string& head, const std::string& text) {
+  const int columns = context.streams().out_is_terminal ? context.streams().columns : 0;
+  context.out() << WrapWords(head, Escape(text), static_cast<size_t>(columns));
+}
 
 void AddKeys(Verb& root) {
   Verb verb = root.Sub("keys", "List, rotate, import or export the cluster key")

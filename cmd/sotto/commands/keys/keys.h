@@ -33,6 +33,9 @@ absl::StatusOr<std::optional<int64_t>> ParseRetireAfter(const std::string& text)
 // Words that members can be called. INVALID_ARGUMENT USAGE.
 absl::Status CheckMemberWords(const std::vector<std::string>& names);
 
+// Prints `head` and `text` on standard output. A terminal gets the text wrapped between words.
+void PrintWrapped(Context& context, const std::string& head, const std::string& text);
+
 // The most member names that one line lists.
 inline constexpr size_t kHolderNamesMax = 4;
 

@@ -102,7 +102,8 @@ int GenerateKey(Context& context, const KeysFilesFlags& flags) {
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
   context.Note("Wrote a key for cluster " + *cluster + " to " + flags.to +
                " (mode 0600). For a new cluster, run this on each host: sotto keys import --from " +
-               ShellQuote(flags.to) + ". For a running cluster, add --prepared.");
+               ShellQuote(flags.to) +
+               ". For a running cluster, run it on one host with --prepared.");
   return exit;
 }
 
@@ -203,7 +204,7 @@ absl::Status ConsentToReplace(Context& context, const KeysFilesFlags& flags,
     status = WithLine(
         std::move(status), "do",
         "To change the key of the whole cluster, run `sotto keys import --prepared --from " +
-            ShellQuote(flags.from) + "` on each host. Then run: sotto keys activate " + id);
+            ShellQuote(flags.from) + "`, then `sotto keys rotate`.");
     return WithLine(std::move(status), "do", "If the other members have the wrong key, add --yes.");
   }
   context.Note(text +
@@ -229,7 +230,7 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
                    "--replace does not work on a database server, where all members share the key"),
         "do",
         "Run `sotto keys import --prepared --from " + ShellQuote(flags.from) +
-            "`, then `sotto keys activate` with the key's fingerprint.");
+            "`, then `sotto keys rotate`.");
   }
   // Who has deleted the row of a host wants this key there, as with --replace.
   const bool is_deleted = is_file && ErrorCode(used->rows.row_status) == codes::kKeyMissing;
@@ -249,8 +250,7 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   return stored;
 }
 
-// The next key of a running cluster whose hosts share no database: it lies beside the
-// one in use until `sotto keys activate`.
+// Stores the next key of a running cluster. The daemon passes it to the other members.
 absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFilesFlags& flags,
                                                   const StoreTarget& target) {
   SecretText secret;
@@ -292,10 +292,8 @@ int ImportKeyPrepared(Context& context, const KeysFilesFlags& flags, const Store
   const int exit = PrintDone(context, envelope,
                              "Key " + id + (prepared->resumed ? " was already" : " is") +
                                  " PREPARED in " + target.shown + " as generation " + generation);
-  context.Note(
-      "When every host has imported the key, run this on one of them: sotto keys activate " + id +
-      " (on this host you can also use: sotto keys activate " + generation + ")");
-  TellToRemove(context, flags, "every host has imported it, including hosts that are down");
+  context.Note("Run `sotto keys rotate` on this host to switch all members to this key.");
+  TellToRemove(context, flags, "the rotation is done");
   return exit;
 }
 
@@ -412,8 +410,7 @@ void AddKeysFiles(Verb& keys) {
             "Source of the key-encryption key that encrypts the stored key (default: "
             "encryption.kek in the configuration)")
       .Switch("--prepared", &flags->prepared,
-              "Add the key as the next key and keep the active one; use this to rotate manually "
-              "when each host has its own database")
+              "Add the key as the next key; `sotto keys rotate` then switches all members to it")
       .Switch("--replace", &flags->replace,
               "Replace this host's key with the one that the other members use")
       .Example("sotto keys import --from cluster.key",

@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/output/json_text.h"
@@ -12,22 +14,26 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "gossip/base/error_codes.h"
+#include "store/tables/key_provenance.h"
 
 namespace sotto::cli {
 namespace {
 
-Field Minutes(const char* name, const RowText& time, bool wide) {
+Field Minutes(const char* name, const RowText& time) {
   return {.name = name,
           .text = [time](size_t row) { return MinuteText(time(row)); },
           .raw = time,
-          .wide = wide};
+          .wide = true};
 }
 
-Field PartOfKnown(const char* name, const std::vector<api::Key>& rows, uint64_t api::Key::*part) {
-  const auto text = [part](const api::Key& key) {
+// Only the database shows who has an old key. Without it, the list is not complete.
+Field PartOfKnown(const char* name, const api::Response<std::vector<api::Key>>& list,
+                  uint64_t api::Key::*part) {
+  const std::vector<api::Key>& rows = list.data;
+  const auto text = [part, is_complete = list.complete](const api::Key& key) {
     const bool is_old = key.state == "retired" || key.state == "removed";
-    const bool is_minimum =
-        is_old && key.other_stores > 0 && part == &api::Key::held_by && key.held_by < key.known;
+    const bool is_minimum = is_old && (key.other_stores > 0 || !is_complete) &&
+                            part == &api::Key::held_by && key.held_by < key.known;
     return PlainOf(key.*part) + (is_minimum ? "+ of " : " of ") + PlainOf(key.known);
   };
   return {name, Cells(rows, text), Cells(rows, part)};
@@ -58,11 +64,23 @@ std::string MissingText(const api::Key& row, bool heard) {
   return text;
 }
 
-std::string NoteText(const api::Key& row) {
+// Whether another member uses this node's database.
+bool IsDatabaseShared(const api::Key& key) { return key.other_stores + 1 < key.known; }
+
+// A shared database keeps a key past its time until all hosts encrypt with a newer one.
+bool MayStayLonger(const api::Key& key, const std::vector<api::Key>& rows) {
+  return IsDatabaseShared(key) && std::ranges::any_of(rows, [&](const api::Key& other) {
+           return other.generation <= key.generation && other.seals_for > 0;
+         });
+}
+
+std::string NoteText(const api::Key& row, bool may_stay_longer) {
   const std::string& state = row.state;
   std::vector<std::string> notes;
   const std::string& until = row.retire_at;
-  if (state == "retired" && !until.empty()) notes.push_back("accepted until " + MinuteText(until));
+  if (state == "retired" && !until.empty()) {
+    notes.push_back("accepted until " + MinuteText(until) + (may_stay_longer ? " or later" : ""));
+  }
   if (state == "removed" && !until.empty()) notes.push_back("removed at " + MinuteText(until));
   if (state == "prepared" && row.automatic) notes.emplace_back("will be activated automatically");
   for (const bool heard : {true, false}) {
@@ -89,36 +107,67 @@ int ListKeys(Context& context, bool removed) {
   const auto frames = [](const api::Key& key) {
     return key.frames_sealed ? HumanCount(*key.frames_sealed) : "";
   };
+  const auto note = [&](const api::Key& key) {
+    return NoteText(key, !is_tsv && MayStayLonger(key, rows));
+  };
   ListView view;
   view.fields = {{"GEN", Cells(rows, &api::Key::generation)},
                  {"FINGERPRINT", Cells(rows, &api::Key::id)},
                  {"STATE", Cells(rows, state), Cells(rows, &api::Key::state)},
-                 PartOfKnown("HELD BY", rows, &api::Key::held_by),
-                 PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", rows, &api::Key::seals_for),
-                 Minutes("CREATED", Cells(rows, &api::Key::created_at), false),
-                 Minutes("ACTIVATED", Cells(rows, &api::Key::activated_at), true),
+                 PartOfKnown("HELD BY", *envelope, &api::Key::held_by),
+                 PartOfKnown(is_tsv ? "SEALS FOR" : "ACTIVE ON", *envelope, &api::Key::seals_for),
+                 Minutes("CREATED", Cells(rows, &api::Key::created_at)),
+                 Minutes("ACTIVATED", Cells(rows, &api::Key::activated_at)),
                  {.name = "BY", .text = Cells(rows, &api::Key::actor), .wide = true},
                  {.name = "ALGORITHM", .text = Cells(rows, &api::Key::algorithm), .wide = true},
                  {.name = "KEK", .text = Cells(rows, &api::Key::kek), .wide = true},
                  {.name = is_tsv ? "FRAMES SEALED" : "FRAMES ENCRYPTED",
                   .text = Cells(rows, frames),
                   .raw = Cells(rows, &api::Key::frames_sealed),
+                  .wide = true,
                   .right = true},
-                 {.name = "NOTE", .text = Cells(rows, NoteText), .cut = true}};
+                 {"NOTE", Cells(rows, note)}};
   view.empty = "This node has no cluster key.";
-  for (const api::Key& row : envelope->data) {
-    const uint64_t others = row.other_stores;
-    if (others == 0) continue;
-    view.footer = {
-        Plural(others, "member") +
-            (others == 1 ? " uses a separate database" : " use separate databases") +
-            ". GEN is the key's number in this node's database. FINGERPRINT is the same on "
-            "every node.",
-        "A member with a separate database does not report its old keys, and may have some that "
-        "are not listed."};
-    break;
+  if (!rows.empty() && rows[0].other_stores > 0 && IsDatabaseShared(rows[0])) {
+    const uint64_t others = rows[0].other_stores;
+    view.footer = {Plural(others, "member") +
+                   (others == 1 ? " uses a separate database" : " use separate databases") +
+                   ", and may have other old keys."};
   }
   return PrintList(context, envelope->json, view);
+}
+
+// The actor without a node's internal role: "leader (gw-1)" becomes "gw-1". The daemon reads the
+// stored words, so only tables reword them.
+std::string ShortActor(const api::KeyChange& row) {
+  const std::string& actor = row.actor;
+  for (const std::string_view role :
+       {"leader (", "member (", "destruction (", "replacement (", "order ("}) {
+    if (actor.starts_with(role) && actor.ends_with(')')) {
+      return actor.substr(role.size(), actor.size() - role.size() - 1);
+    }
+  }
+  return actor.substr(0, actor.find(" (following the other members)"));
+}
+
+// "leak by uid 0" would read as if that user had leaked the key.
+std::string FullDetail(const api::KeyChange& row) {
+  const std::string_view leak = KeyProvenance::kLeak;
+  if (!row.origin || row.origin->reason != leak) return row.detail;
+  return "rotate --now" + row.detail.substr(std::min(leak.size(), row.detail.size()));
+}
+
+// Who caused the change, and which hosts it skipped or locked out.
+std::string ShortDetail(const api::KeyChange& row) {
+  if (row.origin && row.origin->reason != "unknown") {
+    const std::string text = absl::StrReplaceAll(FullDetail(row), {{" at " + row.origin->at, ""}});
+    return text.substr(0, text.find("; imported from the row"));
+  }
+  std::string by = "by " + ShortActor(row);
+  if (row.action == "adopt" || row.detail.empty()) return by;
+  if (row.action != "activate" && row.action != "remove") return by + "; " + row.detail;
+  // The first clause only names the previous key or state.
+  return by + row.detail.substr(std::min(row.detail.find(';'), row.detail.size()));
 }
 
 int RunHistory(Context& context, int64_t limit) {
@@ -132,13 +181,17 @@ int RunHistory(Context& context, int64_t limit) {
   const auto time = [](const Change& row) {
     return ParseUtc(row.at) ? row.at.substr(0, 10) + " " + row.at.substr(11, 8) : row.at;
   };
+  const auto detail = context.format() == Format::kWide ? FullDetail : ShortDetail;
   ListView view;
   view.fields = {{"AT", Cells(rows, time), Cells(rows, &Change::at)},
                  {"ACTION", Cells(rows, &Change::action)},
                  {"GEN", Cells(rows, &Change::generation)},
                  {"FINGERPRINT", Cells(rows, &Change::id)},
-                 {"BY", Cells(rows, &Change::actor)},
-                 {.name = "DETAIL", .text = Cells(rows, &Change::detail), .cut = true}};
+                 {.name = "BY",
+                  .text = Cells(rows, ShortActor),
+                  .raw = Cells(rows, &Change::actor),
+                  .wide = true},
+                 {"DETAIL", Cells(rows, detail), Cells(rows, &Change::detail)}};
   view.empty = "No key changes are recorded.";
   return PrintList(context, envelope->json, view);
 }
@@ -194,10 +247,14 @@ void AddKeysLs(Verb& keys) {
   Context& context = keys.context();
   const auto removed = std::make_shared<bool>(false);
   keys.Sub("ls", "List the cluster keys, and how many members have and use each")
+      .Details(
+          "FINGERPRINT is the same on every host, and GEN is the key's number in this node's "
+          "database. A count such as 1+ is a minimum, because a member with its own database does "
+          "not report its old keys.")
       .Switch("--removed", removed.get(), "Also list removed keys")
       .Example("sotto keys ls", "List the keys by generation and fingerprint")
       .Example("sotto keys ls -o wide",
-               "Also show the activation time, creator, algorithm and key-encryption key")
+               "Also show the times, creator, cipher, key-encryption key and encrypted frames")
       .Run([&context, removed] { return ListKeys(context, *removed); });
 }
 

@@ -19,6 +19,7 @@
 #include "cmd/sotto/rotation/rotation_text.h"
 #include "cmd/sotto/rotation/rotation_view.h"
 #include "gossip/base/coded_error.h"
+#include "store/tables/key_rows.h"
 
 namespace sotto::cli {
 namespace {
@@ -47,18 +48,45 @@ json::array ArrayFrom(const std::vector<std::string>& names) {
   return out;
 }
 
-// What stands in the way already, as far as it can be told without trying.
-std::string ObstacleOf(const KeyStatus& status) {
+// Whether the shared database is full, and a host that is down keeps its oldest key.
+bool HasNoRoomForKey(const KeyStatus& status) {
+  const bool is_exposed = status.security && !status.security->exposed.empty();
+  return !is_exposed && status.next.generation == 0 &&
+         status.retiring.size() + 1 >= kStoredKeysMax &&
+         std::ranges::all_of(status.members, &KeyHolder::in_store) &&
+         !DownHostsKeeping(status, status.retiring.back().key.generation).empty();
+}
+
+// The code that would stop the command, as far as the status shows it. `status.blocked` describes
+// the daemon's own work, and several of its codes do not apply to a command.
+std::string ObstacleOf(const KeyStatus& status, const RotationOrder& order,
+                       const std::vector<std::string>& waiting) {
   if (!status.store.ok) return status.store.code;
-  return status.blocked.code;
+  std::string code = HasNoRoomForKey(status) ? codes::kKeyRingFull : status.blocked.code;
+  if (code == codes::kSystemsShared || code == codes::kKeyStillNeeded ||
+      code == codes::kKeyNotActivated) {
+    return "";
+  }
+  if (code == codes::kKeySpreadStalled && waiting.empty()) return "";
+  if (code == codes::kKeyRingFull && order.now && status.security) return "";
+  // The daemon reports a next rotation only if a new key can reach all live members. These two
+  // codes then concern hosts that are down, which delay only the schedule.
+  const bool is_about_reach = code == codes::kPeersNotReached || code == codes::kStoreNotShared;
+  return is_about_reach && !status.next_rotation_at.empty() ? "" : code;
+}
+
+// What a rotation without --now would do in step 4.
+std::string RetireText(const KeyStatus& status, int64_t seconds) {
+  return "accept " + status.active.id +
+         (seconds == 0 ? " while a live member needs it"
+                       : " for " + HumanDuration(static_cast<double>(seconds))) +
+         (DownHostsKeeping(status, status.active.generation).empty() ? "" : kKeptForDownHosts);
 }
 
 // What --now would do in step 4, given the hosts that would not get the new key.
 std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
                         std::vector<std::string> lacking) {
-  if (!status.security) {
-    return "remove generation " + std::to_string(status.active.generation) + " immediately";
-  }
+  if (!status.security) return "remove " + status.active.id + " immediately";
   std::erase_if(lacking, [&](const std::string& name) {
     return std::find(order.lock_out.begin(), order.lock_out.end(), name) != order.lock_out.end();
   });
@@ -83,7 +111,7 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
   // A host that shares the database reads the new key there when it returns.
   std::erase_if(lacking, [&](const std::string& name) { return status->Find(name)->in_store; });
   lacking.insert(lacking.end(), skipped.begin(), skipped.end());
-  const std::string obstacle = ObstacleOf(*status);
+  const std::string obstacle = ObstacleOf(*status, order, waiting);
   const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);
   const json::value envelope = LocalEnvelope(
       "sotto.key_rotation_plan/1",
@@ -98,17 +126,13 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
                    {"removes", order.now},
                    {"obstacle", obstacle.empty() ? json::value(nullptr) : json::value(obstacle)}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
-    const std::string to = "generation " + std::to_string(generation);
-    const std::string from = "generation " + std::to_string(status->active.generation);
     const auto line = [&](Step step, const std::string& text) {
-      std::string head = " " + NumberText(step) + " " + std::string(NameOf(step));
-      head.resize(15, ' ');
-      out << head << Escape(text) << '\n';
+      PrintWrapped(context, HeadOf(step), text);
     };
     out << Escape("Dry run. Rotating the key of " + status->cluster + " would:") << '\n';
-    line(Step::kPrepare,
-         resumes ? "continue with " + KeyText(status->next) + ", which is already PREPARED"
-                 : "store a new key as " + to);
+    line(Step::kPrepare, resumes
+                             ? "continue with " + status->next.id + ", which is already PREPARED"
+                             : "store a new key");
     std::string spread = "wait until " + Plural(progress.living, "live member") +
                          (progress.living == 1 ? " has it" : " have it");
     if (progress.living_reached > 0) {
@@ -117,13 +141,15 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
     if (!order.skip.empty()) spread += "; skipped: " + JoinWords(order.skip);
     if (!absent.empty()) spread += "; down: " + JoinWords(absent);
     line(Step::kSpread, spread);
-    line(Step::kActivate, "make all members encrypt with " + to);
-    line(Step::kRetire, order.now ? DestroyText(*status, order, lacking)
-                        : grace == 0
-                            ? "remove " + from + " as soon as no member needs it"
-                            : "accept " + from + " for " +
-                                  HumanDuration(static_cast<double>(grace)) + ", then remove it");
-    if (!obstacle.empty()) out << Escape("Currently blocked by: " + obstacle) << '\n';
+    line(Step::kActivate, "make all members encrypt with it");
+    line(Step::kRetire,
+         order.now ? DestroyText(*status, order, lacking) : RetireText(*status, grace));
+    const std::string warning = RotationWarning(*status, order);
+    if (!warning.empty()) PrintWrapped(context, "Warning: ", warning);
+    if (!obstacle.empty()) {
+      out << Escape("Currently blocked by: " + obstacle + ". See `sotto explain " + obstacle + "`.")
+          << '\n';
+    }
   });
 }
 

@@ -35,7 +35,19 @@ bool IsHere(const KeyStatus& status, const std::string& id) {
                      [&](const RetiringKey& old) { return old.key.id == id; });
 }
 
-std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
+// The members with another database. Empty in the default setup, where each has its own file.
+std::vector<std::string> MembersWithOtherDatabase(const KeyStatus& status) {
+  const bool is_own_file = status.store.url.starts_with("sqlite:") &&
+                           std::ranges::count(status.members, true, &KeyHolder::in_store) <= 1;
+  if (!status.store.ok || is_own_file) return {};
+  std::vector<std::string> names;
+  for (const KeyHolder& member : status.members) {
+    if (IsKnown(member) && !member.in_store) names.push_back(member.name);
+  }
+  return names;
+}
+
+std::string HolderNote(const KeyHolder& member, const KeyStatus& status, bool is_mixed) {
   std::vector<std::string> notes;
   if (!member.trouble.empty()) notes.push_back(member.trouble);
   // A member's row is also missing while the database is down or lost.
@@ -47,13 +59,13 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
     notes.emplace_back("has not reported its keys");
     if (member.living) notes.back() += " (check UDP with `sotto ping`)";
   } else if (status.next.generation != 0 && member.held.value_or(0) < status.next.generation) {
-    notes.push_back("lacks generation " + std::to_string(status.next.generation));
+    notes.push_back("lacks " + status.next.id);
   } else if (member.held.value_or(0) < status.active.generation) {
-    notes.push_back("lacks generation " + std::to_string(status.active.generation));
+    notes.push_back("lacks " + status.active.id);
   }
-  if (is_separate) notes.emplace_back("separate database");
+  if (is_separate && is_mixed) notes.emplace_back("separate database");
   if (member.key_drops.value_or(0) > 0) {
-    notes.push_back(HumanCount(*member.key_drops) + " undecryptable frames dropped");
+    notes.push_back(Plural(*member.key_drops, "undecryptable frame"));
   }
   std::string text;
   for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
@@ -61,12 +73,8 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status) {
 }
 
 void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) {
-  Table table({{"NODE"},
-               {"STATE"},
-               {"NEWEST KEY"},
-               {"ENCRYPTS WITH"},
-               {"LAST SEEN"},
-               {"NOTE", false, true}});
+  Table table({{"NODE"}, {"STATE"}, {"NEWEST KEY"}, {"ENCRYPTS WITH"}, {"LAST SEEN"}, {"NOTE"}});
+  const bool is_mixed = !MembersWithOtherDatabase(status).empty();
   for (const KeyHolder& member : status.members) {
     const std::string color = member.state == "dead" ? "red" : member.living ? "" : "yellow";
     const auto number = [](const std::optional<uint64_t>& value) {
@@ -77,37 +85,32 @@ void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) 
                {number(member.held), ""},
                {number(member.sealing), ""},
                {member.seen_s ? HumanDuration(*member.seen_s) + " ago" : "", ""},
-               {Escape(HolderNote(member, status)), ""}});
+               {Escape(HolderNote(member, status, is_mixed)), ""}});
   }
-  const int width = context.streams().out_is_terminal ? context.streams().columns : 0;
   for (const std::string& line :
-       table.Lines(!context.flags().no_headers, width, context.color_out())) {
+       table.Lines(!context.flags().no_headers, /*width=*/0, context.color_out())) {
     out << line << '\n';
   }
 }
 
-// Empty where all share the store.
 std::string OtherStoresText(const KeyStatus& status) {
-  std::vector<std::string> names;
-  for (const KeyHolder& member : status.members) {
-    if (IsKnown(member) && !member.in_store) names.push_back(member.name);
-  }
-  if (!status.store.ok || names.empty()) return "";
+  const std::vector<std::string> names = MembersWithOtherDatabase(status);
+  if (names.empty()) return "";
   const bool is_one = names.size() == 1;
   const std::string who =
       names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
   return who + (is_one ? " uses a separate database" : " use separate databases") +
-         ". Generation numbers refer to this node's database. Keys are compared by fingerprint. "
-         "Only the retiring keys of this node are listed";
+         ", and may have other old keys";
 }
 
 std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
   const RotationProgress progress = ProgressOf(status, step, generation, {});
   const bool one = progress.living == 1;
+  const size_t down = progress.nodes.size() - progress.living;
   const std::string verb = step == Step::kSpread ? (one ? " has it" : " have it")
                                                  : (one ? " encrypts with it" : " encrypt with it");
   return std::to_string(progress.living_reached) + " of " + Plural(progress.living, "live member") +
-         verb;
+         verb + (down == 0 ? "" : ", " + std::to_string(down) + " down");
 }
 
 std::string NextRotationText(const KeyStatus& status) {
@@ -124,18 +127,33 @@ std::string NextRotationText(const KeyStatus& status) {
     return "next rotation at " + time +
            (status.leader.empty() ? "" : ", started by " + status.leader);
   }
+  if (status.remark.code == codes::kSystemsShared) {
+    return status.remark.message + " (" + status.remark.code + ")";
+  }
   if (!status.store.ok) return "unknown until the database recovers";
-  const bool others_may_rotate = is_off_on(status.observer) &&
-                                 status.remark.code != codes::kSystemsShared &&
-                                 !std::ranges::all_of(status.members, is_off);
+  const bool others_may_rotate =
+      is_off_on(status.observer) && !std::ranges::all_of(status.members, is_off);
   return others_may_rotate ? "off on this node, but other members may still rotate the key"
                            : "no rotation is scheduled";
 }
 
-std::string ScheduleText(const KeyStatus& status) {
-  return NextRotationText(status) + "; this node accepts an old key for " +
-         HumanDuration(static_cast<double>(status.retire_after_s));
+// What the hosts that are down mean for the active key; or empty.
+std::string AbsenceText(const KeyStatus& status) {
+  RotationRecord record;
+  record.to = status.active;
+  record.progress = ProgressOf(status, Step::kSpread, status.active.generation, {});
+  std::vector<NodeProgress>& nodes = record.progress.nodes;
+  const auto is_dead = [](const KeyHolder& member) { return member.state == "dead"; };
+  const auto dead = static_cast<size_t>(std::ranges::count_if(status.members, is_dead));
+  if (dead > record.progress.living) {
+    return "Most members are unreachable, and may use a newer key. Run `sotto doctor`.";
+  }
+  // A host that has not reported its keys may have the active one.
+  std::erase_if(nodes, [](const NodeProgress& node) { return !node.member.held; });
+  return DownHostsText(record);
 }
+
+bool IsDatabaseError(const api::Store& store) { return store.code.starts_with("DB_"); }
 
 const char* DisagreementText(const KeyStatus& status) {
   if (status.key_agreed) return "";
@@ -147,11 +165,12 @@ const char* DisagreementText(const KeyStatus& status) {
                                                       : "   SOME KEYS ARE UNKNOWN";
 }
 
-void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
+void PrintStatus(Context& context, const KeyStatus& status, const api::KeyInUse& in_use,
+                 std::ostream& out) {
   const auto line = [&](const char* label, const std::string& text) {
     std::string head = std::string("  ") + label;
     head.resize(12, ' ');
-    out << head << Escape(text) << '\n';
+    if (!text.empty()) PrintWrapped(context, head, text);
   };
   std::string head = "Keys of " + status.cluster + ", as seen by " + status.observer;
   if (ParseUtc(status.as_of)) head += " at " + status.as_of.substr(11, 8);
@@ -159,36 +178,47 @@ void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
   if (status.active.generation == 0) {
     line("active", "unknown");
   } else {
+    const std::string& since = status.active.activated_at;
     line("active", KeyText(status.active) +
-                       (status.active.activated_at.empty()
-                            ? ""
-                            : " since " + MinuteText(status.active.activated_at)) +
-                       "; " + ReachText(status, Step::kActivate, status.active.generation));
+                       (in_use.id == status.active.id ? ", " + in_use.algorithm : "") +
+                       (since.empty() ? "" : ", since " + MinuteText(since)));
+    line("", ReachText(status, Step::kActivate, status.active.generation));
+    line("", AbsenceText(status));
   }
   if (status.next.generation != 0) {
     const std::string& actor = status.next.actor;
-    line("next", KeyText(status.next) + " is PREPARED" + (actor.empty() ? "" : " by " + actor) +
-                     "; " + ReachText(status, Step::kSpread, status.next.generation) +
-                     (status.next.automatic ? "; will be activated automatically" : ""));
+    line("next", KeyText(status.next) + " is PREPARED" + (actor.empty() ? "" : " by " + actor));
+    line("", ReachText(status, Step::kSpread, status.next.generation) +
+                 (status.next.automatic ? "; will be activated automatically"
+                                        : "; `sotto keys rotate` activates it"));
   }
   for (const RetiringKey& old : status.retiring) {
-    line("retiring",
+    const char* const kept =
+        DownHostsKeeping(status, old.key.generation).empty() ? "" : kKeptForDownHosts;
+    line("retired",
          KeyText(old.key) +
-             (old.retire_at.empty() ? "" : ", accepted until " + MinuteText(old.retire_at)));
+             (old.retire_at.empty() ? "" : ", accepted until " + MinuteText(old.retire_at) + kept));
   }
-  line("schedule", ScheduleText(status));
+  line("schedule", NextRotationText(status));
+  if (context.format() == Format::kWide) {
+    line("", "this node accepts an old key for " +
+                 HumanDuration(static_cast<double>(status.retire_after_s)));
+  }
   const api::Store& store = status.store;
-  line("database",
-       store.url + (status.store.ok ? "  ok" : "  " + status.store.code + ": " + store.message));
-  const std::string others = OtherStoresText(status);
-  if (!others.empty()) line("note", others);
+  line("database", store.url + (store.ok ? "  ok" : ""));
+  if (!store.ok) {
+    line("", store.code + ": " + store.message);
+    line("", "For the fix, run `sotto explain " + store.code + "`.");
+  }
+  line("note", OtherStoresText(status));
   for (const api::Error& note : status.notes) line("note", note.code + ": " + note.message);
-  if (!status.blocked.code.empty()) {
+  // The schedule line has explained SYSTEMS_SHARED.
+  if (!status.blocked.code.empty() && status.blocked.code != codes::kSystemsShared) {
     line("blocked", status.blocked.code + ": " + status.blocked.message);
   }
   const KeySecurity security = status.security.value_or(KeySecurity());
   for (const api::Requirement& one : security.unmet) line("pending", one.code + ": " + one.message);
-  if (!status.remark.message.empty() && status.remark.message != status.blocked.message) {
+  if (!status.remark.message.empty() && status.remark.code != codes::kSystemsShared) {
     line("warning", status.remark.code + ": " + status.remark.message);
   }
   out << '\n';
@@ -196,10 +226,14 @@ void PrintStatus(Context& context, const KeyStatus& status, std::ostream& out) {
 }
 
 // What goes on by itself and has not come to its end, a phrase each.
-std::vector<std::string> Pending(const KeyStatus& status) {
+// `--progress json` keeps the phrases that it was released with.
+std::vector<std::string> Pending(const KeyStatus& status, bool is_json) {
+  const auto name_of = [&](const KeyName& key) {
+    return is_json ? "generation " + std::to_string(key.generation) : "key " + key.id;
+  };
   std::vector<std::string> pending;
-  const auto wait = [&](Step step, uint64_t generation, const char* verb) {
-    const RotationProgress progress = ProgressOf(status, step, generation, {});
+  const auto wait = [&](Step step, const KeyName& key, const char* verb) {
+    const RotationProgress progress = ProgressOf(status, step, key.generation, {});
     std::vector<std::string> names;
     for (const NodeProgress* node : progress.Of(NodeProgress::Kind::kWaiting)) {
       names.push_back(node->member.name);
@@ -210,21 +244,22 @@ std::vector<std::string> Pending(const KeyStatus& status) {
       names.push_back(std::to_string(rest) + " more");
     }
     if (!names.empty()) {
-      pending.push_back(JoinWords(names) + " to " + verb + " generation " +
-                        std::to_string(generation));
+      pending.push_back(JoinWords(names) + " to " + verb + " " + name_of(key));
     }
     return names.empty();
   };
-  if (!status.store.ok) pending.push_back("the database to recover (" + status.store.code + ")");
+  if (!status.store.ok) {
+    pending.push_back(is_json || IsDatabaseError(status.store)
+                          ? "the database to recover (" + status.store.code + ")"
+                          : "a fix for " + status.store.code + ": " + status.store.message);
+  }
   if (status.next.generation != 0) {
-    const bool held = wait(Step::kSpread, status.next.generation, "receive");
+    const bool held = wait(Step::kSpread, status.next, "receive");
     if (held && status.next.automatic) {
-      pending.push_back("generation " + std::to_string(status.next.generation) +
-                        " to be activated");
+      pending.push_back(name_of(status.next) + " to be activated");
     }
   }
-  if (status.active.generation != 0)
-    wait(Step::kActivate, status.active.generation, "encrypt with");
+  if (status.active.generation != 0) wait(Step::kActivate, status.active, "encrypt with");
   if (!status.key_agreed && pending.empty())
     pending.emplace_back("all members to encrypt with the same key");
   if (status.security && pending.empty()) {
@@ -253,9 +288,14 @@ int DeadlinePassed(Context& context, double timeout_s, const std::vector<std::st
       complaint.Add("do", "run `sotto keys status` to see the state of each member"));
 }
 
-int ShowStatus(Context& context, const api::Response<api::KeyStatus>& envelope) {
-  return PrintOne(context, envelope,
-                  [&](std::ostream& out) { PrintStatus(context, ReadKeyStatus(envelope), out); });
+int ShowStatus(Context& context, const ApiClient& client,
+               const api::Response<api::KeyStatus>& envelope) {
+  return PrintOne(context, envelope, [&](std::ostream& out) {
+    // Only the node's status names the cipher without another read of the database.
+    const auto node = client.Call(api::kGetStatus);
+    PrintStatus(context, ReadKeyStatus(envelope), node.ok() ? node->data.key : api::KeyInUse(),
+                out);
+  });
 }
 
 int Interrupted(Context& context, double seconds, const std::vector<std::string>& pending) {
@@ -277,10 +317,10 @@ int WaitForKeys(Context& context, ApiClient& client) {
     const auto envelope = client.Call(api::kGetKeyStatus, {.ask = true});
     std::vector<std::string> pending;
     if (envelope.ok()) {
-      pending = Pending(ReadKeyStatus(*envelope));
+      pending = Pending(ReadKeyStatus(*envelope), ProgressModeOf(context) == ProgressMode::kJson);
       if (pending.empty()) {
         progress.End();
-        return ShowStatus(context, *envelope);
+        return ShowStatus(context, client, *envelope);
       }
     } else if (!MayPass(envelope.status())) {
       progress.End();
@@ -307,7 +347,7 @@ int RunStatus(Context& context, bool wait) {
   client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));
   const auto envelope = client->Call(api::kGetKeyStatus, {.ask = true});
   if (!envelope.ok()) return context.Fail(envelope.status());
-  return ShowStatus(context, *envelope);
+  return ShowStatus(context, *client, *envelope);
 }
 
 }  // namespace

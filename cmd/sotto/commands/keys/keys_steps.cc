@@ -3,6 +3,7 @@
 #include <charconv>
 #include <functional>
 #include <memory>
+#include <ostream>
 #include <string>
 #include <vector>
 
@@ -52,10 +53,9 @@ int RunPrepare(Context& context) {
   const std::string& kek = data.kek;
   const int exit =
       PrintDone(context, *envelope,
-                KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
+                "Key " + KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
                     (kek.empty() ? "" : ", encrypted with KEK " + kek));
-  context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " +
-               std::to_string(key.generation) + "`.");
+  context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " + key.id + "`.");
   return exit;
 }
 
@@ -82,6 +82,21 @@ absl::StatusOr<uint64_t> FindGeneration(const ApiClient& client, const std::stri
   for (const uint64_t generation : found) numbers.push_back(std::to_string(generation));
   return UsageError(id + " is the fingerprint of generations " + JoinWords(numbers),
                     "give the generation number instead. `sotto keys ls --removed` lists all keys");
+}
+
+// Reports a finished step. The daemon's response has no fingerprint, so the text needs a lookup.
+int PrintKeyStep(Context& context, const ApiClient& client,
+                 const api::Response<api::KeyStep>& response, const std::string& result) {
+  return PrintOne(context, response, [&](std::ostream& out) {
+    if (context.flags().quiet) return;
+    const uint64_t generation = response.data.generation;
+    std::string name = "generation " + std::to_string(generation);
+    if (const auto keys = client.Call(api::kGetKeys, {.removed = true}); keys.ok()) {
+      const auto key = std::ranges::find(keys->data, generation, &api::Key::generation);
+      if (key != keys->data.end()) name = KeyText({generation, key->id});
+    }
+    out << Escape("Key " + name + " " + result) << '\n';
+  });
 }
 
 std::vector<KeyHolder> MembersWhere(const ApiClient& client,
@@ -185,10 +200,7 @@ int RunActivate(Context& context, const KeysStepsFlags& flags) {
   if (!envelope.ok()) {
     return ActivateRefused(context, *client, flags, *generation, envelope.status());
   }
-  const int exit =
-      PrintDone(context, *envelope,
-                "generation " + std::to_string(*generation) +
-                    " is ACTIVE. Each member encrypts with it as soon as it is notified.");
+  const int exit = PrintKeyStep(context, *client, *envelope, "is ACTIVE");
   if (const auto response = client->Call(api::kGetKeyStatus); response.ok()) {
     const KeyStatus status = ReadKeyStatus(*response);
     TellWhoLacksIt(context, status, *generation);
@@ -238,9 +250,7 @@ int RunRemove(Context& context, const KeysStepsFlags& flags) {
   if (!envelope.ok()) {
     return RemoveRefused(context, *client, flags, *generation, envelope.status());
   }
-  return PrintDone(
-      context, *envelope,
-      "generation " + std::to_string(*generation) + " is REMOVED and cannot be used again");
+  return PrintKeyStep(context, *client, *envelope, "is REMOVED and cannot be used again");
 }
 
 }  // namespace
@@ -274,7 +284,7 @@ absl::Status CheckMemberWords(const std::vector<std::string>& names) {
 
 void AddKeysPrepare(Verb& keys) {
   Context& context = keys.context();
-  keys.Sub("prepare", "Store a new key without activating it (step 1 of a manual rotation)")
+  keys.Sub("prepare", "Store a new key without activating it")
       .Example("sotto keys prepare", "Members accept the new key, but do not encrypt with it yet")
       .Run([&context] { return RunPrepare(context); });
 }
@@ -282,7 +292,7 @@ void AddKeysPrepare(Verb& keys) {
 void AddKeysActivate(Verb& keys) {
   Context& context = keys.context();
   const auto flags = std::make_shared<KeysStepsFlags>();
-  keys.Sub("activate", "Make all members encrypt with a prepared key (step 3 of a manual rotation)")
+  keys.Sub("activate", "Make all members encrypt with a prepared key")
       .Word("GEN", &flags->key, true,
             "The key's generation number or fingerprint, as `sotto keys ls` shows them")
       .List("--skip", &flags->skip, "MEMBER",

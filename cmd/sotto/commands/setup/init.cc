@@ -7,6 +7,7 @@
 #include <boost/json/object.hpp>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -200,6 +201,19 @@ void ExplainFirstKey(Context& context, const FirstKeyPlan& plan) {
                ". An UPDATE of ClusterEncryptionKey does not rotate its key.");
 }
 
+// Returns the key's row, if it has a valid key. The first start reports an invalid one.
+std::optional<std::string> ReportExistingKey(Context& context, const Config& config,
+                                             const std::shared_ptr<Database>& database) {
+  SystemsTable systems(database);
+  const absl::StatusOr<StoredKey> stored =
+      LoadClusterKey(systems, config.node.cluster, KeyPolicyOf(config, nullptr));
+  if (!stored.ok()) return std::nullopt;
+  context.Note("Using the existing key " + ToString(stored->key->id()) + " (" +
+               std::string(ToString(stored->key->algorithm())) + ") from the row " + stored->row +
+               ".");
+  return stored->row;
+}
+
 void WarnIfTablesCannotBeCreated(Context& context, const Config& config, Database& database) {
   if (!IsServerStore(config) || !CheckStore(database, /*create=*/false).ok()) return;
   // Systems exists, so this call only tests the privilege.
@@ -216,16 +230,16 @@ absl::Status PrepareKeyRow(Context& context, const Config& config,
   const std::string& cluster = config.node.cluster;
   const KeyPolicy policy = KeyPolicyOf(config, nullptr);
   if (ErrorCode(KeyTable(database, cluster).ReadWith({}).status()) == codes::kDbTableMissing) {
-    // No cluster has run here. The first start reports an invalid key.
-    SystemsTable systems(database);
-    const absl::StatusOr<StoredKey> stored = LoadClusterKey(systems, cluster, policy);
-    if (stored.ok()) ExplainFirstKey(context, {.row = stored->row});
+    // No cluster has run here.
+    const std::optional<std::string> row = ReportExistingKey(context, config, database);
+    if (row) ExplainFirstKey(context, {.row = *row});
     WarnIfTablesCannotBeCreated(context, config, *database);
     return absl::OkStatus();
   }
   ClusterIdentity identity(config, ReadIdentityEvidence(config));
   SOTTO_ASSIGN_OR_RETURN(const FirstKeyPlan plan,
                          identity.PrepareNewCluster(*database, policy, LocalActor()));
+  if (!plan.writes_key()) ReportExistingKey(context, config, database);
   ExplainFirstKey(context, plan);
   return absl::OkStatus();
 }
