@@ -467,6 +467,15 @@ TEST_F(Keys, EachCommandSaysThatAStoppedHostKeepsTheOldKey) {
   EXPECT_THAT(Ask({"rotate", "--dry-run"}).out, says_so);
 }
 
+TEST_F(Keys, StatusKeepsAWarningThatFollowsThePausedSchedule) {
+  json::value status = json::parse(StatusOf({}));
+  json::object& data = status.at("data").as_object();
+  data["blocked"] = json::object{{"code", "SYSTEMS_SHARED"}, {"message", "off"}};
+  data["remark"] = json::object{{"code", "SYSTEMS_SHARED"}, {"message", "off; exposed"}};
+  daemon_->Answer(kAsk, json::serialize(status));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("warning   SYSTEMS_SHARED: off; exposed"));
+}
+
 TEST_F(Keys, StatusInAMinorityDoesNotClaimTheNewestKey) {
   json::value status = json::parse(StatusOf({.active = 13}));
   status.at("data").at("members").at(1).at("state") = "dead";
@@ -490,6 +499,7 @@ TEST_F(Keys, WaitingExplainsAnInvalidKeyAndKeepsItsJsonProgress) {
 TEST_F(Keys, HistoryRewordsOnlyTablesAndCutsNothing) {
   daemon_->Answer("GET /v1/keys/history?limit=50", Envelope("key_history", json::parse(R"json([
       {"action":"remove","actor":"destruction (n2)","detail":"was RETIRED; locked out: n4"},
+      {"action":"remove","actor":"n1","detail":"removed to make room for a newer key"},
       {"action":"activate","actor":"n2 (following the other members)",
        "detail":"replaces generation 1"},
       {"action":"prepare","actor":"a member",
@@ -501,6 +511,7 @@ TEST_F(Keys, HistoryRewordsOnlyTablesAndCutsNothing) {
   const std::string table = Ask({"history"}, narrow).out;
   EXPECT_THAT(table, HasSubstr("  by n2; locked out: n4\n"));
   EXPECT_THAT(table, HasSubstr("  by n2\n"));
+  EXPECT_THAT(table, HasSubstr("by n1; removed to make room"));
   EXPECT_THAT(table, HasSubstr("  rotate --now by uid 0 on n3; may lock out n4\n"));
   const std::string tsv = Ask({"history", "-o", "tsv"}).out;
   EXPECT_THAT(tsv, HasSubstr("\tdestruction (n2)\twas RETIRED"));

@@ -57,22 +57,29 @@ bool HasNoRoomForKey(const KeyStatus& status) {
          !DownHostsKeeping(status, status.retiring.back().key.generation).empty();
 }
 
-// The code that would stop the command, as far as the status shows it. `status.blocked` describes
-// the daemon's own work, and several of its codes do not apply to a command.
-std::string ObstacleOf(const KeyStatus& status, const RotationOrder& order,
-                       const std::vector<std::string>& waiting) {
-  if (!status.store.ok) return status.store.code;
-  std::string code = HasNoRoomForKey(status) ? codes::kKeyRingFull : status.blocked.code;
-  if (code == codes::kSystemsShared || code == codes::kKeyStillNeeded ||
+// Several codes of `status.blocked` stop only the daemon's own work.
+bool StopsCommand(const std::string& code, const KeyStatus& status, const RotationOrder& order,
+                  const std::vector<std::string>& waiting) {
+  if (code.empty() || code == codes::kSystemsShared || code == codes::kKeyStillNeeded ||
       code == codes::kKeyNotActivated) {
-    return "";
+    return false;
   }
-  if (code == codes::kKeySpreadStalled && waiting.empty()) return "";
-  if (code == codes::kKeyRingFull && order.now && status.security) return "";
+  if (code == codes::kKeySpreadStalled) return !waiting.empty();
+  if (code == codes::kKeyRingFull) return !order.now || !status.security;
   // The daemon reports a next rotation only if a new key can reach all live members. These two
   // codes then concern hosts that are down, which delay only the schedule.
   const bool is_about_reach = code == codes::kPeersNotReached || code == codes::kStoreNotShared;
-  return is_about_reach && !status.next_rotation_at.empty() ? "" : code;
+  return !is_about_reach || status.next_rotation_at.empty();
+}
+
+// The code that would stop the command, as far as the status shows it.
+std::string ObstacleOf(const KeyStatus& status, const RotationOrder& order,
+                       const std::vector<std::string>& waiting) {
+  if (!status.store.ok) return status.store.code;
+  if (StopsCommand(status.blocked.code, status, order, waiting)) return status.blocked.code;
+  const bool is_full =
+      HasNoRoomForKey(status) && StopsCommand(codes::kKeyRingFull, status, order, waiting);
+  return is_full ? codes::kKeyRingFull : "";
 }
 
 // What a rotation without --now would do in step 4.

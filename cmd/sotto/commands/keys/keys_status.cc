@@ -113,6 +113,11 @@ std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
          verb + (down == 0 ? "" : ", " + std::to_string(down) + " down");
 }
 
+// The daemon can append a warning about an exposed key to its remark on the schedule.
+bool HasWarning(const KeyStatus& status) {
+  return !status.remark.message.empty() && status.remark.message != status.blocked.message;
+}
+
 std::string NextRotationText(const KeyStatus& status) {
   const auto is_off = [](const KeyHolder& member) { return member.has_schedule == false; };
   const auto is_off_on = [&](const std::string& name) {
@@ -128,7 +133,7 @@ std::string NextRotationText(const KeyStatus& status) {
            (status.leader.empty() ? "" : ", started by " + status.leader);
   }
   if (status.remark.code == codes::kSystemsShared) {
-    return status.remark.message + " (" + status.remark.code + ")";
+    return (HasWarning(status) ? "off" : status.remark.message) + " (" + status.remark.code + ")";
   }
   if (!status.store.ok) return "unknown until the database recovers";
   const bool others_may_rotate =
@@ -148,6 +153,8 @@ std::string AbsenceText(const KeyStatus& status) {
   if (dead > record.progress.living) {
     return "Most members are unreachable, and may use a newer key. Run `sotto doctor`.";
   }
+  // The pending line then says which hosts may be locked out.
+  if (status.security && status.security->has_leaked_keys) return "";
   // A host that has not reported its keys may have the active one.
   std::erase_if(nodes, [](const NodeProgress& node) { return !node.member.held; });
   return DownHostsText(record);
@@ -218,7 +225,7 @@ void PrintStatus(Context& context, const KeyStatus& status, const api::KeyInUse&
   }
   const KeySecurity security = status.security.value_or(KeySecurity());
   for (const api::Requirement& one : security.unmet) line("pending", one.code + ": " + one.message);
-  if (!status.remark.message.empty() && status.remark.code != codes::kSystemsShared) {
+  if (HasWarning(status)) {
     line("warning", status.remark.code + ": " + status.remark.message);
   }
   out << '\n';
