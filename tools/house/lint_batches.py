@@ -11,8 +11,8 @@ SOURCES_MAX = 60
 # All other sources are grouped by their top-level directory.
 _SEPARATE = ("cmd/agent/", "cmd/server/", "cmd/sotto/", "cmd/sottod/", "cmd/web/",
              "tests/cmd/agent/cluster_contract_test.cc",  # declares sotto::testing
-             "tests/cmd/agent/", "tests/cmd/sotto/", "tests/cmd/sottod/", "tests/cmd/",
-             "tests/crypto/", "tests/e2e/", "tests/fuzz/", "tests/gossip/protocol/",
+             "tests/cmd/agent/", "tests/cmd/server/", "tests/cmd/sotto/", "tests/cmd/sottod/",
+             "tests/cmd/", "tests/crypto/", "tests/e2e/", "tests/fuzz/", "tests/gossip/protocol/",
              "tests/gossip/", "tests/sim/agent/", "tests/sim/")
 
 # clang-format starts each namespace-level definition in the first column.

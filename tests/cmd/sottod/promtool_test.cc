@@ -9,8 +9,8 @@
 #include <string>
 
 #include "cmd/server/admin/metrics.h"
-#include "tests/cmd/sottod/fake_backend.h"
-#include "tests/cmd/sottod/matched_names.h"
+#include "tests/cmd/server/fake_backend.h"
+#include "tests/cmd/server/matched_names.h"
 #include "tests/support/find_program.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"

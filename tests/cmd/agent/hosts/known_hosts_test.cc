@@ -21,7 +21,7 @@
 #include "crypto/pki/removal.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/node/contacts.h"
-#include "tests/cmd/sottod/fake_backend.h"
+#include "tests/cmd/server/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 

@@ -17,7 +17,7 @@
 #include "cmd/server/admin/admin_server.h"
 #include "cmd/server/admin/group_access.h"
 #include "tests/cmd/api/api_schema.h"
-#include "tests/cmd/sottod/fake_backend.h"
+#include "tests/cmd/server/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/unix_http.h"

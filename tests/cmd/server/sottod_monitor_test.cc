@@ -16,7 +16,7 @@
 #include "cmd/server/admin/health.h"
 #include "cmd/server/admin/monitor_handler.h"
 #include "gossip/base/coded_error.h"
-#include "tests/cmd/sottod/fake_backend.h"
+#include "tests/cmd/server/fake_backend.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/unix_http.h"

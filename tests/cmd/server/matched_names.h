@@ -1,6 +1,6 @@
 // Finds the names of metrics and alerts in a text.
-#ifndef SOTTO_TESTS_CMD_SOTTOD_MATCHED_NAMES_H_
-#define SOTTO_TESTS_CMD_SOTTOD_MATCHED_NAMES_H_
+#ifndef SOTTO_TESTS_CMD_SERVER_MATCHED_NAMES_H_
+#define SOTTO_TESTS_CMD_SERVER_MATCHED_NAMES_H_
 
 #include <regex>
 #include <set>
@@ -20,4 +20,4 @@ inline std::set<std::string> MatchedNames(const std::string& text, const std::st
 
 }  // namespace sotto
 
-#endif  // SOTTO_TESTS_CMD_SOTTOD_MATCHED_NAMES_H_
+#endif  // SOTTO_TESTS_CMD_SERVER_MATCHED_NAMES_H_

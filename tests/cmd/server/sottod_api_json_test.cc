@@ -15,7 +15,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "tests/cmd/api/api_schema.h"
-#include "tests/cmd/sottod/fake_backend.h"
+#include "tests/cmd/server/fake_backend.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {

@@ -9,8 +9,8 @@
 #include "cmd/server/admin/metrics.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/state/state_update.h"
-#include "tests/cmd/sottod/fake_backend.h"
-#include "tests/cmd/sottod/matched_names.h"
+#include "tests/cmd/server/fake_backend.h"
+#include "tests/cmd/server/matched_names.h"
 #include "tests/support/read_file.h"
 
 namespace sotto {

@@ -1,7 +1,7 @@
 // A backend for tests of the admin API: a cluster of three on paper, and commands that a test
 // steers.
-#ifndef SOTTO_TESTS_CMD_SOTTOD_FAKE_BACKEND_H_
-#define SOTTO_TESTS_CMD_SOTTOD_FAKE_BACKEND_H_
+#ifndef SOTTO_TESTS_CMD_SERVER_FAKE_BACKEND_H_
+#define SOTTO_TESTS_CMD_SERVER_FAKE_BACKEND_H_
 
 #include <algorithm>
 #include <chrono>
@@ -524,4 +524,4 @@ class FakeBackend final : public AdminBackend, public ClusterAdmin {
 
 }  // namespace sotto
 
-#endif  // SOTTO_TESTS_CMD_SOTTOD_FAKE_BACKEND_H_
+#endif  // SOTTO_TESTS_CMD_SERVER_FAKE_BACKEND_H_
