@@ -110,6 +110,7 @@ bool ExpectServer(SSL* ssl, std::string server) {
 
 // Without the closing alert, servers log an error for each check.
 void EndCheckSession(SSL* ssl) {
+  const NoSigpipe no_sigpipe;
   if (SSL_is_init_finished(ssl) == 1) SSL_shutdown(ssl);
   SSL_free(ssl);
   ERR_clear_error();

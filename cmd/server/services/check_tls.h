@@ -1,7 +1,7 @@
 // The client side of TLS for a health check, on a non-blocking socket. The CA file is read for
 // each session, so a new one needs no reload.
 //
-// Ownership: borrows the socket. The process must ignore SIGPIPE. Threads: one at a time.
+// Ownership: borrows the socket. Threads: one at a time.
 // Errors: see Step.
 #ifndef SOTTO_CMD_SERVER_SERVICES_CHECK_TLS_H_
 #define SOTTO_CMD_SERVER_SERVICES_CHECK_TLS_H_
