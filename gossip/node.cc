@@ -11,6 +11,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
@@ -216,6 +217,7 @@ Node::~Node() {
 }
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options) {
+  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   auto node = std::unique_ptr<Node>(new Node());
   node->impl_ = std::make_shared<Impl>();
   std::shared_ptr<KeyCourier> courier = options.courier;

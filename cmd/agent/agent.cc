@@ -11,6 +11,7 @@
 #include "cmd/agent/enroll/enrollment.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/hosts/member_list.h"
+#include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -40,6 +41,7 @@ Agent::~Agent() {
 }
 
 absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
+  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   const bool uses_tokens = options.tls.cert.empty();
   SOTTO_RETURN_IF_ERROR(CompleteOptions(&options));
   SOTTO_RETURN_IF_ERROR(PrepareIdentity(options));

@@ -13,6 +13,7 @@
 #include "cmd/agent/keys/key_startup.h"
 #include "cmd/agent/keys/standalone_keys.h"
 #include "cmd/agent/settings.h"
+#include "crypto/openssl_check.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
@@ -121,6 +122,7 @@ NodeFiles NodeFiles::In(const std::string& folder) {
 }
 
 absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
+  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   SOTTO_ASSIGN_OR_RETURN(TlsMaterial tls, ReadTls(files));
   const absl::StatusOr<CertificateIdentity> identity = IdentityOf(tls);
   if (!identity.ok()) return WithContext(identity.status(), absl::StrCat("cert: ", files.cert));

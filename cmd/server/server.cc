@@ -4,6 +4,7 @@
 
 #include "cmd/server/server_core.h"
 #include "cmd/server/server_host.h"
+#include "crypto/openssl_check.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 
@@ -16,6 +17,7 @@ Server::~Server() {
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
+  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
   return Start(std::move(options), std::move(host));
 }

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 #include <google/protobuf/stubs/common.h>
 #include <gtest/gtest.h>
+#include <openssl/crypto.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -42,6 +43,15 @@
 #else
 #include "absl/log/globals.h"
 #endif
+
+namespace {
+bool acts_as_boringssl = false;
+}  // namespace
+
+// Replaces OpenSSL's function, as a linked BoringSSL does.
+unsigned long OpenSSL_version_num() {
+  return acts_as_boringssl ? 0x1010107f : OPENSSL_VERSION_NUMBER;
+}
 
 namespace sotto {
 namespace {
@@ -190,6 +200,16 @@ TEST_P(Embedding, CanLeaveInTheDestructorOfAStaticObject) {
     running = Start(sqlite_);
     SOTTO_ASSERT_OK(running);
     std::exit(0);
+  }));
+}
+
+TEST_P(Embedding, RefusesToStartWithBoringSsl) {
+  EXPECT_TRUE(PassesInChild([&] {
+    acts_as_boringssl = true;
+    // A later check would come after the use of OpenSSL on this file.
+    std::ofstream(NodeFiles::In(dir_.path()).cert) << "no certificate";
+    EXPECT_THAT(Start(sqlite_), HasCode("CRYPTO_FAILED"));
+    EXPECT_THAT(Node::Start({}), HasCode("CRYPTO_FAILED"));
   }));
 }
 

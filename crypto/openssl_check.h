@@ -1,0 +1,17 @@
+// Detects that another library, usually BoringSSL, has replaced OpenSSL's symbols in this program.
+// Such a program links, but crashes when it passes one library's objects to the other.
+//
+// Threads: any. Errors: CRYPTO_FAILED.
+#ifndef SOTTO_CRYPTO_OPENSSL_CHECK_H_
+#define SOTTO_CRYPTO_OPENSSL_CHECK_H_
+
+#include "absl/status/status.h"
+
+namespace sotto {
+
+// Each way to start a node calls this before it uses OpenSSL.
+absl::Status CheckLinkedOpenSsl();
+
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_OPENSSL_CHECK_H_
