@@ -27,8 +27,8 @@ SOTTO_CORE_COPTS = SOTTO_COPTS + ["-Wno-restrict"] + select({
     "//conditions:default": ["-O1"],
 })
 
-# For the shipped programs. GNU ld lacks the option, so only sotto's own .bazelrc turns it on.
-SOTTO_PROGRAM_LINKOPTS = select({
+# For the shipped programs. GNU ld lacks --icf, so only sotto's own .bazelrc turns it on.
+SOTTO_PROGRAM_LINKOPTS = ["-Wl,--as-needed"] + select({
     "//tools:fold_identical_code": ["-Wl,--gc-sections,--icf=safe"],
     "//conditions:default": [],
 })

@@ -36,7 +36,11 @@ cc_test(name = "app", srcs = ["app.cc"], deps = ["@sotto//:server", "@sotto//:te
 
 cc_binary(name = "own_protoc", srcs = ["app.cc"])
 
-cc_test(name = "small_test", srcs = ["app.cc"], deps = ["@sotto//gossip/base"])
+cc_library(name = "crypt", linkopts = ["-lcrypt"])
+
+cc_library(name = "own", srcs = ["own.cc"], deps = ["@sotto//gossip/base", ":crypt"])
+
+cc_test(name = "small_test", srcs = ["app.cc"], deps = [":own", "@sotto//gossip/base"])
 
 cc_library(name = "boringssl", defines = ["OPENSSL_IS_BORINGSSL"])
 """
@@ -120,9 +124,11 @@ class Embedder(unittest.TestCase):
         self.assertEqual(set(re.findall(r"\s-l(?!external_)(\w+)", commands)),
                          {"m", "pthread", "stdc"})
 
-    def test_a_cc_test_loads_the_system_libraries_that_only_sotto_uses(self) -> None:
+    def test_a_cc_test_loads_the_system_libraries_of_sotto_and_of_its_own_code(self) -> None:
+        write(f"{self.bazel.folder}/own.cc", '#include <crypt.h>\n'
+              'int Own() { return crypt("a", "bc") == nullptr; }\n')
         write(f"{self.bazel.folder}/app.cc", '#include "gossip/base/escape.h"\n'
-              'int main() { puts(sotto::ValidUtf8("ran").c_str()); }\n')
+              'int Own();\nint main() { puts(sotto::ValidUtf8("ran").c_str()); return Own(); }\n')
         self.assertEqual(run(self.bazel.build("small_test")), "ran\n")
 
     def test_boringssl_is_rejected(self) -> None:
