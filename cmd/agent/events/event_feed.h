@@ -44,7 +44,7 @@ class EventFeed {
   // Call it as a callback of the node.
   void ReportMissing(const MemberInfo& member);
 
-  // The members whose return is being held back. Do not call it from a consumer.
+  // The members whose return is being held back. It does not wait for a consumer.
   std::vector<std::string> Flapping();
   // When frames of known members last failed to decrypt, by SteadyNanos(); 0: never.
   int64_t key_failure_ns() const { return key_failure_ns_; }

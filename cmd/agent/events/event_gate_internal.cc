@@ -15,13 +15,18 @@ EventGate::EventGate(asio::io_context& io, const Node* node, Tell tell)
     : io_(io), timer_(io), node_(node), tell_(std::move(tell)) {}
 
 void EventGate::Offer(const Event& event, const NodeView& view) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard in_order(order_mutex_);
+  std::unique_lock lock(mutex_);
   const Instant before = damper_.NextDue();
-  if (const std::optional<Event> told = damper_.Admit(event)) tell_(*told, view);
-  if (damper_.NextDue() != before) asio::post(io_, [this] { Arm(); });
+  const std::optional<Event> admitted = damper_.Admit(event);
+  const bool has_new_deadline = damper_.NextDue() != before;
+  lock.unlock();
+  if (admitted) tell_(*admitted, view);
+  if (has_new_deadline) asio::post(io_, [this] { Arm(); });
 }
 
 void EventGate::Recover(const NodeView& view) {
+  const std::lock_guard in_order(order_mutex_);
   const std::lock_guard lock(mutex_);
   damper_.Recover(view.now, view.members);
   asio::post(io_, [this] { Arm(); });
@@ -47,8 +52,10 @@ void EventGate::Arm() {
 
 void EventGate::TellDue() {
   {
-    const std::lock_guard lock(mutex_);
+    const std::lock_guard in_order(order_mutex_);
+    std::unique_lock lock(mutex_);
     const auto due = damper_.TakeDue(Instant::FromNanos(SteadyNanos()));
+    lock.unlock();
     const std::shared_ptr<const NodeView> view = node_->View();
     for (const Event& event : due) tell_(event, *view);
   }

@@ -31,7 +31,7 @@ class EventGate {
   void Offer(const Event& event, const NodeView& view);
   // Events were missed; `view` is what there is.
   void Recover(const NodeView& view);
-  // Members whose return is not told yet; from any thread.
+  // Members whose return is not told yet; from any thread. It does not wait for `tell`.
   std::vector<std::string> Held();
 
  private:
@@ -43,7 +43,8 @@ class EventGate {
   boost::asio::steady_timer timer_;
   const Node* const node_;
   const Tell tell_;
-  std::mutex mutex_;  // guards the damper, and keeps what is told in order
+  std::mutex order_mutex_;  // keeps the calls of `tell` in order; taken before mutex_
+  std::mutex mutex_;        // guards the damper; never held during `tell`
   EventDamper damper_;
 };
 

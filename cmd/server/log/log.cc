@@ -234,7 +234,7 @@ void DaemonLog::WriteLine(LogRecord record, uint64_t count) {
   if (options_.sink) options_.sink(record);
   if (options_.file.empty() && !options_.may_use_stderr) return;
   const std::string priority(adds_priority_ ? JournalPrefix(record.level) : "");
-  lines_->Put(priority + FormatLine(record, options_.shape, NowMs()));
+  lines()->Put(priority + FormatLine(record, options_.shape, NowMs()));
   if (journal_ != nullptr && record.level == LogLevel::kError) {
     journal_->Put(FormatLine(record, LogShape::kJournal, NowMs()));
   }
@@ -272,7 +272,7 @@ void DaemonLog::Finish() {
 }
 
 std::shared_ptr<Outbox> DaemonLog::lines() const {
-  std::lock_guard lock(mutex_);
+  std::lock_guard lock(lines_mutex_);
   return lines_;
 }
 
@@ -291,7 +291,7 @@ absl::Status DaemonLog::Reopen() {
   // Whoever moved the old file aside may want to pack it.
   Flush();
   std::shared_ptr<Outbox> lines = MakeOutbox(fd);
-  std::lock_guard lock(mutex_);
+  std::lock_guard lock(lines_mutex_);
   lines_ = std::move(lines);
   return absl::OkStatus();
 }

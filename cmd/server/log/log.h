@@ -105,8 +105,9 @@ class DaemonLog {
   std::atomic<LogLevel> level_;
   std::unique_ptr<Outbox> journal_;  // gets the errors too if the log goes to a file; may be null
   bool adds_priority_ = false;       // the journal gets lines in another form than its own
-  mutable std::mutex mutex_;         // guards what follows
+  mutable std::mutex lines_mutex_;   // guards lines_, so that lost() does not wait for the sink
   std::shared_ptr<Outbox> lines_;
+  std::mutex mutex_;  // guards what follows; held during the sink; taken before lines_mutex_
   std::map<std::string, Repeat> repeats_;
 };
 
