@@ -139,8 +139,8 @@ constexpr CodeInfo kKekPages[] = {
      "someone wrote an old value to it.",
      "Running nodes repair the table automatically. If the error lasts, check that only one server "
      "in store.url is writable, and run `sotto keys verify --repair` on a running node. If none is "
-     "running and the "
-     "restore was intended, start each node once with `sottod --accept-rollback`."},
+     "running and the restore was intended, set SOTTO_ACCEPT_ROLLBACK as each node's error says, "
+     "or start each node once with `sottod --accept-rollback`."},
 };
 
 }  // namespace

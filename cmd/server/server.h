@@ -3,7 +3,7 @@
 //
 //   auto server = sotto::Server::Start({.config_file = "/var/lib/app/sotto/sottod.toml"});
 //   if (!server.ok()) return Fail(sotto::Describe(server.status()));
-//   sotto::Node& node = (*server)->agent().node();
+//   sotto::Cluster& cluster = (*server)->agent().cluster();
 //
 // The server installs no signal handler, changes no limit, and prints nothing.
 // Threads: every method may be called from any thread. Callbacks must use their Agent argument
@@ -30,14 +30,16 @@ namespace sotto {
 class ServerCore;
 struct ServerHost;
 
-// Only `config_file` is required. Callbacks must not throw.
+// Most programs set only `config_file`. Callbacks must not throw.
 struct ServerOptions {
   // The sottod.toml that `sotto init` or `sotto join` wrote. As in sottod, the files in conf.d and
   // the SOTTO_SECTION__KEY variables override it.
+  // Empty only for identical replicas, docs/replicas.md: no file is read.
   std::string config_file{};
   // Each is "section.key=value", as for `sottod --set`. The CLI does not see these settings.
   std::vector<std::string> overrides{};
   // As `sottod --accept-rollback`. Set it for one start after the database was restored.
+  // Without it, the operator can set SOTTO_ACCEPT_ROLLBACK (docs/database-restore.md).
   bool accept_rollback = false;
 
   // As in AgentOptions. The configured handlers receive the same events and queries. The first

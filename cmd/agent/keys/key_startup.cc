@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "cmd/agent/certs/issuer_files.h"
 #include "cmd/agent/keys/database/access_removals.h"
 #include "cmd/agent/keys/database/key_store.h"
@@ -15,6 +18,7 @@
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/keyring/key_cache.h"
 #include "cmd/agent/keys/keyring/key_lineage.h"
+#include "cmd/agent/keys/revocation/key_ledger.h"
 #include "cmd/agent/settings.h"
 #include "crypto/kek/envelope.h"
 #include "gossip/base/clock.h"
@@ -32,6 +36,9 @@
 
 namespace sotto {
 namespace {
+
+// A name with two underscores would be an unknown setting, which stops earlier releases.
+constexpr char kRollbackVariable[] = "SOTTO_ACCEPT_ROLLBACK";
 
 KeyCachePlace KeyCachePlaceOf(const AgentConfig& config) {
   return {config.node.state_dir, config.node.cluster, config.node.name};
@@ -371,40 +378,95 @@ absl::Status CheckNoDataLoad(const KeyStartup& start, Database& database) {
   return ReadSchemaVersion(database, deadline).value_or(0) > 0 ? absl::OkStatus() : status;
 }
 
-}  // namespace
+bool IsRollbackRefusal(const absl::Status& status) {
+  return ErrorCode(status) == codes::kKeyRollback || ErrorCode(status) == codes::kKeyReturns;
+}
 
-absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks) {
+absl::Status TryFirstKeys(const KeyStartup& start, KekRingRef keks, FirstKeys* keys) {
   const AgentConfig& config = start.config;
-  FirstKeys keys;
-  keys.policy = KeyPolicyOf(config, std::move(keks));
-  keys.policy.generation_seen = start.state->key_generation();
+  keys->policy = KeyPolicyOf(config, std::move(keks));
+  keys->policy.generation_seen = start.state->key_generation();
   // On a server, all hosts find the same key, whoever created it. A node that has used a key and
   // finds none has lost it, and a new one would start a second cluster.
   const bool is_first =
       IsServerStore(config) || (MayMintKey(config) && !KnowsOtherMachines(config, start.peers));
-  keys.policy.may_create = keys.policy.generation_seen == 0 && is_first && !start.is_read_only;
+  keys->policy.may_create = keys->policy.generation_seen == 0 && is_first && !start.is_read_only;
   const StoreOptions options = StoreOptionsOf(config);
-  keys.database = start.database;
-  if (keys.database == nullptr) {
-    SOTTO_ASSIGN_OR_RETURN(keys.database, OpenDatabase(config.store.url, options));
+  keys->database = start.database;
+  if (keys->database == nullptr) {
+    SOTTO_ASSIGN_OR_RETURN(keys->database, OpenDatabase(config.store.url, options));
   }
-  GuardAgainstOtherClusters(start, &keys);
-  if (StartWithWithheldKeys(start, /*probes=*/false, &keys)) return keys;
-  absl::Status status = CheckNoDataLoad(start, *keys.database);
-  if (status.ok()) status = CheckStore(*keys.database, options.create);
-  if (status.ok()) status = RenumberAfterMove(start, &keys);
+  GuardAgainstOtherClusters(start, keys);
+  if (StartWithWithheldKeys(start, /*probes=*/false, keys)) return absl::OkStatus();
+  absl::Status status = CheckNoDataLoad(start, *keys->database);
+  if (status.ok()) status = CheckStore(*keys->database, options.create);
+  if (status.ok()) status = RenumberAfterMove(start, keys);
   if (start.is_read_only) {
     SOTTO_RETURN_IF_ERROR(status);
-    status = PeekAtTable(start, &keys);
+    status = PeekAtTable(start, keys);
   } else if (status.ok()) {
-    status = ReadTable(start, &keys);
+    status = ReadTable(start, keys);
   }
+  if (status.ok()) return absl::OkStatus();
+  if (IsRollbackRefusal(status) && StartWithWithheldKeys(start, /*probes=*/true, keys)) {
+    return absl::OkStatus();
+  }
+  return IsNotAllowed(status) ? StartWithRowAlone(start, status, keys)
+                              : StartWithoutTable(start, status, keys);
+}
+
+// The key that this node would encrypt with after accepting a rollback.
+absl::StatusOr<KeyId> ReadRestoredKey(const std::string& cluster, const FirstKeys& keys) {
+  const absl::StatusOr<KeyRows> rows = KeyTable(keys.database, cluster).ReadWith({});
+  if (rows.ok() && rows->active() != nullptr) return rows->active()->id;
+  SystemsTable systems(keys.database);
+  KeyPolicy policy = keys.policy;
+  policy.generation_seen = 0;
+  SOTTO_ASSIGN_OR_RETURN(const StoredKey stored, LoadClusterKey(systems, cluster, policy));
+  return stored.key->id();
+}
+
+// The item of kRollbackVariable that accepts this rollback and no later one. It uses fingerprints
+// where it can, because generations repeat after a restore.
+std::string RollbackConsent(KeyId restored, const NodeState& state) {
+  const std::optional<KeyId> abandoned = ReadStoredActiveKey(state.folder());
+  return absl::StrCat(
+      ToString(restored), "-replaces-",
+      abandoned ? ToString(*abandoned) : absl::StrCat("generation-", state.key_generation()));
+}
+
+bool HasRollbackConsent(const std::string& consent) {
+  const char* const list = std::getenv(kRollbackVariable);
+  if (list == nullptr) return false;
+  const std::vector<std::string> items = absl::StrSplit(list, absl::ByAnyChar(", \n"));
+  return std::ranges::count(items, consent) > 0;
+}
+
+}  // namespace
+
+absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks) {
+  FirstKeys keys;
+  absl::Status status = TryFirstKeys(start, keks, &keys);
   if (status.ok()) return keys;
-  const bool is_behind =
-      ErrorCode(status) == codes::kKeyRollback || ErrorCode(status) == codes::kKeyReturns;
-  if (is_behind && StartWithWithheldKeys(start, /*probes=*/true, &keys)) return keys;
-  SOTTO_RETURN_IF_ERROR(IsNotAllowed(status) ? StartWithRowAlone(start, status, &keys)
-                                             : StartWithoutTable(start, status, &keys));
+  if (!start.is_read_only) status = RetryableIfRepairable(start, status);
+  if (!IsRollbackRefusal(status) || start.accept_rollback) return status;
+  const absl::StatusOr<KeyId> restored = ReadRestoredKey(start.config.node.cluster, keys);
+  if (!restored.ok()) return status;
+  const std::string consent = RollbackConsent(*restored, *start.state);
+  if (!HasRollbackConsent(consent)) {
+    return CodedError(
+        status.code(), ErrorCode(status),
+        absl::StrCat(status.message(),
+                     ". If you restored the database on purpose and no member can repair it, start "
+                     "this node with ",
+                     kRollbackVariable, "=", consent, " in its environment. Then rotate the key"));
+  }
+  KeyStartup accepting = start;
+  accepting.accept_rollback = true;
+  accepting.is_read_only = false;  // only ReadTable accepts a rollback
+  accepting.database = keys.database;
+  keys = {};
+  SOTTO_RETURN_IF_ERROR(TryFirstKeys(accepting, std::move(keks), &keys));
   return keys;
 }
 
@@ -441,10 +503,9 @@ KeyOptions KeyOptionsOf(const KeyStartup& start, const FirstKeys& keys) {
 }
 
 absl::StatusOr<KeyOptions> OpenKeys(const KeyStartup& start, KekRingRef keks) {
-  const absl::StatusOr<FirstKeys> keys = ReadFirstKeys(start, std::move(keks));
-  if (!keys.ok()) return RetryableIfRepairable(start, keys.status());
-  SOTTO_RETURN_IF_ERROR(RecordStart(*keys->keyring, start.state.get()));
-  return KeyOptionsOf(start, *keys);
+  SOTTO_ASSIGN_OR_RETURN(const FirstKeys keys, ReadFirstKeys(start, std::move(keks)));
+  SOTTO_RETURN_IF_ERROR(RecordStart(*keys.keyring, start.state.get()));
+  return KeyOptionsOf(start, keys);
 }
 
 }  // namespace sotto

@@ -43,6 +43,7 @@ struct FirstKeys {
 };
 
 // If the database is down, the keys come from the key cache, unless store.when_down forbids that.
+// It refuses a restored database, unless SOTTO_ACCEPT_ROLLBACK lists the value in that error.
 absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks);
 
 // Raises the boot number, which must be on disk before the node sends anything. The same write

@@ -6,18 +6,24 @@
 #include <atomic>
 #include <csignal>
 #include <cstddef>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <functional>
+#include <future>
 #include <iterator>
 #include <list>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <variant>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/agent_admin.h"
+#include "cmd/agent/node_files.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/http/http_listener.h"
 #include "cmd/server/server.h"
@@ -25,6 +31,7 @@
 #include "store/files/state_directory.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/in_child.h"
+#include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/unix_http.h"
 
@@ -377,6 +384,177 @@ TEST_F(EmbeddedServer, AHundredRestartsWithWaitingClientsLeaveNothingBehind) {
   // The kernel still lists a thread for a moment after it was joined.
   EXPECT_TRUE(Eventually([&] { return CountEntries("/proc/self/task") <= threads; }));
   EXPECT_LE(CountEntries("/proc/self/fd"), descriptors);
+}
+
+// The program holds its mutex while it reads the metrics, and its callbacks take that mutex.
+class BlockedCallback : public EmbeddedServer {
+ protected:
+  void TearDown() override {
+    server_.reset();  // its callbacks use the members below
+    EmbeddedServer::TearDown();
+  }
+
+  auto Callback(const std::string& kind) {
+    return [this, &stage = stages_[kind]](auto&&...) {
+      Stage armed = kArmed;
+      if (!stage.compare_exchange_strong(armed, kEntered)) return;
+      const std::lock_guard lock(program_mutex_);
+      stage = kIdle;
+    };
+  }
+
+  void ExpectAnswersDuring(const std::string& kind, const std::function<absl::Status()>& cause) {
+    std::atomic<Stage>& stage = stages_[kind];
+    std::unique_lock lock(program_mutex_);
+    stage = kArmed;
+    auto caused = std::async(std::launch::async, cause);
+    EXPECT_TRUE(Eventually([&] { return stage == kEntered; })) << kind;
+    const auto answered = std::async(std::launch::async, [&] {
+      EXPECT_THAT(server_->Metrics(), HasSubstr("sotto_members")) << kind;
+      EXPECT_EQ(UnixHttp(AdminPath()).Get("/v1/status").status, 200) << kind;
+      for (const char* target : {"/livez", "/metrics"}) {
+        UnixHttp client(lab_->IpOf(0), 7951);
+        client.Send(absl::StrCat("GET ", target, " HTTP/1.1\r\nHost: localhost\r\n\r\n"));
+        EXPECT_EQ(client.ReadReply().status, 200) << kind << target;
+      }
+    });
+    EXPECT_EQ(answered.wait_for(Seconds(30)), std::future_status::ready) << kind;
+    lock.unlock();
+    EXPECT_TRUE(Eventually([&] { return stage != kEntered; })) << kind;
+    EXPECT_THAT(caused.get(), IsOk()) << kind;
+  }
+
+ private:
+  enum Stage { kIdle, kArmed, kEntered };
+  std::map<std::string, std::atomic<Stage>> stages_;
+  std::mutex program_mutex_;
+};
+
+TEST_F(BlockedCallback, HealthMetricsAndStatusAnswer) {
+  options_.overrides = {"http.bind=" + lab_->IpOf(0) + ":7951"};
+  options_.on_event = Callback("on_event");
+  options_.on_user_event = Callback("on_user_event");
+  options_.on_query = Callback("on_query");
+  options_.on_left = Callback("on_left");
+  options_.log = [block = Callback("log")](const LogRecord& record) {
+    if (record.event == "ending_for_restart") block();
+  };
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
+  const auto other = Server::Start({.config_file = lab_->File(1, "sottod.toml")});
+  SOTTO_ASSERT_OK(other);
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+  Cluster& own = server_->agent().cluster();
+  Cluster& peer = (*other)->agent().cluster();
+  const auto members = own.Watch(Callback("Watch"));
+  const auto state = own.WatchState(Callback("WatchState"));
+  const auto messages = own.WatchMessages(Callback("WatchMessages"));
+  const auto topic = own.topics().Subscribe("news", Callback("Subscribe"));
+  const auto ignore = [](auto&&...) {};
+  const auto query = [&] {
+    const QueryParams params{.name = "load", .timeout = Seconds(1)};
+    return own.Query(params, Callback("on_reply"), Callback("on_end")).status();
+  };
+
+  ExpectAnswersDuring("on_event", [&] { return peer.SetTags({{"role", "cache"}}); });
+  ExpectAnswersDuring("on_user_event", [&] { return own.SendEvent("first", ""); });
+  ExpectAnswersDuring("Watch", [&] { return own.SendEvent("second", ""); });
+  for (const char* kind : {"on_query", "on_reply", "on_end"}) ExpectAnswersDuring(kind, query);
+  ExpectAnswersDuring("WatchState", [&] { return own.Offer({.name = "web", .port = 80}); });
+  ExpectAnswersDuring("Subscribe", [&] { return own.topics().Publish("news", "a", Seconds(30)); });
+  ExpectAnswersDuring("WatchMessages",
+                      [&] { return peer.SendAsync("app", "a", Seconds(15), ignore); });
+  ExpectAnswersDuring(
+      "SendAsync", [&] { return own.SendAsync("peer", "a", Seconds(5), Callback("SendAsync")); });
+  const auto set_voters = [&] {
+    const auto done = std::make_shared<std::promise<bool>>();
+    std::future<bool> is_set = done->get_future();
+    own.leases().SetVoters({.voters = {"app"}},
+                           [done](const absl::Status& status) { done->set_value(status.ok()); });
+    return is_set.get();
+  };
+  ASSERT_TRUE(Eventually(set_voters, Seconds(60)));  // a change can time out on a busy machine
+  absl::StatusOr<std::unique_ptr<Lease>> lease;
+  ExpectAnswersDuring("on_acquired", [&] {
+    lease = own.leases().Request("job", {.on_acquired = Callback("on_acquired")});
+    return lease.status();
+  });
+  ExpectAnswersDuring("log", [&] { return server_->PrepareRestart(Seconds(30)); });
+  ExpectAnswersDuring("on_left", [&] {
+    Command("/v1/leave");
+    return absl::OkStatus();
+  });
+}
+
+class RestoredDatabase : public EmbeddedServer {
+ protected:
+  static constexpr char kVariable[] = "SOTTO_ACCEPT_ROLLBACK";
+  ~RestoredDatabase() override { unsetenv(kVariable); }
+
+  std::string Key() { return ToString(node().View()->sealing_key); }
+  void Dump() { RawSqlite(lab_->store_path()).Run("VACUUM INTO '" + folder_.File("dump") + "'"); }
+
+  // Returns the key that the restore abandons.
+  std::string RotateAndRestore(bool is_leaked = false) {
+    const std::string before = Key();
+    if (is_leaked) {
+      Command("/v1/keys/replace", R"({"leaked":true})");  // `sotto keys rotate --now`
+    } else {
+      SOTTO_EXPECT_OK(server_->agent().RotateKey(Seconds(30)).status());
+    }
+    EXPECT_TRUE(Eventually([&] { return Key() != before; }));
+    std::string abandoned = Key();
+    server_.reset();
+    std::ofstream(lab_->store_path()) << std::ifstream(folder_.File("dump")).rdbuf();
+    return abandoned;
+  }
+
+  void ExpectRefusal(const std::string& consent) {
+    const absl::Status status = Start();
+    EXPECT_THAT(status, HasCode("KEY_ROLLBACK"));
+    EXPECT_THAT(Describe(status), HasSubstr(absl::StrCat(kVariable, "=", consent, " ")));
+  }
+};
+
+TEST_F(RestoredDatabase, TheVariableAcceptsOnlyTheRollbackThatItNames) {
+  SOTTO_ASSERT_OK(Start());
+  const std::string restored = Key();
+  Dump();
+  const std::string consent = restored + "-replaces-" + RotateAndRestore();
+  ExpectRefusal(consent);
+  for (const std::string& wrong : {std::string(), std::string("1"), restored, consent + "0"}) {
+    setenv(kVariable, wrong.c_str(), 1);
+    ExpectRefusal(consent);
+  }
+  setenv(kVariable, (restored + "-replaces-0000-0000, " + consent).c_str(), 1);
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_EQ(Key(), restored);
+
+  // The variable is still set, and both generations are the same as before.
+  const std::string next = restored + "-replaces-" + RotateAndRestore(/*is_leaked=*/true);
+  ExpectRefusal(next);
+  setenv(kVariable, next.c_str(), 1);
+  SOTTO_EXPECT_OK(Start());
+}
+
+TEST_F(RestoredDatabase, APlainNodeAcceptsADumpWithoutTheKeyTable) {
+  Dump();
+  SOTTO_ASSERT_OK(Start());
+  const std::string restored = Key();
+  const AgentConfig config = server_->agent().admin().config();
+  const std::string consent = restored + "-replaces-" + RotateAndRestore();
+  NodeFiles files;
+  files.ca = config.tls.ca;
+  files.cert = config.tls.cert;
+  files.key = config.tls.key;
+  files.store = config.store.url;
+  files.state = config.node.state_dir;
+  NodeOptions options;
+  EXPECT_THAT(Describe(LoadNodeFiles(files, &options)), HasSubstr(consent));
+  setenv(kVariable, consent.c_str(), 1);
+  SOTTO_ASSERT_OK(LoadNodeFiles(files, &options));
+  EXPECT_EQ(ToString(options.keys.front()->id()), restored);
 }
 
 }  // namespace

@@ -506,6 +506,19 @@ bool ReadStoredOtherProgram(const std::string& state_dir) {
   return std::ranges::count(Split(body, '\n'), "other-program") > 0;
 }
 
+std::optional<KeyId> ReadStoredActiveKey(const std::string& state_dir) {
+  const std::string body = StateDirectory(state_dir).Read(StateFile::kKeyHistory).value_or("");
+  std::map<int64_t, std::string> by_time;
+  for (const std::string& line : Split(body, '\n')) {
+    const Words words = Split(line, ' ');
+    int64_t since_ms = 0;
+    if (words.size() >= 3 && words[0] == "active" && absl::SimpleAtoi(words[2], &since_ms)) {
+      by_time[since_ms] = words[1];
+    }
+  }
+  return by_time.empty() ? std::nullopt : ParseKeyId(by_time.rbegin()->second);
+}
+
 void KeyLedger::Load() {
   const std::string& folder = state_->folder();
   NoteDamage(state_->recovered());

@@ -32,6 +32,8 @@ KeyLabels ReadStoredLabels(const std::string& state_dir);
 bool ReadStoredOwnRow(const std::string& state_dir);
 // KeyLedger::has_other_program, as stored in this state directory.
 bool ReadStoredOtherProgram(const std::string& state_dir);
+// The key that this node last saw become active, as stored in this state directory.
+std::optional<KeyId> ReadStoredActiveKey(const std::string& state_dir);
 
 class KeyLedger {
  public:
