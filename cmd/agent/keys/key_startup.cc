@@ -239,7 +239,7 @@ absl::Status PeekAtTable(const KeyStartup& start, FirstKeys* keys) {
 void GuardAgainstOtherClusters(const KeyStartup& start, FirstKeys* keys) {
   IdentityEvidence evidence = ReadIdentityEvidence(start.config, start.ca_pem);
   evidence.has_peers = !start.peers.empty();
-  evidence.accepts_unknown_keys = start.accept_rollback;
+  evidence.accepts_unknown_keys = start.accept_rollback && !start.restored_key;
   keys->identity =
       std::make_shared<ClusterIdentity>(start.config, std::move(evidence), start.unix_ms);
   keys->database->SetOwnerCheck(std::bind_front(&ClusterIdentity::Check, keys->identity));
@@ -296,10 +296,12 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   }
   const std::string code = ErrorCode(look.status);
   if ((code == codes::kKeyRollback || code == codes::kKeyReturns) && start.accept_rollback) {
+    absl::Status refusal = look.status;
     keys->keyring->AcceptRollback();
     look = keys->keyring->Look(*table);
     // Keep the stored generation if the table has no usable key.
     if (keys->keyring->ring().keys.empty()) return look.status;
+    if (start.restored_key && keys->keyring->ring().sealing != *start.restored_key) return refusal;
     SOTTO_RETURN_IF_ERROR(
         start.state->AcceptRollbackTo(keys->keyring->ring().sealing_generation()));
     log({LogLevel::kWarn,
@@ -338,13 +340,15 @@ absl::Status RetryableIfRepairable(const KeyStartup& start, const absl::Status& 
   }
   return CodedError(
       absl::StatusCode::kUnavailable, code,
-      absl::StrCat(status.message(),
-                   ". This node can start once a running member has repaired the database. If that "
-                   "takes longer than a minute, run `sotto status` on a member",
-                   MayHaveCaKey(start.state->folder())
-                       ? ". If it reports STORE_EXPOSED and no other issuer runs, start this node "
-                         "once with `sottod --accept-rollback`, and confirm the access removal here"
-                       : ""));
+      absl::StrCat(
+          status.message(),
+          ". This node can start once a running member has repaired the database. If that "
+          "takes longer than a minute, run `sotto status` on a member",
+          MayHaveCaKey(start.state->folder())
+              ? ". If it reports STORE_EXPOSED and no other issuer runs, accept the rollback "
+                "(`sottod --accept-rollback`, or SOTTO_ACCEPT_ROLLBACK), and confirm the access "
+                "removal here"
+              : ""));
 }
 
 std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const FirstKeys& keys) {
@@ -427,12 +431,12 @@ absl::StatusOr<KeyId> ReadRestoredKey(const std::string& cluster, const FirstKey
 }
 
 // The item of kRollbackVariable that accepts this rollback and no later one. It uses fingerprints
-// where it can, because generations repeat after a restore.
+// where it can, and otherwise the boot number, which each start raises.
 std::string RollbackConsent(KeyId restored, const NodeState& state) {
   const std::optional<KeyId> abandoned = ReadStoredActiveKey(state.folder());
   return absl::StrCat(
       ToString(restored), "-replaces-",
-      abandoned ? ToString(*abandoned) : absl::StrCat("generation-", state.key_generation()));
+      abandoned ? ToString(*abandoned) : absl::StrCat("boot-", state.boot_number()));
 }
 
 bool HasRollbackConsent(const std::string& consent) {
@@ -463,6 +467,7 @@ absl::StatusOr<FirstKeys> ReadFirstKeys(const KeyStartup& start, KekRingRef keks
   }
   KeyStartup accepting = start;
   accepting.accept_rollback = true;
+  accepting.restored_key = *restored;
   accepting.is_read_only = false;  // only ReadTable accepts a rollback
   accepting.database = keys.database;
   keys = {};

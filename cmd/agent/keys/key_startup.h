@@ -5,6 +5,7 @@
 #define SOTTO_CMD_AGENT_KEYS_KEY_STARTUP_H_
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -31,6 +32,7 @@ struct KeyStartup {
   std::shared_ptr<Database> database = nullptr;  // null: the one in `config`
   KeyTable::Clock unix_ms = nullptr;             // null: the system clock
   std::string ca_pem = {};                       // the trusted CAs; empty: those in `config`
+  std::optional<KeyId> restored_key = {};        // limits `accept_rollback` to this active key
 };
 
 struct FirstKeys {
