@@ -49,6 +49,12 @@ void Protocol::HandleBootPersistFailed(Instant now, uint32_t boot_number) {
   router_->At(now).local.OnBootPersistFailed(boot_number);
 }
 
+void Protocol::HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
+                                 const Ack& ack, bool is_complete) {
+  router_->At(now).OnStreamReply(ping, from, ack.set_hash);
+  HandleStreamDigests(now, from, ack, is_complete);
+}
+
 void Protocol::HandleStreamAck(Instant now, uint64_t nonce) { router_->At(now).OnStreamAck(nonce); }
 
 StatementRef Protocol::AccusationForStream(std::string_view member) const {

@@ -82,9 +82,13 @@ class Protocol {
   void HandleSigned(Instant now, const StatementRef& statement);
   void HandleBootPersisted(Instant now, uint32_t boot_number);
   void HandleBootPersistFailed(Instant now, uint32_t boot_number);
-  void HandleStreamAck(Instant now, uint64_t nonce);
-  // Follows HandleStreamAck. A node without UDP compares these digests to find what it has missed.
+  // The ack of `ping`. If the member has restarted, `from` is not the process that was probed.
   // An ack from a release before 0.3.0 is not complete: it has only the set hash.
+  void HandleStreamReply(Instant now, const SendStreamPing& ping, const Source& from,
+                         const Ack& ack, bool is_complete);
+  // The two steps of HandleStreamReply, for a driver that has compared the boot ids itself.
+  // A node without UDP compares the digests to find what it has missed.
+  void HandleStreamAck(Instant now, uint64_t nonce);
   void HandleStreamDigests(Instant now, const Source& from, const Ack& ack, bool is_complete);
   // The reply to a ping over a stream.
   Ack MakeAck(uint64_t nonce) const;

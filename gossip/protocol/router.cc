@@ -321,6 +321,19 @@ void ProtocolRouter::OnAck(MemberEntry& from, const Ack& ack) {
 
 // ---- streams ------------------------------------------------------------------------------------
 
+// A new process may answer for its predecessor only while its member list is empty. It is then
+// waiting for its contacts, and could not refute a suspicion. Afterwards it may have found no
+// member, so this node syncs with it.
+void ProtocolRouter::OnStreamReply(const SendStreamPing& ping, const Source& from,
+                                   uint64_t set_hash) {
+  const bool is_starting = set_hash == SetHash().low;
+  if (from.boot_id == ping.to->alive->boot_id || is_starting) return OnStreamAck(ping.nonce);
+  OnTraffic();
+  detector.prober().NoteReply();
+  MemberEntry* member = members.FindLiving(from.name);
+  if (member && !member->Runs(from.boot_id)) sync.OnViewWithoutGossip(*member, set_hash);
+}
+
 void ProtocolRouter::OnStreamAck(uint64_t nonce) {
   OnTraffic();
   if (!health.minority().census().IsStreamAck(nonce)) return detector.prober().OnStreamAck(nonce);

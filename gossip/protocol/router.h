@@ -40,6 +40,7 @@ struct ProtocolRouter {
   void OnPacket(const Source& from, const Packet& packet);
   void OnStatement(const StatementRef& statement);
   void OnSigned(const StatementRef& statement);
+  void OnStreamReply(const SendStreamPing& ping, const Source& from, uint64_t set_hash);
   void OnStreamAck(uint64_t nonce);
   void OnStreamDigests(const Source& from, const Ack& ack, bool is_complete);
   Ack MakeAck(uint64_t nonce) const;

@@ -338,17 +338,16 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
   TellOfHost(*exchange, *ping.to, takes);
   if (!takes) return;
   ++counters_.stream_pings_accepted;
-  if (At(address).identity.boot_id != ping.to->alive->boot_id) return;
-  Continue(exchange, kHandshakeLegs + 1, [this, exchange, nonce = ping.nonce] {
+  if (At(address).name != ping.to->subject) return;  // TLS checks the name
+  Continue(exchange, kHandshakeLegs + 1, [this, exchange, ping] {
     Input(At(exchange->server), "dialled",
           [](Protocol& core, Instant now) { core.HandleDialled(now); });
     MeasureRoundTrip(exchange->client, exchange->server);
     Node& here = At(exchange->client);
     const Node& server = At(exchange->server);
     Input(here, "ack", [&](Protocol& core, Instant now) {
-      core.HandleStreamAck(now, nonce);
-      core.HandleStreamDigests(now, {server.name, server.identity.boot_id},
-                               server.core->MakeAck(nonce), !server.runs_old_release);
+      core.HandleStreamReply(now, ping, {server.name, server.identity.boot_id},
+                             server.core->MakeAck(ping.nonce), !server.runs_old_release);
     });
     FetchRefutation(exchange);
   });

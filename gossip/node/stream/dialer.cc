@@ -32,12 +32,13 @@ void Dialer::Perform(const SendStreamPing& action) {
     context.protocol().HandleStreamHost(SteadyNow(), to->subject, to->alive->boot_id, accepts);
     context.RunActions();
   });
-  const auto on_ack = context.IfRunning([&context](const Source& from, const StreamAck& ack) {
-    context.protocol().HandleStreamAck(SteadyNow(), ack.nonce);
-    const Ack digests = ack.complete.value_or(Ack{ack.nonce, ack.set_hash});
-    context.protocol().HandleStreamDigests(SteadyNow(), from, digests, ack.complete.has_value());
-    context.RunActions();
-  });
+  const auto on_ack =
+      context.IfRunning([&context, action](const Source& from, const StreamAck& ack) {
+        const Ack digests = ack.complete.value_or(Ack{ack.nonce, ack.set_hash});
+        context.protocol().HandleStreamReply(SteadyNow(), action, from, digests,
+                                             ack.complete.has_value());
+        context.RunActions();
+      });
   const auto report = [&context, nonce = action.nonce](const std::exception_ptr& error,
                                                        const StreamPingResult& result) {
     // An exception means a lack of memory or threads, which is a local failure too.

@@ -277,6 +277,26 @@ TEST_F(SyncSession, ASuspectThatOnlyTcpReachesRefutesOverTheStream) {
 
 tcp::endpoint BoundTo(NodeCore& host) { return ToTcp(host.parts().transport->bound().front()); }
 
+// The test's port stays open during the restart, so no probe is refused.
+TEST_F(SyncSession, AProbeFindsARestartedMemberThatDialsNobody) {
+  auto [acceptor, sink] = OpenPort();
+  NodeOptions options = Options("member");
+  options.advertise = {AddressText(acceptor.local_endpoint())};
+  const auto former = AddHost(options);
+  const auto prober = AddHost("prober");
+  ASSERT_TRUE(RunUntil([&] { return former->parts().context.protocol().own_alive() != nullptr; }));
+  ASSERT_TRUE(SyncAndKeep(*former, *prober, SyncReason::kRoutine));
+  ASSERT_TRUE(ComesToKnow(*prober, 2));
+  asio::post(former->parts().context.executor(), [former] { former->Stop(); });
+
+  const auto restarted = AddHost(options);
+  asio::co_spawn(restarted->parts().context.executor(),
+                 ServeAll(restarted, std::move(acceptor), std::move(sink)), asio::detached);
+  EXPECT_TRUE(ComesToKnow(*restarted, 2));
+  const Protocol& protocol = prober->parts().context.protocol();
+  EXPECT_TRUE(RunUntil([&] { return protocol.FindBoot(BootOf(*restarted)) != nullptr; }));
+}
+
 // The member advertises the test's port, which drops datagrams until a probe has connected. If a
 // busy machine makes the ack late, the test closes that stream and waits for the next probe.
 TEST_F(SyncSession, AProbeHangsUpBeforeTlsOnceUdpAnswers) {
