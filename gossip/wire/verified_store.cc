@@ -11,10 +11,11 @@
 namespace sotto {
 namespace {
 
-// The cache grows with the cluster, not with its history: superseded statements are no longer used,
-// so they are dropped first. A member needs its own statement and a few accusations.
-constexpr size_t kStatementsPerCertificate = 8;
+// Late copies of an outdated statement still arrive, and a larger cluster has more of them. A pool
+// keeps this many outdated statements, and one more for every two that are in use.
 constexpr size_t kSpareStatements = 64;
+// A sweep visits the whole pool, so it runs only after the pool has grown by an eighth.
+constexpr size_t kVisitsPerAddition = 8;
 
 bool HasLowerName(const TrustedCertificate* one, const TrustedCertificate* other) {
   return one->name < other->name;
@@ -135,8 +136,8 @@ size_t VerifiedStore::certificates() const {
 
 StatementRef VerifiedStore::FindStatement(const Hash256& hash) {
   const std::lock_guard lock(mutex_);
-  const StatementRef* held = membership_.Use(hash);
-  if (held == nullptr) held = short_lived_.Use(hash);
+  const StatementRef* held = membership_.held.Use(hash);
+  if (held == nullptr) held = short_lived_.held.Use(hash);
   return held != nullptr ? *held : nullptr;
 }
 
@@ -144,26 +145,39 @@ StatementRef VerifiedStore::Remember(StatementRef statement) {
   const bool is_short_lived =
       IsSaidKind(statement->kind) || statement->kind == StatementKind::kState;
   const std::lock_guard lock(mutex_);
-  const size_t most =
-      is_short_lived
-          ? options_.said_max
-          : std::min(options_.statements_max,
-                     kSpareStatements + kStatementsPerCertificate * certificates_.size());
-  auto& statements = is_short_lived ? short_lived_ : membership_;
-  if (const StatementRef* known = statements.Use(statement->hash)) return *known;
-  statements.Add(statement);
-  while (statements.size() > most) statements.Take(statements.Oldest()->hash);
+  const size_t most = is_short_lived ? options_.said_max : options_.statements_max;
+  StatementPool& pool = is_short_lived ? short_lived_ : membership_;
+  if (const StatementRef* known = pool.held.Use(statement->hash)) return *known;
+  pool.held.Add(statement);
+  if (pool.additions_until_sweep == 0) {
+    pool.DropOutdated();
+    pool.additions_until_sweep = pool.held.size() / kVisitsPerAddition;
+  } else {
+    --pool.additions_until_sweep;
+  }
+  while (pool.held.size() > most) pool.held.Take(pool.held.Oldest()->hash);
   return statement;
+}
+
+// Dropping a statement that is in use would not free it. Another node's thread may change a
+// reference count during the sweep. At worst, a signature is then verified again.
+void VerifiedStore::StatementPool::DropOutdated() {
+  constexpr int kOwnReferences = 2;  // `held` and `outdated`
+  std::vector<StatementRef> outdated = held.Items();
+  const size_t in_use = std::erase_if(
+      outdated, [](const StatementRef& one) { return one.use_count() > kOwnReferences; });
+  const size_t kept = kSpareStatements + in_use / 2;
+  for (size_t i = 0; i + kept < outdated.size(); ++i) held.Take(outdated[i]->hash);
 }
 
 std::vector<StatementRef> VerifiedStore::Statements() const {
   const std::lock_guard lock(mutex_);
-  return membership_.Items();
+  return membership_.held.Items();
 }
 
 size_t VerifiedStore::statements() const {
   const std::lock_guard lock(mutex_);
-  return membership_.size() + short_lived_.size();
+  return membership_.held.size() + short_lived_.held.size();
 }
 
 // ---- one process --------------------------------------------------------------------------------

@@ -2,7 +2,8 @@
 // hash. Several nodes of one process may share it (SharedCache), and then pay for each once.
 //
 // Bounded: the least recently used go first, and of one name's certificates the one that ends
-// first. Verdicts on certificates are made anew after kVerdictS.
+// first. Verdicts on certificates are made anew after kVerdictS. A statement that nothing else
+// refers to is outdated, and the store keeps few of those.
 // Threads: safe, one lock for a few look-ups; certificates and signatures are checked outside it.
 // Trust: whoever shares it believes what the others have verified, so it is for one process only.
 #ifndef SOTTO_GOSSIP_WIRE_VERIFIED_STORE_H_
@@ -82,6 +83,13 @@ class VerifiedStore {
     const Hash256& operator()(const StatementRef& one) const { return one->hash; }
   };
 
+  struct StatementPool {
+    void DropOutdated();
+
+    LruSet<StatementRef, KeyOf> held;
+    size_t additions_until_sweep = 0;
+  };
+
   absl::StatusOr<TrustedCertificate> Judge(const CertificateRef& certificate, int64_t now_unix_s);
   void Keep(const TrustedCertificate& trusted);
   void Erase(Hash256 hash);  // by value: callers name it by what is erased
@@ -92,9 +100,9 @@ class VerifiedStore {
   LruSet<TrustedCertificate, KeyOf> certificates_;
   // Points into `certificates_`, sorted by name. Entries with one name are in insertion order.
   std::vector<const TrustedCertificate*> certificates_by_name_;
-  LruSet<StatementRef, KeyOf> membership_;
+  StatementPool membership_;
   // Events, queries, answers and state heads. They must not push out membership statements.
-  LruSet<StatementRef, KeyOf> short_lived_;
+  StatementPool short_lived_;
 };
 
 // The stores of one process, one for each trust (CA bundle, revocation list, cluster), for as long

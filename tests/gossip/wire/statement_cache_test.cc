@@ -250,6 +250,32 @@ TEST_F(StatementCacheTest, SupersededStatementsDoNotAccumulate) {
   EXPECT_LT(cache_.statements(), 100u);
 }
 
+TEST_F(StatementCacheTest, FormerMembersMakeNoRoomForOutdatedStatements) {
+  for (int i = 0; i < 20; ++i) {
+    SOTTO_ASSERT_OK(cache_.AddCertificate(Der(ContextOf("n-" + std::to_string(i))), kNow));
+  }
+  for (uint32_t i = 0; i < 200; ++i) cache_.AddOwn(Alive(gw1_, i));
+  EXPECT_LT(cache_.statements(), 100u);
+  EXPECT_EQ(cache_.certificates(), 20u);
+}
+
+TEST_F(StatementCacheTest, KeepsOnlyEventsThatAreInUseOrRecent) {
+  SOTTO_ASSERT_OK(cache_.AddCertificate(Der(gw1_), kNow));
+  std::vector<StatementRef> in_use;
+  std::vector<std::string> repeated;
+  for (uint64_t i = 1; i <= 600; ++i) {
+    const auto said = std::make_shared<const Said>(SaidEvent{"deploy", "", i, true});
+    const StatementRef event =
+        *SignDraft({StatementKind::kUserEvent, "gw-1", Incarnation::Of(1, 0), {}, {}, said}, gw1_);
+    cache_.AddOwn(event);
+    if (i <= 100) in_use.push_back(event);
+    if (i <= 100 || i > 500) repeated.push_back(event->bytes);
+  }
+  EXPECT_LT(cache_.statements(), 250u);
+  for (const std::string& bytes : repeated) EXPECT_TRUE(IsVerified(cache_.Resolve(bytes, kNow)));
+  EXPECT_EQ(cache_.signatures_checked(), 0u);
+}
+
 // A member that says much displaces nothing of membership.
 TEST_F(StatementCacheTest, AFloodOfWordsPushesOutNoMembership) {
   StatementCacheOptions options;
