@@ -101,7 +101,10 @@ void PortProbes::StartDueProbes(Instant now) {
         socket(IsV4(target) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
     // Advance sees an immediate failure as a hang-up.
     if (fd.ok()) StartConnecting(fd.get(), target);
-    probes_[target] = {std::move(fd), now + kPortProbeTimeout};
+    Probe& probe = probes_[target];
+    probe.socket = std::move(fd);
+    probe.deadline = now + kPortProbeTimeout;
+    probe.is_connected = false;
   }
 }
 
@@ -117,8 +120,10 @@ bool PortProbes::FinishConnecting(const Endpoint& target, Probe& probe, short ev
     // A server that expects a request must not keep a worker waiting for it.
     shutdown(probe.socket.get(), SHUT_WR);
     probe.is_connected = true;
-    if (has_changed && probes_.size() <= kPortProbesMax)
-      probe.deadline = now + kSlowGreetingTimeout;
+    if (has_changed && probes_.size() <= kPortProbesMax) {
+      probe.first_socket = std::exchange(probe.socket, Descriptor());
+      probe.first_deadline = now + kSlowGreetingTimeout;
+    }
   } else {
     if (accepts) DoublePause(target, now);
     probe.socket = Descriptor();
@@ -126,8 +131,17 @@ bool PortProbes::FinishConnecting(const Endpoint& target, Probe& probe, short ev
   return has_changed;
 }
 
+void PortProbes::PollFirstSocket(const Endpoint& target, Probe& probe, Instant now) {
+  if (!probe.first_socket.ok()) return;
+  pollfd event{probe.first_socket.get(), POLLIN, 0};
+  if (poll(&event, 1, 0) <= 0 && now < probe.first_deadline) return;
+  if (HasReceivedGreeting(event.fd)) DoublePause(target, now);
+  probe.first_socket = Descriptor();
+}
+
 bool PortProbes::Advance(Instant now) {
   if (probes_.empty()) return false;
+  for (auto& [target, probe] : probes_) PollFirstSocket(target, probe, now);
   StartDueProbes(now);
   bool has_changed = false;
   int wait_ms = kPortProbeWaitMs;

@@ -3,7 +3,7 @@
 // MySQL blocks a client host after 100 connections in a row that ignore its greeting. So the pause
 // doubles after each connection to a port that has sent one.
 //
-// Ownership: it holds at most 64 sockets. Threads: one at a time.
+// Ownership: it holds at most 128 sockets. Threads: one at a time.
 // Errors: none. If this host has no free socket, the last result stays.
 #ifndef SOTTO_CMD_AGENT_CATALOG_PORT_PROBES_H_
 #define SOTTO_CMD_AGENT_CATALOG_PORT_PROBES_H_
@@ -37,6 +37,9 @@ class PortProbes {
     Descriptor socket;  // open while it connects or waits for a greeting
     Instant deadline;   // of the latest attempt
     bool is_connected = false;
+    // The first accepted connection waits longer for a greeting. The probes continue meanwhile.
+    Descriptor first_socket;
+    Instant first_deadline;
   };
   struct Backoff {
     Duration pause;
@@ -49,6 +52,7 @@ class PortProbes {
   void StartDueProbes(Instant now);
   // Returns whether the target's result has changed.
   bool FinishConnecting(const Endpoint& target, Probe& probe, short events, Instant now);
+  void PollFirstSocket(const Endpoint& target, Probe& probe, Instant now);
   void DoublePause(const Endpoint& target, Instant now);
 
   std::map<Endpoint, Probe> probes_;

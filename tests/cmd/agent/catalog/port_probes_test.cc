@@ -76,6 +76,16 @@ TEST_F(PortProbesTest, APortWithAGreetingGetsTenConnectionsInAnHour) {
 
 TEST_F(PortProbesTest, ASlowGreetingCounts) { EXPECT_LE(Serve(300, "hello", 10), 10); }
 
+TEST_F(PortProbesTest, TheWaitForAGreetingDoesNotHideALostPort) {
+  Pass(2);
+  const Descriptor silent(accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
+  ASSERT_TRUE(silent.ok());
+  EXPECT_TRUE(probes_.accepts().at(target_));
+  listener_ = Descriptor();
+  Pass(2);
+  EXPECT_FALSE(probes_.accepts().at(target_));
+}
+
 TEST_F(PortProbesTest, ANewOutageIsProbedDespiteThePause) {
   Serve(100, "hello");
   probes_.SetTargets({}, now_);
