@@ -48,10 +48,19 @@ TEST(QuickRestart, WithoutContactsOrUdp) {
 
 TEST(QuickRestart, WithoutOutboundTcp) {
   ExpectRejoinWithoutDeath(Duration::Seconds(15), [](World& world) {
+    world.SetState(1, {{"role", "web"}});
+    world.RunFor(Duration::Seconds(2));
     for (uint32_t node = 0; node < world.size(); ++node) {
       world.network().Set(1, node, {.drops_streams = true});
     }
     world.Restart(1);
+    world.SetState(1, {{"role", "drained"}});
+    const auto has_new_state = [&world] {
+      const auto found = world.documents(0).find("n1");
+      return found != world.documents(0).end() && found->second.entries &&
+             *found->second.entries == world.stored_state(1);
+    };
+    EXPECT_TRUE(world.RunUntil(has_new_state, Duration::Seconds(10)));
   });
 }
 

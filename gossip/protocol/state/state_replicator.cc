@@ -53,7 +53,7 @@ bool StateReplicator::OnStatement(const StatementRef& statement, const MemberEnt
   if (!IsEnabled() || !IsStateHead(statement)) return false;
   if (statement->subject == host_.self().name()) {
     own_.OnOwnHead(*statement->state);
-    if (source && statement->state->boot_id == host_.self().identity.boot_id) SendOwnHead(*source);
+    if (source) SendOwnHead(*source);
   } else {
     store_.Confirm(statement->subject, SummaryEntryOf(*statement),
                    source && source->name == statement->subject);
