@@ -1,13 +1,15 @@
 #include "gossip/testing/sim_cluster.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <map>
+#include <numeric>
 #include <set>
 #include <utility>
 #include <variant>
 
-#include "gossip/base/check.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
@@ -18,7 +20,33 @@
 namespace sotto::testing {
 namespace {
 
-constexpr size_t kLinesKept = 100;
+constexpr size_t kFaultsKept = 1'000;
+constexpr size_t kNotesKept = 200;
+constexpr size_t kRoutineLinesKept = 30;
+constexpr size_t kMembersListedMax = 16;
+constexpr uint32_t kFirstContacts = 3;
+constexpr size_t kRememberedContactsMax = 24;  // as on an agent
+
+void PrintWithSeed(const std::string& text, uint64_t seed) {
+  std::fprintf(stderr, "SimCluster: %s (SOTTO_SIM_SEED=%s)\n", text.c_str(),
+               std::to_string(seed).c_str());
+}
+
+[[noreturn]] void AbortForMisuse(const std::string& text, uint64_t seed) {
+  PrintWithSeed(text, seed);
+  std::abort();
+}
+
+// Sets a flag until the end of the scope.
+class ScopedFlag {
+ public:
+  ScopedFlag(bool& flag, bool value) : flag_(flag), before_(std::exchange(flag, value)) {}
+  ~ScopedFlag() { flag_ = before_; }
+
+ private:
+  bool& flag_;
+  const bool before_;
+};
 
 Duration FromChrono(std::chrono::nanoseconds span) { return Duration::Nanos(span.count()); }
 std::chrono::nanoseconds ToChrono(Duration span) { return std::chrono::nanoseconds(span.nanos()); }
@@ -29,24 +57,43 @@ uint64_t Seed(uint64_t wanted) {
   if (!text || !*text) return wanted;
   char* end = nullptr;
   const uint64_t seed = std::strtoull(text, &end, 10);
-  SOTTO_CHECK(*end == '\0');
+  if (*end != '\0') AbortForMisuse("the seed must be a number, not " + std::string(text), wanted);
   return seed;
 }
 
 sim::WorldOptions ToWorld(const SimOptions& options) {
-  SOTTO_CHECK(options.nodes > 0);
-  SOTTO_CHECK(!options.protocol.Validate());
   sim::WorldOptions world;
   world.scenario = "SimCluster";
   world.nodes = options.nodes;
   world.seed = Seed(options.seed);
   world.protocol = options.protocol;
+  if (options.nodes == 0) AbortForMisuse("a cluster needs at least one node", world.seed);
+  if (const auto error = options.protocol.Validate()) {
+    const auto& [option, problem] = *error;
+    AbortForMisuse("SimOptions::protocol is invalid: " + option + ": " + problem, world.seed);
+  }
   return world;
 }
 
 std::string SecondsText(std::chrono::nanoseconds at) {
   char text[32];
   std::snprintf(text, sizeof text, "%.3f s", static_cast<double>(at.count()) / 1e9);
+  return text;
+}
+
+// A long list becomes a count for each state.
+std::string MembersText(const std::vector<MemberInfo>& members) {
+  std::string text;
+  std::map<std::string, size_t> counts;
+  for (const MemberInfo& member : members) {
+    const std::string state(ToString(member.state));
+    if (members.size() > kMembersListedMax) {
+      ++counts[state];
+    } else {
+      text += " " + member.name + "=" + state;
+    }
+  }
+  for (const auto& [state, count] : counts) text += " " + state + "=" + std::to_string(count);
   return text;
 }
 
@@ -88,7 +135,7 @@ class SimCluster::Impl {
   }
 
   Cluster& cluster(uint32_t node) {
-    SOTTO_CHECK(members_[node] != nullptr && "start the node before calling cluster()");
+    if (!members_[node]) Abort("start " + world_.name(node) + " before calling cluster()");
     used_members_.insert(members_[node]);
     return *members_[node];
   }
@@ -98,17 +145,60 @@ class SimCluster::Impl {
   sim::World& world() { return world_; }
   const sim::World& world() const { return world_; }
 
-  void CheckNode(uint32_t node) const { SOTTO_CHECK(node < world_.size()); }
+  [[noreturn]] void Abort(const std::string& text) const {
+    AbortForMisuse(text, world_.options().seed);
+  }
+
+  // For misuse that a release accepted. Each warning appears once.
+  void Warn(const std::string& text) {
+    if (!warnings_.insert(text).second) return;
+    PrintWithSeed("warning: " + text, world_.options().seed);
+    LogFault("warning: " + text);
+  }
+
+  void CheckNode(uint32_t node) const {
+    if (node < world_.size()) return;
+    Abort("node " + std::to_string(node) + " does not exist; the nodes are 0 to " +
+          std::to_string(world_.size() - 1));
+  }
+
+  void CheckRunning(uint32_t node, const char* call) const {
+    CheckNode(node);
+    if (!world_.running(node)) Abort("start " + world_.name(node) + " before calling " + call);
+  }
+
+  ScopedFlag EnterRun() {
+    if (is_in_run_) Warn("a callback calls RunFor or RunUntil, so time can go back; use After");
+    return {is_in_run_, true};
+  }
+
+  bool RunUntil(const std::function<bool()>& done, Duration limit) {
+    const ScopedFlag in_run = EnterRun();
+    const auto is_done = [&] {
+      const ScopedFlag between_events(is_in_run_, false);
+      return done();
+    };
+    return world_.RunUntil(is_done, limit);
+  }
 
   std::chrono::nanoseconds Now() const { return ToChrono(world_.now() - Instant::FromNanos(0)); }
 
-  void Say(std::string what) {
-    lines_.push_back(SecondsText(Now()) + "  " + std::move(what));
-    if (lines_.size() > kLinesKept) lines_.pop_front();
+  void Say(const std::string& text) { Log(routine_lines_, kRoutineLinesKept, text); }
+  void LogFault(const std::string& text) { Log(faults_, kFaultsKept, text); }
+  void LogNote(const std::string& text) { Log(notes_, kNotesKept, text); }
+
+  void Start(uint32_t node) {
+    contacts_[node].configured = std::min(kFirstContacts, world_.size());
+    Boot(node);
+  }
+
+  void Restart(uint32_t node) {
+    if (!members_[node]) Warn("Restart gives a new node no contacts; use Start the first time");
+    Boot(node);
   }
 
   // A process begins: its listeners begin anew as well.
-  void Boot(uint32_t node, const std::function<void()>& start) {
+  void Boot(uint32_t node) {
     Crash(node);
     Ear& ear = ears_[node];
     ++ear.epoch;
@@ -119,7 +209,7 @@ class SimCluster::Impl {
     ClusterState::Changes gone;
     for (const StateDocument* document : ear.state->Documents()) gone.try_emplace(document->member);
     ear.state = ear.state->With(gone, false);
-    start();
+    world_.Start(node, ChooseContacts(node));
     bus_.Start(node);
     leases_.Start(node);
     members_[node] = std::make_shared<SimMember>(
@@ -133,6 +223,7 @@ class SimCluster::Impl {
   void Crash(uint32_t node) {
     if (!world_.running(node)) return;
     earlier_exceptions_[node] = CountExceptions(node);
+    RememberPeers(node);
     members_[node]->Stop();
     bus_.Stop(node);
     leases_.Stop(node);
@@ -148,7 +239,6 @@ class SimCluster::Impl {
     const StateEntries& stored = world_.stored_state(node);
     SOTTO_ASSIGN_OR_RETURN(StateEntries entries, ApplyStateUpdate(stored, update));
     if (entries == stored) return version();
-    Say(world_.name(node) + " updates its state");
     world_.SetState(node, std::move(entries));
     return version();
   }
@@ -213,21 +303,32 @@ class SimCluster::Impl {
             "; to run it again: SOTTO_SIM_SEED=" + std::to_string(world_.options().seed) + "\n";
     for (uint32_t node = 0; node < world_.size(); ++node) {
       text += "  " + world_.name(node) + (world_.running(node) ? " sees" : " does not run");
-      if (world_.running(node)) {
-        for (const MemberInfo& member : world_.core(node).Members(true)) {
-          text += " " + member.name + "=" + std::string(ToString(member.state));
-        }
-      }
+      if (world_.running(node)) text += MembersText(world_.core(node).Members(true));
       if (const uint64_t count = CountExceptions(node)) {
         text += "; exceptions in its callbacks: " + std::to_string(count);
       }
       text += "\n";
     }
-    for (const std::string& line : lines_) text += "  " + line + "\n";
+    Lines timeline = faults_;
+    timeline.insert(notes_.begin(), notes_.end());
+    text += "Faults and notes:\n";
+    for (const auto& [number, line] : timeline) text += line;
+    text += "Last routine events:\n";
+    for (const auto& [number, line] : routine_lines_) text += line;
     return text;
   }
 
+  // Over all of the node's processes.
+  uint64_t CountExceptions(uint32_t node) const {
+    return earlier_exceptions_[node] + (world_.running(node) ? members_[node]->exceptions() : 0);
+  }
+
  private:
+  using Lines = std::map<uint64_t, std::string>;  // by line number
+  struct Contacts {
+    uint32_t configured = 0;  // the nodes below this number
+    std::set<uint32_t> remembered;
+  };
   struct StateSubscriber {
     StateWatcher watcher;
     ClusterStateRef delivered;
@@ -245,9 +346,30 @@ class SimCluster::Impl {
     bool scheduled = false;
   };
 
-  // Over all of the node's processes.
-  uint64_t CountExceptions(uint32_t node) const {
-    return earlier_exceptions_[node] + (world_.running(node) ? members_[node]->exceptions() : 0);
+  void Log(Lines& lines, size_t limit, const std::string& text) {
+    lines[next_line_++] = "  " + SecondsText(Now()) + "  " + text + "\n";
+    if (lines.size() > limit) lines.erase(lines.begin());
+  }
+
+  void RememberPeers(uint32_t node) {
+    for (uint32_t peer = 0; peer < world_.size(); ++peer) {
+      const std::optional<MemberState> state = world_.StateAt(node, world_.name(peer));
+      if (state) contacts_[node].remembered.insert(peer);
+      if (state == MemberState::kLeft) contacts_[node].remembered.erase(peer);
+    }
+  }
+
+  // Each node prefers the peers after it, so the nodes of a large cluster dial different ones.
+  std::vector<uint32_t> ChooseContacts(uint32_t node) const {
+    const auto& [configured, remembered] = contacts_[node];
+    std::vector<uint32_t> chosen(configured);
+    std::iota(chosen.begin(), chosen.end(), 0);
+    for (uint32_t distance = 1; distance < world_.size(); ++distance) {
+      const uint32_t peer = (node + distance) % world_.size();
+      if (peer >= configured && remembered.contains(peer)) chosen.push_back(peer);
+    }
+    chosen.resize(std::min(chosen.size(), configured + kRememberedContactsMax));
+    return chosen;
   }
 
   void ChangeState(uint32_t node, const ClusterState::Changes& changes) {
@@ -334,7 +456,13 @@ class SimCluster::Impl {
   std::vector<Ear> ears_;
   SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
   SimBus bus_;
-  std::deque<std::string> lines_;
+  Lines faults_;
+  Lines notes_;
+  Lines routine_lines_;
+  uint64_t next_line_ = 0;
+  std::set<std::string> warnings_;
+  bool is_in_run_ = false;
+  std::vector<Contacts> contacts_ = std::vector<Contacts>(world_.size());
   std::vector<uint64_t> earlier_exceptions_ = std::vector<uint64_t>(world_.size());
 };
 
@@ -362,9 +490,9 @@ Cluster& SimCluster::cluster(uint32_t node) {
 
 void SimCluster::Start(uint32_t node) {
   impl_->CheckNode(node);
-  SOTTO_CHECK(!running(node));
-  impl_->Say("start " + Name(node));
-  impl_->Boot(node, [&] { impl_->world().Start(node); });
+  if (running(node)) impl_->Abort("Start: " + Name(node) + " is running or has left; use Restart");
+  impl_->LogFault("start " + Name(node));
+  impl_->Start(node);
 }
 
 void SimCluster::StartAll() {
@@ -375,19 +503,19 @@ void SimCluster::StartAll() {
 
 void SimCluster::Crash(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("crash " + Name(node));
+  impl_->LogFault((impl_->world().has_left(node) ? "stop " : "crash ") + Name(node));
   impl_->Crash(node);
 }
 
 void SimCluster::Restart(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("restart " + Name(node));
-  impl_->Boot(node, [&] { impl_->world().Restart(node); });
+  impl_->LogFault("restart " + Name(node));
+  impl_->Restart(node);
 }
 
 void SimCluster::Leave(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("leave " + Name(node));
+  impl_->LogFault("leave " + Name(node));
   if (!running(node)) return;
   impl_->bus().At(node).BeginLeave(std::chrono::milliseconds::max(),
                                    [this, node](const absl::Status& status) {
@@ -399,18 +527,19 @@ void SimCluster::Leave(uint32_t node) {
 
 void SimCluster::Pause(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("pause " + Name(node));
+  impl_->LogFault("pause " + Name(node));
   impl_->world().Pause(node);
 }
 
 void SimCluster::Resume(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("resume " + Name(node));
+  impl_->LogFault("resume " + Name(node));
   impl_->world().Resume(node);
 }
 
 void SimCluster::SetTags(uint32_t node, std::vector<Tag> tags) {
   impl_->CheckNode(node);
+  std::sort(tags.begin(), tags.end());
   if (running(node)) impl_->world().SetTags(node, std::move(tags));
 }
 
@@ -454,28 +583,28 @@ ClusterStateRef SimCluster::State(uint32_t node) const {
 
 void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
   impl_->CheckNode(node);
-  SOTTO_CHECK(watcher != nullptr);
+  if (!watcher) impl_->Abort("WatchState: the watcher is null");
   impl_->AddStateWatcher(node, std::move(watcher));
 }
 
 // ---- leases -------------------------------------------------------------------------------------
 
 Leases& SimCluster::leases(uint32_t node) {
-  SOTTO_CHECK(running(node));
+  impl_->CheckRunning(node, "leases()");
   return impl_->leases().At(node);
 }
 
 // ---- topics and messages ------------------------------------------------------------------------
 
 Topics& SimCluster::topics(uint32_t node) {
-  SOTTO_CHECK(running(node));
+  impl_->CheckRunning(node, "topics()");
   return impl_->bus().At(node);
 }
 
 absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::string payload,
                                    std::chrono::milliseconds timeout,
                                    std::function<void(absl::Status)> done) {
-  SOTTO_CHECK(running(node));
+  impl_->CheckRunning(node, "SendAsync()");
   return impl_->bus().Send(node, member, std::move(payload), timeout, std::move(done));
 }
 
@@ -486,19 +615,19 @@ void SimCluster::OnMessage(uint32_t node, std::function<void(const ReceivedMessa
 
 void SimCluster::BreakStreams(uint32_t node) {
   impl_->CheckNode(node);
-  impl_->Say("break the streams of " + Name(node));
+  impl_->LogFault("break the streams of " + Name(node));
   impl_->bus().BreakStreams(node);
 }
 
 // ---- limited groups -----------------------------------------------------------------------------
 
 void SimCluster::SetGroup(uint32_t node, MemberGroup group) {
-  SOTTO_CHECK(!running(node));
+  if (running(node)) impl_->Abort("call SetGroup before " + Name(node) + " starts");
   impl_->world().SetGroup(node, std::move(group));
 }
 
 void SimCluster::SetRules(uint32_t node, const GroupRules& rules) {
-  impl_->Say(Name(node) + " receives group rules");
+  impl_->LogFault(Name(node) + " receives group rules");
   impl_->world().SetRules(node, rules);
   if (running(node)) impl_->bus().At(node).OnRulesChanged();
 }
@@ -512,11 +641,14 @@ void SimCluster::Partition(const std::vector<std::vector<uint32_t>>& groups) {
     text += " |";
     for (uint32_t node : group) {
       impl_->CheckNode(node);
-      SOTTO_CHECK(seen.insert(node).second);
+      if (!seen.insert(node).second) impl_->Abort("Partition lists " + Name(node) + " twice");
       text += " " + Name(node);
     }
   }
-  impl_->Say(text + " |");
+  impl_->LogFault(text + " |");
+  if (groups.size() == 1 && seen.size() < size()) {
+    impl_->Warn("Partition with one group cuts nothing; list the other nodes as a second group");
+  }
   impl_->world().network().MendAll();
   impl_->world().network().Split(groups);
 }
@@ -524,28 +656,28 @@ void SimCluster::Partition(const std::vector<std::vector<uint32_t>>& groups) {
 void SimCluster::CutOneWay(uint32_t from, uint32_t to) {
   impl_->CheckNode(from);
   impl_->CheckNode(to);
-  SOTTO_CHECK(from != to);
-  impl_->Say("cut " + Name(from) + " -> " + Name(to));
+  if (from == to) impl_->Abort("CutOneWay needs two different nodes");
+  impl_->LogFault("cut " + Name(from) + " -> " + Name(to));
   impl_->world().network().CutOneWay(from, to);
 }
 
 void SimCluster::Heal() {
-  impl_->Say("heal");
+  impl_->LogFault("heal");
   impl_->world().network().MendAll();
 }
 
 void SimCluster::SetLoss(int percent) {
-  SOTTO_CHECK(percent >= 0 && percent <= 100);
-  impl_->Say("loss " + std::to_string(percent) + " %");
+  if (percent < 0 || percent > 100) impl_->Abort("SetLoss needs a percentage from 0 to 100");
+  impl_->LogFault("loss " + std::to_string(percent) + " %");
   impl_->world().network().SetLoss(percent);
 }
 
 void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds round_trip) {
   impl_->CheckNode(a);
   impl_->CheckNode(b);
-  SOTTO_CHECK(round_trip.count() >= 0);
-  impl_->Say("round trip " + Name(a) + " - " + Name(b) + " " + std::to_string(round_trip.count()) +
-             " ms");
+  if (round_trip.count() < 0) impl_->Abort("SetRoundTrip: the time is negative");
+  impl_->LogFault("round trip " + Name(a) + " - " + Name(b) + " " +
+                  std::to_string(round_trip.count()) + " ms");
   sim::Network& network = impl_->world().network();
   sim::LinkQuality quality;
   quality.loss_percent = network.Quality(a, b).loss_percent;
@@ -559,14 +691,18 @@ void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds 
 
 std::chrono::nanoseconds SimCluster::Now() const { return impl_->Now(); }
 
-void SimCluster::RunFor(std::chrono::nanoseconds span) { impl_->world().RunFor(FromChrono(span)); }
+void SimCluster::RunFor(std::chrono::nanoseconds span) {
+  if (span.count() < 0) impl_->Warn("RunFor with a negative time turns the clock back");
+  const ScopedFlag in_run = impl_->EnterRun();
+  impl_->world().RunFor(FromChrono(span));
+}
 
 bool SimCluster::RunUntil(const std::function<bool()>& done, std::chrono::nanoseconds limit) {
-  return impl_->world().RunUntil(done, FromChrono(limit));
+  return impl_->RunUntil(done, FromChrono(limit));
 }
 
 void SimCluster::After(std::chrono::nanoseconds delay, std::function<void()> action) {
-  SOTTO_CHECK(delay.count() >= 0);
+  if (delay.count() < 0) impl_->Abort("After: the delay is negative");
   impl_->world().After(FromChrono(delay), std::move(action));
 }
 
@@ -590,7 +726,7 @@ bool SimCluster::Agreed() const {
 
 void SimCluster::OnEvent(uint32_t node, WatchCallback callback) {
   impl_->CheckNode(node);
-  SOTTO_CHECK(callback != nullptr);
+  if (!callback) impl_->Abort("OnEvent: the callback is null");
   impl_->Add(node, std::move(callback));
 }
 
@@ -610,6 +746,14 @@ std::chrono::nanoseconds SimCluster::HealBound() const {
 // ---- failures -----------------------------------------------------------------------------------
 
 std::string SimCluster::Report() const { return impl_->Report(); }
+void SimCluster::Note(std::string_view text) { impl_->LogNote(std::string(text)); }
+
+uint64_t SimCluster::callback_exceptions() const {
+  uint64_t count = 0;
+  for (uint32_t node = 0; node < size(); ++node) count += impl_->CountExceptions(node);
+  return count;
+}
+
 bool SimCluster::broken() const { return impl_->world().failed(); }
 
 }  // namespace sotto::testing

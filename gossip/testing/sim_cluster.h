@@ -13,8 +13,8 @@
 // are simulated. Callbacks get what Node::Watch gives, so that the code under test is the same in
 // both. Same seed, size and calls: the same run, on every machine; Report() names the seed.
 // Units: virtual time, in any std::chrono unit. Threads: none; use one cluster from one thread.
-// Errors: a node that does not exist, or one that is told twice, is a broken test and ends the
-// process with a message. Names are "n0", "n1", …
+// Errors: misuse, such as a node that does not exist, ends the process with a message and the seed.
+// Names are "n0", "n1", … For random faults, see Chaos in sim_cluster_chaos.h.
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_H_
 #define SOTTO_GOSSIP_TESTING_SIM_CLUSTER_H_
 
@@ -63,19 +63,19 @@ class SimCluster {
   Cluster& cluster(uint32_t node);
 
   // ---- processes; a node does not run before it is started --------------------------------------
-  // Its contacts are the first three nodes.
+  // Its contacts are the first three nodes. A later start also dials the peers that it knew.
   void Start(uint32_t node);
   void StartAll();
   // As kill -9.
   void Crash(uint32_t node);
   // With its boot number kept on disk, as sottod does; a running process is killed first.
   void Restart(uint32_t node);
-  // Says goodbye, and falls silent. Restart() brings it back.
+  // Says goodbye, and falls silent. running() stays true, so only Restart() brings it back.
   void Leave(uint32_t node);
   // As SIGSTOP and SIGCONT: the node neither hears nor speaks, and its callbacks wait.
   void Pause(uint32_t node);
   void Resume(uint32_t node);
-  // A node that does not run ignores this.
+  // Sorts the tags. A node that does not run ignores this.
   void SetTags(uint32_t node, std::vector<Tag> tags);
   // As Node::SendEvent; false if the node does not run, or may not say it now.
   bool SendEvent(uint32_t node, const std::string& name, const std::string& payload);
@@ -120,11 +120,11 @@ class SimCluster {
 
   // ---- the network ------------------------------------------------------------------------------
   // Nothing passes between the groups. What was cut before passes again; a node in no group is cut
-  // off from nobody.
+  // off from nobody. A single group therefore cuts nothing, and prints a warning if it omits nodes.
   void Partition(const std::vector<std::vector<uint32_t>>& groups);
   // One direction: `to` no longer hears `from`. Streams, which need both ways, fail.
   void CutOneWay(uint32_t from, uint32_t to);
-  // Everything passes again, in every direction.
+  // Ends all partitions and one-way cuts. SetLoss and SetRoundTrip stay in effect.
   void Heal();
   // Of all datagrams from now on, 0 to 100.
   void SetLoss(int percent);
@@ -145,7 +145,9 @@ class SimCluster {
   std::shared_ptr<const NodeView> View(uint32_t node) const;
   // What `observer` thinks of a member; nothing if it does not run or never heard the name.
   std::optional<MemberState> StateAt(uint32_t observer, std::string_view member) const;
-  // Some node runs, and every one that does sees exactly those as alive, and all tables are equal.
+  // Some node runs, and all that run have the same member list, in which exactly they are alive.
+  // A crashed node may still be a suspect. The lists of paused and leaving nodes are ignored.
+  // State and services can arrive seconds later, so wait for those with RunUntil.
   bool Agreed() const;
   // What Node::Watch gives at this node: a snapshot at each start, under a new epoch, then every
   // event, also those of SendEvent, and the queries that cluster() handles. Called during Run…;
@@ -160,9 +162,14 @@ class SimCluster {
   std::chrono::nanoseconds HealBound() const;
 
   // ---- failures ---------------------------------------------------------------------------------
-  // For the message of a failed expectation: how to run it again, what each node sees, and the last
-  // things that happened.
+  // For the message of a failed expectation: the seed, what each node sees, the last 1,000 faults
+  // and 200 notes in order, and then the last 30 routine events.
   std::string Report() const;
+  // Adds a line with the current time to Report(). It does not change the run.
+  void Note(std::string_view text);
+  // How many exceptions the callbacks of cluster(), topics() and messages have thrown in total.
+  // As on an agent, these are caught. Those of other callbacks, such as a lock's, leave Run….
+  uint64_t callback_exceptions() const;
   // sotto itself broke one of its promises: Report() begins with it, and time stands still.
   bool broken() const;
 

@@ -1,6 +1,7 @@
 // The test kit: that it shows what a real node would show, and that a run can be had again.
 #include "gossip/testing/sim_cluster.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -13,6 +14,8 @@ namespace sotto::testing {
 namespace {
 
 using namespace std::chrono_literals;
+using ::testing::ContainsRegex;
+using ::testing::HasSubstr;
 
 const Event* EventOf(const WatchItem& item) { return std::get_if<Event>(&item.body); }
 const UserEvent* SaidIn(const WatchItem& item) { return std::get_if<UserEvent>(&item.body); }
@@ -260,13 +263,63 @@ TEST(SimClusterTest, ASeedIsARun) {
   ASSERT_EQ(0, unsetenv("SOTTO_SIM_SEED"));
 }
 
+TEST(SimClusterTest, RestartedNodesFindEachOtherWithoutTheFirstContacts) {
+  SimCluster cluster(5);
+  ASSERT_TRUE(Joined(cluster));
+  cluster.Partition({{0, 1, 2}, {3, 4}});
+  for (const uint32_t node : {3, 4, 3, 4}) cluster.Restart(node);
+  EXPECT_TRUE(
+      cluster.RunUntil([&] { return cluster.StateAt(3, "n4") == MemberState::kAlive; }, 30s));
+}
+
+TEST(SimClusterTest, SetTagsSortsTheTags) {
+  SimCluster cluster(2);
+  ASSERT_TRUE(Joined(cluster));
+  cluster.SetTags(1, {{"zone", "a"}, {"role", "db"}});
+  cluster.RunFor(5s);
+  EXPECT_EQ(cluster.View(0)->members[1].claims->tags,
+            (std::vector<Tag>{{"role", "db"}, {"zone", "a"}}));
+}
+
+TEST(SimClusterTest, NotesAndRoutineEventsDoNotPushFaultsOutOfTheReport) {
+  SimCluster cluster(20);
+  cluster.SetLoss(1);
+  for (int i = 1; i <= 2'000; ++i) cluster.Note("step " + std::to_string(i));
+  ASSERT_TRUE(Joined(cluster));
+  EXPECT_THAT(cluster.Report(),
+              ContainsRegex("n19 sees alive=20\n.*loss 1 %.*step 2000.*start n0.*routine.*hears"));
+  EXPECT_LT(cluster.Report().size(), 10'000u);
+}
+
+TEST(SimClusterTest, HarmlessCallsAreSilentAndLikelyMistakesPrintAWarning) {
+  SimCluster cluster(3, 7);
+  const auto output_of = [](const std::function<void()>& call) {
+    ::testing::internal::CaptureStderr();
+    call();
+    return ::testing::internal::GetCapturedStderr();
+  };
+  const auto run = [&] {
+    cluster.RunFor(1s);
+    return true;
+  };
+  EXPECT_EQ(output_of([&] { cluster.Partition({{0, 1, 2}}); }), "");
+  EXPECT_EQ(output_of([&] { cluster.Partition({{0}, {}}); }), "");
+  EXPECT_EQ(output_of([&] { cluster.RunUntil(run, 1s); }), "");
+  EXPECT_THAT(output_of([&] { cluster.Partition({{0}}); }),
+              ContainsRegex("Partition with one group cuts nothing.*SOTTO_SIM_SEED=7"));
+  cluster.After(1ms, run);
+  EXPECT_THAT(output_of(run), HasSubstr("a callback calls RunFor"));
+  EXPECT_THAT(output_of([&] { cluster.Restart(0); }), HasSubstr("use Start"));
+}
+
 TEST(SimClusterDeathTest, BrokenTestsEndTheProcess) {
-  SimCluster cluster(3);
-  EXPECT_DEATH(cluster.Start(3), "broken promise");
-  EXPECT_DEATH(cluster.Partition({{0}, {0, 1}}), "broken promise");
-  EXPECT_DEATH(cluster.CutOneWay(1, 1), "broken promise");
+  SimCluster cluster(3, 7);
+  EXPECT_DEATH(cluster.Start(3), "node 3 does not exist.*SOTTO_SIM_SEED=7");
+  EXPECT_DEATH(cluster.Partition({{0}, {0, 1}}), "Partition lists n0 twice");
+  EXPECT_DEATH(cluster.CutOneWay(1, 1), "two different nodes");
+  EXPECT_DEATH(cluster.topics(1), "start n1 before calling topics");
   cluster.Start(0);
-  EXPECT_DEATH(cluster.Start(0), "broken promise");
+  EXPECT_DEATH(cluster.Start(0), "use Restart");
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 //
 // Each node subscribes to one topic, publishes to it, and requests one lock. In each simulated
 // minute, one node is partitioned for 20 s. Each row is the median of five seeds.
+// The first line is the time for 100 seeds of Chaos with default options. `-- chaos` stops there.
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
@@ -13,6 +14,7 @@
 
 #include "gossip/base/check.h"
 #include "gossip/testing/sim_cluster.h"
+#include "gossip/testing/sim_cluster_chaos.h"
 #include "tools/bench/measure.h"
 
 namespace sotto::bench {
@@ -91,10 +93,35 @@ void PrintRow(const char* timers, const ProtocolOptions& protocol, int rate) {
               Median(grants), Median(by_cpu), Median(by_wall));
 }
 
+struct ChaosApp {
+  explicit ChaosApp(Cluster& cluster)
+      : subscription(cluster.topics().Subscribe("cache", [](const TopicItem&) {}).value()),
+        lease(cluster.leases().Request("job", {}).value()) {}
+
+  std::unique_ptr<TopicSubscription> subscription;
+  std::unique_ptr<Lease> lease;
+};
+
+void PrintChaosTime() {
+  const double cpu_start = CpuSeconds();
+  const Clock::time_point wall_start = Clock::now();
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    testing::SimCluster sim(kNodes, seed);
+    testing::Chaos<ChaosApp> chaos(sim, [](Cluster& c) { return std::make_unique<ChaosApp>(c); });
+    SOTTO_CHECK(chaos.Run([&](ChaosApp&, uint32_t node) {
+      SOTTO_CHECK(sim.topics(node).Publish("cache", std::string(100, 'x'), {}).ok());
+    }));
+  }
+  std::printf("100 seeds of Chaos: %.1f s of CPU time, %.1f s of wall time\n",
+              CpuSeconds() - cpu_start, Seconds(Clock::now() - wall_start));
+}
+
 }  // namespace
 }  // namespace sotto::bench
 
-int main() {
+int main(int argc, char** argv) {
+  sotto::bench::PrintChaosTime();
+  if (argc > 1 && std::string(argv[1]) == "chaos") return 0;
   std::puts("timers  messages/s/node  deliveries  lock grants  by CPU time  by wall time");
   for (const int rate : {1, 10}) {
     sotto::bench::PrintRow("lan", sotto::ProtocolOptions::Lan(), rate);

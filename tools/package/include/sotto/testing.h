@@ -6,5 +6,6 @@
 #include <sotto/node.h>
 
 #include "gossip/testing/sim_cluster.h"
+#include "gossip/testing/sim_cluster_chaos.h"
 
 #endif  // SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_TESTING_H_
