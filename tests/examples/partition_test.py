@@ -37,6 +37,17 @@ class PartitionRecipe(unittest.TestCase):
         done = self.run_as_user("sh", "with-cluster", "sh", "-c", "sleep 600 & exit 7")
         self.assertEqual(done.returncode, 7, done)
 
+    def test_it_runs_another_daemon_on_each_node(self):
+        done = self.run_as_user("sh", "with-cluster", "--daemon",
+                                'echo "$NODE"; sottod --config "$SOTTO_CONFIG"', "true")
+        self.assertEqual((done.returncode, done.stdout), (0, "n1\nn2\nn3\n"), done)
+
+    def test_it_says_that_user_namespaces_are_forbidden(self):
+        os.symlink("/bin/false", f"{self.folder}/unshare")
+        done = self.run_as_user("sh", "with-cluster", "true")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn("forbids user namespaces", done.stderr)
+
 
 if __name__ == "__main__":
     unittest.main()
