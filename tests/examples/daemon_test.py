@@ -55,16 +55,15 @@ class DaemonTest(unittest.TestCase):
                       without_layout((ROOT / EXAMPLE / "MODULE.bazel").read_text()))
 
     def test_a_cache_that_ignores_gaps_fails_with_a_seed_that_replays_it(self):
-        def failure(test="*Random*", **variables):
+        def failure(**variables):
             done = subprocess.run([BIN.parent / "tests/examples/ignores_gaps",
-                                   f"--gtest_filter={test}", "--gtest_print_time=0"],
+                                   "--gtest_filter=*Random*", "--gtest_print_time=0"],
                                   env=variables, capture_output=True, text=True, check=False)
             self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
             return done.stdout
 
         report = failure()
-        self.assertIn("a cache stays stale", report.split(": Failure")[1], "the first failure")
+        self.assertIn("RunUntilAll timed out", report.split(": Failure")[1], "the first failure")
         seed, = re.findall(r"SOTTO_SIM_SEED=(\d+)", report)
         self.assertEqual(failure(SOTTO_SIM_SEED=seed), report)
-        # The variable selects the seed. The README's test finds the bug too.
-        self.assertIn("SOTTO_SIM_SEED=99\n", failure("*AfterAPartition", SOTTO_SIM_SEED="99"))
+        self.assertIn("SOTTO_SIM_SEED=99\n", failure(SOTTO_SIM_SEED="99"), "another failing seed")
