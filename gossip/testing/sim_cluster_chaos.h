@@ -32,7 +32,8 @@ struct ChaosOptions {
   std::chrono::milliseconds step_interval{500};
   // The mean time between faults. At most one fault begins after each step.
   std::chrono::milliseconds fault_interval{4'000};
-  // Keep it above your locks' TTL and the time to detect a failure.
+  // Keep it above your locks' TTL and the time to detect a failure. Network faults that overlap
+  // end together, so a link can stay cut for longer.
   std::chrono::milliseconds fault_duration_max{25'000};
   // From a node's start to the creation of its object. A real server also joins first.
   std::chrono::milliseconds start_delay_max{200};
@@ -46,7 +47,8 @@ struct ChaosOptions {
   // The process ends first, so the object's destructor cannot release a lock.
   bool crashes = true;
   // The object is destroyed first, as in a clean shutdown. A callback of Query or SendAsync can
-  // still run afterwards, so it must not use a plain pointer to the object.
+  // still run afterwards, so it must not use a plain pointer to the object. The process ends
+  // after 2 s, so a member that missed the leave sees a crash.
   bool leaves = true;
   bool restarts = true;  // a crash with an immediate start
   bool connection_resets = true;

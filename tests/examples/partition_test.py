@@ -42,6 +42,12 @@ class PartitionRecipe(unittest.TestCase):
                                 'echo "$NODE"; sottod --config "$SOTTO_CONFIG"', "true")
         self.assertEqual((done.returncode, done.stdout), (0, "n1\nn2\nn3\n"), done)
 
+    def test_a_failed_daemon_fails_the_test(self):
+        done = self.run_as_user("sh", "with-cluster", "--daemon",
+                                'sottod --config "$SOTTO_CONFIG" & exit 9', "true")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertIn("n1 exited with status 9", done.stderr)
+
     def test_it_says_that_user_namespaces_are_forbidden(self):
         os.symlink("/bin/false", f"{self.folder}/unshare")
         done = self.run_as_user("sh", "with-cluster", "true")
