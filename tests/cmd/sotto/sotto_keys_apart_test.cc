@@ -153,6 +153,13 @@ TEST_F(KeysApart, StatusComparesSeparateDatabasesByFingerprint) {
   EXPECT_THAT(result.out, Not(HasSubstr("lacks")));
 }
 
+TEST_F(KeysApart, AnOldAnswerDoesNotProveThatAStoppedHostLacksTheKey) {
+  daemon_.Answer(kAsk, StatusApart({.is_next = true}));
+  const std::string out = Ask({"status"}).out;
+  EXPECT_THAT(out, ::testing::ContainsRegex("gw-2[^\n]* lacks 41d0-77be"));
+  EXPECT_THAT(out, ::testing::ContainsRegex("gw-3[^\n]* may lack 41d0-77be"));
+}
+
 TEST_F(KeysApart, StatusNotesMixedDatabases) {
   daemon_.Answer(kAsk, StatusApart({.store = "postgres://db/app"}));
   EXPECT_THAT(Ask({"status"}).out, HasSubstr("gw-2 and gw-3 use separate databases"));

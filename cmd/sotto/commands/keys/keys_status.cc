@@ -55,13 +55,15 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status, bool is
   if (is_separate && !member.held_id.empty() && !IsHere(status, member.held_id)) {
     notes.push_back("has key " + member.held_id + ", which is not in this database");
   }
+  // A host without a row here may have received the key after its last answer to this node.
+  const char* const lacks = member.living || member.in_store ? "lacks " : "may lack ";
   if (!member.in_store && !member.held && member.held_id.empty()) {
     notes.emplace_back("has not reported its keys");
     if (member.living) notes.back() += " (check UDP with `sotto ping`)";
   } else if (status.next.generation != 0 && member.held.value_or(0) < status.next.generation) {
-    notes.push_back("lacks " + status.next.id);
+    notes.push_back(lacks + status.next.id);
   } else if (member.held.value_or(0) < status.active.generation) {
-    notes.push_back("lacks " + status.active.id);
+    notes.push_back(lacks + status.active.id);
   }
   if (is_separate && is_mixed) notes.emplace_back("separate database");
   if (member.key_drops.value_or(0) > 0) {
