@@ -235,7 +235,7 @@ class NodeJoinerTest : public NodePartTest {
  protected:
   void SetUp() override {
     NodePartTest::SetUp();
-    joiner_.emplace(*context_, *views_, options_.join);
+    joiner_.emplace(*context_, *views_, options_);
   }
 
   void Join(const std::vector<std::string>& addresses, milliseconds timeout = seconds(60)) {
