@@ -2,8 +2,8 @@
 """Runs the previous release's end-to-end tests, unedited, against today's sotto and sottod.
 
 The tests come from git, with their fixtures, documents and Python client. previous_release.toml
-names the commit and the accepted differences. The C++ tests need a build of that commit, which
-takes minutes. The selector `.py` leaves them out.
+names the commit and the accepted differences. The C++ tests and daemon_test.py need a build of that
+commit, which takes minutes.
 """
 
 import argparse
@@ -36,6 +36,11 @@ LEFT_OUT = {
     "released_test.py",  # today's version of it covers more releases
 }
 RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle machine
+# The release's own programs that a Python test runs beside today's.
+NEEDED_TARGETS = {
+    "tests/examples/daemon_test.py": ["//tests/examples:app", "//tests/examples:ignores_gaps",
+                                      "//docs/examples/daemon:catalogd"],
+}
 FILE_LIMIT_S = 3600
 
 
@@ -93,9 +98,12 @@ class Runner:
         for name, path in programs._asdict().items():
             shutil.copyfile(path, self.tree / "cmd" / name / name)
             (self.tree / "cmd" / name / name).chmod(0o755)
-        if targets := [test.target for test in tests if test.is_compiled]:
+        targets = [test.target for test in tests if test.is_compiled]
+        targets += [target for test in tests for target in NEEDED_TARGETS.get(test.file, [])]
+        if targets:
             built = build_copy(self.tree, targets)
-            for directory in ("tests/e2e", "docs/examples"):
+            for directory in ("tests/e2e", "tests/examples", "docs/examples",
+                              "docs/examples/daemon"):
                 for output in built.glob(f"{directory}/*"):
                     if output.is_file() and output.suffix in ("", ".sh"):
                         (self.tree / directory / output.name).symlink_to(output)
