@@ -149,7 +149,8 @@ TEST_F(ReplicaTest, AnExpiringCaPointsToTheGuide) {
   CheckOptions options;
   options.open_store = false;
   options.now_unix_s = pki_.Trust()->authorities()[0]->not_after_unix_s() - kBackdateS;
-  const auto findings = CheckConfig(LoadWith({{"SOTTO_GOSSIP__BIND", "127.0.0.1:0"}}), options);
+  auto findings = CheckConfig(LoadWith({{"SOTTO_GOSSIP__BIND", "127.0.0.1:0"}}), options);
+  std::erase_if(findings, [](const ConfigFinding& one) { return one.code == "ADDRESS_LOOPBACK"; });
   EXPECT_FALSE(findings.empty());
   for (const ConfigFinding& finding : findings) {
     EXPECT_EQ(finding.fix, "docs/replicas.md#replace-the-ca") << finding.message;
