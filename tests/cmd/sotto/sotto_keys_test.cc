@@ -509,7 +509,7 @@ TEST_F(Keys, HistoryRewordsOnlyTablesAndCutsNothing) {
   narrow.out_is_terminal = true;
   narrow.columns = 40;
   const std::string table = Ask({"history"}, narrow).out;
-  EXPECT_THAT(table, HasSubstr("  by n2; locked out: n4\n"));
+  EXPECT_THAT(table, HasSubstr("  by n2; was RETIRED; locked out: n4\n"));
   EXPECT_THAT(table, HasSubstr("  by n2\n"));
   EXPECT_THAT(table, HasSubstr("by n1; removed to make room"));
   EXPECT_THAT(table, HasSubstr("  rotate --now by uid 0 on n3; may lock out n4\n"));

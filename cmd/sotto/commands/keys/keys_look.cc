@@ -165,9 +165,8 @@ std::string ShortDetail(const api::KeyChange& row) {
   }
   std::string by = "by " + ShortActor(row);
   if (row.action == "adopt" || row.detail.empty()) return by;
-  if (!row.detail.starts_with("replaces generation ") && !row.detail.starts_with("was "))
-    return by + "; " + row.detail;
-  // The first clause only names the previous key or state.
+  if (row.action != "activate") return by + "; " + row.detail;
+  // The first clause only names the previous key.
   return by + row.detail.substr(std::min(row.detail.find(';'), row.detail.size()));
 }
 
