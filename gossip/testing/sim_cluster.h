@@ -70,7 +70,7 @@ class SimCluster {
   void Crash(uint32_t node);
   // With its boot number kept on disk, as sottod does; a running process is killed first.
   void Restart(uint32_t node);
-  // Says goodbye, and falls silent. running() stays true, so only Restart() brings it back.
+  // The node leaves the cluster. running() stays true, so use Restart() to start it again.
   void Leave(uint32_t node);
   // As SIGSTOP and SIGCONT: the node neither hears nor speaks, and its callbacks wait.
   void Pause(uint32_t node);

@@ -66,7 +66,7 @@ absl::StatusOr<PemPair> SignWithCaKey(const AgentConfig& config, const TrustStor
                                       .not_after_unix_s = ca->not_after_unix_s()});
 }
 
-// Whether the stored key matches the stored certificate, and that can stand in for `fresh`.
+// Whether the stored certificate matches its key, and has the name, signer and expiry of `fresh`.
 bool CanReuseStoredPair(const AgentConfig& config, const Certificate& fresh) {
   absl::StatusOr<TlsFiles> files = ReadConfiguredTlsFiles(config);
   if (!files.ok()) return false;
