@@ -1,9 +1,13 @@
 // Scripted runs of the agent simulation: leaked keys, and rotations that must make progress.
 #include <filesystem>
+#include <string>
+#include <vector>
 
+#include "absl/strings/str_split.h"
 #include "cmd/agent/enroll/host_store.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/said.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/actions.h"
 #include "tests/sim/agent/key_checks.h"
@@ -357,6 +361,67 @@ TEST(KeyProgress, ASideDoesNotWaitForMembersThatRemovedItsKey) {
     Wait(world, 4);  // less than it takes to declare a member dead
     EXPECT_EQ(KeyOf(c), key);
     EXPECT_EQ(KeyOf(d), key);
+  });
+}
+
+std::string LastKeyQueryOf(const World& world, const Host& host) {
+  const std::string marker = " query " + host.name + " ";
+  std::string payload;
+  for (const absl::string_view line : absl::StrSplit(world.result.history, '\n')) {
+    const size_t at = line.find(marker);
+    if (at == std::string::npos || line[at + marker.size()] == '_') continue;  // another query
+    payload = std::string(line.substr(at + marker.size()));
+  }
+  return payload;
+}
+
+// The first host of `side` activates a key in a partition. The partition heals while its leak order
+// still makes it send queries. Returns the key.
+KeyId ReturnAfterAnActivation(World& world, const std::vector<Host*>& side, const Host& member) {
+  Host& host = *side.front();
+  const KeyId before = KeyOf(host);
+  for (Host* one : side) one->side = 1;
+  Wait(world, 8);
+  RotateNowOn(world, host, {});
+  EXPECT_TRUE(world.Wait(20'000, [&] { return KeyOf(host) != before; }));
+  Wait(world, 2);
+  const std::string queued = LastKeyQueryOf(world, host);
+  for (Host* one : side) one->side = 0;
+  EXPECT_TRUE(RunStream(*host.node, *member.node, false));
+  // Gossip also delivers a query that was sent just before the partition healed.
+  member.node->OnQuery(host, 0, kKeysQueryName, queued);
+  return KeyOf(host);
+}
+
+void ExpectWaitForMemberWithoutTcp(World& world, const std::vector<Host*>& side, const Host& member,
+                                   Host& without_tcp) {
+  without_tcp.has_tcp = false;
+  const KeyId key = ReturnAfterAnActivation(world, side, member);
+  Wait(world, 10);
+  EXPECT_EQ(KeyOf(member), KeyOf(without_tcp));
+  EXPECT_TRUE(member.node->SeesAlive(without_tcp));
+  without_tcp.has_tcp = true;
+  Wait(world, 4);
+  for (const Host& host : world.hosts) EXPECT_EQ(KeyOf(host), key);
+}
+
+TEST(KeyProgress, AReturningHostsKeyWaitsForAMemberThatCannotFetchIt) {
+  Play({kOwn, kOwnWithKek}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    ExpectWaitForMemberWithoutTcp(world, {&a}, b, d);
+  });
+}
+
+TEST(KeyProgress, AReturningSidesKeyWaitsForAMemberThatCannotFetchIt) {
+  Play({kOwn, kOwnWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    ExpectWaitForMemberWithoutTcp(world, {&a, &c}, b, d);
+  });
+}
+
+TEST(KeyProgress, AReturningHostsKeyDoesNotWaitIfAllMembersCanFetchIt) {
+  Play({kOwn, kOwnWithKek}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    const KeyId key = ReturnAfterAnActivation(world, {&a}, b);
+    Wait(world, 3);
+    for (const Host* host : {&b, &c, &d}) EXPECT_EQ(KeyOf(*host), key);
   });
 }
 

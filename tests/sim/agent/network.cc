@@ -241,7 +241,7 @@ void SendAnswer(SimNode& from, Host& to, Delivery deliver) {
 
 bool RunStream(SimNode& client, SimNode& server, bool may_break) {
   World& world = client.world();
-  if (!client.Accepts(server)) return false;
+  if (!client.host().has_tcp || !server.host().has_tcp || !client.Accepts(server)) return false;
   if (server.Refuses(client.host())) client.NoteRejection(server.host());
   if (!server.Accepts(client)) return false;
   world.Count("message");

@@ -100,6 +100,7 @@ struct Host {
   Storage storage;
   int64_t clock_offset_ms = 0;
   int side = 0;  // of a partition
+  bool has_tcp = true;
   uint32_t boots = 0;
   bool is_evicted = false;
   bool may_be_replaced = false;  // a join request for its name is running, or may have revoked it

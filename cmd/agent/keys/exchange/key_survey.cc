@@ -20,6 +20,21 @@ constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
 
 int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)).millis(); }
 
+// Whether a query orders the members to use the key. The order vouches only for the members that
+// were live at the activation, but gossip can also deliver it to the other side of a partition.
+// So it is omitted if no member needs it, or if a member that appeared after `checked_at` needs it.
+bool IsOrderDue(const NodeView& view, const KeyAnswers& answers, KeyId key, Instant checked_at) {
+  bool is_needed = false;
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || !IsLiving(member.state)) continue;
+    const auto answer = answers.find(member.name);
+    if (answer != answers.end() && answer->second.claim.sealing_id == key) continue;
+    if (member.since > checked_at) return false;
+    is_needed = true;
+  }
+  return is_needed;
+}
+
 }  // namespace
 
 KeySurvey::~KeySurvey() {
@@ -33,21 +48,25 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   if (marks.LeakDigest() != KeyMarks().LeakDigest()) query.leak_digest = marks.LeakDigest();
   const KeyLabels labels = parts_.ledger.labels();
   if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   const int64_t now_ms = parts_.env.SteadyMs();
   const MutexLock lock(mutex_);
+  const int64_t age_ms = now_ms - activated_ms_;
   const KeyRow* active = rows.active();
   if (const KeyRow* next = rows.next()) {
     query.generation = next->generation;
     query.hold = next->id;
-  } else if (active != nullptr && activated_ == active->id &&
-             now_ms - activated_ms_ < kRepeatActivationMs) {
+  } else if (active != nullptr && activated_ == active->id && age_ms < kRepeatActivationMs) {
     query.generation = active->generation;
-    query.use = active->id;
+    // A new member must not cancel the first order, or every member would query all the others.
+    const bool is_first = !asked_ms_ || *asked_ms_ < activated_ms_;
+    const Instant checked_at = parts_.env.Now() - Duration::Millis(is_first ? 0 : age_ms);
+    if (IsOrderDue(*view, answers_, active->id, checked_at)) query.use = active->id;
   }
   if (const std::optional<KeyId> key = query.hold ? query.hold : query.use) {
     query.is_fresh = labels.has_orders() && labels.Judge(*key) == KeyMark::kNone;
   }
-  if (const int64_t age_ms = now_ms - activated_ms_; retention_ && age_ms < kRepeatActivationMs) {
+  if (retention_ && age_ms < kRepeatActivationMs) {
     query.retention = {retention_->id, std::max<int64_t>(retention_->left_ms - age_ms, 0)};
   }
   for (const auto& [id, until_ms] : removed_until_) {
@@ -106,7 +125,7 @@ uint64_t KeySurvey::Ask(const KeyQuery& query, std::vector<std::string> names) {
     return 0;
   }
   // A newer key makes the announcement pointless.
-  if (ask.names.empty() && (query.use || query.hold)) is_activation_sent_ = true;
+  if (ask.names.empty() && query.generation != 0) is_activation_sent_ = true;
   return number;
 }
 

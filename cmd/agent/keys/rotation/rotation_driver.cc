@@ -668,7 +668,9 @@ void RotationDriver::Announce(const KeyRows& rows, const std::vector<LivingMembe
     parts_.scheduler.Wake(is_urgent ? KeyWake::kNotified : KeyWake::kHint);
     return;
   }
-  if (!query.use || settled_ == query.use || parts_.sharing.mode() != DatabaseMode::kSeparate)
+  const bool was_activated_here = query.generation != 0 && !query.hold;
+  if (!was_activated_here || settled_ == rows.active()->id ||
+      parts_.sharing.mode() != DatabaseMode::kSeparate)
     return;
   const bool is_settled = std::all_of(living.begin(), living.end(), [&](const LivingMember& one) {
     return one.name == parts_.settings.node || one.sealing == query.generation;
@@ -678,8 +680,8 @@ void RotationDriver::Announce(const KeyRows& rows, const std::vector<LivingMembe
     parts_.scheduler.Wake(KeyWake::kHint);
     return;
   }
-  query.settled = query.use;
-  if (parts_.survey.Ask(query) != 0) settled_ = query.use;
+  query.settled = rows.active()->id;
+  if (parts_.survey.Ask(query) != 0) settled_ = query.settled;
 }
 
 }  // namespace sotto
