@@ -149,7 +149,7 @@ class SimCluster::Impl {
     AbortForMisuse(text, world_.options().seed);
   }
 
-  // For misuse that a release accepted. Each warning appears once.
+  // Warns about misuse that earlier releases allowed. Each warning appears once.
   void Warn(const std::string& text) {
     if (!warnings_.insert(text).second) return;
     PrintWithSeed("warning: " + text, world_.options().seed);

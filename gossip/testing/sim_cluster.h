@@ -168,7 +168,7 @@ class SimCluster {
   // Adds a line with the current time to Report(). It does not change the run.
   void Note(std::string_view text);
   // How many exceptions the callbacks of cluster(), topics() and messages have thrown in total.
-  // As on an agent, these are caught. Those of other callbacks, such as a lock's, leave Run….
+  // As on an agent, these are caught. Other exceptions propagate out of RunFor and RunUntil.
   uint64_t callback_exceptions() const;
   // sotto itself broke one of its promises: Report() begins with it, and time stands still.
   bool broken() const;

@@ -102,7 +102,7 @@ std::string ForgetCommandFor(const std::vector<std::string>& names) {
   return absl::StrCat("`sotto forget ", names.size() == 1 ? names.front() : "NAME", "`");
 }
 
-// What ends the wait for those of `names` that are down. Empty if all are live.
+// Advice about the hosts in `names` that are down. Empty if all are live.
 std::string DownHostsAdvice(std::vector<std::string> names,
                             const std::set<std::string_view>& live) {
   std::erase_if(names, [&](const std::string& name) { return live.contains(name); });
