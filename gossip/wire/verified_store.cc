@@ -150,7 +150,8 @@ StatementRef VerifiedStore::Remember(StatementRef statement) {
   if (const StatementRef* known = pool.held.Use(statement->hash)) return *known;
   pool.held.Add(statement);
   if (pool.additions_until_sweep == 0) {
-    pool.DropOutdated();
+    // Every member can answer a query, and resends its answer if the receipt is late or lost.
+    pool.DropOutdated(is_short_lived ? membership_.held.size() : 0);
     pool.additions_until_sweep = pool.held.size() / kVisitsPerAddition;
   } else {
     --pool.additions_until_sweep;
@@ -161,12 +162,12 @@ StatementRef VerifiedStore::Remember(StatementRef statement) {
 
 // Dropping a statement that is in use would not free it. Another node's thread may change a
 // reference count during the sweep. At worst, a signature is then verified again.
-void VerifiedStore::StatementPool::DropOutdated() {
+void VerifiedStore::StatementPool::DropOutdated(size_t kept_min) {
   constexpr int kOwnReferences = 2;  // `held` and `outdated`
   std::vector<StatementRef> outdated = held.Items();
   const size_t in_use = std::erase_if(
       outdated, [](const StatementRef& one) { return one.use_count() > kOwnReferences; });
-  const size_t kept = kSpareStatements + in_use / 2;
+  const size_t kept = std::max(kept_min, kSpareStatements + in_use / 2);
   for (size_t i = 0; i + kept < outdated.size(); ++i) held.Take(outdated[i]->hash);
 }
 

@@ -84,7 +84,7 @@ class VerifiedStore {
   };
 
   struct StatementPool {
-    void DropOutdated();
+    void DropOutdated(size_t kept_min);
 
     LruSet<StatementRef, KeyOf> held;
     size_t additions_until_sweep = 0;

@@ -276,6 +276,23 @@ TEST_F(StatementCacheTest, KeepsOnlyEventsThatAreInUseOrRecent) {
   EXPECT_EQ(cache_.signatures_checked(), 0u);
 }
 
+TEST_F(StatementCacheTest, VerifiesNoResentAnswerInALargeCluster) {
+  SOTTO_ASSERT_OK(cache_.AddCertificate(Der(gw1_), kNow));
+  std::vector<StatementRef> members;
+  for (uint32_t i = 0; i < 300; ++i) cache_.AddOwn(members.emplace_back(Alive(gw1_, i)));
+  std::vector<std::string> answers;
+  for (size_t i = 0; i < members.size(); ++i) {
+    const auto said =
+        std::make_shared<const Said>(SaidAnswer{{}, "asker", false, std::to_string(i)});
+    const StatementRef answer =
+        *SignDraft({StatementKind::kAnswer, "gw-1", Incarnation::Of(1, 0), {}, {}, said}, gw1_);
+    cache_.AddOwn(answer);
+    answers.push_back(answer->bytes);
+  }
+  for (const std::string& bytes : answers) EXPECT_TRUE(IsVerified(cache_.Resolve(bytes, kNow)));
+  EXPECT_EQ(cache_.signatures_checked(), 0u);
+}
+
 // A member that says much displaces nothing of membership.
 TEST_F(StatementCacheTest, AFloodOfWordsPushesOutNoMembership) {
   StatementCacheOptions options;
