@@ -6,6 +6,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/agent/enroll/host_store.h"
 #include "cmd/agent/keys/exchange/join_secrets.h"
+#include "cmd/agent/keys/exchange/key_query.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/said.h"
 #include "gtest/gtest.h"
@@ -375,8 +376,8 @@ std::string LastKeyQueryOf(const World& world, const Host& host) {
   return payload;
 }
 
-// The first host of `side` activates a key in a partition. The partition heals while its leak order
-// still makes it send queries. Returns the key.
+// The first host of `side` activates a key in a partition. The partition heals while the host
+// still sends queries for `keys rotate --now`. Returns the key.
 KeyId ReturnAfterAnActivation(World& world, const std::vector<Host*>& side, const Host& member) {
   Host& host = *side.front();
   const KeyId before = KeyOf(host);
@@ -422,6 +423,22 @@ TEST(KeyProgress, AReturningHostsKeyDoesNotWaitIfAllMembersCanFetchIt) {
     const KeyId key = ReturnAfterAnActivation(world, {&a}, b);
     Wait(world, 3);
     for (const Host* host : {&b, &c, &d}) EXPECT_EQ(KeyOf(*host), key);
+  });
+}
+
+TEST(KeyProgress, ASuspectThatMissedTheActivationGetsTheOrderAgain) {
+  Play({kOwn}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    const KeyId before = KeyOf(a);
+    RotateOn(world, a);
+    ASSERT_TRUE(world.Wait(8'000, [&] { return KeyOf(a) != before; }));
+    d.side = 1;
+    Wait(world, 1);
+    a.node->SetState(d, MemberState::kSuspect);
+    Wait(world, 3);
+    ASSERT_EQ(KeyOf(d), before);
+    EXPECT_EQ(DecodeKeyQuery(LastKeyQueryOf(world, a)).use, KeyOf(a));
+    a.node->SetState(d, MemberState::kAlive);
+    d.side = 0;
   });
 }
 

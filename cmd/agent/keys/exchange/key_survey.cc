@@ -20,21 +20,6 @@ constexpr size_t kRemovedMax = 16;  // as many as earlier releases take at once
 
 int64_t ExtraAskMs(const NodeView& view) { return ExtraQueryTime(CountLive(view)).millis(); }
 
-// Whether a query orders the members to use the key. The order vouches only for the members that
-// were live at the activation, but gossip can also deliver it to the other side of a partition.
-// So it is omitted if no member needs it, or if a member that appeared after `checked_at` needs it.
-bool IsOrderDue(const NodeView& view, const KeyAnswers& answers, KeyId key, Instant checked_at) {
-  bool is_needed = false;
-  for (const MemberInfo& member : view.members) {
-    if (member.is_self || !IsLiving(member.state)) continue;
-    const auto answer = answers.find(member.name);
-    if (answer != answers.end() && answer->second.claim.sealing_id == key) continue;
-    if (member.since > checked_at) return false;
-    is_needed = true;
-  }
-  return is_needed;
-}
-
 }  // namespace
 
 KeySurvey::~KeySurvey() {
@@ -49,6 +34,7 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   const KeyLabels labels = parts_.ledger.labels();
   if (!labels.leaks.empty()) query.orders_digest = labels.LeakDigest();
   const std::shared_ptr<const NodeView> view = parts_.env.View();
+  const std::set<std::string> programs = parts_.sharing.Get().programs;
   const int64_t now_ms = parts_.env.SteadyMs();
   const MutexLock lock(mutex_);
   const int64_t age_ms = now_ms - activated_ms_;
@@ -58,10 +44,7 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
     query.hold = next->id;
   } else if (active != nullptr && activated_ == active->id && age_ms < kRepeatActivationMs) {
     query.generation = active->generation;
-    // A new member must not cancel the first order, or every member would query all the others.
-    const bool is_first = !asked_ms_ || *asked_ms_ < activated_ms_;
-    const Instant checked_at = parts_.env.Now() - Duration::Millis(is_first ? 0 : age_ms);
-    if (IsOrderDue(*view, answers_, active->id, checked_at)) query.use = active->id;
+    if (IsOrderDue(*view, programs)) query.use = active->id;
   }
   if (const std::optional<KeyId> key = query.hold ? query.hold : query.use) {
     query.is_fresh = labels.has_orders() && labels.Judge(*key) == KeyMark::kNone;
@@ -75,9 +58,31 @@ KeyQuery KeySurvey::QueryFor(const KeyRows& rows) const {
   return query;
 }
 
+// The activation checked only the members that were live then. Gossip can deliver a query to other
+// members after a partition heals. So `use=` is sent only while checked members alone need it.
+bool KeySurvey::IsOrderDue(const NodeView& view, const std::set<std::string>& programs) const {
+  // The first query ignores new members. Without its order, every member would query all others.
+  const bool is_first = !asked_ms_ || *asked_ms_ < activated_ms_;
+  bool is_needed = false;
+  for (const MemberInfo& member : view.members) {
+    if (member.is_self || !IsLiving(member.state) || programs.contains(member.name)) continue;
+    const auto answer = answers_.find(member.name);
+    if (answer != answers_.end() && answer->second.claim.sealing_id == activated_) continue;
+    const bool was_checked = live_at_activation_.contains(member.name);
+    if (!was_checked && !is_first) return false;
+    is_needed = is_needed || was_checked;
+  }
+  return is_needed;
+}
+
 void KeySurvey::NoteActivated(KeyId id, std::optional<KeyRetention> retention) {
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
   const MutexLock lock(mutex_);
   if (activated_ == id && !retention) return;
+  live_at_activation_.clear();
+  for (const MemberInfo& member : view->members) {
+    if (IsLiving(member.state)) live_at_activation_.insert(member.name);
+  }
   retention_ = retention;
   activated_ = id;
   activated_ms_ = parts_.env.SteadyMs();

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -91,6 +92,9 @@ class KeySurvey {
     KeySurvey* survey ABSL_GUARDED_BY(mutex);
   };
 
+  // Whether a query includes `use=`. `programs` manage their own keys, and never need it.
+  bool IsOrderDue(const NodeView& view, const std::set<std::string>& programs) const
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status Send(uint64_t number, const KeyQuery& query, const std::vector<std::string>& names);
 
   const Parts parts_;
@@ -103,6 +107,7 @@ class KeySurvey {
   std::optional<int64_t> asked_ms_ ABSL_GUARDED_BY(mutex_);
   std::optional<KeyId> activated_ ABSL_GUARDED_BY(mutex_);
   int64_t activated_ms_ ABSL_GUARDED_BY(mutex_) = 0;
+  std::set<std::string> live_at_activation_ ABSL_GUARDED_BY(mutex_);
   std::optional<KeyRetention> retention_ ABSL_GUARDED_BY(mutex_);  // as of `activated_ms_`
   bool is_activation_sent_ ABSL_GUARDED_BY(mutex_) = true;
   std::map<KeyId, int64_t> removed_until_ ABSL_GUARDED_BY(mutex_);

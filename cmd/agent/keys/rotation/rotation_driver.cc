@@ -662,13 +662,13 @@ absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows&
 // Tells the members of an activation or a removal here, and then that all use the new key.
 void RotationDriver::Announce(const KeyRows& rows, const std::vector<LivingMember>& living) {
   KeyQuery query = parts_.survey.QueryFor(rows);
+  const bool was_activated_here = query.generation != 0 && !query.hold;
   if (parts_.survey.HasNews()) {
-    const bool is_urgent = query.use && query.removed.empty();
+    const bool is_urgent = was_activated_here && query.removed.empty();
     if (is_urgent || parts_.survey.SinceLastAsk() >= kKeyQueryTimeoutMs) parts_.survey.Ask(query);
     parts_.scheduler.Wake(is_urgent ? KeyWake::kNotified : KeyWake::kHint);
     return;
   }
-  const bool was_activated_here = query.generation != 0 && !query.hold;
   if (!was_activated_here || settled_ == rows.active()->id ||
       parts_.sharing.mode() != DatabaseMode::kSeparate)
     return;
