@@ -1,5 +1,5 @@
 // Offers a cache instance, and prints which instance owns each key that it reads.
-//   shard DIRECTORY BIND [SEED...]   DIRECTORY holds pki/ and state/, as in docs/library-agent.md
+//   shard DIRECTORY BIND [SEED...]   DIRECTORY holds pki/ and state/, as in docs/library-calls.md
 #include <sotto/node.h>
 #include <sotto/store.h>
 

@@ -1,5 +1,5 @@
 // Who is in the cluster, and who comes and goes, until standard input ends.
-//   watcher FOLDER BIND [CONTACT...]   FOLDER holds pki/ and state/, as in docs/library-agent.md
+//   watcher FOLDER BIND [CONTACT...]   FOLDER holds pki/ and state/, as in docs/library-calls.md
 #include <sotto/node.h>
 #include <sotto/store.h>
 

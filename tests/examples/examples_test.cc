@@ -132,7 +132,7 @@ class ExamplesTest : public ::testing::Test {
     key_ = *key;
   }
 
-  // A folder as docs/library-agent.md lays it out.
+  // A folder as docs/library-calls.md lays it out.
   std::string MakeFolder(const std::string& name) const {
     const std::string folder = temp_.File(name);
     IssueRequest request;

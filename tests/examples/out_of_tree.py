@@ -108,11 +108,10 @@ class Programs:
         self.prefix, self.folder = prefix, folder
         self.own: list[str] = []
         os.mkdir(folder)
-        for name in ("watcher.cc", "registry.cc", *CATALOG):
+        for name in ("agent.cc", "watcher.cc", "registry.cc", *CATALOG):
             shutil.copy(os.path.join(EXAMPLES, name), folder)
         shutil.copy(os.path.join(HERE, "embedder.cc"), folder)
         write(f"{folder}/main.cc", from_the_page("cpp", "// greeter "))
-        write(f"{folder}/agent.cc", from_the_page("cpp", "// agent "))
 
     def flags(self, package: str, what: str) -> list[str]:
         places = [os.path.dirname(path) for path in

@@ -31,7 +31,7 @@ std::string ReadCaCopy(const std::string& state_dir) {
       ReadPlainFile(StateDirectory(state_dir).PathOf(StateFile::kCaHistory)).value_or(""));
 }
 
-// Release de741cc wrote one or more lines of three printable words. When it joined through a newer
+// Release 0.1.1 wrote one or more lines of three printable words. When it joined through a newer
 // issuer, it also stored that issuer's record entries, which start with a plus sign.
 bool IsFormat2(const std::string& text) {
   int spaces = 0;

@@ -361,7 +361,7 @@ absl::Status Admissions::Supersede(const Issuer& issuer, const Applicant& applic
     return Refused(codes::kNameTaken,
                    absl::StrCat("another host has just joined as ", member.name));
   }
-  // Release de741cc ignores the entry, and would mistake the new host for the former one.
+  // Release 0.1.1 ignores the entry, and would mistake the new host for the former one.
   if (HasEarlierRelease(*env_.View())) {
     const TrustStoreRef trust = env_.Trust();
     if (trust->evictions().size() >= Evictions::kMax / 2 &&

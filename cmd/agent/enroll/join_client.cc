@@ -26,7 +26,7 @@ namespace {
 
 // The pause between two rounds doubles between these bounds, and is drawn from its upper half.
 constexpr std::chrono::milliseconds kPauseMin{200}, kPauseMax{3'000};
-// Rounds in which a host accepted the connection and gave no answer. Release de741cc does that when
+// Rounds in which a host accepted the connection and gave no answer. Release 0.1.1 does that when
 // it is busy, and so does a member that is not an issuer.
 constexpr int kUnansweredRoundsMax = 6;
 // How many times the caller's time limit a host waits for an issuer that says that it is busy.

@@ -1,6 +1,6 @@
 // Acts on the "-FINGERPRINT" words of `_sotto/keys` queries, where hosts have a store each.
 //
-// Release de741cc reports every `sotto keys remove` this way. This version also uses it to abandon
+// Release 0.1.1 reports every `sotto keys remove` this way. This version also uses it to abandon
 // a key that was only prepared. The word counts for a minute and is not stored.
 // Threads: the On methods from any thread, without blocking; Apply from the reconciler.
 #ifndef SOTTO_CMD_AGENT_KEYS_LEGACY_KEY_REMOVALS_H_

@@ -201,7 +201,7 @@ absl::StatusOr<std::vector<std::string>> Meet(Context& context, const JoinedHost
   if (!host.place.socket.empty()) context.flags().target = "unix:" + host.place.socket;
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   if (host.is_rejoin && host.joined.contact_names.empty()) {
-    // An issuer of release de741cc sends no names for the peers file. The daemon keeps trying.
+    // An issuer of release 0.1.1 sends no names for the peers file. The daemon keeps trying.
 
     client.Call(api::kPostJoin, {.contacts = host.joined.contacts, .timeout_s = 1}).IgnoreError();
   }

@@ -117,7 +117,7 @@ absl::StatusOr<Joined> Check(const ConfiguredHost& host, const InviteToken& toke
   if (status.ok()) status = MakeStateDirectory(host);
   if (status.ok()) status = CheckInstallable(host.config, *offer);
   if (status.ok()) return offer;
-  // An issuer of release de741cc may have admitted the key, which the next attempt then needs.
+  // An issuer of release 0.1.1 may have admitted the key, which the next attempt then needs.
   const bool is_unused = offer.ok() ? offer->is_check : absl::IsPermissionDenied(offer.status());
   if (is_unused && key->is_new()) key->Remove();
   return status;
@@ -215,7 +215,7 @@ absl::Status CheckVoteLoss(Context& context, const ConfiguredHost& host, const J
 bool HasLeft(const ConfiguredHost& host) {
   const Config::Node& node = host.config.node;
   if (StateDirectory(node.state_dir).Has(StateFile::kLeft)) return true;
-  // Release de741cc records a leave only in the peers file.
+  // Release 0.1.1 records a leave only in the peers file.
   return host.daemon.pid == 0 && !host.config.gossip.rejoin_after_leave &&
          PeerBook(node.state_dir, node.cluster, node.name).left();
 }

@@ -1,5 +1,5 @@
 // A complete cluster member in your own process: it joins with a token, renews its certificate and
-// follows key rotations. Start reading at cmd/agent/agent.h, or at docs/library-agent.md.
+// follows key rotations. Start reading at cmd/agent/agent.h, or at docs/library-calls.md.
 #ifndef SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_
 #define SOTTO_TOOLS_PACKAGE_INCLUDE_SOTTO_AGENT_H_
 
