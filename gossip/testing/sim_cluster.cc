@@ -14,15 +14,14 @@
 #include "gossip/node/state/state_writer.h"
 #include "gossip/testing/sim_cluster_bus.h"
 #include "gossip/testing/sim_cluster_leases.h"
+#include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/sim_cluster_member.h"
+#include "gossip/testing/sim_cluster_trial.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::testing {
 namespace {
 
-constexpr size_t kFaultsKept = 1'000;
-constexpr size_t kNotesKept = 200;
-constexpr size_t kRoutineLinesKept = 30;
 constexpr size_t kMembersListedMax = 16;
 constexpr uint32_t kFirstContacts = 3;
 constexpr size_t kRememberedContactsMax = 24;  // as on an agent
@@ -51,14 +50,9 @@ class ScopedFlag {
 Duration FromChrono(std::chrono::nanoseconds span) { return Duration::Nanos(span.count()); }
 std::chrono::nanoseconds ToChrono(Duration span) { return std::chrono::nanoseconds(span.nanos()); }
 
-// The environment's, so that a failure is run again without an edit.
 uint64_t Seed(uint64_t wanted) {
-  const char* text = std::getenv("SOTTO_SIM_SEED");
-  if (!text || !*text) return wanted;
-  char* end = nullptr;
-  const uint64_t seed = std::strtoull(text, &end, 10);
-  if (*end != '\0') AbortForMisuse("the seed must be a number, not " + std::string(text), wanted);
-  return seed;
+  if (const Trial* trial = Trial::Current()) return trial->plan.seed;
+  return PlanFromEnvironment().value_or(TrialPlan{.seed = wanted}).seed;
 }
 
 sim::WorldOptions ToWorld(const SimOptions& options) {
@@ -73,12 +67,6 @@ sim::WorldOptions ToWorld(const SimOptions& options) {
     AbortForMisuse("SimOptions::protocol is invalid: " + option + ": " + problem, world.seed);
   }
   return world;
-}
-
-std::string SecondsText(std::chrono::nanoseconds at) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%.3f s", static_cast<double>(at.count()) / 1e9);
-  return text;
 }
 
 // A long list becomes a count for each state.
@@ -106,6 +94,7 @@ class SimCluster::Impl {
         world_(ToWorld(options)),
         ears_(options.nodes),
         bus_(world_, options.bus) {
+    if (Trial* trial = Trial::Current()) trial->log = log_.get();
     world_.Watch([this](uint32_t node, const Event& event) { Hear(node, event); });
     world_.WatchSaid([this](uint32_t node, const Action& action) {
       if (const auto* datagram = std::get_if<DeliverDatagram>(&action)) Take(node, *datagram);
@@ -132,6 +121,11 @@ class SimCluster::Impl {
   // A stored callback may own an application object whose destructor calls its Cluster.
   ~Impl() {
     for (uint32_t node = 0; node < world_.size(); ++node) Crash(node);
+    Trial* const trial = Trial::Current();
+    if (!trial) return;
+    if (world_.failed()) trial->Fail("invariant", "sotto violated one of its own invariants");
+    trial->timeline += log_->Timeline(/*is_short=*/true) + world_.Report();
+    if (trial->log == log_.get()) trial->log = nullptr;
   }
 
   Cluster& cluster(uint32_t node) {
@@ -141,7 +135,7 @@ class SimCluster::Impl {
   }
 
   SimBus& bus() { return bus_; }
-  SimLeases& leases() { return leases_; }
+  SimLog& log() { return *log_; }
   sim::World& world() { return world_; }
   const sim::World& world() const { return world_; }
 
@@ -183,9 +177,8 @@ class SimCluster::Impl {
 
   std::chrono::nanoseconds Now() const { return ToChrono(world_.now() - Instant::FromNanos(0)); }
 
-  void Say(const std::string& text) { Log(routine_lines_, kRoutineLinesKept, text); }
-  void LogFault(const std::string& text) { Log(faults_, kFaultsKept, text); }
-  void LogNote(const std::string& text) { Log(notes_, kNotesKept, text); }
+  void Say(const std::string& text) { log_->AddRoutine(text); }
+  void LogFault(const std::string& text) { log_->AddFault(text); }
 
   void Start(uint32_t node) {
     contacts_[node].configured = std::min(kFirstContacts, world_.size());
@@ -213,10 +206,9 @@ class SimCluster::Impl {
     bus_.Start(node);
     leases_.Start(node);
     members_[node] = std::make_shared<SimMember>(
-        world_, node, bus_, leases_.At(node).shared_from_this(),
+        world_, node, bus_, leases_.At(node).shared_from_this(), *log_,
         SimMember::Host{.view = std::bind_front(&Impl::View, this, node),
-                        .update_state = std::bind_front(&Impl::UpdateState, this, node),
-                        .log = std::bind_front(&Impl::Say, this)});
+                        .update_state = std::bind_front(&Impl::UpdateState, this, node)});
     Schedule(node);
   }
 
@@ -299,7 +291,7 @@ class SimCluster::Impl {
 
   std::string Report() const {
     std::string text = world_.Report();
-    text += "SimCluster of " + std::to_string(world_.size()) + ", at " + SecondsText(Now()) +
+    text += "SimCluster of " + std::to_string(world_.size()) + ", at " + log_->NowText() +
             "; to run it again: SOTTO_SIM_SEED=" + std::to_string(world_.options().seed) + "\n";
     for (uint32_t node = 0; node < world_.size(); ++node) {
       text += "  " + world_.name(node) + (world_.running(node) ? " sees" : " does not run");
@@ -309,13 +301,11 @@ class SimCluster::Impl {
       }
       text += "\n";
     }
-    Lines timeline = faults_;
-    timeline.insert(notes_.begin(), notes_.end());
-    text += "Faults and notes:\n";
-    for (const auto& [number, line] : timeline) text += line;
-    text += "Last routine events:\n";
-    for (const auto& [number, line] : routine_lines_) text += line;
-    return text;
+    if (!log_->first_exception().empty()) {
+      text += "The first exception: " + log_->first_exception() + "\n";
+    }
+    return text + "Faults and notes:\n" + log_->Timeline(/*is_short=*/false) +
+           "Last routine events:\n" + log_->RoutineLines();
   }
 
   // Over all of the node's processes.
@@ -324,7 +314,6 @@ class SimCluster::Impl {
   }
 
  private:
-  using Lines = std::map<uint64_t, std::string>;  // by line number
   struct Contacts {
     uint32_t configured = 0;  // the nodes below this number
     std::set<uint32_t> remembered;
@@ -345,11 +334,6 @@ class SimCluster::Impl {
     uint64_t sequence = 0;
     bool scheduled = false;
   };
-
-  void Log(Lines& lines, size_t limit, const std::string& text) {
-    lines[next_line_++] = "  " + SecondsText(Now()) + "  " + text + "\n";
-    if (lines.size() > limit) lines.erase(lines.begin());
-  }
 
   void RememberPeers(uint32_t node) {
     for (uint32_t peer = 0; peer < world_.size(); ++peer) {
@@ -450,16 +434,13 @@ class SimCluster::Impl {
   }
 
   // These come first, so that they outlive every stored callback.
+  const std::shared_ptr<SimLog> log_ = std::make_shared<SimLog>(world_);
   std::vector<std::shared_ptr<SimMember>> members_;    // each node's latest process, or null
   std::set<std::shared_ptr<SimMember>> used_members_;  // all that cluster() has returned
   sim::World world_;
   std::vector<Ear> ears_;
   SimLeases leases_{world_, [this](uint32_t node) { return View(node); }};
   SimBus bus_;
-  Lines faults_;
-  Lines notes_;
-  Lines routine_lines_;
-  uint64_t next_line_ = 0;
   std::set<std::string> warnings_;
   bool is_in_run_ = false;
   std::vector<Contacts> contacts_ = std::vector<Contacts>(world_.size());
@@ -591,26 +572,27 @@ void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
 
 Leases& SimCluster::leases(uint32_t node) {
   impl_->CheckRunning(node, "leases()");
-  return impl_->leases().At(node);
+  return impl_->cluster(node).leases();
 }
 
 // ---- topics and messages ------------------------------------------------------------------------
 
 Topics& SimCluster::topics(uint32_t node) {
   impl_->CheckRunning(node, "topics()");
-  return impl_->bus().At(node);
+  return impl_->cluster(node).topics();
 }
 
 absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::string payload,
                                    std::chrono::milliseconds timeout,
                                    std::function<void(absl::Status)> done) {
   impl_->CheckRunning(node, "SendAsync()");
-  return impl_->bus().Send(node, member, std::move(payload), timeout, std::move(done));
+  return impl_->bus().Send(node, member, std::move(payload), timeout,
+                           impl_->log().KeepException(std::move(done)));
 }
 
 void SimCluster::OnMessage(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
   impl_->CheckNode(node);
-  impl_->bus().SetMessageCallback(node, std::move(callback));
+  impl_->bus().SetMessageCallback(node, impl_->log().KeepException(std::move(callback)));
 }
 
 void SimCluster::BreakStreams(uint32_t node) {
@@ -746,7 +728,8 @@ std::chrono::nanoseconds SimCluster::HealBound() const {
 // ---- failures -----------------------------------------------------------------------------------
 
 std::string SimCluster::Report() const { return impl_->Report(); }
-void SimCluster::Note(std::string_view text) { impl_->LogNote(std::string(text)); }
+void SimCluster::Note(std::string_view text) { impl_->log().AddNote(std::string(text)); }
+SimLog& LogOf(SimCluster& sim) { return sim.impl_->log(); }
 
 uint64_t SimCluster::callback_exceptions() const {
   uint64_t count = 0;

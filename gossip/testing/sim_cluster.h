@@ -34,6 +34,8 @@
 
 namespace sotto::testing {
 
+class SimLog;
+
 struct SimOptions {
   uint32_t nodes = 5;
   uint64_t seed = 1;
@@ -45,6 +47,7 @@ class SimCluster {
  public:
   // `seed` decides every chance: delays, losses, whom each node asks first. The environment
   // variable SOTTO_SIM_SEED overrides it, to run a failure again without changing the test.
+  // Inside CheckSeeds and FindFailingSeed, their seed overrides it.
   explicit SimCluster(uint32_t nodes, uint64_t seed = 1);
   explicit SimCluster(const SimOptions& options);
   ~SimCluster();
@@ -133,6 +136,8 @@ class SimCluster {
 
   // ---- time -------------------------------------------------------------------------------------
   std::chrono::nanoseconds Now() const;  // since the cluster was made
+  // Throws std::runtime_error if, at one instant, callbacks trigger each other 100,000 times in a
+  // row, or a million events occur.
   void RunFor(std::chrono::nanoseconds span);
   // Runs until `done`, asked every 50 ms, holds; false if it does not within `limit`.
   bool RunUntil(const std::function<bool()>& done, std::chrono::nanoseconds limit);
@@ -162,8 +167,9 @@ class SimCluster {
   std::chrono::nanoseconds HealBound() const;
 
   // ---- failures ---------------------------------------------------------------------------------
-  // For the message of a failed expectation: the seed, what each node sees, the last 1,000 faults
-  // and 200 notes in order, and then the last 30 routine events.
+  // For the message of a failed expectation: the seed, what each node sees, and the first exception
+  // of a callback. The last 1,000 faults, 200 notes and 200 lines about topic gaps and lock holders
+  // follow in order, and then the last 30 routine events.
   std::string Report() const;
   // Adds a line with the current time to Report(). It does not change the run.
   void Note(std::string_view text);
@@ -174,6 +180,8 @@ class SimCluster {
   bool broken() const;
 
  private:
+  friend SimLog& LogOf(SimCluster& sim);  // for Chaos
+
   class Impl;
   std::unique_ptr<Impl> impl_;
 };

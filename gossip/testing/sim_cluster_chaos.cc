@@ -1,6 +1,8 @@
 #include "gossip/testing/sim_cluster_chaos.h"
 
 #include <algorithm>
+#include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <map>
 #include <numeric>
@@ -10,6 +12,9 @@
 #include <vector>
 
 #include "gossip/protocol/rng.h"
+#include "gossip/testing/sim_cluster_log.h"
+#include "gossip/testing/sim_cluster_trial.h"
+#include "gossip/testing/world.h"
 
 namespace sotto::testing::chaos_internal {
 namespace {
@@ -41,14 +46,19 @@ bool HasSameStateEverywhere(const SimCluster& sim) {
 
 // No choice of a fault depends on the protocol or on the application. A seed therefore gives the
 // same faults before and after a bug fix.
+//
+// A fault that shrinking has dropped still makes all its random choices, so the other faults stay
+// the same. It has no effect on the cluster: see `is_real` and Process::is_available.
 class FaultRunner final : public Runner {
  public:
   FaultRunner(SimCluster& sim, Factory create, const ChaosOptions& options)
       : sim_(sim),
+        log_(LogOf(sim)),
         create_(std::move(create)),
         options_(options),
         random_(sim.seed() ^ 0x6368616f73),
         test_random_(random_.Fork()),
+        extra_random_(sim.seed() ^ 0x6578747261),
         nodes_(sim.size()) {
     AddKind(options.partitions && sim.size() > 1, &FaultRunner::Partition);
     AddKind(options.one_way_cuts && sim.size() > 1, &FaultRunner::CutOneWay);
@@ -65,10 +75,17 @@ class FaultRunner final : public Runner {
   }
 
   ~FaultRunner() override {
+    if (Trial::Current()) CheckOk();
+    std::string report = IsFailureUnseen() ? sim_.Report() : "";  // while the nodes still run
     for (uint32_t node = 0; node < sim_.size(); ++node) {
-      if (sim_.running(node)) sim_.Crash(node);
+      if (sim_.running(node)) log_.LabelFaults(std::nullopt, [&] { sim_.Crash(node); });
       nodes_[node].app.reset();
     }
+    if (!IsFailureUnseen()) return;
+    if (report.empty()) report = sim_.Report();
+    std::fprintf(stderr, "Chaos: the test failed, but no Run or RunUntilAll returned that.\n%s",
+                 report.c_str());
+    std::abort();
   }
 
   bool Run(const std::function<void(uint32_t)>& step) override {
@@ -76,14 +93,17 @@ class FaultRunner final : public Runner {
     Try([&] { RunSteps(step); });
     return Try([this] {
       sim_.Note("repair all faults");
-      sim_.Heal();
-      sim_.SetLoss(0);
+      log_.LabelFaults(std::nullopt, [this] {
+        sim_.Heal();
+        sim_.SetLoss(0);
+      });
       AwaitAgreement();
     });
   }
 
   bool RunUntilAll(const std::function<bool(uint32_t)>& done, Time limit) override {
     if (!is_started_) Fail("call Run before RunUntilAll");
+    const std::string kind = "RunUntilAll " + std::to_string(++waits_);
     return Try([&] {
       std::string unfinished;
       const auto are_all_done = [&] {
@@ -93,12 +113,12 @@ class FaultRunner final : public Runner {
         }
         return unfinished.empty();
       };
-      if (!Await(are_all_done, limit)) Fail("RunUntilAll timed out on" + unfinished);
+      if (!Await(are_all_done, limit)) FailAs(kind, "RunUntilAll timed out on" + unfinished);
     });
   }
 
   void Fail(std::string_view reason) override {
-    if (!std::exchange(has_failed_, true)) sim_.Note("FAILED: " + std::string(reason));
+    FailAs(WithoutDigits(std::string(reason)), std::string(reason));
   }
 
   uint64_t Random(uint64_t bound) override {
@@ -112,17 +132,33 @@ class FaultRunner final : public Runner {
   }
 
  private:
-  using Fault = void (FaultRunner::*)(uint32_t node);
+  using Fault = void (FaultRunner::*)(uint32_t node, bool is_real);
   struct Process {
     std::shared_ptr<void> app;
     bool is_paused = false;
+    bool is_available = false;  // it would have an object and run, if no fault had been dropped
   };
 
   // ---- the run ----------------------------------------------------------------------------------
 
+  void FailAs(const std::string& kind, const std::string& reason) {
+    if (std::exchange(has_failed_, true)) return;
+    if (Trial* trial = Trial::Current()) return trial->Fail(kind, reason);
+    log_.AddFailure(reason);
+  }
+
+  bool IsFailureUnseen() const {
+    return has_failed_ && !is_failure_returned_ && !Trial::Current() &&
+           std::uncaught_exceptions() == 0;
+  }
+
   bool CheckOk() {
     if (sim_.broken()) Fail("sotto violated one of its own invariants");
-    if (sim_.callback_exceptions() > 0) Fail("a callback threw an exception");
+    if (sim_.callback_exceptions() > 0) {
+      const std::string& text = log_.first_exception();
+      Fail("a callback threw an exception" + (text.empty() ? "" : ": " + text));
+    }
+    if (const Trial* trial = Trial::Current(); trial && trial->failure_kind) has_failed_ = true;
     return !has_failed_;
   }
 
@@ -130,12 +166,15 @@ class FaultRunner final : public Runner {
   bool Try(const std::function<void()>& work) {
     try {
       if (CheckOk()) work();
+    } catch (const sim::EndlessCallbacks& error) {
+      Fail(error.what());
     } catch (const std::exception& error) {
       Fail(std::string("a callback threw an exception: ") + error.what());
     } catch (...) {
       Fail("a callback threw an exception");
     }
-    return CheckOk();
+    is_failure_returned_ = !CheckOk();
+    return !is_failure_returned_;
   }
 
   bool Await(const std::function<bool()>& done, Time limit) {
@@ -144,8 +183,8 @@ class FaultRunner final : public Runner {
   }
 
   void FormCluster() {
-    sim_.StartAll();
-    for (uint32_t node = 0; node < sim_.size(); ++node) CreateAppLater(node);
+    log_.LabelFaults(std::nullopt, [this] { sim_.StartAll(); });
+    for (uint32_t node = 0; node < sim_.size(); ++node) CreateAppLater(node, true);
     AwaitAgreement();
     if (!options_.set_voters || !CheckOk()) return;
     VoterChange change{.voters = {sim_.Name(0)}};
@@ -165,13 +204,33 @@ class FaultRunner final : public Runner {
       for (const uint32_t node : ShuffleActiveNodes()) {
         if (CheckOk()) step(node);
       }
+      StepSparedNodes(step);
       if (kinds_.empty() || RandomTime(options_.fault_interval) >= interval) continue;
       const Time window = random_.Chance(1, 2) ? kInFlightTime : interval;
       AdvanceTo(step_time_ + RandomTime(std::min({window, interval, end_ - step_time_})));
       const std::vector<uint32_t> active = ShuffleActiveNodes();
-      if (CheckOk() && !active.empty()) (this->*kinds_[random_.Below(kinds_.size())])(active[0]);
+      if (CheckOk() && !active.empty()) Inject(kinds_[random_.Below(kinds_.size())], active[0]);
     }
     AdvanceTo(end_);
+  }
+
+  // These nodes run only because a fault was dropped. Their steps take other random numbers, so
+  // that the remaining steps do what they did in the full run.
+  void StepSparedNodes(const std::function<void(uint32_t)>& step) {
+    std::swap(test_random_, extra_random_);
+    for (uint32_t node = 0; node < sim_.size(); ++node) {
+      const Process& process = nodes_[node];
+      if (!process.is_available && process.app && !process.is_paused && CheckOk()) step(node);
+    }
+    std::swap(test_random_, extra_random_);
+  }
+
+  void Inject(Fault fault, uint32_t node) {
+    Trial* const trial = Trial::Current();
+    if (!trial) return (this->*fault)(node, true);
+    const std::optional<uint64_t> number = trial->TakeFault();
+    log_.LabelFaults("FAULT " + std::to_string(number.value_or(0)) + ": ",
+                     [&] { (this->*fault)(node, number.has_value()); });
   }
 
   void AwaitAgreement() {
@@ -218,7 +277,7 @@ class FaultRunner final : public Runner {
   }
 
   std::vector<uint32_t> ShuffleActiveNodes() {
-    return ShuffleNodesExcept([this](uint32_t i) { return !app(i) || nodes_[i].is_paused; });
+    return ShuffleNodesExcept([this](uint32_t i) { return !nodes_[i].is_available; });
   }
 
   // One or more nodes other than `node`.
@@ -230,35 +289,40 @@ class FaultRunner final : public Runner {
 
   // ---- network faults ---------------------------------------------------------------------------
 
-  void Partition(uint32_t node) {
+  void Partition(uint32_t node, bool is_real) {
     const std::vector<uint32_t> far = ChoosePeers(node);
     std::vector<std::vector<uint32_t>> sides(2);
     for (uint32_t i = 0; i < sim_.size(); ++i) sides[std::ranges::count(far, i)].push_back(i);
-    sim_.Partition(sides);
-    PlanNetworkRepair(heal_time_, [this] { sim_.Heal(); });
+    if (is_real) sim_.Partition(sides);
+    PlanNetworkRepair(heal_time_, is_real, [this] { sim_.Heal(); });
   }
 
-  void CutOneWay(uint32_t node) {
+  void CutOneWay(uint32_t node, bool is_real) {
     const bool is_outbound = random_.Chance(1, 2);
     for (const uint32_t peer : ChoosePeers(node)) {
-      sim_.CutOneWay(is_outbound ? node : peer, is_outbound ? peer : node);
+      if (is_real) sim_.CutOneWay(is_outbound ? node : peer, is_outbound ? peer : node);
     }
-    PlanNetworkRepair(heal_time_, [this] { sim_.Heal(); });
+    PlanNetworkRepair(heal_time_, is_real, [this] { sim_.Heal(); });
   }
 
-  void LosePackets(uint32_t /*node*/) {
-    sim_.SetLoss(static_cast<int>(1 + random_.Below(kLossPercentMax)));
-    PlanNetworkRepair(loss_end_time_, [this] { sim_.SetLoss(0); });
+  void LosePackets(uint32_t /*node*/, bool is_real) {
+    const int percent = static_cast<int>(1 + random_.Below(kLossPercentMax));
+    if (is_real) sim_.SetLoss(percent);
+    PlanNetworkRepair(loss_end_time_, is_real, [this] { sim_.SetLoss(0); });
   }
 
-  void ResetConnections(uint32_t node) { sim_.BreakStreams(node); }
+  void ResetConnections(uint32_t node, bool is_real) {
+    if (is_real) sim_.BreakStreams(node);
+  }
 
   // Replaces the repair that was planned for `time`. Run() itself repairs the network at the end.
-  void PlanNetworkRepair(Time& time, const std::function<void()>& repair) {
-    time = ChooseRepairTime();
+  void PlanNetworkRepair(Time& time, bool is_real, const std::function<void()>& repair) {
+    const Time chosen = ChooseRepairTime();
+    if (!is_real) return;
+    time = chosen;
     if (time == end_) return;
-    planned_.emplace(time, [&time, own_time = time, repair] {
-      if (time == own_time) repair();
+    planned_.emplace(time, [&time, chosen, repair] {
+      if (time == chosen) repair();
     });
   }
 
@@ -266,51 +330,65 @@ class FaultRunner final : public Runner {
 
   // A pause ends at a step. The application then works before its delayed callbacks run, as a real
   // thread can.
-  void Pause(uint32_t node) {
-    sim_.Pause(node);
-    nodes_[node].is_paused = true;
+  void Pause(uint32_t node, bool is_real) {
+    if (is_real) sim_.Pause(node);
+    nodes_[node].is_paused = is_real;
+    nodes_[node].is_available = false;
     const int64_t steps = (ChooseRepairTime() - step_time_) / options_.step_interval + 1;
     planned_.emplace(std::min(end_, step_time_ + steps * options_.step_interval), [this, node] {
-      sim_.Resume(node);
-      nodes_[node].is_paused = false;
+      if (std::exchange(nodes_[node].is_paused, false)) sim_.Resume(node);
+      nodes_[node].is_available = true;
     });
   }
 
-  void Crash(uint32_t node) {
-    sim_.Crash(node);
-    nodes_[node].app.reset();
-    planned_.emplace(ChooseRepairTime(), [this, node] { Restart(node); });
+  void Crash(uint32_t node, bool is_real) {
+    if (is_real) sim_.Crash(node);
+    DestroyApp(node, is_real);
+    planned_.emplace(ChooseRepairTime(), [this, node, is_real] { Restart(node, is_real); });
   }
 
-  void Leave(uint32_t node) {
-    nodes_[node].app.reset();
-    sim_.Leave(node);
-    planned_.emplace(sim_.Now() + kLeaveTime, [this, node] { Crash(node); });
+  void Leave(uint32_t node, bool is_real) {
+    DestroyApp(node, is_real);
+    if (is_real) sim_.Leave(node);
+    planned_.emplace(sim_.Now() + kLeaveTime, [this, node, is_real] { Crash(node, is_real); });
   }
 
-  void Restart(uint32_t node) {
-    sim_.Restart(node);
-    nodes_[node].app.reset();
-    CreateAppLater(node);
+  void Restart(uint32_t node, bool is_real) {
+    if (is_real) sim_.Restart(node);
+    DestroyApp(node, is_real);
+    CreateAppLater(node, is_real);
+  }
+
+  void DestroyApp(uint32_t node, bool is_real) {
+    nodes_[node].is_available = false;
+    if (is_real) nodes_[node].app.reset();
   }
 
   // A join takes only milliseconds, so some objects get no delay in order to come before it.
-  void CreateAppLater(uint32_t node) {
+  void CreateAppLater(uint32_t node, bool is_real) {
     const Time delay = random_.Chance(1, 4) ? 0ns : RandomTime(options_.start_delay_max);
-    planned_.emplace(sim_.Now() + delay, [this, node] {
-      const absl::StatusOr<std::shared_ptr<void>> created = create_(sim_.cluster(node));
-      nodes_[node].app = created.value_or(nullptr);
-      if (app(node)) return;
-      Fail("the factory failed on " + sim_.Name(node) + ": " +
-           (created.ok() ? "it returned null" : std::string(created.status().message())));
+    planned_.emplace(sim_.Now() + delay, [this, node, is_real] {
+      if (is_real) CreateApp(node);
+      nodes_[node].is_available = app(node) != nullptr;
     });
   }
 
+  void CreateApp(uint32_t node) {
+    log_.AddEvent("object created on", sim_.Name(node));
+    const absl::StatusOr<std::shared_ptr<void>> created = create_(sim_.cluster(node));
+    nodes_[node].app = created.value_or(nullptr);
+    if (app(node)) return;
+    Fail("the factory failed on " + sim_.Name(node) + ": " +
+         (created.ok() ? "it returned null" : std::string(created.status().message())));
+  }
+
   SimCluster& sim_;
+  SimLog& log_;
   const Factory create_;
   const ChaosOptions options_;
   Rng random_;
   Rng test_random_;
+  Rng extra_random_;
   std::vector<Fault> kinds_;  // a likelier kind has more entries
   std::vector<Process> nodes_;
   std::multimap<Time, std::function<void()>> planned_;
@@ -318,8 +396,10 @@ class FaultRunner final : public Runner {
   Time end_{};
   Time heal_time_{};
   Time loss_end_time_{};
+  int waits_ = 0;  // calls of RunUntilAll
   bool is_started_ = false;
   bool has_failed_ = false;
+  bool is_failure_returned_ = false;
 };
 
 }  // namespace

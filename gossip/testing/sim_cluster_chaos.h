@@ -1,10 +1,12 @@
 // Runs one application object on each node of a SimCluster, and injects random faults.
 // The simulator's seed determines the faults, so SOTTO_SIM_SEED replays them.
 //
-//   sotto::testing::SimCluster sim(5, seed);
-//   sotto::testing::Chaos<App> chaos(sim, [](auto& c) { return std::make_unique<App>(c); });
-//   ASSERT_TRUE(chaos.Run([](App& app, uint32_t /*node*/) { app.Work(); })) << sim.Report();
-//   ASSERT_TRUE(chaos.RunUntilAll([](App& app) { return app.IsDone(); })) << sim.Report();
+//   sotto::testing::CheckSeeds(200, [](uint64_t seed) {
+//     sotto::testing::SimCluster sim(5, seed);
+//     sotto::testing::Chaos<App> chaos(sim, [](auto& c) { return std::make_unique<App>(c); });
+//     ASSERT_TRUE(chaos.Run([](App& app, uint32_t /*node*/) { app.Work(); }));
+//     ASSERT_TRUE(chaos.RunUntilAll([](App& app) { app.Work(); return app.IsDone(); }));
+//   });
 //
 // Ownership: the SimCluster must outlive it. It owns the objects and controls the nodes' processes,
 // so do not stop or pause a node yourself. Its destructor crashes all nodes.
@@ -16,12 +18,17 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "absl/status/statusor.h"
 #include "gossip/cluster.h"
 #include "gossip/testing/sim_cluster.h"
+
+#ifdef GTEST_TEST  // only for a test that has included GoogleTest
+#include <gtest/gtest-spi.h>
+#endif
 
 namespace sotto::testing {
 
@@ -73,6 +80,9 @@ class Runner {
   virtual void* app(uint32_t node) const = 0;
 };
 
+// Fails the run that FindFailingSeed has started on this thread.
+void FailAssertion(const char* file, int line, const char* message);
+
 }  // namespace chaos_internal
 
 template <typename App>
@@ -103,6 +113,8 @@ class Chaos {
   }
 
   // Ends the run before the next step. Call it from a step or a callback that finds a violation.
+  // Outside of CheckSeeds and FindFailingSeed, a failure that no run has returned makes the
+  // destructor print the report and abort, unless an exception is unwinding the stack.
   void Fail(std::string_view reason) { runner_->Fail(reason); }
 
   // A number below `bound` that the seed determines. Calling it does not change the faults.
@@ -114,6 +126,45 @@ class Chaos {
  private:
   const std::unique_ptr<chaos_internal::Runner> runner_;
 };
+
+// Calls `body` with the seeds 1 to `seeds`. Returns the report of the first failure, or "".
+// The body must create its SimCluster, its Chaos and all other state of the test.
+// A run fails if its Chaos fails, or if the body throws.
+//
+// It reruns a failed seed up to 100 times with fewer faults, until none can be dropped. The failure
+// must stay the same: the same assertion, or the same reason apart from its digits.
+// The report ends with a value for SOTTO_SIM_SEED, which runs the body once with only those faults.
+[[nodiscard]] std::string FindFailingSeed(uint64_t seeds,
+                                          const std::function<void(uint64_t seed)>& body);
+
+#ifdef GTEST_TEST
+// FindFailingSeed for GoogleTest. Include <gtest/gtest.h> before this header.
+// A failed assertion in the body also fails the run. The test gets one failure, with the report.
+inline void CheckSeeds(uint64_t seeds, const std::function<void(uint64_t seed)>& body,
+                       const char* file = __builtin_FILE(), int line = __builtin_LINE()) {
+  struct Interceptor : ::testing::ScopedFakeTestPartResultReporter {
+    explicit Interceptor(bool& skipped)
+        : ScopedFakeTestPartResultReporter(INTERCEPT_ONLY_CURRENT_THREAD, nullptr),
+          is_skipped(skipped) {}
+    void ReportTestPartResult(const ::testing::TestPartResult& result) override {
+      is_skipped |= result.skipped();
+      if (!result.failed()) return;
+      chaos_internal::FailAssertion(result.file_name(), result.line_number(), result.summary());
+    }
+    bool& is_skipped;
+  };
+  bool is_skipped = false;
+  const std::string report = FindFailingSeed(seeds, [&](uint64_t seed) {
+    const Interceptor interceptor(is_skipped);
+    body(seed);
+  });
+  if (!report.empty()) {
+    ADD_FAILURE_AT(file, line) << report;
+  } else if (is_skipped) {
+    GTEST_SKIP();
+  }
+}
+#endif
 
 }  // namespace sotto::testing
 

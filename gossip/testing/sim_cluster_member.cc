@@ -9,6 +9,7 @@
 #include "gossip/bus/message_receivers.h"
 #include "gossip/node/member_commands.h"
 #include "gossip/node/state/state_writer.h"
+#include "gossip/testing/sim_cluster_logged.h"
 
 namespace sotto::testing {
 namespace {
@@ -26,15 +27,17 @@ class SimSubscription final : public Cluster::Subscription {
 }  // namespace
 
 SimMember::SimMember(sim::World& world, uint32_t node, SimBus& bus, std::shared_ptr<Leases> leases,
-                     Host host)
+                     SimLog& log, Host host)
     : world_(world),
       node_(node),
       name_(world.name(node)),
       bus_(bus),
+      log_(log),
       host_(std::move(host)),
       runner_(bus.Runner(node).shared_from_this()),
       driver_(bus.At(node).shared_from_this()),
-      leases_(std::move(leases)),
+      topics_(LogTopics(driver_, log, name_)),
+      leases_(LogLeases(std::move(leases), log, name_)),
       watchers_(runner_),
       state_(runner_, world.core(node).own_state()) {
   state_.Perform(StateReady{world.is_state_ready(node)});
@@ -60,7 +63,7 @@ std::shared_ptr<const NodeView> SimMember::View() const {
 std::unique_ptr<Cluster::Subscription> SimMember::Watch(WatchCallback callback,
                                                         WatchOptions options) {
   return std::make_unique<SimSubscription<WatchQueue>>(
-      watchers_.Add(std::move(callback), options, View()));
+      watchers_.Add(log_.KeepException(std::move(callback)), options, View()));
 }
 
 absl::Status SimMember::SetTags(std::vector<Tag> tags) {
@@ -71,7 +74,8 @@ absl::Status SimMember::SetTags(std::vector<Tag> tags) {
 }
 
 std::unique_ptr<Cluster::Subscription> SimMember::WatchState(StateWatcher watcher) {
-  return std::make_unique<SimSubscription<StateSubscription>>(state_.Watch(std::move(watcher)));
+  return std::make_unique<SimSubscription<StateSubscription>>(
+      state_.Watch(log_.KeepException(std::move(watcher))));
 }
 
 absl::StatusOr<uint64_t> SimMember::UpdateState(const StateUpdate& update) {
@@ -110,7 +114,7 @@ absl::Status SimMember::SendEvent(std::string_view name, std::string_view payloa
     return PrepareAppEvent(core, now, name, payload, coalesce);
   };
   SOTTO_RETURN_IF_ERROR(SignAndSend("event", prepare).status());
-  host_.log(name_ + " sends event " + std::string(name));
+  log_.AddRoutine(name_ + " sends event " + std::string(name));
   return absl::OkStatus();
 }
 
@@ -120,8 +124,9 @@ absl::StatusOr<QueryId> SimMember::Query(QueryParams params, QueryReplyCallback 
     return PrepareAppQuery(core, now, params);
   };
   SOTTO_ASSIGN_OR_RETURN(const QueryId id, SignAndSend("query", prepare));
-  host_.log(name_ + " sends query " + params.name);
-  queries_.Add(id, std::move(on_reply), std::move(on_end));  // the world reports replies later
+  log_.AddRoutine(name_ + " sends query " + params.name);
+  // The world reports replies later.
+  queries_.Add(id, log_.KeepException(std::move(on_reply)), log_.KeepException(std::move(on_end)));
   return id;
 }
 
@@ -137,11 +142,11 @@ absl::Status SimMember::SendAsync(std::string_view member, std::string payload,
                                   std::function<void(absl::Status)> done) {
   SOTTO_RETURN_IF_ERROR(CheckRunning());
   SOTTO_RETURN_IF_ERROR(CheckOwnRule(Permission::kMessage, member));
-  return bus_.Send(node_, member, std::move(payload), timeout, std::move(done));
+  return bus_.Send(node_, member, std::move(payload), timeout, log_.KeepException(std::move(done)));
 }
 
 std::unique_ptr<Cluster::Subscription> SimMember::WatchMessages(MessageCallback callback) {
-  return driver_->receivers().Add(std::move(callback));
+  return driver_->receivers().Add(log_.KeepException(std::move(callback)));
 }
 
 // ---- the simulator's inputs ---------------------------------------------------------------------

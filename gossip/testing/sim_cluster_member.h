@@ -1,8 +1,8 @@
 // The Cluster interface of one simulated process. It uses the real node's subscription queues and
 // argument checks, so both give the same callbacks and errors.
 //
-// Ownership: the world and the host's functions must stay valid until Stop(). Threads: none.
-// Errors: see gossip/cluster.h. After Stop(), calls fail with CANCELLED.
+// Ownership: the world, the log and the host's functions must stay valid until Stop().
+// Threads: none. Errors: see gossip/cluster.h. After Stop(), calls fail with CANCELLED.
 #ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_MEMBER_H_
 #define SOTTO_GOSSIP_TESTING_SIM_CLUSTER_MEMBER_H_
 
@@ -20,6 +20,7 @@
 #include "gossip/node/node_watch.h"
 #include "gossip/node/state/state_publisher.h"
 #include "gossip/testing/sim_cluster_bus.h"
+#include "gossip/testing/sim_cluster_log.h"
 #include "gossip/testing/world.h"
 
 namespace sotto::testing {
@@ -29,12 +30,11 @@ class SimMember final : public Cluster {
   struct Host {
     std::function<std::shared_ptr<const NodeView>()> view;
     std::function<absl::StatusOr<uint64_t>(const StateUpdate&)> update_state;
-    std::function<void(std::string line)> log;  // for SimCluster::Report
   };
 
   // The node's process and its bus have started.
   SimMember(sim::World& world, uint32_t node, SimBus& bus, std::shared_ptr<Leases> leases,
-            Host host);
+            SimLog& log, Host host);
 
   const std::string& name() const override { return name_; }
   std::shared_ptr<const NodeView> View() const override;
@@ -51,7 +51,7 @@ class SimMember final : public Cluster {
                          std::chrono::milliseconds timeout,
                          std::function<void(absl::Status)> done) override;
   std::unique_ptr<Subscription> WatchMessages(MessageCallback callback) override;
-  Topics& topics() override { return *driver_; }
+  Topics& topics() override { return *topics_; }
   Leases& leases() override { return *leases_; }
 
   // Passes an event or a query to the subscriptions.
@@ -77,10 +77,12 @@ class SimMember final : public Cluster {
   const uint32_t node_;
   const std::string name_;
   SimBus& bus_;
+  SimLog& log_;
   const Host host_;
   const std::shared_ptr<CallbackRunner> runner_;
   const std::shared_ptr<BusDriver> driver_;
-  const std::shared_ptr<Leases> leases_;
+  const std::unique_ptr<Topics> topics_;
+  const std::unique_ptr<Leases> leases_;
   WatchHub watchers_;
   StatePublisher state_;
   OpenQueries queries_;

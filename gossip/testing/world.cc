@@ -12,6 +12,10 @@ namespace {
 
 constexpr size_t kTraceKept = 60;
 constexpr int kSpinsMax = 100;
+// A round runs the events that the previous round has added. That limit ends a simple loop soon,
+// and the limit of events ends a loop that branches.
+constexpr uint64_t kRoundsAtOneInstantMax = 100'000;
+constexpr uint64_t kEventsAtOneInstantMax = 1'000'000;
 constexpr uint64_t kEarlyTimers = 8;  // one timer in so many also fires early
 constexpr Duration kPollEvery = Duration::Millis(50);
 
@@ -47,7 +51,19 @@ void World::After(Duration delay, std::function<void()> action) {
 
 void World::RunFor(Duration span) {
   const Instant end = now_ + span;
+  uint64_t events_now = 0, rounds_now = 0, round_end = 0;
   while (!failed() && !queue_.empty() && queue_.top().at <= end) {
+    if (queue_.top().at != now_) events_now = rounds_now = 0;
+    if (queue_.top().sequence >= round_end) {
+      round_end = sequence_;
+      ++rounds_now;
+    }
+    if (++events_now > kEventsAtOneInstantMax || rounds_now > kRoundsAtOneInstantMax) {
+      throw EndlessCallbacks(
+          "callbacks trigger each other, so time does not pass; look for one that publishes or "
+          "stores something whenever it runs (seed " +
+          std::to_string(options_.seed) + ")");
+    }
     Later next = std::move(const_cast<Later&>(queue_.top()));
     queue_.pop();
     now_ = next.at;

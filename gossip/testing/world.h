@@ -16,6 +16,7 @@
 #include <optional>
 #include <queue>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -54,6 +55,12 @@ struct WorldCounters {
 
 // What a restarted process finds of its boot number.
 enum class BootFile { kKept, kLost, kRolledBack };
+
+// RunFor throws this if events keep causing others at one instant.
+class EndlessCallbacks : public std::runtime_error {
+ public:
+  using std::runtime_error::runtime_error;
+};
 
 class World {
  public:

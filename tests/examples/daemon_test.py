@@ -49,6 +49,7 @@ class DaemonTest(unittest.TestCase):
             return re.sub(r"\s|,(?=\s*\))", "", starlark)
 
         _program, test = blocks("README.md", "cpp")
+        test = test.replace("CheckSeeds(200,", "CheckSeeds(20,")  # CI runs the example many times
         self.assertIn(textwrap.indent(test, "  "), (ROOT / EXAMPLE / "catalog_test.cc").read_text())
         module, = blocks("README.md", "python")
         self.assertIn(without_layout(module),
@@ -64,6 +65,8 @@ class DaemonTest(unittest.TestCase):
 
         report = failure()
         self.assertIn("RunUntilAll timed out", report.split(": Failure")[1], "the first failure")
-        seed, = re.findall(r"SOTTO_SIM_SEED=(\d+)", report)
+        self.assertIn("topic catalog has a gap", report)
+        (seed, faults), = re.findall(r"SOTTO_SIM_SEED=(\d+):([\d,]+)", report)
         self.assertEqual(failure(SOTTO_SIM_SEED=seed), report)
-        self.assertIn("SOTTO_SIM_SEED=99\n", failure(SOTTO_SIM_SEED="99"), "another failing seed")
+        self.assertEqual(failure(SOTTO_SIM_SEED=f"{seed}:{faults}"), report)
+        self.assertIn("SOTTO_SIM_SEED=99:", failure(SOTTO_SIM_SEED="99"), "another failing seed")

@@ -2,11 +2,13 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 #include "gossip/testing/sim_cluster_chaos.h"
 
@@ -125,12 +127,96 @@ TEST(ChaosTest, AnExceptionFailsTheRun) {
     handle = cluster.Watch(raise);
     return CreateIdle(cluster);
   };
-  EXPECT_THAT(ReportOfFailure(watch), HasSubstr("FAILED: a callback threw an exception"));
+  EXPECT_THAT(ReportOfFailure(watch), HasSubstr("FAILED: a callback threw an exception: oops"));
   const auto lock = [&](Cluster& cluster) {
     handle = cluster.leases().Request("job", {.on_acquired = raise}).value();
     return CreateIdle(cluster);
   };
   EXPECT_THAT(ReportOfFailure(lock), HasSubstr("FAILED: a callback threw an exception"));
+}
+
+TEST(ChaosTest, TheReportHasTheTextOfEveryKindOfCallbacksException) {
+  const auto raise = [](const auto&...) { throw std::runtime_error("oops"); };
+  std::shared_ptr<void> handle;
+  const auto send = [](Cluster& c, std::function<void(absl::Status)> done) {
+    EXPECT_TRUE(c.SendAsync("n1", "", 1s, std::move(done)).ok());
+  };
+  const std::function<void(SimCluster&, Cluster&)> uses[] = {
+      [&](SimCluster&, Cluster& c) { handle = c.WatchState(raise); },
+      [&](SimCluster&, Cluster& c) { handle = c.topics().Subscribe("t", raise).value(); },
+      [&](SimCluster& sim, Cluster&) { sim.topics(0).WhenRoom("t", raise); },
+      [&](SimCluster&, Cluster& c) { EXPECT_TRUE(c.Query({.name = "q"}, nullptr, raise).ok()); },
+      [&](SimCluster&, Cluster& c) { send(c, raise); },
+      [&](SimCluster& sim, Cluster& c) {
+        handle = sim.cluster(1).WatchMessages(raise);
+        send(c, nullptr);
+      },
+      [&](SimCluster& sim, Cluster& c) {
+        sim.OnMessage(1, raise);
+        send(c, nullptr);
+      }};
+  for (const auto& use : uses) {
+    SimCluster sim(2);
+    Chaos<Idle> chaos(sim, CreateIdle, {.duration = 0s});
+    ASSERT_TRUE(chaos.Run(DoNothing));
+    use(sim, sim.cluster(0));
+    EXPECT_FALSE(chaos.RunUntilAll([](Idle&) { return false; }));
+    EXPECT_THAT(sim.Report(), HasSubstr("FAILED: a callback threw an exception: oops\n"));
+  }
+}
+
+TEST(ChaosTest, CallbacksThatTriggerEachOtherFailWithTheSeed) {
+  SimCluster sim(1, 7);
+  const std::function<void()> loop = [&] { sim.After(0s, loop); };
+  Chaos<Idle> chaos(sim, CreateIdle);
+  EXPECT_FALSE(chaos.Run([&](Idle&, uint32_t) { loop(); }));
+  EXPECT_THAT(sim.Report(), ::testing::ContainsRegex("FAILED: callbacks trigger each .*seed 7"));
+}
+
+TEST(ChaosTest, ABurstPassesAndALoopThatBranchesThrows) {
+  SimCluster sim(1);
+  int calls = 0;
+  for (int i = 0; i < 150'000; ++i) sim.After(0s, [&] { ++calls; });
+  sim.RunFor(1s);
+  EXPECT_EQ(calls, 150'000);
+  const std::function<void()> branch = [&] {
+    for (int i = 0; i < 2; ++i) sim.After(0s, std::cref(branch));
+  };
+  branch();
+  EXPECT_THROW(sim.RunFor(1s), std::runtime_error);
+}
+
+TEST(ChaosDeathTest, AFailureThatNoRunReturnedAbortsUnlessTheStackUnwinds) {
+  const auto fail_late = [](bool throws) {
+    SimCluster sim(1, 7);
+    Chaos<Idle> chaos(sim, CreateIdle, {.duration = 0s});
+    ASSERT_TRUE(chaos.Run(DoNothing));
+    chaos.Fail("too late");
+    if (throws) throw std::runtime_error("another problem");
+  };
+  EXPECT_DEATH(fail_late(false), "SOTTO_SIM_SEED=7.*FAILED: too late");
+  EXPECT_THROW(fail_late(true), std::runtime_error);
+}
+
+TEST(ChaosTest, TheReportShowsObjectsGapsAndLockHolders) {
+  SimCluster sim(3);
+  Chaos<Idle> chaos(sim, CreateIdle, {.duration = 0s, .start_delay_max = 0s});
+  ASSERT_TRUE(chaos.Run(DoNothing));
+  const auto called = sim.topics(0).Subscribe("a", [](const TopicItem&) {}).value();
+  const auto polled = sim.topics(1).Subscribe("b", nullptr).value();
+  const auto lease = sim.leases(2).Request("job", {}).value();
+  sim.RunFor(20s);
+  for (const char* topic : {"a", "b"}) ASSERT_TRUE(sim.topics(2).Publish(topic, "", {}).ok());
+  sim.RunFor(1s);
+  sim.Partition({{0, 1}, {2}});
+  sim.RunFor(30s);
+  ASSERT_TRUE(polled->Take(0s).ok());
+  for (const char* line :
+       {"object created on n0, n1, n2\n", "topic a is ready on n0\n",
+        "topic a has a gap (sender_gone) on n0\n", "topic b has a gap (sender_gone) on n1\n",
+        "lock job: n2 acquires it", "n2 loses it"}) {
+    EXPECT_THAT(sim.Report(), HasSubstr(line));
+  }
 }
 
 TEST(ChaosTest, ABadFactoryOrOptionFailsTheRun) {

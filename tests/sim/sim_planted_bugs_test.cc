@@ -1,9 +1,12 @@
 // Chaos with default options finds nine typical bugs, and passes the same classes without them.
 // Each bug has a known seed. SIM_SEEDS=200 also runs the correct classes with seeds 1 to 200, and
-// prints the first five of these that find each bug.
+// prints the first five of these that find each bug. With any SIM_SEEDS, the last test prints each
+// shrunk report and its CPU time.
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <ctime>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -254,57 +257,67 @@ std::string FindFailure(Bug bug, uint64_t seed) {
 }
 
 struct PlantedBug {
+  const char* name;
+  std::string (*find_failure)(Bug, uint64_t seed);
   Bug bug;
   uint64_t seed;
   const char* symptom;
 };
 
-template <typename App>
-void ExpectToFind(const std::vector<PlantedBug>& bugs) {
+constexpr PlantedBug kPlantedBugs[] = {
+    {"Job", FindFailure<Job>, Bug::kTrustsLeader, 1, "two nodes ran the job"},
+    {"Job", FindFailure<Job>, Bug::kTrustsOnLost, 14, "two nodes ran the job"},
+    {"Counter", FindFailure<Counter>, Bug::kOmitsDeadMembers, 1, "the counter decreased"},
+    {"Counter", FindFailure<Counter>, Bug::kRestartsAtZero, 1, "RunUntilAll timed out"},
+    {"Replica", FindFailure<Replica>, Bug::kAssumesOrderBetweenSenders, 3, "the version decreased"},
+    {"Replica", FindFailure<Replica>, Bug::kIgnoresGaps, 7, "RunUntilAll timed out"},
+    {"Account", FindFailure<Account>, Bug::kRetryAppliesTwice, 1, "a transfer was applied twice"},
+    {"PeerList", FindFailure<PeerList>, Bug::kIgnoresLeft, 1, "the list stays wrong"},
+    {"PeerList", FindFailure<PeerList>, Bug::kIgnoresFirstSnapshot, 1, "the list stays wrong"},
+};
+
+TEST(PlantedBugsTest, TheCorrectClassesPass) {
   const SeedRange extra = SeedsFromEnvironment(0);
-  std::set<uint64_t> tried;
-  for (const PlantedBug& planted : bugs) {
-    const auto finds = [&](uint64_t seed) {
-      return FindFailure<App>(planted.bug, seed).find(planted.symptom) != std::string::npos;
+  std::set<std::pair<std::string, uint64_t>> tried;
+  for (const PlantedBug& planted : kPlantedBugs) {
+    const auto expect_pass = [&](uint64_t seed) {
+      if (!tried.emplace(planted.name, seed).second) return;
+      const std::string report = planted.find_failure(Bug::kNone, seed);
+      EXPECT_TRUE(report.empty()) << planted.name << "\n" << report;
     };
-    EXPECT_TRUE(finds(planted.seed)) << planted.symptom;
-    tried.insert(planted.seed);
+    expect_pass(planted.seed);
     std::vector<uint64_t> seeds;
     for (uint64_t seed = extra.first; seed < extra.end(); ++seed) {
-      tried.insert(seed);
-      if (seeds.size() < 5 && finds(seed)) seeds.push_back(seed);
+      expect_pass(seed);
+      if (seeds.size() == 5) continue;
+      const std::string report = planted.find_failure(planted.bug, seed);
+      if (report.find(planted.symptom) != std::string::npos) seeds.push_back(seed);
     }
     if (extra.count == 0) continue;
     std::cerr << planted.symptom << ": seeds " << ::testing::PrintToString(seeds) << "\n";
   }
-  for (const uint64_t seed : tried) {
-    const std::string report = FindFailure<App>(Bug::kNone, seed);
-    EXPECT_TRUE(report.empty()) << report;
+}
+
+TEST(PlantedBugsTest, EachBugIsFoundAndTheMedianReportIsShort) {
+  std::vector<int64_t> faults;
+  std::vector<int64_t> lines;
+  for (const PlantedBug& planted : kPlantedBugs) {
+    ASSERT_EQ(setenv("SOTTO_SIM_SEED", std::to_string(planted.seed).c_str(), 1), 0);
+    const std::clock_t start = std::clock();
+    const std::string report =
+        FindFailingSeed(1, [&](uint64_t seed) { planted.find_failure(planted.bug, seed); });
+    const double seconds = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
+    ASSERT_EQ(unsetenv("SOTTO_SIM_SEED"), 0);
+    ASSERT_NE(report.find(planted.symptom), std::string::npos) << planted.symptom << report;
+    faults.push_back(std::stoi(report.substr(report.find("with ") + 5)));
+    lines.push_back(std::ranges::count(report, '\n'));
+    if (SeedsFromEnvironment(0).count == 0) continue;
+    std::cerr << report << lines.back() << " lines, " << seconds << " CPU seconds\n\n";
   }
-}
-
-TEST(PlantedBugsTest, InALockedJob) {
-  ExpectToFind<Job>({{Bug::kTrustsLeader, 1, "two nodes ran the job"},
-                     {Bug::kTrustsOnLost, 14, "two nodes ran the job"}});
-}
-
-TEST(PlantedBugsTest, InACounter) {
-  ExpectToFind<Counter>({{Bug::kOmitsDeadMembers, 1, "the counter decreased"},
-                         {Bug::kRestartsAtZero, 1, "RunUntilAll timed out"}});
-}
-
-TEST(PlantedBugsTest, InABroadcast) {
-  ExpectToFind<Replica>({{Bug::kAssumesOrderBetweenSenders, 3, "the version decreased"},
-                         {Bug::kIgnoresGaps, 7, "RunUntilAll timed out"}});
-}
-
-TEST(PlantedBugsTest, InATransfer) {
-  ExpectToFind<Account>({{Bug::kRetryAppliesTwice, 1, "a transfer was applied twice"}});
-}
-
-TEST(PlantedBugsTest, InAPeerList) {
-  ExpectToFind<PeerList>({{Bug::kIgnoresLeft, 1, "the list stays wrong"},
-                          {Bug::kIgnoresFirstSnapshot, 1, "the list stays wrong"}});
+  std::ranges::sort(faults);
+  std::ranges::sort(lines);
+  EXPECT_LE(faults[faults.size() / 2], 2);
+  EXPECT_LE(lines[lines.size() / 2], 20);
 }
 
 }  // namespace

@@ -37,7 +37,8 @@ struct FakeDatabase : Database {
 
 TEST(CatalogTest, CachesCatchUpAfterRandomFaults) {
   // Nothing calls Tick(), so expiry cannot hide a lost invalidation.
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
+  // 20 seeds keep this example quick. Use 200 in your own test, because some bugs are rare.
+  sotto::testing::CheckSeeds(20, [](uint64_t seed) {
     FakeDatabase db;
     sotto::testing::SimCluster sim(5, seed);
     sotto::testing::Chaos<Catalog> chaos(sim, [&](auto& node) { return Catalog::Start(node, db); });
@@ -46,12 +47,12 @@ TEST(CatalogTest, CachesCatchUpAfterRandomFaults) {
       app.Get("tea").IgnoreError();  // fills the cache
     };
     const auto is_fresh = [&](Catalog& app) { return app.Get("tea").value() == db.rows["tea"]; };
-    ASSERT_TRUE(chaos.Run(step) && chaos.RunUntilAll(is_fresh)) << sim.Report();
-  }
+    ASSERT_TRUE(chaos.Run(step) && chaos.RunUntilAll(is_fresh));
+  });
 }
 
 TEST(CatalogTest, OneNodeAtATimeRunsTheJob) {
-  for (uint64_t seed = 1; seed <= 10; ++seed) {
+  sotto::testing::CheckSeeds(10, [](uint64_t seed) {
     FakeDatabase db;
     sotto::testing::SimCluster sim(5, seed);
     sotto::testing::Chaos<Catalog> chaos(sim, [&](auto& node) { return Catalog::Start(node, db); });
@@ -63,12 +64,12 @@ TEST(CatalogTest, OneNodeAtATimeRunsTheJob) {
       if (std::exchange(last_run, sim.Now()) == sim.Now()) chaos.Fail("two nodes ran the job");
       if (!std::ranges::is_sorted(db.report_tokens)) chaos.Fail("a former holder ran the job");
     };
-    ASSERT_TRUE(chaos.Run(step)) << sim.Report();
+    ASSERT_TRUE(chaos.Run(step));
 
     db.report_tokens.clear();
     const auto job_ran = [&](Catalog& app) { return app.Tick().ok() && !db.report_tokens.empty(); };
-    ASSERT_TRUE(chaos.RunUntilAll(job_ran)) << sim.Report();
-  }
+    ASSERT_TRUE(chaos.RunUntilAll(job_ran));
+  });
 }
 
 // Without Chaos, a test controls the simulator itself.

@@ -1,0 +1,22 @@
+// A simulated process's topics and leases, which also write to the report: gaps, the readiness of
+// subscriptions, changes of a lock's holder, and the exceptions of callbacks.
+//
+// Ownership: subscriptions and leases may outlive the log. Threads: none. Errors: unchanged.
+#ifndef SOTTO_GOSSIP_TESTING_SIM_CLUSTER_LOGGED_H_
+#define SOTTO_GOSSIP_TESTING_SIM_CLUSTER_LOGGED_H_
+
+#include <memory>
+#include <string>
+
+#include "gossip/bus/topics.h"
+#include "gossip/lease/leases.h"
+#include "gossip/testing/sim_cluster_log.h"
+
+namespace sotto::testing {
+
+std::unique_ptr<Topics> LogTopics(std::shared_ptr<Topics> topics, SimLog& log, std::string node);
+std::unique_ptr<Leases> LogLeases(std::shared_ptr<Leases> leases, SimLog& log, std::string node);
+
+}  // namespace sotto::testing
+
+#endif  // SOTTO_GOSSIP_TESTING_SIM_CLUSTER_LOGGED_H_
