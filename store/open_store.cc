@@ -15,6 +15,7 @@
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
@@ -56,14 +57,19 @@ absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
   return absl::StrCat("/proc/self/fd/", copy.get());
 }
 
-absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
-  if (options.password.empty()) return SecretBytes();
-  absl::StatusOr<SecretBytes> password =
-      ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner);
-  if (!password.ok()) return WithContext(password.status(), "the database password");
-  if (std::ranges::count(password->view(), 0) == 0) return password;
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
-                    "the database password contains a NUL byte");
+// Precedes "env:NAME" in a password source whose variable holds a whole URL.
+constexpr std::string_view kUrlPasswordPrefix = "the URL in ";
+
+// Returns the password, and stores the rest in `url`.
+absl::StatusOr<SecretBytes> ReadUrlVariable(std::string_view source, std::string* url) {
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes value, ReadVariableSource(source));
+  // This form drops surrounding blanks and quotes.
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes meant, MeantSecret(value.view(), SecretForm::kBase64));
+  std::string text(meant.view().begin(), meant.view().end());
+  SOTTO_ASSIGN_OR_RETURN(const std::string password, TakeUrlPassword(&text));
+  SOTTO_RETURN_IF_ERROR(ParseStoreUrl(text).status());
+  *url = std::move(text);
+  return SecretBytes(std::span(reinterpret_cast<const uint8_t*>(password.data()), password.size()));
 }
 
 // Reads the password and the CA file again for each connection to a server.
@@ -123,6 +129,35 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
 }
 
 }  // namespace
+
+absl::Status ResolveStoreUrl(std::string* url, std::string* password, bool has_password_file) {
+  if (!IsVariableSource(*url)) return absl::OkStatus();
+  const std::string source = *url;
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes in_url, ReadUrlVariable(source, url));
+  if (in_url.empty()) return absl::OkStatus();
+  if (has_password_file || !password->empty()) {
+    return AdvisedError(
+        absl::StatusCode::kInvalidArgument, codes::kConfigContradiction,
+        absl::StrCat("the URL in ", source, " has a password. Remove store.password",
+                     has_password_file ? "_file" : ""));
+  }
+  *password = std::string(kUrlPasswordPrefix) + source;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
+  const std::string_view source = options.password;
+  if (source.empty()) return SecretBytes();
+  std::string url;
+  absl::StatusOr<SecretBytes> password =
+      source.starts_with(kUrlPasswordPrefix)
+          ? ReadUrlVariable(source.substr(kUrlPasswordPrefix.size()), &url)
+          : ReadSecretSource(source, kStorePasswordBytesMax, options.also_owner);
+  if (!password.ok()) return WithContext(password.status(), "the database password");
+  if (std::ranges::count(password->view(), 0) == 0) return password;
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
+                    "the database password contains a NUL byte");
+}
 
 absl::StatusOr<std::shared_ptr<Database>> OpenDatabase(std::string_view url,
                                                        const StoreOptions& options) {

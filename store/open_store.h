@@ -16,6 +16,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
+#include "crypto/secret_bytes.h"
 #include "store/sql/database.h"
 #include "store/sql/store_url.h"
 #include "store/systems_table.h"
@@ -30,7 +31,7 @@ struct StoreOptions {
   bool create = false;
   // How long a call may take: on a server all of it, on SQLite its waits for locks of others.
   std::chrono::milliseconds deadline = std::chrono::seconds(5);
-  // Where the password of a server's user lies (secret_source.h); empty: there is none.
+  // The source of the database password (secret_source.h, ResolveStoreUrl); empty: there is none.
   std::string password;
   // See FileRules.
   std::optional<uid_t> also_owner;
@@ -40,6 +41,14 @@ struct StoreOptions {
   // default value.
   std::optional<bool> is_deadline_strict = std::nullopt;
 };
+
+// If `url` is "env:NAME", replaces it with the URL in that variable, without its password. If there
+// is one, `password` becomes a source that reads it from the variable, which is never erased.
+// The codes of ReadVariableSource, STORE_URL_INVALID, and CONFIG_CONTRADICTION for two passwords.
+absl::Status ResolveStoreUrl(std::string* url, std::string* password, bool has_password_file);
+
+// The password that `options` name, or nothing if they name none. The codes of ReadSecretSource.
+absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options);
 
 // The database behind the URL; connects at the first transaction. Each connection reads the
 // password and the CA file again.

@@ -221,6 +221,13 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
     out.push_back(
         {member.name, member.state, member.is_self, std::move(summary), RenewalDueAt(*parsed)});
     out.back().group = MemberGroupOf(*parsed).name;
+    // A replica gives its certificate the dates of the CA.
+    const auto has_same_dates = [&parsed](const CertificateRef& ca) {
+      return ca->not_before_unix_s() == parsed->not_before_unix_s() &&
+             ca->not_after_unix_s() == parsed->not_after_unix_s();
+    };
+    out.back().reads_ca_key = !parts_.config.tls.ca_key.empty() &&
+                              (member.is_self || std::ranges::any_of(authorities, has_same_dates));
   }
   parts_.issuers->MarkIssuers(&out);
   return out;

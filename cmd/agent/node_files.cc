@@ -20,7 +20,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
 
@@ -28,7 +28,7 @@ namespace sotto {
 namespace {
 
 absl::Status Read(const std::string& path, const char* field, std::string* text) {
-  absl::StatusOr<std::string> read = ReadPemFile(path);
+  absl::StatusOr<std::string> read = ReadPemSource(path);
   if (!read.ok()) return WithContext(read.status(), field);
   *text = *std::move(read);
   return absl::OkStatus();
@@ -43,7 +43,7 @@ absl::StatusOr<TlsMaterial> ReadTls(const NodeFiles& files) {
     if (!lists.ok()) return WithContext(lists.status(), "crl");
     tls.crl_pem = *std::move(lists);
   }
-  const absl::StatusOr<SecretBytes> key = ReadSecretText(files.key, SecretForm::kPem);
+  const absl::StatusOr<SecretBytes> key = ReadSecretPemSource(files.key);
   if (!key.ok()) return WithContext(key.status(), "key");
   tls.key_pem.assign(key->view().begin(), key->view().end());
   tls.ca_file = files.ca;

@@ -242,7 +242,7 @@ SOTTO_MESSAGE(MemberCertificate, "", SOTTO_BASE(Certificate),
               SOTTO_FIELD(state, 0, {.values = "alive suspect dead left"}),
               SOTTO_FIELD(renewal, 0, kTime),
               SOTTO_FIELD(ca_key, kOptional, {.values = "yes pending no"}),
-              SOTTO_FIELD(group, kOmitIfEmpty));
+              SOTTO_FIELD(group, kOmitIfEmpty), SOTTO_FIELD(reads_ca_key, kOmitIfEmpty));
 
 SOTTO_MESSAGE(IssuerAdded, "", SOTTO_FIELD(name), SOTTO_FIELD(waiting_for, kNullIfEmpty),
               SOTTO_FIELD(changed, kOptional));

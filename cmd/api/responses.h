@@ -581,6 +581,7 @@ struct MemberCertificate : Certificate {
   std::string renewal;
   std::string ca_key;
   std::string group{};
+  bool reads_ca_key = false;
   static const Type& Describe();
 };
 

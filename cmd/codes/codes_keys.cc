@@ -314,11 +314,13 @@ constexpr CodeInfo kKeysPages[] = {
      "Save the file again as UTF-8."},
     {"SECRET_MISSING", "A configured secret was not found.",
      "The environment variable is not set, or systemd did not pass a credential with that name.",
-     "Check the Environment= and LoadCredential= lines with `systemctl cat sottod`, or store the "
-     "secret in a file with mode 0600."},
+     "Set the variable for the process that reports this. Under systemd, check the Environment= "
+     "and LoadCredential= lines with `systemctl cat sottod`. Or store the secret in a file with "
+     "mode 0600."},
     {"SECRET_READABLE", "Other users can access a file that contains a secret.",
      "The file's mode grants permissions to its group or to others.",
-     "Run `chmod 0600 PATH`. If someone may have read the secret, replace it."},
+     "Run `chmod 0600 PATH`. For a Kubernetes Secret, set the volume's defaultMode to 0400 and "
+     "the pod's fsGroup instead. If someone may have read the secret, replace it."},
     {"SECRET_SOURCE_INVALID", "The setting is not a valid location for a secret.",
      "The configuration must contain the location of a secret, never the secret itself.",
      "Use file:/path, credential:NAME for a systemd credential, or env:NAME."},

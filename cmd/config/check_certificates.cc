@@ -13,6 +13,7 @@
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/coded_error.h"
+#include "store/files/secret_source.h"
 
 namespace sotto {
 namespace {
@@ -24,7 +25,7 @@ constexpr std::string_view kCrl = "sync.tls.crl";
 
 bool IsReadableByOthers(const std::string& path) {
   struct stat info {};
-  return stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
+  return !IsVariableSource(path) && stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
 }
 
 class CertificateChecker {

@@ -29,11 +29,11 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
+#include "store/files/file_judge.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"
-#include "store/files/secret_text.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/host_lookup.h"
@@ -57,6 +57,9 @@ std::string FixForClosed(const std::string& path, const std::string& change) {
 }
 
 std::string FixFor(std::string_view code, const std::string& path) {
+  if (!ReadOnlyMountAdvice(path).empty() && code == codes::kSecretReadable) {
+    return absl::StrCat("sotto explain ", std::string(code));
+  }
   if (code == codes::kFileUnreadable || code == codes::kDbUnreadable) {
     return FixForClosed(path, "chown " + UserName(geteuid()));
   }
@@ -183,8 +186,7 @@ class Checker {
           code == codes::kFileUnreadable ? FixForClosed(path, "chmod a+r") : FixFor(code, path));
       return std::nullopt;
     }
-    const absl::StatusOr<SecretBytes> bytes =
-        ReadSecretText(path, SecretForm::kPem, {.also_owner = ServiceOwner(config_)});
+    const absl::StatusOr<SecretBytes> bytes = ReadSecretPemSource(path, ServiceOwner(config_));
     if (bytes.ok()) return std::string(bytes->view().begin(), bytes->view().end());
     AddStatus(key, bytes.status(), FixFor(ErrorCode(bytes.status()), path));
     return std::nullopt;
@@ -304,9 +306,7 @@ class Checker {
 
   // False after an error, which is then told.
   bool CheckPassword(const StoreOptions& options) {
-    if (options.password.empty()) return true;
-    const absl::Status status =
-        ReadSecretSource(options.password, kStorePasswordBytesMax, options.also_owner).status();
+    const absl::Status status = ReadStorePassword(options).status();
     if (status.ok()) return true;
     const std::string& file = config_.store.password_file;
     AddStatus(file.empty() ? "store.password" : "store.password_file", status,

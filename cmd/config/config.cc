@@ -33,6 +33,8 @@
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
+#include "store/files/typed_path.h"
+#include "store/open_store.h"
 #include "store/sql/store_url.h"
 
 extern char** environ;
@@ -76,6 +78,12 @@ std::string Absolute(const std::string& path, const std::string& folder) {
   return JoinPath(folder, path);
 }
 
+// The settings that name a file to read, and may get a password by mistake.
+bool NamesInputFile(const KeySpec& spec) {
+  return spec.type == ValueType::kPath &&
+         (spec.key.starts_with("sync.tls.") || spec.key == "store.password_file");
+}
+
 bool IsDenied(const std::string& path) {
   return faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
 }
@@ -107,6 +115,8 @@ void Shorten(std::vector<ConfigFinding>* findings) {
 // Layers come in by Apply, later ones over earlier ones; Finish works out the rest and checks it.
 class Loader {
  public:
+  explicit Loader(std::string working_directory) : working_(std::move(working_directory)) {}
+
   void Apply(Settings layer) {
     for (ConfigFinding& finding : layer.findings) {
       is_unread_ = is_unread_ || finding.code == codes::kConfigSyntax;
@@ -126,6 +136,12 @@ class Loader {
   }
 
   void ApplyFile(const std::string& path) {
+    if (LooksLikeSecret(path)) {
+      is_unread_ = true;
+      result_.findings.push_back({FindingLevel::kError, codes::kFileMissing,
+                                  "the configuration file's path", kSecretInValue, ""});
+      return;
+    }
     if (IsDenied(path)) {
       is_unread_ = true;
       result_.findings.push_back({FindingLevel::kError, codes::kFileUnreadable, path,
@@ -152,11 +168,13 @@ class Loader {
     SetAll();
     WorkOutDefaults();
     if (IsReplica(config())) ApplyReplicaSettings();
+    ShortenSocketPaths();
     // What a file that was not read would have set is unknown: to complain about it hides the one
     // thing that is wrong.
     if (!is_unread_) CheckAll();
     Shorten(&result_.findings);
     Show();
+    if (!url_password_.empty()) config().store.password = url_password_;
     return std::move(result_);
   }
 
@@ -194,14 +212,32 @@ class Loader {
     result_.findings.push_back(SettingError(key, code, Where(key), message, std::move(fix)));
   }
 
+  const std::string& BaseOf(const Setting& setting) const {
+    return setting.folder.empty() ? working_ : setting.folder;
+  }
+
+  std::string PathOf(const Setting& setting) const {
+    const std::string& typed = std::get<std::string>(setting.value);
+    if (TakesPemVariable(*setting.spec) && IsVariableSource(typed)) return typed;
+    const std::string path = Absolute(typed, BaseOf(setting));
+    const bool may_be_secret = NamesInputFile(*setting.spec) && path != typed;
+    return may_be_secret ? JoinTypedPath(BaseOf(setting), typed) : path;
+  }
+
+  // A path that fits a socket address only while it is relative stays relative.
+  void ShortenSocketPaths() {
+    Config::Admin& admin = config().admin;
+    for (std::string* path : {&admin.socket, &admin.view_socket, &admin.app_socket}) {
+      if (working_.empty() || !path->starts_with(working_ + "/")) continue;
+      if (!CheckSocketPath(*path).ok()) path->erase(0, working_.size() + 1);
+    }
+  }
+
   void Set(const KeySpec& spec) {
     const auto found = chosen_.find(&spec);
     if (found != chosen_.end()) {
-      Value value = found->second.value;
-      if (spec.type == ValueType::kPath) {
-        value = Absolute(std::get<std::string>(value), found->second.folder);
-      }
-      spec.set(config(), value);
+      const Setting& setting = found->second;
+      spec.set(config(), spec.type == ValueType::kPath ? Value(PathOf(setting)) : setting.value);
     } else if (!spec.fallback.empty()) {
       const absl::StatusOr<Value> value = ParseValue(spec, spec.fallback);
       if (value.ok()) spec.set(config(), *value);
@@ -224,6 +260,7 @@ class Loader {
     config().node.state_dir = StateFolderIn(named_dir);
     if (config().admin.socket.empty()) config().admin.socket = DefaultSocketPath();
     WorkOutKekPath();
+    WorkOutStoreSources();
     std::string& url = config().store.url;
     if (url.empty())
       url = "sqlite:" + JoinPath(config().node.state_dir, FileNameOf(StateFile::kDatabase));
@@ -232,8 +269,23 @@ class Loader {
     const auto found = chosen_.find(FindKey("store.url"));
     if (found == chosen_.end() || !url.starts_with("sqlite:")) return;
     const absl::StatusOr<std::string> path = SqlitePath(url);
-    if (path.ok()) url = absl::StrCat("sqlite:", Absolute(*path, found->second.folder));
+    if (path.ok()) url = absl::StrCat("sqlite:", Absolute(*path, BaseOf(found->second)));
     url = StoreUrlIn(config().node.state_dir, named_dir, url);
+  }
+
+  void WorkOutStoreSources() {
+    Config::Store& store = config().store;
+    if (!working_.empty() && store.password.starts_with("file:") &&
+        CheckSecretSource(store.password).ok()) {
+      store.password = "file:" + JoinTypedPath(working_, store.password.substr(5));
+    }
+    if (!IsVariableSource(store.url)) return;
+    url_source_ = store.url;
+    std::string password = store.password;
+    const absl::Status status =
+        ResolveStoreUrl(&store.url, &password, !store.password_file.empty());
+    if (password != store.password) url_password_ = password;
+    if (!status.ok()) Error("store.url", ErrorCode(status), std::string(status.message()));
   }
 
   void ApplyReplicaSettings() {
@@ -261,7 +313,7 @@ class Loader {
     absl::StatusOr<KekSource> source = ParseKekSource(kek);
     if (found == chosen_.end() || !source.ok()) return;
     if (source->kind != KekSource::Kind::kFile && source->kind != KekSource::Kind::kFolder) return;
-    source->name = Absolute(source->name, found->second.folder);
+    source->name = Absolute(source->name, BaseOf(found->second));
     kek = ToString(*source);
   }
 
@@ -355,6 +407,9 @@ class Loader {
   }
 
   void CheckRequired() {
+    // The defaults of a replica would have filled the gaps.
+    if (std::ranges::count(result_.findings, "sync.tls.ca_key", &ConfigFinding::setting) > 0)
+      return;
     const std::string file = result_.files.empty() ? "configuration" : result_.files.front();
     for (const std::string_view key : kRequiredKeys) {
       const Value value = FindKey(key)->get(config());
@@ -410,6 +465,7 @@ class Loader {
 
   void CheckStore() {
     const Config::Store& store = config().store;
+    if (IsVariableSource(store.url)) return;  // WorkOutStoreSources has reported why
     const absl::StatusOr<StoreUrl> url = ParseStoreUrl(store.url);
     if (!url.ok()) {
       Error("store.url", ErrorCode(url.status()), std::string(url.status().message()),
@@ -531,12 +587,22 @@ class Loader {
 
   // As TOML; what may be a secret in the wrong place is not repeated.
   std::string ShownValue(const KeySpec& spec) {
-    if (spec.key == "store.url") return QuoteToml(RedactStoreUrl(config().store.url));
+    if (spec.key == "store.url") {
+      return QuoteToml(CheckSecretSource(url_source_).ok() ? url_source_
+                                                           : RedactStoreUrl(config().store.url));
+    }
+    if (NamesInputFile(spec)) {
+      const std::string path = std::get<std::string>(spec.get(config()));
+      const bool is_variable = TakesPemVariable(spec) && IsVariableSource(path);
+      if (is_variable ? !CheckSecretSource(path).ok() : MustHidePath(path)) return QuoteToml("…");
+    }
     const std::string& kek = config().encryption.kek;
     const std::string& password = config().store.password;
     const bool is_hidden =
         (spec.key == "encryption.kek" && !kek.empty() && !ParseKekSource(kek).ok()) ||
-        (spec.key == "store.password" && !password.empty() && !CheckSecretSource(password).ok());
+        (spec.key == "store.password" && !password.empty() &&
+         (!CheckSecretSource(password).ok() ||
+          (password.starts_with("file:") && MustHidePath(password.substr(5)))));
     return is_hidden ? QuoteToml("…") : ToToml(spec.get(config()));
   }
 
@@ -547,6 +613,9 @@ class Loader {
       shown.value = ShownValue(spec);
       shown.reloadable = spec.reloadable;
       shown.origin = Where(spec.key);
+      if (spec.key == "store.url" && !url_source_.empty() && config().store.url != url_source_) {
+        shown.chosen = QuoteToml(RedactStoreUrl(config().store.url));
+      }
       if (shown.origin == "default" && spec.from_profile) {
         shown.origin = absl::StrCat("profile ", config().gossip.profile);
       }
@@ -562,6 +631,9 @@ class Loader {
                               /*reloadable=*/true});
   }
 
+  const std::string working_;  // ConfigSources::working_directory
+  std::string url_source_;     // "env:NAME" if store.url names a variable
+  std::string url_password_;   // the source of the password in that variable; it is no setting
   ConfigResult result_;
   std::map<const KeySpec*, Setting> chosen_;
   bool is_unread_ = false;  // a file is missing, unreadable, or no TOML
@@ -632,7 +704,7 @@ Environment SottoEnvironment() {
 }
 
 ConfigResult LoadConfig(const ConfigSources& sources) {
-  Loader loader;
+  Loader loader(sources.working_directory);
   const std::string path = sources.path.empty() ? std::string(kDefaultConfigPath) : sources.path;
   const bool wants_file = !IsReplicaWithoutFile(sources);
   const bool is_denied = wants_file && IsDenied(path);
@@ -640,9 +712,11 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
       wants_file && (!sources.path.empty() || is_denied || access(path.c_str(), F_OK) == 0);
   if (has_file) loader.ApplyFile(path);
   std::vector<std::string> directories;
-  if (wants_file) directories.push_back(FolderOf(path) + "/conf.d");
-  std::string mounted = Variable(sources.env, kDropInsVariable);
+  if (wants_file && !LooksLikeSecret(path)) directories.push_back(FolderOf(path) + "/conf.d");
+  std::string mounted =
+      Absolute(Variable(sources.env, kDropInsVariable), sources.working_directory);
   while (mounted.ends_with('/')) mounted.pop_back();
+  if (LooksLikeSecret(Variable(sources.env, kDropInsVariable))) mounted.clear();
   if (!mounted.empty() && std::ranges::count(directories, mounted) == 0)
     directories.push_back(mounted);
   for (const std::string& directory : directories) {
@@ -666,7 +740,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
 
 ConfigResult LoadConfigText(std::string_view text, std::string_view name,
                             const ConfigSources& sources) {
-  Loader loader;
+  Loader loader(sources.working_directory);
   loader.Apply(ReadToml(text, std::string(name)));
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));

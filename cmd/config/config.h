@@ -138,6 +138,8 @@ struct ConfigSources {
   std::string path;
   Environment env;
   std::vector<std::pair<std::string, std::string>> overrides;  // "section.key", text
+  // If set, it replaces the working directory as the base of relative paths, and makes them absolute.
+  std::string working_directory = {};
 };
 
 // Reads and checks everything that can be checked without a look at the world. All errors at once.

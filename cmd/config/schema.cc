@@ -18,6 +18,7 @@
 #include "gossip/base/edit_distance.h"
 #include "gossip/base/number.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -303,8 +304,9 @@ constexpr KeySpec kSchema[] = {
 
     Key<&Config::store, &Store::url>("store.url", kText, "",
                                      "database that stores the cluster key: sqlite:/path, "
-                                     "postgres://user@host/database or "
-                                     "mysql://user@host/database; default: "
+                                     "postgres://user@host/database, "
+                                     "mysql://user@host/database, or env:NAME for a variable "
+                                     "whose URL may contain the password; default: "
                                      "sqlite:<node.state_dir>/sotto.db"),
     Key<&Config::store, &Store::password_file>(
         "store.password_file", kPath, "",
@@ -351,18 +353,20 @@ constexpr KeySpec kSchema[] = {
                "the limit"),
            0, int64_t{1} << 62),
 
-    Reloadable(Key<&Config::tls, &Tls::ca>("sync.tls.ca", kPath, "",
-                                           "file with the cluster's CA certificates (PEM)")),
-    Reloadable(Key<&Config::tls, &Tls::cert>("sync.tls.cert", kPath, "",
-                                             "file with this node's certificate (PEM)")),
+    Reloadable(Key<&Config::tls, &Tls::ca>(
+        "sync.tls.ca", kPath, "", "file or env:NAME with the cluster's CA certificates (PEM)")),
+    Reloadable(Key<&Config::tls, &Tls::cert>(
+        "sync.tls.cert", kPath, "", "file or env:NAME with this node's certificate (PEM)")),
     Reloadable(Key<&Config::tls, &Tls::key>(
-        "sync.tls.key", kPath, "", "file with this node's private key (PEM); must have mode 0600")),
+        "sync.tls.key", kPath, "",
+        "file with mode 0600, or env:NAME, with this node's private key (PEM)")),
     Reloadable(Key<&Config::tls, &Tls::crl>(
         "sync.tls.crl", kPath, "",
         "file with the certificate revocation list (PEM or DER); default: none")),
     Key<&Config::tls, &Tls::ca_key>(
         "sync.tls.ca_key", kPath, "",
-        "file with the CA's private key, for identical replicas that sign their own certificates; "
+        "file or env:NAME with the CA's private key, for identical replicas that sign their own "
+        "certificates; "
         "replaces cert and key, and changes other defaults (docs/replicas.md); default: none"),
 
     Key<&Config::admin, &Admin::socket>(
@@ -480,7 +484,20 @@ bool HasControlCharacter(std::string_view text) {
                      [](char c) { return absl::ascii_iscntrl(static_cast<unsigned char>(c)); });
 }
 
+absl::Status CheckNoSecret(const KeySpec& spec, std::string_view text) {
+  // These settings have their own checks, which give better advice.
+  const bool is_checked_later =
+      spec.key == "store.url" || spec.key == "store.password" || spec.key == "encryption.kek";
+  if (is_checked_later || !LooksLikeSecret(text)) return absl::OkStatus();
+  return OutOfRange(absl::StrCat(
+      kSecretInValue, TakesPemVariable(spec) ? ". Put it into a file or into another variable, and "
+                                               "set this to the path or to env:NAME"
+                      : spec.type == kPath   ? ". This setting takes a path"
+                                             : ""));
+}
+
 absl::Status CheckText(const KeySpec& spec, const std::string& text) {
+  SOTTO_RETURN_IF_ERROR(CheckNoSecret(spec, text));
   if (text.size() > kTextBytesMax) {
     return OutOfRange(
         absl::StrCat("the value has ", text.size(), " bytes; the maximum is ", kTextBytesMax));
@@ -490,7 +507,7 @@ absl::Status CheckText(const KeySpec& spec, const std::string& text) {
   }
   if (HasControlCharacter(text)) return OutOfRange("the value contains a control character");
   if (text.starts_with(' ') || text.ends_with(' ')) {
-    return OutOfRange(absl::StrCat("\"", text, "\" starts or ends with a space"));
+    return OutOfRange("the value starts or ends with a space");
   }
   if (spec.words.empty()) return absl::OkStatus();
   const std::vector<std::string> words = absl::StrSplit(std::string(spec.words), '|');
@@ -507,6 +524,10 @@ const KeySpec* FindKey(std::string_view key) {
     if (spec.key == key) return &spec;
   }
   return nullptr;
+}
+
+bool TakesPemVariable(const KeySpec& spec) {
+  return spec.key.starts_with("sync.tls.") && spec.type == kPath && spec.key != "sync.tls.crl";
 }
 
 bool IsSection(std::string_view section) {
@@ -564,6 +585,7 @@ absl::StatusOr<Value> ParseValue(const KeySpec& spec, std::string_view text) {
       return Value(*number);
     }
     case kDuration: {
+      SOTTO_RETURN_IF_ERROR(CheckNoSecret(spec, text));
       SOTTO_ASSIGN_OR_RETURN(const Duration duration, ParseDuration(text));
       return Value(duration);
     }

@@ -49,6 +49,9 @@ inline constexpr std::string_view kRequiredKeys[] = {"node.cluster", "gossip.bin
 // Null if there is none.
 const KeySpec* FindKey(std::string_view key);
 
+// Whether the setting takes "env:NAME" as well as a path.
+bool TakesPemVariable(const KeySpec& spec);
+
 // Whether `section` ("sync", "sync.tls") holds keys.
 bool IsSection(std::string_view section);
 

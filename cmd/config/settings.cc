@@ -17,6 +17,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/edit_distance.h"
 #include "store/files/file_rules.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -311,6 +312,9 @@ class TomlWalk {
       }
     }
     std::string& path = run->front();
+    if (LooksLikeSecret(path)) {
+      return HandlerError(node, codes::kConfigOutOfRange, absl::StrCat("run: ", kSecretInValue));
+    }
     if (path.find('/') == std::string::npos) {
       return HandlerError(
           node, codes::kConfigOutOfRange,

@@ -14,6 +14,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -23,9 +24,10 @@ absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
   for (const std::string& text : options.overrides) {
     SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
   }
-  if (IsReplicaWithoutFile(sources)) return sources;
-  // The path becomes absolute, because the program may change its directory before a reload.
+  // Paths become absolute, because the program may change its directory later.
   std::error_code error;
+  sources.working_directory = std::filesystem::current_path(error).string();
+  if (IsReplicaWithoutFile(sources) || LooksLikeSecret(sources.path)) return sources;
   const std::filesystem::path path = std::filesystem::absolute(options.config_file, error);
   if (options.config_file.empty() || error) {
     return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,

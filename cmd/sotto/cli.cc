@@ -21,6 +21,7 @@
 #include "cmd/sotto/vip/command.h"
 #include "cmd/version.h"
 #include "gossip/base/error_codes.h"
+#include "store/files/typed_path.h"
 #include "store/sql/client_variables.h"
 
 namespace sotto::cli {
@@ -391,7 +392,8 @@ bool RunsUserCommand(const CLI::App& verb) {
 int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& args) {
   Scan scan(&root);
   const auto complaint = scan.Run(args);
-  const auto fail = [&](const Complaint& usage) {
+  const auto fail = [&](Complaint usage) {
+    usage.message = UsageWithoutSecrets(usage.message, args);
     if (AsksForJson(args)) context.flags().format = "json";
     return Fail(root, context, args, usage);
   };

@@ -68,7 +68,7 @@ absl::Status NotJoinedYet(const std::string& path) {
 // Whether an error leaves admin.socket in doubt. sottod may have got a missing setting from its own
 // environment or from --set, and a bad variable for another setting does not matter here.
 bool AffectsSocket(const ConfigFinding& finding, bool is_socket_set) {
-  if (finding.level != FindingLevel::kError) return false;
+  if (finding.level != FindingLevel::kError || finding.setting == "store.url") return false;
   if (finding.where.starts_with("SOTTO_")) return finding.where == "SOTTO_ADMIN__SOCKET";
   return finding.code != codes::kConfigMissing || !is_socket_set;
 }

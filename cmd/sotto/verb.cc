@@ -10,6 +10,7 @@
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/number.h"
+#include "store/files/typed_path.h"
 
 namespace sotto::cli {
 namespace {
@@ -25,6 +26,14 @@ void SetEnvironment(const CLI::App& app, CLI::Option* option) {
 
 CLI::Validator Check(std::function<std::string(std::string&)> check) {
   return CLI::Validator(std::move(check), "");
+}
+
+// `type` is the option's placeholder in the help.
+void RefuseSecretAsPath(CLI::Option* option, const std::string& type) {
+  if (type != "FILE" && type != "DIR" && !type.ends_with("PATH")) return;
+  option->check(Check([](std::string& text) {
+    return LooksLikeSecret(text) ? std::string(kSecretInValue) + ". Give a path" : std::string();
+  }));
 }
 
 // With extra arguments allowed, CLI11 reads "[fd00::1]" as a list and removes the brackets.
@@ -67,6 +76,7 @@ Verb& Verb::Switch(const std::string& names, bool* target, const std::string& he
 Verb& Verb::Text(const std::string& names, std::string* target, const std::string& value,
                  const std::string& help) {
   CLI::Option* option = app_->add_option(names, *target, help)->type_name(value);
+  RefuseSecretAsPath(option, value);
   // An empty one is a variable of a script that was not set, and never a wish.
   if (value == "FILE" || value == "DIR") {
     option->check([what = value == "DIR" ? "directory" : "file"](const std::string& given) {
@@ -87,7 +97,7 @@ Verb& Verb::List(const std::string& names, std::vector<std::string>* target,
 
 Verb& Verb::TextWithoutVariable(const std::string& names, std::string* target,
                                 const std::string& value, const std::string& help) {
-  app_->add_option(names, *target, help)->type_name(value);
+  RefuseSecretAsPath(app_->add_option(names, *target, help)->type_name(value), value);
   return *this;
 }
 
@@ -159,7 +169,7 @@ Verb& Verb::Words(const std::string& name, std::vector<std::string>* target, int
 
 Verb& Verb::Word(const std::string& name, std::string* target, bool required,
                  const std::string& help) {
-  app_->add_option(name, *target, help)->required(required);
+  RefuseSecretAsPath(app_->add_option(name, *target, help)->required(required), name);
   return *this;
 }
 

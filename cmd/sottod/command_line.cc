@@ -1,12 +1,14 @@
 #include "cmd/sottod/command_line.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/config/config.h"
 #include "cmd/version.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -58,7 +60,12 @@ absl::StatusOr<DaemonFlags> ParseCommandLine(int argc, char** argv) {
     app.exit(wanted);
     flags.is_answered = true;
   } catch (const CLI::ParseError& error) {
-    return absl::InvalidArgumentError(error.what());
+    return absl::InvalidArgumentError(UsageWithoutSecrets(error.what(), {argv, argv + argc}));
+  }
+  for (const std::string& text : flags.set) {
+    // The "=" that ends a key in base64 would make the key the name of a setting.
+    if (!LooksLikeSecret(text.substr(0, std::min(text.find('='), text.size() - 1) + 1))) continue;
+    return absl::InvalidArgumentError(absl::StrCat("--set: ", kSecretInValue));
   }
   return flags;
 }

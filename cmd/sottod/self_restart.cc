@@ -85,6 +85,8 @@ ConfigResult SelfRestart::Load(const ConfigSources& sources) {
   if (was_restarted_ || !watch_->empty()) {
     KeepSecret(config.encryption.kek, &secrets_);
     KeepSecret(config.store.password, &secrets_);
+    KeepSecret(config.tls.key, &secrets_);
+    KeepSecret(config.tls.ca_key, &secrets_);
   }
   configured_tags_ = config.node.tags;
   if (!handover_.empty()) config.node.tags = DecodeTags(handover_);

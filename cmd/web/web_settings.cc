@@ -17,6 +17,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -48,7 +49,8 @@ std::string AbsolutePath(const std::string& path, const std::string& base) {
 std::string SecretSource(const std::string& value, const std::string& base) {
   if (value.starts_with("file:")) return "file:" + AbsolutePath(value.substr(5), base);
   const bool has_prefix = value.find(':') < value.find('/');
-  const bool is_pasted = value.ends_with('=') || value.find("-----") != std::string::npos;
+  const bool is_pasted =
+      value.ends_with('=') || value.find("-----") != std::string::npos || LooksLikeSecret(value);
   return has_prefix || is_pasted ? value : AbsolutePath(value, base);
 }
 
@@ -67,6 +69,11 @@ std::string DefaultLogoutFile(const std::string& cookie_secret,
 // Applies one setting from the file or an environment variable.
 absl::Status Set(WebSettings* out, std::string_view key, const std::string& value,
                  const std::string& where, const std::string& base) {
+  // ReadSecretSource refuses a pasted secret for these three.
+  const bool is_source = key == "certificate" || key == "key" || key == "cookie_secret";
+  if (LooksLikeSecret(value) &&
+      (!is_source || value.starts_with('/') || value.starts_with("file:")))
+    return Invalid(where, kSecretInValue);
   if (key == "bind") {
     const absl::StatusOr<Endpoint> endpoint = ParseHttpBind(value);
     if (!endpoint.ok()) return Invalid(where, std::string(endpoint.status().message()));
@@ -177,6 +184,7 @@ absl::Status ReadFile(const std::string& path, WebSettings* out) {
 
 absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
                                             const std::map<std::string, std::string>& env) {
+  if (LooksLikeSecret(path)) return Invalid("--config", kSecretInValue);
   WebSettings settings;
   settings.nodes = {kDefaultNode};
   settings.cookie_secret = kDefaultSecret;

@@ -5,6 +5,7 @@
 #include <linux/posix_acl_xattr.h>
 #include <pwd.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -79,6 +80,13 @@ std::string ErrorText(int error) {
 
 std::string ModeText(mode_t mode) { return absl::StrFormat("%04o", mode & 07777); }
 
+std::string ReadOnlyMountAdvice(const std::string& path) {
+  struct statvfs mount {};
+  if (statvfs(path.c_str(), &mount) != 0 || (mount.f_flag & ST_RDONLY) == 0) return "";
+  return " (this process sees the file on a read-only mount, so change it at its source. For a "
+         "Kubernetes Secret, set the volume's defaultMode to 0400 and the pod's fsGroup)";
+}
+
 absl::Status OpenError(const std::string& path, int error) {
   if (error == ENOENT || error == ENOTDIR) {
     return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
@@ -89,7 +97,8 @@ absl::Status OpenError(const std::string& path, int error) {
                       absl::StrCat(path, ": is a socket or a device, not a regular file"));
   }
   return CodedError(absl::StatusCode::kPermissionDenied, codes::kFileUnreadable,
-                    absl::StrCat(path, ": cannot open the file: ", ErrorText(error)));
+                    absl::StrCat(path, ": cannot open the file: ", ErrorText(error),
+                                 error == EACCES ? ReadOnlyMountAdvice(path) : ""));
 }
 
 bool IsTrustedOwner(uid_t owner, const FileRules& rules) {
@@ -128,7 +137,7 @@ absl::Status JudgeSecret(const std::string& path, const struct stat& info, int f
   return CodedError(
       absl::StatusCode::kFailedPrecondition, codes::kSecretReadable,
       absl::StrCat(path, ": the file contains a secret but is accessible to group or others (",
-                   ModeText(info.st_mode), "). Run: chmod 0600 ", path));
+                   ModeText(info.st_mode), "). Run: chmod 0600 ", path, ReadOnlyMountAdvice(path)));
 }
 
 }  // namespace sotto

@@ -18,6 +18,8 @@ namespace sotto {
 std::string ErrorText(int error);
 // "0640".
 std::string ModeText(mode_t mode);
+// What to append to advice about the mode or owner of `path`. Empty on a writable mount.
+std::string ReadOnlyMountAdvice(const std::string& path);
 // Why `path` could not be opened, by the errno.
 absl::Status OpenError(const std::string& path, int error);
 

@@ -44,7 +44,7 @@ absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info)
   if ((info->st_mode & 002) != 0) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kFileWritable,
                       absl::StrCat(path, ": the file is world-writable (", ModeText(info->st_mode),
-                                   "). Run: chmod o-w ", path));
+                                   "). Run: chmod o-w ", path, ReadOnlyMountAdvice(path)));
   }
   return fd;
 }

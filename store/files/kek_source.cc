@@ -21,6 +21,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -70,7 +71,7 @@ absl::Status CheckName(const KekSource& source) {
   switch (source.kind) {
     case Kind::kFile:
     case Kind::kFolder:
-      return absl::OkStatus();
+      return LooksLikeSecret(name) ? Invalid("has a key in place of the path") : absl::OkStatus();
     case Kind::kCredential:
       if (name.front() == '.' || name.size() > 255 ||
           !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "._-@:"); })) {

@@ -8,12 +8,16 @@
 #include <string>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -40,6 +44,7 @@ absl::StatusOr<Source> ParseSource(std::string_view text) {
     if (name.empty() || name.find('\0') != std::string::npos) {
       return InvalidSource("the secret source has no valid name or path");
     }
+    if (LooksLikeSecret(name)) break;
     if (kind == "file") return Source{kind, name};
     const bool is_word = std::all_of(name.begin(), name.end(), [kind](unsigned char c) {
       return absl::ascii_isalnum(c) || c == '_' || (kind == "credential" && (c == '.' || c == '-'));
@@ -58,13 +63,20 @@ absl::Status Missing(const std::string& message) {
   return CodedError(absl::StatusCode::kNotFound, codes::kSecretMissing, message);
 }
 
-absl::StatusOr<SecretBytes> TakeVariable(const std::string& name) {
+absl::Status EmptySecret(std::string_view source) {
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
+                    absl::StrCat(std::string(source), " is empty"));
+}
+
+absl::StatusOr<SecretBytes> VariableValue(const std::string& name, bool erase) {
   static std::mutex mutex;
   static std::map<std::string, SecretBytes>* const taken = new std::map<std::string, SecretBytes>();
   const std::lock_guard<std::mutex> lock(mutex);
   if (char* value = getenv(name.c_str()); value != nullptr) {
     const size_t size = strlen(value);
-    (*taken)[name] = SecretBytes(std::span(reinterpret_cast<const uint8_t*>(value), size));
+    SecretBytes copy(std::span(reinterpret_cast<const uint8_t*>(value), size));
+    if (!erase) return copy;
+    (*taken)[name] = std::move(copy);
     // unsetenv moves pointers alone: the bytes would stay, and in /proc/<pid>/environ as well.
     explicit_bzero(value, size);
     unsetenv(name.c_str());
@@ -86,7 +98,30 @@ absl::StatusOr<SecretBytes> ReadFile(const Source& source, const FileRules& rule
     }
     path = absl::StrCat(folder, "/", source.name);
   }
+  SOTTO_RETURN_IF_ERROR(CheckTypedPath(path));
   return ReadSecretFile(path, rules);
+}
+
+bool HasPemBlock(const SecretBytes& text) {
+  return !std::ranges::search(text.view(), std::string_view("-----BEGIN")).empty();
+}
+
+absl::StatusOr<SecretBytes> ReadPemVariable(const std::string& source) {
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes value, ReadVariableSource(source));
+  SOTTO_ASSIGN_OR_RETURN(SecretBytes text, MeantSecret(value.view(), SecretForm::kPem));
+  if (HasPemBlock(text)) return text;
+  std::string decoded;
+  const absl::Cleanup wipe = [&decoded] { WipeText(&decoded); };
+  if (absl::Base64Unescape({reinterpret_cast<const char*>(text.view().data()), text.size()},
+                           &decoded)) {
+    absl::StatusOr<SecretBytes> pem = MeantSecret(
+        {reinterpret_cast<const uint8_t*>(decoded.data()), decoded.size()}, SecretForm::kPem);
+    if (pem.ok() && HasPemBlock(*pem)) return pem;
+  }
+  return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kSecretSourceInvalid,
+                      source +
+                          " holds neither PEM nor PEM in base64. Set the variable to the "
+                          "whole content of the file");
 }
 
 }  // namespace
@@ -98,22 +133,48 @@ absl::StatusOr<SecretBytes> ReadSecretSource(std::string_view source, size_t byt
   SOTTO_ASSIGN_OR_RETURN(const Source parsed, ParseSource(source));
   const std::string name = absl::StrCat(std::string(parsed.kind), ":", parsed.name);
   const absl::StatusOr<SecretBytes> typed =
-      parsed.kind == "env" ? TakeVariable(parsed.name)
+      parsed.kind == "env" ? VariableValue(parsed.name, /*erase=*/true)
                            : ReadFile(parsed, {.bytes_max = bytes_max * 2 + kLineEndBytes,
                                                .also_owner = also_owner,
                                                .root_may_share = parsed.kind == "credential"});
   if (!typed.ok()) return typed.status();
   absl::StatusOr<SecretBytes> bytes = MeantSecret(typed->view(), SecretForm::kPassword);
   if (!bytes.ok()) return WithContext(bytes.status(), name);
-  if (bytes->empty()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
-                      absl::StrCat(name, " is empty"));
-  }
+  if (bytes->empty()) return EmptySecret(name);
   if (bytes->size() > bytes_max) {
     return CodedError(absl::StatusCode::kResourceExhausted, codes::kFileTooLong,
                       absl::StrCat(name, ": the secret is longer than ", bytes_max, " bytes"));
   }
   return bytes;
+}
+
+absl::StatusOr<SecretBytes> ReadVariableSource(std::string_view source) {
+  SOTTO_ASSIGN_OR_RETURN(const Source parsed, ParseSource(source));
+  SOTTO_ASSIGN_OR_RETURN(SecretBytes value, VariableValue(parsed.name, /*erase=*/false));
+  if (value.empty()) return EmptySecret(source);
+  return value;
+}
+
+void EraseVariableSource(std::string_view source) {
+  const absl::StatusOr<Source> parsed = ParseSource(source);
+  if (!parsed.ok() || parsed->kind != "env") return;
+  VariableValue(parsed->name, /*erase=*/true).IgnoreError();  // a read reports a missing variable
+}
+
+absl::StatusOr<std::string> ReadPemSource(const std::string& source) {
+  if (!IsVariableSource(source)) {
+    SOTTO_RETURN_IF_ERROR(CheckTypedPath(source));
+    return ReadPemFile(source);
+  }
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes pem, ReadPemVariable(source));
+  return std::string(pem.view().begin(), pem.view().end());
+}
+
+absl::StatusOr<SecretBytes> ReadSecretPemSource(const std::string& source,
+                                                std::optional<uid_t> also_owner) {
+  if (IsVariableSource(source)) return ReadPemVariable(source);
+  SOTTO_RETURN_IF_ERROR(CheckTypedPath(source));
+  return ReadSecretText(source, SecretForm::kPem, {.also_owner = also_owner});
 }
 
 }  // namespace sotto

@@ -13,6 +13,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -29,6 +30,21 @@ absl::Status CheckSecretSource(std::string_view source);
 // credential), INVALID_ARGUMENT SECRET_EMPTY, and the codes of ReadSecretText.
 absl::StatusOr<SecretBytes> ReadSecretSource(std::string_view source, size_t bytes_max,
                                              std::optional<uid_t> also_owner = std::nullopt);
+
+// Whether `source` is "env:NAME". Such a source is never a path to examine, watch or write.
+inline bool IsVariableSource(std::string_view source) { return source.starts_with("env:"); }
+
+// The value of the variable in `source`, or the copy from when it was erased. It stays in the
+// environment. SECRET_SOURCE_INVALID, SECRET_MISSING, SECRET_EMPTY.
+absl::StatusOr<SecretBytes> ReadVariableSource(std::string_view source);
+// If `source` is a variable, removes it from the environment and keeps a copy for later reads.
+void EraseVariableSource(std::string_view source);
+
+// PEM from a path or from "env:NAME". A variable may spell its line breaks as \n, or be in base64.
+// The codes of ReadVariableSource, and those of ReadPemFile or ReadSecretText.
+absl::StatusOr<std::string> ReadPemSource(const std::string& source);
+absl::StatusOr<SecretBytes> ReadSecretPemSource(const std::string& source,
+                                                std::optional<uid_t> also_owner = std::nullopt);
 
 }  // namespace sotto
 

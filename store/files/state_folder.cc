@@ -42,6 +42,26 @@ std::string WithoutSlash(std::string path) {
   return path;
 }
 
+// `fd` is the open directory `path`. A secret that stays open is refused when it is read.
+void CloseDirectory(const std::string& path, int fd) {
+  if (fchmod(fd, 0700) != 0) return;
+  // From here on, nobody else can replace an entry.
+  const std::unique_ptr<DIR, int (*)(DIR*)> list(opendir(path.c_str()), &closedir);
+  while (const dirent* entry = list == nullptr ? nullptr : readdir(list.get())) {
+    const std::string name = entry->d_name;
+    struct stat info {};
+    if (name == "." || name == ".." || fstatat(fd, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+        info.st_uid != geteuid() || (info.st_mode & 007) != 0) {
+      continue;
+    }
+    if (S_ISREG(info.st_mode)) std::ignore = fchmodat(fd, name.c_str(), info.st_mode & 0700, 0);
+    if (!S_ISDIR(info.st_mode)) continue;
+    const Descriptor inner(
+        openat(fd, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (inner.ok()) CloseDirectory(absl::StrCat(path, "/", name), inner.get());
+  }
+}
+
 }  // namespace
 
 std::string StateFolderIn(const std::string& named) {
@@ -67,16 +87,7 @@ void CloseStateFolder(const std::string& folder) {
   if (info.st_uid != geteuid() || (info.st_mode & 020) == 0 || (info.st_mode & 002) != 0) return;
   if (faccessat(fd.get(), InfoOf(StateFile::kLock).name, F_OK, 0) != 0 || !IsOpen(FolderOf(path)))
     return;
-  if (fchmod(fd.get(), 0700) != 0) return;
-  // From here on nobody else puts anything into the place of a file.
-  const std::unique_ptr<DIR, int (*)(DIR*)> list(opendir(path.c_str()), &closedir);
-  while (const dirent* entry = list == nullptr ? nullptr : readdir(list.get())) {
-    struct stat file {};
-    if (fstatat(fd.get(), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) != 0) continue;
-    if (!S_ISREG(file.st_mode) || file.st_uid != info.st_uid || (file.st_mode & 007) != 0) continue;
-    // One that stays open is refused by name when it is read.
-    std::ignore = fchmodat(fd.get(), entry->d_name, file.st_mode & 0700, 0);
-  }
+  CloseDirectory(path, fd.get());
 }
 
 }  // namespace sotto

@@ -19,7 +19,7 @@ std::string StateFolderIn(const std::string& named);
 std::string StoreUrlIn(const std::string& folder, const std::string& named, const std::string& url);
 
 // Takes the group's rights, which a mount has given, away from such a folder of its own and from
-// the files in it. Any other folder is left alone.
+// the files and directories below it. Any other folder is left alone.
 void CloseStateFolder(const std::string& folder);
 
 }  // namespace sotto

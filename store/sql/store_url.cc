@@ -28,11 +28,16 @@ constexpr size_t kSocketBytesMax = 107;
 constexpr int kHostsMax = 16;
 constexpr std::string_view kPasswordPlace =
     "the URL must not contain a password, because it appears in logs and command output. Put the "
-    "password in a file with mode 0600 and set store.password_file";
+    "password in a file with mode 0600 and set store.password_file. Or set store.url to env:NAME, "
+    "and put the URL with a percent-encoded password into that variable";
 
 absl::Status InvalidUrl(std::string_view url, std::string_view why) {
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStoreUrlInvalid,
-                    absl::StrCat("store.url \"", RedactStoreUrl(url), "\": ", std::string(why)));
+  const bool is_hidden = MayHidePassword(url);  // `why` may quote a part of that password
+  const std::string shown =
+      is_hidden ? std::string(url.substr(0, url.find("://"))) + "://…" : RedactStoreUrl(url);
+  return CodedError(
+      absl::StatusCode::kInvalidArgument, codes::kStoreUrlInvalid,
+      absl::StrCat("store.url \"", shown, "\": ", std::string(is_hidden ? kPasswordPlace : why)));
 }
 
 bool TakePrefix(std::string_view* text, std::string_view prefix) {
@@ -47,6 +52,18 @@ std::string_view TakeUntil(std::string_view* text, char mark) {
   const std::string_view head = text->substr(0, at);
   *text = at == std::string_view::npos ? std::string_view() : text->substr(at + 1);
   return head;
+}
+
+// Whether "password=" occurs anywhere but in the name of a parameter.
+bool HasStrayPassword(std::string_view url) {
+  const std::string lower = absl::AsciiStrToLower(std::string(url));
+  std::string_view query = lower;
+  for (std::string_view part = TakeUntil(&query, '?');;) {
+    if (part.find("password=") != part.npos || part.find("pwd=") != part.npos) return true;
+    if (query.empty()) return false;
+    part = TakeUntil(&query, '&');
+    TakeUntil(&part, '=');
+  }
 }
 
 // nullopt for a broken escape, or a NUL, at which a C library would end.
@@ -91,6 +108,7 @@ class ServerUrl {
     }
     std::string_view query = rest;
     std::string_view place = TakeUntil(&query, '?');
+    if (HasStrayPassword(rest)) return Invalid(kPasswordPlace);
     std::string_view path = place;
     const std::string_view authority = TakeUntil(&path, '/');
     SOTTO_RETURN_IF_ERROR(ParseAuthority(authority));
@@ -378,6 +396,39 @@ std::string SystemCaBundle() {
   return std::string(kSystemAuthorities);
 }
 
+bool MayHidePassword(std::string_view url) {
+  if (!TakePrefix(&url, "postgres://") && !TakePrefix(&url, "postgresql://") &&
+      !TakePrefix(&url, "mysql://")) {
+    return false;
+  }
+  return url.find('@', url.find_first_of("/?#")) != url.npos || HasStrayPassword(url);
+}
+
+absl::StatusOr<std::string> TakeUrlPassword(std::string* url) {
+  const size_t scheme = url->find("://");
+  if (scheme == url->npos || url->starts_with("sqlite:")) return std::string();
+  const size_t start = scheme + 3;
+  const size_t at = url->rfind('@', url->find_first_of("/?#", start));
+  const size_t colon = url->find(':', start);
+  std::string_view encoded;
+  std::string rest = *url;
+  if (at != url->npos && colon < at) {
+    encoded = std::string_view(*url).substr(colon + 1, at - colon - 1);
+    rest.erase(colon, at - colon);
+  } else if (const size_t name = std::min(url->find("?password="), url->find("&password="));
+             name != url->npos && name >= url->find('?')) {
+    const size_t end = std::min(url->find('&', name + 1), url->size());
+    encoded = std::string_view(*url).substr(name, end - name);
+    TakeUntil(&encoded, '=');
+    rest.erase(end == url->size() ? name : name + 1, end - name);
+  }
+  SOTTO_RETURN_IF_ERROR(ParseStoreUrl(rest).status());
+  std::optional<std::string> password = DecodeName(encoded);
+  if (!password) return InvalidUrl(rest, "invalid % escape in the password; write % as %25");
+  *url = std::move(rest);
+  return *std::move(password);
+}
+
 absl::StatusOr<std::string> SqlitePath(std::string_view url) {
   std::string_view path = url;
   if (!TakePrefix(&path, "sqlite:")) {
@@ -410,6 +461,11 @@ absl::StatusOr<StoreUrl> ParseStoreUrl(std::string_view url) {
     std::string_view rest = url;
     if (!TakePrefix(&rest, scheme.text)) continue;
     return ServerUrl(url, scheme.text, scheme.dialect).Parse(rest);
+  }
+  if (url.starts_with("env:")) {
+    return InvalidUrl(url,
+                      "env:NAME works only in the setting store.url, and the variable must be set "
+                      "for this command too");
   }
   if (!url.starts_with("sqlite:")) {
     return InvalidUrl(

@@ -63,6 +63,15 @@ absl::StatusOr<std::string> SqlitePath(std::string_view url);
 // `url` without user name, password and parameters: fit for a log, whatever was typed.
 std::string RedactStoreUrl(std::string_view url);
 
+// Whether a refused `url` may have a password outside the two usual places: an "@" follows a "/",
+// "?" or "#", or "password=" is part of a name or value. Only its scheme may then be shown.
+bool MayHidePassword(std::string_view url);
+
+// Removes the password from a server's URL, where it follows the user or is the parameter
+// "password". Returns it decoded, or empty if there is none. STORE_URL_INVALID if the rest is
+// invalid.
+absl::StatusOr<std::string> TakeUrlPassword(std::string* url);
+
 // What to write in the place of a URL that is none, as lines of [store]: the same database, as far
 // as it can be told. `sqlite_url` stands for a file.
 std::string StoreUrlFix(std::string_view url, std::string_view sqlite_url);

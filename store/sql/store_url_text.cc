@@ -75,7 +75,7 @@ Parts Split(std::string_view url) {
   }
   out.hosts = rest.substr(0, rest.find('/'));
   if (out.hosts.size() < rest.size()) out.database = rest.substr(out.hosts.size() + 1);
-  out.is_clear &= AreHosts(out.hosts);
+  out.is_clear &= AreHosts(out.hosts) && (!MayHidePassword(url) || ParseStoreUrl(url).ok());
   return out;
 }
 

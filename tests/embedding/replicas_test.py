@@ -10,6 +10,7 @@ import os
 import pathlib
 import shutil
 import unittest
+import urllib.parse
 
 from embedded_cluster import EXAMPLE
 from host_network import HostNetwork
@@ -38,6 +39,7 @@ class ReplicasTest(unittest.TestCase):
         skip_without_root()
         self.root = pathlib.Path(self.enterContext(temporary_directory()))
         self.timers = SHORT_TIMERS
+        self.variables = {}
         self.root.chmod(0o755)
         for program in (*BUILT, EXAMPLE.sottod):  # the user cannot enter the build directory
             shutil.copy(program, self.root)
@@ -74,7 +76,8 @@ class ReplicasTest(unittest.TestCase):
                                  "SOTTO_STORE__PASSWORD": "env:DB_PASSWORD",
                                  "DB_PASSWORD": self.database.password,
                                  "SOTTO_SYNC__TLS__CA": f"{self.root}/ca.crt",
-                                 "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **self.timers})
+                                 "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **self.timers,
+                                 **self.variables})
 
     def launch(self, *pods):
         for pod in pods:
@@ -119,6 +122,51 @@ class ReplicasTest(unittest.TestCase):
         self.assertIn("is a replica", self.sotto(0, "lock", "voters", "set", "p0"))
         for command in "issuer add --ca-dir .", "ca rotate --compromised --yes", "evict p1 --yes":
             self.assertIn("docs/replicas.md", self.attempt(0, "./sotto", *command.split()).stderr)
+
+    def test_variables_replace_every_secret_file(self):
+        key, password = (self.root / "ca.key").read_text(), self.database.password
+        settings = {"SOTTO_SYNC__TLS__CA": "env:CA", "SOTTO_SYNC__TLS__CA_KEY": "env:CA_KEY",
+                    "SOTTO_STORE__URL": "env:DATABASE_URL", "SOTTO_STORE__PASSWORD": ""}
+        self.variables = {
+            **settings, "CA": (self.root / "ca.crt").read_text().replace("\n", "\\n"),
+            "CA_KEY": base64.b64encode(key.encode()).decode(),
+            "DATABASE_URL": self.database.url.replace("@", f":{urllib.parse.quote(password, '')}@")}
+        self.launch(0, 1)
+        self.meet(0, 1)
+        commands = "config check", "config show", "reload", "keys rotate", "status", "certs ls"
+        output = "".join(self.sotto(pod, *line.split()) for pod in (0, 1) for line in commands)
+        files = [path.read_bytes() for path in self.root.glob("p[01]/**/*") if path.is_file()]
+        for secret in password, key.splitlines()[2], self.variables["CA_KEY"][100:140]:
+            self.assertNotIn(secret, output + self.pods.log_tails())
+            self.assertFalse(any(secret.encode() in content for content in files))
+        environment = pathlib.Path(f"/proc/{self.pods.pid('p1')}/environ").read_text()
+        self.assertIn(self.variables["DATABASE_URL"], environment)
+        self.assertNotIn(self.variables["CA_KEY"], environment)
+        self.variables = settings
+        self.assertRegex(self.sotto(0, "certs"), r"(?s)p0.* replica\n.*p1.* replica\n")
+        self.assertIn("DATABASE_URL is not set", self.sotto(0, "config", "check"))
+        self.assertEqual(self.attempt(2, "./sottod").returncode, os.EX_CONFIG)
+
+    def test_no_option_quotes_a_key(self):
+        key = (self.root / "ca.key").read_text()
+        for secret in key, base64.b64encode(key.encode()).decode(), self.key:
+            for argv in (["./sottod", "--config", secret], ["./sottod", "--set", secret],
+                         ["./sottod", *secret.split()], ["./sotto", "certs", "show", secret],
+                         ["./sotto", "keys", "import", "--from", *secret.split()],
+                         ["./sotto", "--config", secret, "config", "check"]):
+                done = self.attempt(0, *argv)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertNotIn(max(secret.split(), key=len)[8:40], done.stdout + done.stderr)
+
+    def test_a_replica_survives_a_remount_with_fs_group(self):
+        self.launch(0)
+        self.meet(0)
+        self.pods.stop("p0")
+        for path in (self.root / "p0").rglob("*"):
+            path.chmod(path.stat().st_mode | (0o2070 if path.is_dir() else 0o060))
+        self.launch(0)
+        self.meet(0)
+        self.assertEqual((self.root / "p0/state/pki/node.key").stat().st_mode & 0o077, 0)
 
     def test_no_file_or_memory_keeps_the_ca_key(self):
         lines = (self.root / "ca.key").read_bytes().splitlines()[1:-1]

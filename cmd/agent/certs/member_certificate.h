@@ -20,6 +20,7 @@ struct MemberCertificate {
   int64_t renewal_unix_s = 0;  // from when on the member asks for the next one
   std::string ca_key = "no";   // whether it is an issuer: "yes", "pending" or "no"
   std::string group = {};
+  bool reads_ca_key = false;  // a replica that signs its own certificate; only replicas can tell
 };
 
 struct IssuerOutcome {

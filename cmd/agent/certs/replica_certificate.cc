@@ -13,7 +13,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 
 namespace sotto {
 namespace {
@@ -23,7 +23,7 @@ CertificateIdentity ReplicaIdentity(const AgentConfig& config) {
 }
 
 absl::StatusOr<TrustStoreRef> ReadReplicaCas(const AgentConfig& config) {
-  SOTTO_ASSIGN_OR_RETURN(std::string pem, ReadPemFile(config.tls.ca));
+  SOTTO_ASSIGN_OR_RETURN(std::string pem, ReadPemSource(config.tls.ca));
   // The node keeps the text of this file in memory.
   if (HoldsPrivateKey(pem)) {
     WipeText(&pem);
@@ -48,9 +48,8 @@ absl::StatusOr<CertificateRef> FindCaOfKey(const AgentConfig& config, const Trus
 
 absl::StatusOr<PemPair> SignWithCaKey(const AgentConfig& config, const TrustStore& trust,
                                       int64_t now_unix_s) {
-  SOTTO_ASSIGN_OR_RETURN(
-      const SecretBytes key,
-      ReadSecretText(config.tls.ca_key, SecretForm::kPem, {.also_owner = ServiceOwner(config)}));
+  SOTTO_ASSIGN_OR_RETURN(const SecretBytes key,
+                         ReadSecretPemSource(config.tls.ca_key, ServiceOwner(config)));
   PemPair authority{"", std::string(key.view().begin(), key.view().end())};
   const absl::Cleanup wipe = [&authority] { WipeText(&authority.key_pem); };
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef ca, FindCaOfKey(config, trust, authority.key_pem));

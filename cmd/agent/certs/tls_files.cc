@@ -24,8 +24,9 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
+#include "store/files/state_folder.h"
 
 namespace sotto {
 namespace {
@@ -61,7 +62,7 @@ absl::Status RenewUnderNewCa(const AgentConfig& config) {
 }  // namespace
 
 absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::string& path) {
-  return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemFile(path);
+  return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemSource(path);
 }
 
 absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config, std::optional<uid_t> also_owner) {
@@ -95,8 +96,7 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
     *source.text = *std::move(text);
   }
   if (!config.tls.crl.empty()) files.crl_pem = RevocationText(std::move(files.crl_pem));
-  const absl::StatusOr<SecretBytes> key =
-      ReadSecretText(config.tls.key, SecretForm::kPem, {.also_owner = also_owner});
+  const absl::StatusOr<SecretBytes> key = ReadSecretPemSource(config.tls.key, also_owner);
   if (!key.ok()) return in_setting(key.status(), "sync.tls.key");
   files.key_pem.assign(key->view().begin(), key->view().end());
   return files;
@@ -118,6 +118,11 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
 }
 
 absl::Status PrepareIdentity(const AgentConfig& config) {
+  CloseStateFolder(config.node.state_dir);
+  for (const std::string& key : {config.tls.key, config.tls.ca_key}) {
+    // One variable may hold both a certificate and its key.
+    if (key != config.tls.ca && key != config.tls.cert) EraseVariableSource(key);
+  }
   if (IsReplica(config)) return StoreReplicaCertificate(config, UnixMillis() / 1000);
   const std::string& state_dir = config.node.state_dir;
   if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {

@@ -44,6 +44,7 @@ TlsMaterial ToMaterial(const TlsFiles& files);
 
 // Call it before the certificates are checked. It lets an issuer replace its own certificate if a
 // CA rotation has retired it. A replica signs its certificate here (replica_certificate.h).
+// It also repairs the modes after a remount, and erases the variables of private keys.
 // FAILED_PRECONDITION REJOIN_UNFINISHED.
 absl::Status PrepareIdentity(const AgentConfig& config);
 

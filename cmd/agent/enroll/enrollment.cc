@@ -25,9 +25,11 @@
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/files/state_folder.h"
+#include "store/files/typed_path.h"
+#include "store/open_store.h"
 #include "store/sql/store_url.h"
 
 namespace sotto {
@@ -57,6 +59,7 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
   if (options.node.state_dir.empty()) {
     return BadOption("node.state_dir", "must name a directory for this node's keys and state");
   }
+  if (LooksLikeSecret(options.node.state_dir)) return BadOption("node.state_dir", kSecretInValue);
   if (options.gossip.bind.empty()) {
     return BadOption("gossip.bind", "must have an address to listen on, such as 10.0.3.11:7950");
   }
@@ -188,7 +191,7 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   const bool has_given_ca =
       !options.tls.ca.empty() && ErrorCode(former.status()) == codes::kFileMissing;
   if (has_given_ca) {
-    const absl::Status readable = ReadPemFile(options.tls.ca).status();
+    const absl::Status readable = ReadPemSource(options.tls.ca).status();
     if (!readable.ok()) return WithContext(readable, "tls.ca");
   }
   PendingKey key(before.tls.key);
@@ -319,7 +322,16 @@ absl::Status CompleteOptions(AgentOptions* options) {
   const std::string named = std::filesystem::absolute(config.node.state_dir, error).string();
   if (error) return BadOption("node.state_dir", "is relative, and there is no working directory");
   config.node.state_dir = StateFolderIn(named);
+  SOTTO_RETURN_IF_ERROR(WithContext(ResolveStoreUrl(&config.store.url, &config.store.password,
+                                                    !config.store.password_file.empty()),
+                                    "store.url"));
   config.store.url = StoreUrlIn(config.node.state_dir, named, config.store.url);
+  // These files are read again later, when the program may have changed its directory.
+  const std::string here = std::filesystem::current_path(error).string();
+  for (std::string* path : {&config.tls.ca, &config.tls.cert, &config.tls.key, &config.tls.crl,
+                            &config.store.password_file}) {
+    if (!error && !IsVariableSource(*path)) *path = JoinTypedPath(here, *path);
+  }
   if (HasOwnCertificates(*options)) {
     // Applying the profile would change the timers of existing programs.
     if (options->log && config.gossip.profile != "lan" &&

@@ -30,6 +30,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
@@ -37,7 +38,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/peer_book.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
@@ -60,9 +61,14 @@ absl::Status SyncDirectory(const std::string& path) {
   return directory.ok() && fsync(directory.get()) == 0 ? absl::OkStatus() : FileError("sync", path);
 }
 
+absl::Status CannotReplaceVariable() {
+  return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kConfigContradiction,
+                      "a join replaces this host's certificates, but [sync.tls] reads one from a "
+                      "variable. Set ca, cert and key to paths first");
+}
+
 std::string ReadPrivateKey(const std::string& path, std::optional<uid_t> owner) {
-  const absl::StatusOr<SecretBytes> key =
-      ReadSecretText(path, SecretForm::kPem, {.also_owner = owner});
+  const absl::StatusOr<SecretBytes> key = ReadSecretPemSource(path, owner);
   return key.ok() ? std::string(key->view().begin(), key->view().end()) : "";
 }
 
@@ -145,8 +151,8 @@ absl::Status SetUntrustedCaAside(const AgentConfig& config, const Joined& joined
 bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   const std::string record = ReadEvicted(config.node.state_dir) + "\n" + offer.evicted;
   // After `sotto ca rotate --compromised`, the configured files still hold the stolen CA.
-  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
-  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ""};
+  std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
+  PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ""};
   const absl::Status replaced =
       UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config));
   WipeText(&pair.key_pem);
@@ -182,8 +188,8 @@ ClusterRecord VerifiedRecord(const std::string& ca_pem, const std::string& clust
 }
 
 ClusterRecord OwnRecord(const AgentConfig& config) {
-  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
-  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ""};
+  std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
+  PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ""};
   UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).IgnoreError();
   WipeText(&pair.key_pem);
   return VerifiedRecord(ca_pem, config.node.cluster, ReadEvicted(config.node.state_dir));
@@ -210,6 +216,7 @@ absl::Status CheckWritable(const std::string& directory) {
 PendingKey::~PendingKey() { WipeText(&pem_); }
 
 absl::Status PendingKey::Open() {
+  if (IsVariableSource(path_)) return CannotReplaceVariable();
   pem_ = ReadPrivateKey(path_, FolderOwner(FolderOf(path_)));
   return CreateCertificateRequest(pem_).ok() ? absl::OkStatus() : Replace();
 }
@@ -248,7 +255,7 @@ void UseAnsweringAddress(Joined* joined) {
 
 std::string PreviousKey(const AgentConfig& config) {
   const std::optional<uid_t> owner = FolderOwner(config.tls.key);
-  PemPair pair{ReadPemFile(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
+  PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
   std::string ca_pem;
   if (!UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) {
     WipeText(&pair.key_pem);
@@ -260,8 +267,8 @@ std::string PreviousKey(const AgentConfig& config) {
 
 bool HasValidCertificate(const AgentConfig& config, const Joined* offer) {
   const AgentConfig::Node& node = config.node;
-  std::string ca_pem = ReadPemFile(config.tls.ca).value_or("");
-  PemPair pair{ReadPemFile(config.tls.cert).value_or(""),
+  std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
+  PemPair pair{ReadPemSource(config.tls.cert).value_or(""),
                ReadPrivateKey(config.tls.key, FolderOwner(config.tls.key))};
   const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
   if (!UseReplacedCa(node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) return false;
@@ -299,7 +306,7 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
 
 std::string LimitedGroupOf(const AgentConfig& config) {
   // A renewal keeps the group, so the configured certificate is enough.
-  const auto chain = Certificate::AllFromPem(ReadPemFile(config.tls.cert).value_or(""));
+  const auto chain = Certificate::AllFromPem(ReadPemSource(config.tls.cert).value_or(""));
   if (!chain.ok() || chain->empty()) return {};
   const Certificate& own = *chain->front();
   return IsLimitedHost(OwnRecord(config), own) ? MemberGroupOf(own).name : "";
@@ -337,6 +344,7 @@ absl::Status CheckInstallable(const AgentConfig& config, const Joined& offer) {
   SOTTO_RETURN_IF_ERROR(CheckStoreFits(config, offer));
   SOTTO_RETURN_IF_ERROR(CheckWritable(config.node.state_dir));
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
+    if (IsVariableSource(path)) return CannotReplaceVariable();
     if (path == config.tls.ca && ReadPlainFile(path).value_or("") == offer.authority_pem) continue;
     SOTTO_RETURN_IF_ERROR(CheckWritable(FolderOf(path)));
   }

@@ -10,6 +10,7 @@
 #include "gossip/base/duration.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -104,6 +105,8 @@ absl::Status CheckCommand(const std::vector<std::string>& run) {
   for (const std::string& word : run) {
     if (word.find('\0') != std::string::npos) return InvalidService("check.run has a NUL byte");
   }
+  if (LooksLikeSecret(run.front()))
+    return InvalidService(std::string("check.run: ") + kSecretInValue);
   if (run.front().find('/') != std::string::npos) return absl::OkStatus();
   return InvalidService("check.run must start with a path that contains a /; PATH is not searched");
 }

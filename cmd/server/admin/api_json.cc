@@ -333,7 +333,7 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
   for (const MemberCertificate& one : all) {
     rows.push_back({ToApi(one.certificate, observer.unix_ms), one.member, one.is_self,
                     std::string(ToString(one.state)), UtcSeconds(one.renewal_unix_s), one.ca_key,
-                    one.group});
+                    one.group, one.reads_ca_key});
   }
   return Respond(api::kGetMemberCerts, observer, rows);
 }

@@ -32,6 +32,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_folder.h"
+#include "store/files/typed_path.h"
 #include "store/open_store.h"
 
 namespace sotto::cli {
@@ -92,12 +93,6 @@ int CheckFile(Context& context, const ConfigFlags& flags) {
   return ExitOfFindings(findings);  // as sottod's own start would
 }
 
-// Values that may hold a password.
-std::string Shown(const ConfigValue& value) {
-  if (value.key != "store.url" || value.value.size() < 2) return value.value;
-  return "\"" + RedactStoreUrl(value.value.substr(1, value.value.size() - 2)) + "\"";
-}
-
 int ShowSettings(Context& context, const ConfigFlags& flags) {
   // Without the file, every value shown would be a default.
   if (const absl::Status readable = LoadSettings(context).status();
@@ -125,7 +120,7 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
     }
     if (!wanted) continue;
     rows.push_back({{"key", value.key},
-                    {"value", Shown(value)},
+                    {"value", value.value},
                     {"chosen", value.chosen},
                     {"origin", value.origin},
                     {"reloadable", value.reloadable}});
@@ -207,7 +202,9 @@ int InitFile(Context& context, ConfigFlags flags) {
   // Paths in the file count from the file's folder, those of flags from where we stand.
   flags.params.folder = FolderOf(Absolute(path));
   flags.params.socket = Absolute(flags.params.socket);
-  flags.params.password_file = Absolute(flags.params.password_file);
+  std::string& password_file = flags.params.password_file;
+  password_file = MustHidePath(password_file) ? JoinTypedPath(Absolute("."), password_file)
+                                              : Absolute(password_file);
   flags.params.state_dir = !flags.state_dir.empty() ? Absolute(flags.state_dir)
                            : is_default             ? flags.params.state_dir
                                                     : flags.params.folder + "/state";

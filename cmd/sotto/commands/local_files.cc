@@ -17,6 +17,7 @@
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
+#include "store/files/node_state.h"
 
 namespace sotto::cli {
 namespace {
@@ -55,6 +56,21 @@ absl::StatusOr<std::string> ReadToEnd(std::istream& in, const std::string& name,
                     absl::StrCat(name, ": cannot read the file: ", std::strerror(errno)));
 }
 
+bool IsMissingVariable(const ConfigFinding& finding) {
+  return finding.code == codes::kSecretMissing;
+}
+
+// A node that runs has its variables, even if this shell lacks them.
+std::vector<ConfigFinding> AllowForRunningNode(std::vector<ConfigFinding> findings,
+                                               const Config& config) {
+  for (ConfigFinding& finding : findings) {
+    if (!IsMissingVariable(finding) || !NodeState::IsInUse(config.node.state_dir)) continue;
+    finding.level = FindingLevel::kNote;
+    finding.message += "; the running node may have it, but this check is incomplete";
+  }
+  return WorstFirst(std::move(findings));
+}
+
 }  // namespace
 
 absl::StatusOr<Config> LoadSettings(const Context& context) {
@@ -77,6 +93,8 @@ absl::StatusOr<Config> LoadSettings(const Context& context) {
         "Pass the file with --config FILE, or set up this host with `sotto init` or `sotto join`.");
   }
   ConfigResult result = LoadConfig(sources);
+  // Most commands need no database. The others refuse a store.url that is still "env:NAME".
+  std::erase_if(result.findings, IsMissingVariable);
   if (!result.ok()) return WithLine(result.status(), "do", "sotto config check");
   return std::move(result.config);
 }
@@ -101,10 +119,10 @@ std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
              "Run `sotto init NAME` or `sotto join TOKEN`. For a manual setup: sotto config init "
              "--cluster NAME --bind ADDRESS"}};
   }
-  if (shallow || !loaded.ok()) return WorstFirst(loaded.findings);
+  if (shallow || !loaded.ok()) return AllowForRunningNode(loaded.findings, loaded.config);
   CheckOptions options;
   options.held = HeldAddresses(loaded.config);
-  return WorstFirst(CheckConfig(loaded, options));
+  return AllowForRunningNode(CheckConfig(loaded, options), loaded.config);
 }
 
 bool IsPipeOrDevice(const std::string& path) {

@@ -15,7 +15,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -53,7 +53,7 @@ absl::Status CheckNotEvicted(const Config& config, const Joined& offer) {
   SOTTO_ASSIGN_OR_RETURN(
       const TrustStoreRef trust,
       TrustStore::Create(offer.authority_pem, "", offer.cluster, 1, nullptr, offer.evicted));
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(config.tls.cert));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemSource(config.tls.cert));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(pem));
   if (EvictedUntilMs(trust->record(), config.node.name) < AdmittedMs(*own)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kPermissionDenied, codes::kEvicted,

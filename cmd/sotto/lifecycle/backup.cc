@@ -33,6 +33,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/sql/sqlite_snapshot.h"
 #include "store/sql/store_url.h"
@@ -49,6 +50,13 @@ struct BackupFlags {
 absl::Status AddFile(const std::string& path, const std::string& name, Archive* archive) {
   SOTTO_ASSIGN_OR_RETURN(std::string content, ReadPlainFile(path, kArchiveBytesMax));
   (*archive)[name] = std::move(content);
+  return absl::OkStatus();
+}
+
+// A restore writes what came from a variable to a file.
+absl::Status AddPem(const std::string& source, const std::string& name, Archive* archive) {
+  if (!IsVariableSource(source)) return AddFile(source, name, archive);
+  SOTTO_ASSIGN_OR_RETURN((*archive)[name], ReadPemSource(source));
   return absl::OkStatus();
 }
 
@@ -98,9 +106,9 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
     SOTTO_RETURN_IF_ERROR(
         AddFile(path, path == place.config ? "sottod.toml" : "conf.d/" + file, &archive));
   }
-  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.ca, "pki/ca.crt", &archive));
-  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.cert, "pki/node.crt", &archive));
-  SOTTO_RETURN_IF_ERROR(AddFile(config.tls.key, "pki/node.key", &archive));
+  SOTTO_RETURN_IF_ERROR(AddPem(config.tls.ca, "pki/ca.crt", &archive));
+  SOTTO_RETURN_IF_ERROR(AddPem(config.tls.cert, "pki/node.crt", &archive));
+  SOTTO_RETURN_IF_ERROR(AddPem(config.tls.key, "pki/node.key", &archive));
   if (!config.tls.crl.empty()) {
     SOTTO_RETURN_IF_ERROR(AddFile(config.tls.crl, "pki/ca.crl", &archive));
   }

@@ -13,7 +13,7 @@
 #include "crypto/pki/certificate.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/open_store.h"
 #include "store/sql/store_url.h"
@@ -48,7 +48,7 @@ void Rename(const std::string& path, const std::string& reason, ResetPlan* plan)
 // The recovery file may be the last copy of the CA key, but `sotto init` needs its name.
 void PlanRecoveryFile(const HostPlace& place, const Config& config, ResetPlan* plan) {
   const std::string directory = RecoveryDirectory(place);
-  const std::string own_cas = ReadPemFile(config.tls.ca).value_or("") +
+  const std::string own_cas = ReadPemSource(config.tls.ca).value_or("") +
                               ReadCaCertificate(config.node.state_dir).value_or("");
   for (const std::string& name : ListDirectory(directory).value_or(std::vector<std::string>())) {
     if (!name.ends_with(".recovery")) continue;
@@ -73,7 +73,7 @@ void PlanCertificates(const HostPlace& place, const Config& config, ResetPlan* p
                                    {config.tls.cert, "node.crt"},
                                    {config.tls.ca, "ca.crt"},
                                    {config.tls.crl, "ca.crl"}}) {
-    if (path.empty() || !seen.insert(path).second) continue;
+    if (path.empty() || IsVariableSource(path) || !seen.insert(path).second) continue;
     if (is_ours && IsSamePath(path, place.Pki(file))) {
       Delete(path, plan);
     } else {
@@ -81,7 +81,7 @@ void PlanCertificates(const HostPlace& place, const Config& config, ResetPlan* p
     }
     Delete(path + ".next", plan);
   }
-  Delete(config.tls.key + ".join", plan);
+  if (!IsVariableSource(config.tls.key)) Delete(config.tls.key + ".join", plan);
 }
 
 // Several nodes on one machine can share an SQLite file.
@@ -161,7 +161,7 @@ Config AssumedConfig(const HostPlace& place) {
   config.store.url = StateDirectory(place.state_dir).DatabaseUrl();
   config.tls = {place.Pki("ca.crt"), place.Pki("node.crt"), place.Pki("node.key"),
                 place.Pki("ca.crl")};
-  const auto certificate = Certificate::FromPem(ReadPemFile(config.tls.cert).value_or(""));
+  const auto certificate = Certificate::FromPem(ReadPemSource(config.tls.cert).value_or(""));
   if (certificate.ok()) {
     const CertificateIdentity identity = (*certificate)->Identity().value_or(CertificateIdentity());
     config.node.cluster = identity.cluster;

@@ -257,6 +257,45 @@ TEST(StoreUrl, AdviceKeepsToTheSameDatabase) {
   }
 }
 
+TEST(StoreUrl, ShowsNoPartOfAPasswordWithSpecialCharacters) {
+  for (const std::string rest :
+       {"me:P@ssw0rd#1@db/app", "me:P@ssw0rd?1@db/app", "me:2024?ssw0rd@db/app",
+        "me:P@ssw0rd/1@db/app", "me:P@db/a?ssw0rd@db/app", "me@db/app&password=Passw0rd",
+        "me@db/app;Pwd=Passw0rd", "me@/app?host=/run password=Passw0rd"}) {
+    std::string url = "postgres://" + rest;
+    const absl::Status refusal = ParseStoreUrl(url).status();
+    EXPECT_NE(refusal.message().find("store.password_file"), std::string::npos) << rest;
+    const std::string shown = refusal.ToString() + RedactStoreUrl(url) + StoreUrlFix(url, "");
+    const absl::Status in_variable = TakeUrlPassword(&url).status();
+    EXPECT_THAT(in_variable, HasCode("STORE_URL_INVALID")) << rest;
+    EXPECT_EQ((shown + in_variable.ToString()).find("ssw0rd"), std::string::npos) << shown;
+  }
+  EXPECT_EQ(RedactStoreUrl("postgres://me@db/app?application_name=a@b"), "postgres://db/app");
+}
+
+TEST(StoreUrl, SplitsThePasswordOff) {
+  const struct {
+    const char *text, *rest, *password;
+  } rows[] = {
+      {"postgres://me:p%2Fw@db:5432/app", "postgres://me@db:5432/app", "p/w"},
+      {"postgres://me:p@s:s@db/app", "postgres://me@db/app", "p@s:s"},
+      {"postgres://me:@db/app", "postgres://me@db/app", ""},
+      {"postgres://me@db:5432/app", "postgres://me@db:5432/app", ""},
+      {"postgres://db:5432/app?user=a@b", "postgres://db:5432/app?user=a@b", ""},
+      {"postgres://me@db/app?password=pw", "postgres://me@db/app", "pw"},
+      {"postgres://me@db/app?password=pw&port=7", "postgres://me@db/app?port=7", "pw"},
+      {"postgres://me@db/app?port=7&password=pw", "postgres://me@db/app?port=7", "pw"},
+      {"mysql://me:pw@tcp(db:3306)/app", "mysql://me@tcp(db:3306)/app", "pw"},
+  };
+  for (const auto& row : rows) {
+    std::string url = row.text;
+    EXPECT_THAT(TakeUrlPassword(&url), IsOkAndHolds(Eq(row.password))) << row.text;
+    EXPECT_EQ(url, row.rest);
+  }
+  std::string broken = "postgres://me:100%@db/app";
+  EXPECT_THAT(TakeUrlPassword(&broken), HasCode("STORE_URL_INVALID"));
+}
+
 TEST(StoreUrl, HidesPasswords) {
   EXPECT_EQ(RedactStoreUrl("postgres://me:secret@h1:5432,h2/app"), "postgres://h1:5432,h2/app");
   EXPECT_EQ(RedactStoreUrl("postgres://me:secret,h2:5432/app"), "postgres://…");

@@ -21,7 +21,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
 #include "store/files/node_state.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 #include "store/schema.h"
 #include "store/tables/note_rows.h"
@@ -78,7 +78,7 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
   std::string pem(ca_pem);
   if (pem.empty()) pem = ReadTlsFiles(config, ServiceOwner(config)).value_or(TlsFiles()).ca_pem;
   // A replica has no certificate before its first start.
-  if (pem.empty() && IsReplica(config)) pem = ReadPemFile(config.tls.ca).value_or("");
+  if (pem.empty() && IsReplica(config)) pem = ReadPemSource(config.tls.ca).value_or("");
   IdentityEvidence evidence;
   evidence.cas = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
   // A retired CA remains evidence, because the rows can be older than the rotation.

@@ -28,6 +28,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
 
 namespace sotto::cli {
@@ -91,20 +92,23 @@ absl::StatusOr<std::vector<Found>> Parse(const std::string& path, const std::str
 }
 
 absl::StatusOr<std::vector<Found>> ReadFile(const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem,
+                         IsVariableSource(path) ? ReadPemSource(path) : ReadPemFile(path));
   return Parse(path, pem);
 }
 
-bool IsReplaced(const std::string& path, const CertsPlaces& places) {
+bool IsSameSource(const std::string& one, const std::string& other) {
   std::error_code ignored;
-  return !places.replaced_file.empty() &&
-         std::filesystem::equivalent(path, places.replaced_file, ignored);
+  return IsVariableSource(one) ? one == other : std::filesystem::equivalent(one, other, ignored);
+}
+
+bool IsReplaced(const std::string& path, const CertsPlaces& places) {
+  return IsSameSource(path, places.replaced_file);
 }
 
 // The same, with the renewed certificate and the current CAs in place of the configured ones.
 absl::StatusOr<std::vector<Found>> ReadInUse(const std::string& path, const CertsPlaces& places) {
-  std::error_code ignored;
-  if (std::filesystem::equivalent(path, places.replaced_ca_file, ignored)) {
+  if (IsSameSource(path, places.replaced_ca_file)) {
     return Parse(places.state_dir, places.ca_pem);
   }
   return IsReplaced(path, places) ? Parse(places.renewed_file, places.renewed_pem) : ReadFile(path);
@@ -193,11 +197,14 @@ int RunList(Context& context, const CertsFlags& flags) {
 // What FILE means: a path, a file here, or a name in one of the folders.
 std::string CertificatePath(const std::string& file, const CertsPlaces& places) {
   std::error_code ignored;
-  if (file.find('/') != std::string::npos || std::filesystem::is_regular_file(file, ignored)) {
+  if (IsVariableSource(file) || file.find('/') != std::string::npos ||
+      std::filesystem::is_regular_file(file, ignored)) {
     return file;
   }
   std::vector<std::string> folders = places.folders;
-  for (const std::string& named : places.files) folders.push_back(FolderOf(named));
+  for (const std::string& named : places.files) {
+    if (!IsVariableSource(named)) folders.push_back(FolderOf(named));
+  }
   for (const std::string& folder : folders) {
     const std::string in_folder = folder + "/" + file;
     if (FileExists(in_folder + ".crt")) return in_folder + ".crt";

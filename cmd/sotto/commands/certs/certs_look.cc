@@ -13,7 +13,7 @@
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
 #include "store/files/revocation_file.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 
 namespace sotto::cli {
 namespace {
@@ -42,12 +42,12 @@ void AddRenewed(Context& context, const Config& config, CertsPlaces* places) {
   if (!used.ok()) return;
   WipeText(&used->key_pem);
   std::string cas = EffectiveCaPem(config.node.state_dir, config.node.cluster, used->ca_pem);
-  if (cas != ReadPemFile(config.tls.ca).value_or("")) {
+  if (cas != ReadPemSource(config.tls.ca).value_or("")) {
     places->replaced_ca_file = config.tls.ca;
     places->state_dir = config.node.state_dir;
     places->ca_pem = std::move(cas);
   }
-  if (used->cert_pem == ReadPemFile(config.tls.cert).value_or("")) return;
+  if (used->cert_pem == ReadPemSource(config.tls.cert).value_or("")) return;
   places->replaced_file = config.tls.cert;
   places->renewed_file = is_readable ? path : config.node.state_dir;
   places->renewed_pem = used->cert_pem;

@@ -1,5 +1,6 @@
 #include "cmd/sotto/commands/certs/certs_view.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -76,6 +77,9 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
   const auto marked_name = [](const api::MemberCertificate& row) {
     return row.member + (row.self ? "*" : "");
   };
+  const auto ca_key = [](const api::MemberCertificate& row) {
+    return row.reads_ca_key ? "replica" : row.ca_key;
+  };
   ListView view;
   view.fields = {{"NODE", Cells(rows, marked_name), Cells(rows, &api::MemberCertificate::member)},
                  {"STATE", Cells(rows, &api::MemberCertificate::state)},
@@ -86,9 +90,13 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
                  {.name = "KEY", .text = Cells(rows, &api::Certificate::key), .wide = true},
                  {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
                  {.name = "SHA256", .text = Cells(rows, &api::Certificate::sha256), .wide = true},
-                 {"CA-KEY", Cells(rows, &api::MemberCertificate::ca_key)},
+                 {"CA-KEY", Cells(rows, ca_key), Cells(rows, &api::MemberCertificate::ca_key)},
                  GroupField(rows)};
   view.footer = {IssuersLine(rows), "An issuer renews each certificate from its RENEWAL date on."};
+  if (std::ranges::any_of(rows, &api::MemberCertificate::reads_ca_key)) {
+    view.footer.back() =
+        "Every replica can read the CA key. It signs its own certificate, which nobody renews.";
+  }
   return view;
 }
 

@@ -25,6 +25,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
 
 namespace sotto::cli {
@@ -96,7 +97,8 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
   // The daemon's CAs can differ from the configured file.
   absl::StatusOr<TlsFiles> used = ReadTlsFiles(config, ServiceOwner(config));
   if (used.ok()) WipeText(&used->key_pem);
-  const absl::StatusOr<std::string> trusted = used.ok() ? used->ca_pem : ReadPemFile(config.tls.ca);
+  const absl::StatusOr<std::string> trusted =
+      used.ok() ? used->ca_pem : ReadPemSource(config.tls.ca);
   if (!trusted.ok()) return WithContext(trusted.status(), "sync.tls.ca");
   const absl::Status status =
       CheckTrustedAuthority(authority.pem.pair.certificate_pem,

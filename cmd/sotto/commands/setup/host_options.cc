@@ -19,6 +19,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/typed_path.h"
 
 namespace sotto::cli {
 namespace {
@@ -207,8 +208,9 @@ absl::Status StorePassword::Read(const HostOptions& options, const HostPlace& pl
   path_ = given;
   if (!std::filesystem::exists(given, error)) {
     // Paths in the configuration are relative to its directory, and the file may come later.
-    path_ = (std::filesystem::path(place.folder) / options.password_file).string();
+    path_ = JoinTypedPath(place.folder, options.password_file);
     if (options.no_start || std::filesystem::exists(path_, error)) return absl::OkStatus();
+    SOTTO_RETURN_IF_ERROR(WithContext(CheckTypedPath(options.password_file), "--password-file"));
   }
   const bool is_descriptor = given.starts_with("/dev/") || given.starts_with("/proc/");
   is_copy_ = is_descriptor || !std::filesystem::is_regular_file(given, error) ||

@@ -14,6 +14,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
+#include "store/files/typed_path.h"
 #include "store/sql/store_url.h"
 
 namespace sotto::cli {
@@ -116,7 +117,9 @@ std::vector<std::string> Differences(const ConfiguredHost& host, const SetupRequ
   // `join` ignores the option if the issuer names no database server.
   const bool is_ignored = request.what != "init" && SqlitePath(config.store.url).ok();
   if (!is_ignored && (config.store.password_file.empty() || HasOtherPassword(config, password))) {
-    compare("--password-file", password, "store.password_file", config.store.password_file);
+    const auto shown = [](const std::string& path) { return MustHidePath(path) ? "…" : path; };
+    compare("--password-file", shown(password), "store.password_file",
+            shown(config.store.password_file));
   }
   return out;
 }

@@ -26,6 +26,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/peer_book.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -153,7 +154,7 @@ void NoteUnusedSettings(Context& context, const ConfiguredHost& host, const Setu
 bool NeedsRejoin(const ConfiguredHost& host) {
   const Config& config = host.config;
   for (const std::string& path : {config.tls.key, config.tls.cert, config.tls.ca}) {
-    if (!FileExists(path)) return true;
+    if (!IsVariableSource(path) && !FileExists(path)) return true;
   }
   if (StateDirectory(config.node.state_dir).Has(StateFile::kRejoinUnfinished)) return true;
   if (host.daemon.pid == 0 || host.daemon.has_peers) return false;

@@ -1,0 +1,107 @@
+#include "store/files/typed_path.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <initializer_list>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
+#include "store/files/file_rules.h"
+
+namespace sotto {
+namespace {
+
+constexpr std::string_view kTypedPartMark = "/./";
+
+std::string_view TypedPart(std::string_view path) {
+  const size_t mark = path.rfind(kTypedPartMark);
+  return mark == path.npos ? path : path.substr(mark + kTypedPartMark.size());
+}
+
+bool IsBase64Key(std::string_view text) {
+  size_t upper = 0, lower = 0;
+  for (const unsigned char c : text) {
+    upper += absl::ascii_isupper(c) ? 1 : 0;
+    lower += absl::ascii_islower(c) ? 1 : 0;
+    if (!absl::ascii_isalnum(c) && !absl::ascii_isspace(c) &&
+        std::string_view("+/=\\\"'").find(static_cast<char>(c)) == std::string_view::npos) {
+      return false;
+    }
+  }
+  // 32 bytes have 44 characters. DER starts with "M". Random text has many letters of both cases.
+  const size_t size_min = text.find('=') != text.npos ? 44 : text.starts_with('M') ? 64 : 80;
+  return text.size() >= size_min && std::min(upper, lower) * 8 >= text.size();
+}
+
+// "/run/x", "../x", "secrets/db", "sql.pass" and "CA.pem" do. "hunter2" and "a8/Qx.P" do not.
+bool LooksLikePath(std::string_view text) {
+  for (const std::string_view start : {"/", "./", "../", "~/"}) {
+    if (text.starts_with(start)) return true;
+  }
+  if (text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-/") == text.npos) {
+    return text.find_first_of("./") != text.npos;
+  }
+  return std::ranges::any_of(
+      std::initializer_list<std::string_view>{".crt", ".key", ".pem", ".crl", ".pass", ".txt"},
+      [text](std::string_view extension) { return text.ends_with(extension); });
+}
+
+}  // namespace
+
+bool LooksLikeSecret(std::string_view text) {
+  for (const std::string_view mark : {"-----BEGIN", "PRIVATE KEY-----", "LS0tLS1CRUdJTi"}) {
+    if (text.find(mark) != text.npos) return true;
+  }
+  if (const size_t scheme = text.find("://"); scheme != text.npos) {
+    const size_t at = text.rfind('@');
+    return (at != text.npos && text.find(':', scheme + 1) < at) ||
+           text.find("password=") != text.npos;
+  }
+  return IsBase64Key(text) || IsBase64Key(text.substr(text.find_first_of(":=") + 1));
+}
+
+bool MustHidePath(const std::string& path) {
+  const std::string_view typed = TypedPart(path);
+  struct stat info {};
+  if (typed.empty() || lstat(path.c_str(), &info) == 0) return false;
+  const bool has_directory =
+      typed.find('/') != typed.npos && stat(FolderOf(path).c_str(), &info) == 0;
+  return LooksLikeSecret(typed) || !(has_directory || LooksLikePath(typed));
+}
+
+absl::Status CheckTypedPath(const std::string& path) {
+  if (!MustHidePath(path)) return absl::OkStatus();
+  if (TypedPart(path).starts_with("env:")) {
+    return AdvisedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                        "env:NAME does not work here. Give the path of a file");
+  }
+  return AdvisedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                      "no such file. The name is not shown, because it may be the secret itself. "
+                      "Give the path of a file that contains the secret");
+}
+
+std::string JoinTypedPath(std::string directory, const std::string& typed) {
+  if (typed.empty() || typed.front() == '/') return typed;
+  while (directory.ends_with('/')) directory.pop_back();
+  const std::string marked = absl::StrCat(directory, std::string(kTypedPartMark), typed);
+  return MustHidePath(marked) ? marked : absl::StrCat(directory, "/", typed);
+}
+
+std::string UsageWithoutSecrets(const std::string& message, const std::vector<std::string>& words) {
+  constexpr size_t kPartBytes = 12;
+  for (const std::string& word : words) {
+    if (!LooksLikeSecret(word)) continue;
+    // A shell splits unquoted PEM into words, and the message may quote any of them.
+    if (word.find("-----") != word.npos ||
+        message.find(word.substr(word.size() / 2, kPartBytes)) != message.npos) {
+      return "an argument looks like a key or password, so it is not shown. Put the secret into a "
+             "file, and give the file's path";
+    }
+  }
+  return message;
+}
+
+}  // namespace sotto
