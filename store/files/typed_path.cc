@@ -91,17 +91,10 @@ std::string JoinTypedPath(std::string directory, const std::string& typed) {
 }
 
 std::string UsageWithoutSecrets(const std::string& message, const std::vector<std::string>& words) {
-  constexpr size_t kPartBytes = 12;
-  for (const std::string& word : words) {
-    if (!LooksLikeSecret(word)) continue;
-    // A shell splits unquoted PEM into words, and the message may quote any of them.
-    if (word.find("-----") != word.npos ||
-        message.find(word.substr(word.size() / 2, kPartBytes)) != message.npos) {
-      return "an argument looks like a key or password, so it is not shown. Put the secret into a "
-             "file, and give the file's path";
-    }
-  }
-  return message;
+  // A shell splits an unquoted key into words, and a parser may quote any of them.
+  if (std::ranges::none_of(words, LooksLikeSecret)) return message;
+  return "the arguments are invalid. The details are not shown, because one looks like a key or "
+         "password. If it is in place of a path, put it into a file and give that file's path";
 }
 
 }  // namespace sotto

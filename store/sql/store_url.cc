@@ -422,7 +422,11 @@ absl::StatusOr<std::string> TakeUrlPassword(std::string* url) {
     TakeUntil(&encoded, '=');
     rest.erase(end == url->size() ? name : name + 1, end - name);
   }
-  SOTTO_RETURN_IF_ERROR(ParseStoreUrl(rest).status());
+  const absl::Status valid = ParseStoreUrl(rest).status();
+  if (!valid.ok() && MayHidePassword(rest)) {
+    return InvalidUrl("…", "in a password, write / as %2F, ? as %3F, # as %23 and @ as %40");
+  }
+  SOTTO_RETURN_IF_ERROR(valid);
   std::optional<std::string> password = DecodeName(encoded);
   if (!password) return InvalidUrl(rest, "invalid % escape in the password; write % as %25");
   *url = std::move(rest);
