@@ -138,7 +138,7 @@ struct ConfigSources {
   std::string path;
   Environment env;
   std::vector<std::pair<std::string, std::string>> overrides;  // "section.key", text
-  // If set, it replaces the working directory as the base of relative paths, and makes them absolute.
+  // If set, the base of relative paths that come from no file. It makes them absolute.
   std::string working_directory = {};
 };
 

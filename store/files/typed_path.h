@@ -15,10 +15,10 @@
 namespace sotto {
 
 inline constexpr char kSecretInValue[] =
-    "the value looks like a key, a certificate or a password, so it is not shown";
+    "the value is refused and not shown, because it looks like a key, a certificate or a password";
 
 // Whether `text` is PEM, a key in base64, or a URL with a password. A prefix such as "file:" or
-// "name=" may come first.
+// "name=" may come first. A path that starts in an existing directory is never base64.
 bool LooksLikeSecret(std::string_view text);
 
 // Whether `path` names no file, and the part that the user typed may be a secret.
@@ -30,7 +30,7 @@ absl::Status CheckTypedPath(const std::string& path);
 // MustHidePath can still find the typed part.
 std::string JoinTypedPath(std::string directory, const std::string& typed);
 
-// A parser's `message` about the command line `words`, or a replacement if it may quote a secret.
+// A parser's `message` about the command line `words`, or a replacement if a word may be a secret.
 std::string UsageWithoutSecrets(const std::string& message, const std::vector<std::string>& words);
 
 }  // namespace sotto

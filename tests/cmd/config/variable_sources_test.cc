@@ -43,7 +43,9 @@ class VariableSourcesTest : public ::testing::Test {
                 {"SOTTO_STORE__URL", "postgres://sotto@/app?host=" + dir_.File("none")},
                 {"SOTTO_SYNC__TLS__CA", "env:TEST_CA"},
                 {"SOTTO_SYNC__TLS__CA_KEY", "env:TEST_CA_KEY"}});
-    return LoadConfig({"", env, {}, working_directory});
+    ConfigSources sources{"", env, {}};
+    sources.working_directory = working_directory;
+    return LoadConfig(sources);
   }
   // What `config show` and `config check` print.
   static std::string Output(const ConfigResult& loaded) {
