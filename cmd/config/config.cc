@@ -84,6 +84,11 @@ bool NamesInputFile(const KeySpec& spec) {
          (spec.key.starts_with("sync.tls.") || spec.key == "store.password_file");
 }
 
+bool MustHideSource(const std::string& source, bool is_valid) {
+  const bool has_path = source.starts_with("file:") || source.starts_with("folder:");
+  return is_valid ? has_path && MustHidePath(source.substr(source.find(':') + 1)) : !source.empty();
+}
+
 bool IsDenied(const std::string& path) {
   return faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
 }
@@ -216,12 +221,16 @@ class Loader {
     return setting.folder.empty() ? working_ : setting.folder;
   }
 
+  std::string InputPath(const std::string& typed, const Setting& setting) const {
+    const bool stays = Absolute(typed, BaseOf(setting)) == typed;
+    return stays ? typed : JoinTypedPath(BaseOf(setting), typed);
+  }
+
   std::string PathOf(const Setting& setting) const {
     const std::string& typed = std::get<std::string>(setting.value);
     if (TakesPemVariable(*setting.spec) && IsVariableSource(typed)) return typed;
-    const std::string path = Absolute(typed, BaseOf(setting));
-    const bool may_be_secret = NamesInputFile(*setting.spec) && path != typed;
-    return may_be_secret ? JoinTypedPath(BaseOf(setting), typed) : path;
+    return NamesInputFile(*setting.spec) ? InputPath(typed, setting)
+                                         : Absolute(typed, BaseOf(setting));
   }
 
   // A path that fits a socket address only while it is relative stays relative.
@@ -313,7 +322,7 @@ class Loader {
     absl::StatusOr<KekSource> source = ParseKekSource(kek);
     if (found == chosen_.end() || !source.ok()) return;
     if (source->kind != KekSource::Kind::kFile && source->kind != KekSource::Kind::kFolder) return;
-    source->name = Absolute(source->name, BaseOf(found->second));
+    source->name = InputPath(source->name, found->second);
     kek = ToString(*source);
   }
 
@@ -599,10 +608,9 @@ class Loader {
     const std::string& kek = config().encryption.kek;
     const std::string& password = config().store.password;
     const bool is_hidden =
-        (spec.key == "encryption.kek" && !kek.empty() && !ParseKekSource(kek).ok()) ||
-        (spec.key == "store.password" && !password.empty() &&
-         (!CheckSecretSource(password).ok() ||
-          (password.starts_with("file:") && MustHidePath(password.substr(5)))));
+        (spec.key == "encryption.kek" && MustHideSource(kek, ParseKekSource(kek).ok())) ||
+        (spec.key == "store.password" &&
+         MustHideSource(password, CheckSecretSource(password).ok()));
     return is_hidden ? QuoteToml("…") : ToToml(spec.get(config()));
   }
 

@@ -273,6 +273,9 @@ std::string ToString(const KekSource& source) {
 absl::StatusOr<KekRingRef> LookAtKeks(const KekSettings& settings) {
   if (settings.source.empty()) return KekRingRef();
   SOTTO_ASSIGN_OR_RETURN(const KekSource source, ParseKekSource(settings.source));
+  if (source.kind == Kind::kFile || source.kind == Kind::kFolder) {
+    SOTTO_RETURN_IF_ERROR(CheckTypedPath(source.name));
+  }
   switch (source.kind) {
     case Kind::kFile:
       return RingOfOne(ReadKekFile(source.name, settings, /*is_credential=*/false), settings);

@@ -83,7 +83,10 @@ absl::StatusOr<SecretBytes> VariableValue(const std::string& name, bool erase) {
   }
   const auto found = taken->find(name);
   if (found == taken->end()) {
-    return Missing(absl::StrCat("the environment variable ", name, " is not set"));
+    // A shell turns env:$PASSWORD into the password itself.
+    const bool is_name = name == absl::AsciiStrToUpper(name);
+    return Missing(absl::StrCat("the environment variable ", is_name ? name : "after \"env:\"",
+                                " is not set"));
   }
   return found->second.Clone();
 }

@@ -9,7 +9,6 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -21,11 +20,19 @@ std::string_view TypedPart(std::string_view path) {
   return mark == path.npos ? path : path.substr(mark + kTypedPartMark.size());
 }
 
+// Whether the first name in `typed`, which is the end of `path`, exists.
+bool StartExists(std::string_view path, std::string_view typed) {
+  const size_t end = std::min(typed.find('/', typed.find_first_not_of('/')), typed.size());
+  struct stat info {};
+  return lstat(std::string(path.substr(0, path.size() - typed.size() + end)).c_str(), &info) == 0;
+}
+
 bool IsBase64Key(std::string_view text) {
-  size_t upper = 0, lower = 0;
+  size_t upper = 0, lower = 0, slashes = 0;
   for (const unsigned char c : text) {
     upper += absl::ascii_isupper(c) ? 1 : 0;
     lower += absl::ascii_islower(c) ? 1 : 0;
+    slashes += c == '/' ? 1 : 0;
     if (!absl::ascii_isalnum(c) && !absl::ascii_isspace(c) &&
         std::string_view("+/=\\\"'").find(static_cast<char>(c)) == std::string_view::npos) {
       return false;
@@ -33,14 +40,18 @@ bool IsBase64Key(std::string_view text) {
   }
   // 32 bytes have 44 characters. DER starts with "M". Random text has many letters of both cases.
   const size_t size_min = text.find('=') != text.npos ? 44 : text.starts_with('M') ? 64 : 80;
-  return text.size() >= size_min && std::min(upper, lower) * 8 >= text.size();
+  const bool is_random = text.ends_with('=') ? upper * 8 >= text.size()
+                                             : upper * 4 >= text.size() && slashes < upper / 3;
+  return text.size() >= size_min && is_random && lower * 8 >= text.size() &&
+         !StartExists(text, text);
 }
 
-// "/run/x", "../x", "secrets/db", "sql.pass" and "CA.pem" do. "hunter2" and "a8/Qx.P" do not.
+// "/run/x", "../x", "kek", "secrets/db", "sql.pass" and "CA.pem" do. "hunter2" and "/a8QxZ3" do not.
 bool LooksLikePath(std::string_view text) {
-  for (const std::string_view start : {"/", "./", "../", "~/"}) {
-    if (text.starts_with(start)) return true;
-  }
+  constexpr size_t kSecretBytesMin = 6;
+  if (text.size() < kSecretBytesMin) return true;
+  if (text.starts_with("./") || text.starts_with("../") || text.starts_with("~/")) return true;
+  if (text.starts_with('/') && text.find_first_of("._-") != text.npos) return true;
   if (text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-/") == text.npos) {
     return text.find_first_of("./") != text.npos;
   }
@@ -67,9 +78,7 @@ bool MustHidePath(const std::string& path) {
   const std::string_view typed = TypedPart(path);
   struct stat info {};
   if (typed.empty() || lstat(path.c_str(), &info) == 0) return false;
-  const bool has_directory =
-      typed.find('/') != typed.npos && stat(FolderOf(path).c_str(), &info) == 0;
-  return LooksLikeSecret(typed) || !(has_directory || LooksLikePath(typed));
+  return LooksLikeSecret(typed) || !(StartExists(path, typed) || LooksLikePath(typed));
 }
 
 absl::Status CheckTypedPath(const std::string& path) {

@@ -157,6 +157,10 @@ class ReplicasTest(unittest.TestCase):
                 done = self.attempt(0, *argv)
                 self.assertNotEqual(done.returncode, 0)
                 self.assertNotIn(max(secret.split(), key=len)[8:40], done.stdout + done.stderr)
+        self.variables = {"SOTTO_SYNC__TLS__CA": "Hunter2!x"}
+        for line in "certs ls", "backup p0/b", "keys import --from Hunter2!x", "doctor":
+            done = self.attempt(0, "./sotto", *line.split())
+            self.assertNotIn("Hunter2", done.stdout + done.stderr)
 
     def test_a_replica_survives_a_remount_with_fs_group(self):
         self.launch(0)

@@ -235,7 +235,9 @@ absl::Status PendingKey::Replace(const std::string& pem) {
   return AtomicWrite(path_, pem_, 0600);
 }
 
-void PendingKey::Remove() { unlink(path_.c_str()); }
+void PendingKey::Remove() {
+  if (!IsVariableSource(path_)) unlink(path_.c_str());
+}
 
 absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& name,
                                   PendingKey* key, const JoinOptions& options) {

@@ -60,7 +60,7 @@ bool IsMissingVariable(const ConfigFinding& finding) {
   return finding.code == codes::kSecretMissing;
 }
 
-// A node that runs has its variables, even if this shell lacks them.
+// A running node has its variables, even if this shell lacks them.
 std::vector<ConfigFinding> AllowForRunningNode(std::vector<ConfigFinding> findings,
                                                const Config& config) {
   for (ConfigFinding& finding : findings) {

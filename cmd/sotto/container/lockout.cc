@@ -45,7 +45,7 @@ bool IsDaemonLockedOut(const Config& config) {
     return has(codes::kLockedOut) && !IsLockoutCausedByDatabase(status->data);
   // An issuer revokes the old certificate before it replies, and that reply can be lost. The key
   // of the interrupted request is then still there.
-  return FileExists(config.tls.key + ".join");
+  return !IsVariableSource(config.tls.key) && FileExists(config.tls.key + ".join");
 }
 
 // The member secret may be newer than the one that the eviction revoked.

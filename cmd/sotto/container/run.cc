@@ -39,6 +39,7 @@
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -246,7 +247,7 @@ absl::Status SetUpAndExecute(Context& context, const RunFlags& flags, bool is_lo
   if (access.is_issuer()) {
     SOTTO_RETURN_IF_ERROR(
         RegisterPresharedTokens(node.state_dir, {node.cluster, CertificateRole::kNode, node.name},
-                                ReadPlainFile(host.config.tls.ca).value_or(""), access.tokens));
+                                ReadPemSource(host.config.tls.ca).value_or(""), access.tokens));
   }
   SOTTO_ASSIGN_OR_RETURN(std::vector<std::string> words, DaemonCommand(host, flags, access));
   std::vector<char*> argv;

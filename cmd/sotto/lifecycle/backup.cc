@@ -35,6 +35,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
+#include "store/files/typed_path.h"
 #include "store/sql/sqlite_snapshot.h"
 #include "store/sql/store_url.h"
 
@@ -55,7 +56,10 @@ absl::Status AddFile(const std::string& path, const std::string& name, Archive* 
 
 // A restore writes what came from a variable to a file.
 absl::Status AddPem(const std::string& source, const std::string& name, Archive* archive) {
-  if (!IsVariableSource(source)) return AddFile(source, name, archive);
+  if (!IsVariableSource(source)) {
+    SOTTO_RETURN_IF_ERROR(WithContext(CheckTypedPath(source), name));
+    return AddFile(source, name, archive);
+  }
   SOTTO_ASSIGN_OR_RETURN((*archive)[name], ReadPemSource(source));
   return absl::OkStatus();
 }
@@ -110,6 +114,7 @@ absl::StatusOr<Archive> ReadFiles(const ConfigResult& loaded, const HostPlace& p
   SOTTO_RETURN_IF_ERROR(AddPem(config.tls.cert, "pki/node.crt", &archive));
   SOTTO_RETURN_IF_ERROR(AddPem(config.tls.key, "pki/node.key", &archive));
   if (!config.tls.crl.empty()) {
+    SOTTO_RETURN_IF_ERROR(WithContext(CheckTypedPath(config.tls.crl), "sync.tls.crl"));
     SOTTO_RETURN_IF_ERROR(AddFile(config.tls.crl, "pki/ca.crl", &archive));
   }
   SOTTO_ASSIGN_OR_RETURN(const std::vector<StateEntry> entries, ListState(config.node.state_dir));

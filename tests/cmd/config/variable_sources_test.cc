@@ -151,7 +151,7 @@ TEST_F(VariableSourcesTest, APasswordIsHiddenAndAMistypedPathIsQuoted) {
   for (const char* name : {"SOTTO_STORE__PASSWORD_FILE", "SOTTO_SYNC__TLS__CA",
                            "SOTTO_SYNC__TLS__CA_KEY", "SOTTO_SYNC__TLS__CRL"}) {
     for (const std::string base : {"", "/srv/app"}) {
-      for (const char* password : {"hunter2", "P@ss.w0rd#1", "abc/Xy7+q"}) {
+      for (const char* password : {"hunter2", "P@ss.w0rd#1", "abc/Xy7+q", "/Xy7Qp9zR2mK4vB8n"}) {
         const std::string text = Output(LoadWith({{name, password}}, base));
         EXPECT_THAT(text, HasSubstr("no such file")) << name;
         EXPECT_THAT(text, Not(HasSubstr(password))) << name;
@@ -165,6 +165,24 @@ TEST_F(VariableSourcesTest, APasswordIsHiddenAndAMistypedPathIsQuoted) {
   EXPECT_EQ(
       LoadWith({{"SOTTO_STORE__PASSWORD_FILE", "PW"}}, dir_.File("")).config.store.password_file,
       dir_.File("PW"));
+}
+
+TEST_F(VariableSourcesTest, AKeyOfAnyFormIsHiddenAfterAPrefix) {
+  for (const std::string key : {"q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA",
+                                "00112233445566778899aabbccddeeff", "Hunter2!x"}) {
+    for (const char* name : {"SOTTO_ENCRYPTION__KEK", "SOTTO_STORE__PASSWORD"}) {
+      EXPECT_THAT(Output(LoadWith({{name, "file:" + key}}, "/srv")), Not(HasSubstr(key))) << name;
+    }
+  }
+  EXPECT_THAT(ReadPemSource("env:Hunter2").status().ToString(), Not(HasSubstr("Hunter2")));
+}
+
+TEST_F(VariableSourcesTest, ALongPathWithCapitalsIsNoKey) {
+  const std::string tail =
+      "/Users/JohnSmith/Library/CloudStorage/OneDrive/Projects/ShopService/Deploy/Staging/State";
+  for (const std::string& path : {tail, tail.substr(1), "/tmp/MUPw7EKvdXMUPw7EKvdXQQRRSS" + tail}) {
+    SOTTO_EXPECT_OK(LoadWith({{"SOTTO_LOG__FILE", path}}).status());
+  }
 }
 
 TEST_F(VariableSourcesTest, AServerResolvesRelativePathsOnce) {

@@ -30,6 +30,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
+#include "store/files/typed_path.h"
 
 namespace sotto::cli {
 namespace {
@@ -178,7 +179,9 @@ int RunList(Context& context, const CertsFlags& flags) {
     const auto all = ReadInUse(file, *places);
     complete = complete && all.ok();
     if (all.ok()) found.insert(found.end(), all->begin(), all->end());
-    if (!all.ok()) found.push_back({file, nullptr, std::nullopt});
+    const bool is_hidden =
+        IsVariableSource(file) ? !CheckSecretSource(file).ok() : MustHidePath(file);
+    if (!all.ok()) found.push_back({is_hidden ? "…" : file, nullptr, std::nullopt});
   }
   complete = MarkRevoked(context, places->lists, {}, &found) && complete;
   json::array rows;

@@ -25,6 +25,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
+#include "store/files/typed_path.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/store_url.h"
@@ -110,6 +111,7 @@ int GenerateKey(Context& context, const KeysFilesFlags& flags) {
 // The text of --from: a file under the rules for secrets, or standard input.
 absl::Status ReadKeyText(Context& context, const std::string& from, SecretText* secret) {
   if (from != "-") {
+    SOTTO_RETURN_IF_ERROR(WithContext(CheckTypedPath(from), "--from"));
     FileRules rules;
     rules.also_owner = FolderOwner(FolderOf(from));
     SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadSecretFile(from, rules));
