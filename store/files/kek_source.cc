@@ -21,6 +21,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -70,7 +71,7 @@ absl::Status CheckName(const KekSource& source) {
   switch (source.kind) {
     case Kind::kFile:
     case Kind::kFolder:
-      return absl::OkStatus();
+      return LooksLikeSecret(name) ? Invalid("has a key in place of the path") : absl::OkStatus();
     case Kind::kCredential:
       if (name.front() == '.' || name.size() > 255 ||
           !std::all_of(name.begin(), name.end(), [](char c) { return IsWordChar(c, "._-@:"); })) {
@@ -272,6 +273,9 @@ std::string ToString(const KekSource& source) {
 absl::StatusOr<KekRingRef> LookAtKeks(const KekSettings& settings) {
   if (settings.source.empty()) return KekRingRef();
   SOTTO_ASSIGN_OR_RETURN(const KekSource source, ParseKekSource(settings.source));
+  if (source.kind == Kind::kFile || source.kind == Kind::kFolder) {
+    SOTTO_RETURN_IF_ERROR(CheckTypedPath(source.name));
+  }
   switch (source.kind) {
     case Kind::kFile:
       return RingOfOne(ReadKekFile(source.name, settings, /*is_credential=*/false), settings);

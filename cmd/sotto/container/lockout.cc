@@ -15,7 +15,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
-#include "store/files/secret_text.h"
+#include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -45,7 +45,7 @@ bool IsDaemonLockedOut(const Config& config) {
     return has(codes::kLockedOut) && !IsLockoutCausedByDatabase(status->data);
   // An issuer revokes the old certificate before it replies, and that reply can be lost. The key
   // of the interrupted request is then still there.
-  return FileExists(config.tls.key + ".join");
+  return !IsVariableSource(config.tls.key) && FileExists(config.tls.key + ".join");
 }
 
 // The member secret may be newer than the one that the eviction revoked.
@@ -53,7 +53,7 @@ absl::Status CheckNotEvicted(const Config& config, const Joined& offer) {
   SOTTO_ASSIGN_OR_RETURN(
       const TrustStoreRef trust,
       TrustStore::Create(offer.authority_pem, "", offer.cluster, 1, nullptr, offer.evicted));
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(config.tls.cert));
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemSource(config.tls.cert));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef own, Certificate::FromPem(pem));
   if (EvictedUntilMs(trust->record(), config.node.name) < AdmittedMs(*own)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kPermissionDenied, codes::kEvicted,
