@@ -48,6 +48,7 @@ std::string AgeText(const KeyHolder& member) {
 // How a host that is down gets the key.
 std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
   if (member.held.value_or(0) >= record.to.generation) return "already has the new key";
+  if (HasLeftSharedStore(member)) return "reads the new key from the database if it returns";
   if (member.in_store) return "reads the new key from the database when it returns";
   if (record.removed && record.kek.empty()) return "is locked out and must rejoin with a token";
   if (record.is_leak_recorded && record.kek.empty()) {
@@ -455,9 +456,8 @@ std::string StepText(Step step, const RotationRecord& record) {
     text += (is_one ? " encrypts with " : " encrypt with ") + to;
   }
   const size_t skipped = progress.Of(Kind::kSkipped).size();
-  const size_t down = progress.Of(Kind::kAbsent).size();
   if (skipped > 0) text += ", " + Number(skipped) + " skipped";
-  if (down > 0 && step == Step::kSpread) text += ", " + Number(down) + " down";
+  if (step == Step::kSpread) text += AbsentCountsText(progress.Of(Kind::kAbsent));
   const bool is_lossless = record.key_drops == 0 && record.key_drops_members > 0;
   if (step == Step::kActivate && !is_lossless) text += "; " + DropsText(record);
   return text;
@@ -469,13 +469,32 @@ std::string OwnRetentionText(const std::vector<std::string>& names) {
          "hosts run 0.6.0 or later.";
 }
 
+bool HasLeftSharedStore(const KeyHolder& member) {
+  return member.state == "left" && member.in_store;
+}
+
+std::string AbsentCountsText(const std::vector<const NodeProgress*>& nodes) {
+  size_t down = 0, left = 0;
+  for (const NodeProgress* node : nodes) {
+    if (!node->member.living) ++(HasLeftSharedStore(node->member) ? left : down);
+  }
+  return (down == 0 ? "" : ", " + Number(down) + " down") +
+         (left == 0 ? "" : ", " + Number(left) + (left == 1 ? " has left" : " have left"));
+}
+
 std::string DownHostsText(const RotationRecord& record) {
   std::string text;
-  for (const auto& [need, names] :
-       Grouped(record.progress.Of(Kind::kAbsent),
-               [&](const NodeProgress& node) { return NeedText(node.member, record); })) {
-    text += (text.empty() ? "" : " ") + JoinNames(names) + Is(names.size()) + "down. ";
-    text += (names.size() == 1 ? "It " : "Each ") + need + ".";
+  for (const bool left : {false, true}) {
+    std::vector<const NodeProgress*> nodes = record.progress.Of(Kind::kAbsent);
+    std::erase_if(nodes,
+                  [&](const auto* node) { return HasLeftSharedStore(node->member) != left; });
+    for (const auto& [need, names] :
+         Grouped(nodes, [&](const NodeProgress& node) { return NeedText(node.member, record); })) {
+      const bool is_one = names.size() == 1;
+      text += (text.empty() ? "" : " ") + JoinNames(names);
+      text += !left ? Is(names.size()) + "down. " : is_one ? " has left. " : " have left. ";
+      text += (is_one ? "It " : "Each ") + need + ".";
+    }
   }
   return text;
 }

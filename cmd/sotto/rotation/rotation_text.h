@@ -38,6 +38,10 @@ inline constexpr char kKeptForDownHosts[] =
     ". After that, the key stays until each host that is down returns, is forgotten (`sotto "
     "forget`) or expires";
 
+// Whether the member left on purpose and shares the database. Its text says "left", not "down".
+bool HasLeftSharedStore(const KeyHolder& member);
+// ", 1 down, 2 have left"; empty if `nodes` has only live members.
+std::string AbsentCountsText(const std::vector<const NodeProgress*>& nodes);
 // "gw-6 is down. It gets the new key when …"; empty if no host that lacks the key is down.
 std::string DownHostsText(const RotationRecord& record);
 // "Done in 12s. gw-6 is down. …"

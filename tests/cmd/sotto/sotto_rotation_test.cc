@@ -301,7 +301,9 @@ TEST(Steps, WhoeverLeftIsNotWaitedFor) {
   EXPECT_EQ(shown.exit, 0);
   EXPECT_EQ(shown.record.progress.nodes.size(), 9u) << "only the forgotten host does not count";
   EXPECT_EQ(shown.record.progress.Of(NodeProgress::Kind::kAbsent).size(), 3u);
-  EXPECT_THAT(cli::DoneText(shown.record), HasSubstr("gone-, gone-dead and gone-left are down."));
+  EXPECT_THAT(cli::DoneText(shown.record), HasSubstr("gone- and gone-dead are down."));
+  EXPECT_THAT(cli::DoneText(shown.record), HasSubstr("gone-left has left."));
+  EXPECT_THAT(shown.text, HasSubstr("2 down, 1 has left"));
   EXPECT_THAT(shown.text, Not(HasSubstr("gone-forgotten")));
 }
 

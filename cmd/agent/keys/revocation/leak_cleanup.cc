@@ -116,7 +116,14 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   }
   std::set<std::string> asked;
   for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
-  const std::vector<std::string> down = parts_.hosts.Down(rows);
+  std::vector<std::string> down = parts_.hosts.Down(rows);
+  // A member that has left and shares the database finds the order there if it returns.
+  if (parts_.sharing.mode() == DatabaseMode::kShared) {
+    const std::set<std::string> left = parts_.roster.Get().left;
+    std::erase_if(down, [&](const std::string& name) {
+      return left.contains(name) && rows.FindMember(name) != nullptr;
+    });
+  }
   {
     const MutexLock lock(mutex_);
     for (const std::string& name : down) {

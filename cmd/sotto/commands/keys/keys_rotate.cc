@@ -146,7 +146,12 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
       spread += " (" + std::to_string(progress.living_reached) + " so far)";
     }
     if (!order.skip.empty()) spread += "; skipped: " + JoinWords(order.skip);
-    if (!absent.empty()) spread += "; down: " + JoinWords(absent);
+    std::vector<std::string> down, left;
+    for (const std::string& name : absent) {
+      (HasLeftSharedStore(*status->Find(name)) ? left : down).push_back(name);
+    }
+    if (!down.empty()) spread += "; down: " + JoinWords(down);
+    if (!left.empty()) spread += "; left: " + JoinWords(left);
     line(Step::kSpread, spread);
     line(Step::kActivate, "make all members encrypt with it");
     line(Step::kRetire,

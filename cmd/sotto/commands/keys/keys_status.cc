@@ -108,11 +108,12 @@ std::string OtherStoresText(const KeyStatus& status) {
 std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
   const RotationProgress progress = ProgressOf(status, step, generation, {});
   const bool one = progress.living == 1;
-  const size_t down = progress.nodes.size() - progress.living;
+  std::vector<const NodeProgress*> nodes;
+  for (const NodeProgress& node : progress.nodes) nodes.push_back(&node);
   const std::string verb = step == Step::kSpread ? (one ? " has it" : " have it")
                                                  : (one ? " encrypts with it" : " encrypt with it");
   return std::to_string(progress.living_reached) + " of " + Plural(progress.living, "live member") +
-         verb + (down == 0 ? "" : ", " + std::to_string(down) + " down");
+         verb + AbsentCountsText(nodes);
 }
 
 // The daemon can append a warning about an exposed key to its remark on the schedule.
