@@ -340,6 +340,10 @@ void Node::SetEvicted(bool is_evicted) {
   impl_->Run([&](NodeParts& parts) { parts.bus.driver().SetEvicted(is_evicted); });
 }
 
+void Node::ExpectMembersFor(std::chrono::milliseconds time) {
+  impl_->Run([&](NodeParts& parts) { parts.bus.driver().ExpectMembersFor(time); });
+}
+
 absl::Status Node::SendEvent(std::string_view name, std::string_view payload, bool coalesce) {
   return impl_->Run([&](NodeParts& parts) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(parts.bus.driver().CheckNotEvicted());

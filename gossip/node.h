@@ -471,6 +471,9 @@ class Node {
   void CancelWaits();
   // For Agent, which implements Cluster::WatchMessages with it.
   MessageReceivers& message_receivers();
+  // For Agent: other nodes seem to be running. For this long from now, Topics::Flush waits after a
+  // publish unless this node has met a member. Each call replaces the previous one.
+  void ExpectMembersFor(std::chrono::milliseconds time);
 
  private:
   Node();

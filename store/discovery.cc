@@ -64,6 +64,20 @@ std::optional<DiscoveryRow> ReadDiscoveryRow(const SqlResult& result, size_t row
   return DiscoveryRow{*id, *host, static_cast<uint16_t>(*port), *last_ping_ms};
 }
 
+// Adds nothing for a missing or malformed row.
+absl::Status AddRowById(SqlTransaction& transaction, std::string_view id,
+                        std::vector<DiscoveryRow>* rows) {
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult result,
+      transaction.Run(absl::StrCat("SELECT Id, Type, ClusterName, Hostname, GossipPort, LastPingAt "
+                                   "FROM ClusterDiscovery WHERE Id = ? AND LENGTH(Hostname) <= ",
+                                   kHostBytesMax),
+                      {id}));
+  if (result.rows.empty()) return absl::OkStatus();
+  if (auto row = ReadDiscoveryRow(result, 0)) rows->push_back(*std::move(row));
+  return absl::OkStatus();
+}
+
 // The row may have been refreshed since it was found old.
 absl::Status DeleteOld(SqlTransaction& transaction, std::string_view id, int64_t before_ms,
                        size_t* deleted) {
@@ -133,11 +147,24 @@ DiscoveryTable::DiscoveryTable(std::shared_ptr<Database> database, std::string c
       clock_(clock ? std::move(clock) : Clock(&UnixMillis)) {}
 
 absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t port,
-                                              SqlTime deadline) {
+                                              SqlTime deadline,
+                                              std::optional<DiscoveryRow>* replaced) {
   const int64_t number = port;
   bool is_new = false;
   const auto write = [&](SqlTransaction& transaction) -> absl::Status {
     const int64_t now_ms = clock_();
+    is_new = false;
+    // An unchanged row, which is the usual case, costs one statement.
+    SOTTO_ASSIGN_OR_RETURN(
+        const SqlResult unchanged,
+        transaction.Run("UPDATE ClusterDiscovery SET Type = ?, ClusterName = ?, Port = ?, "
+                        "LastPingAt = ? WHERE Id = ? AND Hostname = ? AND GossipPort = ?",
+                        {kDiscoveryType, std::string_view(cluster_), number, now_ms,
+                         std::string_view(id_), host, number}));
+    if (unchanged.changed > 0) return absl::OkStatus();
+    std::vector<DiscoveryRow> previous;
+    SOTTO_RETURN_IF_ERROR(AddRowById(transaction, id_, &previous));
+    if (replaced != nullptr && !previous.empty()) *replaced = previous.front();
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult refreshed,
         transaction.Run("UPDATE ClusterDiscovery SET Type = ?, ClusterName = ?, Hostname = ?, "
@@ -189,6 +216,20 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline, bool any_ag
         rows.others.push_back(*std::move(row));
       }
     }
+    return absl::OkStatus();
+  };
+  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
+  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
+  return rows;
+}
+
+absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryTable::ReadByIds(
+    const std::vector<std::string>& ids, SqlTime deadline) {
+  std::vector<DiscoveryRow> rows;
+  if (ids.empty()) return rows;
+  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+    rows.clear();
+    for (const std::string& id : ids) SOTTO_RETURN_IF_ERROR(AddRowById(transaction, id, &rows));
     return absl::OkStatus();
   };
   SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));

@@ -72,10 +72,15 @@ class DiscoveryTable {
 
   // Writes this node's row, or refreshes it; true where it was not there.
   // No row is added while Systems is empty (data_load.h).
-  absl::StatusOr<bool> Register(std::string_view host, uint16_t port, SqlTime deadline);
+  // `replaced` receives the previous row if it had another address.
+  absl::StatusOr<bool> Register(std::string_view host, uint16_t port, SqlTime deadline,
+                                std::optional<DiscoveryRow>* replaced = nullptr);
   // The living rows of this cluster. The server scans the whole table, as it does for CleanUp.
   // `any_age` adds the stale rows, which can be those of running nodes with another clock.
   absl::StatusOr<DiscoveryRows> Read(SqlTime deadline, bool any_age = false);
+  // The rows with these ids, of any age, by primary key.
+  absl::StatusOr<std::vector<DiscoveryRow>> ReadByIds(const std::vector<std::string>& ids,
+                                                      SqlTime deadline);
   // Reads the next kDiscoveryPageRows rows by primary key, and wraps around at the table's end.
   // The first page starts after this node's row. One thread at a time.
   absl::StatusOr<DiscoveryPage> ReadNextPage(SqlTime deadline);

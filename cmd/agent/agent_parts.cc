@@ -164,6 +164,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   NodeOptions options;
   options.bind = config.gossip.bind;
   options.advertise = config.gossip.advertise;
+  const bool has_hints = !contacts.hints.empty();
   options.was_only_member = WasOnlyMember(contacts, parts);
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
@@ -207,6 +208,11 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  if (has_hints && IsReplica(config)) {
+    // DiscoveryKeeper corrects this when it first reads the rows.
+    parts.node->ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *
+                                 UnmetReplicas::kRunningIntervals);
+  }
   parts.leases->SetNode(parts.node.get());
   parts.cluster = MakeAgentCluster(config.node.name, *parts.node, parts.leases->driver());
   parts.eviction_guard->SetListener(std::bind_front(&Node::SetEvicted, parts.node.get()));

@@ -148,10 +148,10 @@ class Loader {
     Apply(ReadToml(*text, path));
   }
 
-  ConfigResult Finish() {
+  ConfigResult Finish(const ConfigSources& sources) {
     SetAll();
     WorkOutDefaults();
-    if (IsReplica(config())) ApplyReplicaSettings();
+    if (IsReplica(config())) ApplyReplicaSettings(sources.name_suffix);
     // What a file that was not read would have set is unknown: to complain about it hides the one
     // thing that is wrong.
     if (!is_unread_) CheckAll();
@@ -236,7 +236,8 @@ class Loader {
     url = StoreUrlIn(config().node.state_dir, named_dir, url);
   }
 
-  void ApplyReplicaSettings() {
+  void ApplyReplicaSettings(const std::string& name_suffix) {
+    if (!IsSet("node.name")) config().node.name = DefaultReplicaName(config(), name_suffix);
     Settings layer = ReplicaSettings(config(), chosen_);
     for (const Setting& setting : layer.settings) setting.spec->set(config(), setting.value);
     if (is_unread_) layer.findings.clear();
@@ -652,7 +653,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   }
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
-  ConfigResult result = loader.Finish();
+  ConfigResult result = loader.Finish(sources);
   const auto missing =
       std::find_if(result.findings.begin(), result.findings.end(),
                    [](const auto& one) { return one.code == codes::kConfigMissing; });
@@ -670,7 +671,7 @@ ConfigResult LoadConfigText(std::string_view text, std::string_view name,
   loader.Apply(ReadToml(text, std::string(name)));
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
-  return loader.Finish();
+  return loader.Finish(sources);
 }
 
 absl::Status ParseOverride(std::string_view text, ConfigSources* sources) {

@@ -138,6 +138,8 @@ struct ConfigSources {
   std::string path;
   Environment env;
   std::vector<std::pair<std::string, std::string>> overrides;  // "section.key", text
+  // Set only by the start of a node: see DefaultReplicaName.
+  std::string name_suffix{};
 };
 
 // Reads and checks everything that can be checked without a look at the world. All errors at once.

@@ -7,7 +7,10 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "crypto/secure_random.h"
 #include "gossip/base/error_codes.h"
+#include "store/files/node_state.h"
 #include "store/files/state_files.h"
 
 namespace sotto {
@@ -91,6 +94,18 @@ bool IsReplicaWithoutFile(const ConfigSources& sources) {
     if (key == kCaKeySetting) has_ca_key = !text.empty();
   }
   return has_ca_key && sources.path.empty();
+}
+
+std::string DefaultReplicaName(const Config& config, const std::string& suffix) {
+  const std::string& host = config.node.name;
+  if (host != "localhost" && host != "localhost.localdomain") return host;
+  const std::string stored = NodeState::ReadName(config.node.state_dir);
+  return stored.empty() ? host + suffix : stored;
+}
+
+std::string NewNameSuffix() {
+  // Without random numbers, the start fails when it creates the node's key.
+  return absl::StrCat("-", absl::Hex(RandomSeed64().value_or(0) >> 16, absl::kZeroPad12));
 }
 
 Settings ReplicaSettings(const Config& config, const GivenSettings& given) {

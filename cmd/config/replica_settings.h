@@ -1,10 +1,11 @@
 // The defaults and rules that apply when sync.tls.ca_key makes a node a replica.
 //
-// Threads: pure functions.
+// Threads: any. Only DefaultReplicaName reads a file.
 #ifndef SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_
 #define SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_
 
 #include <map>
+#include <string>
 
 #include "cmd/config/config.h"
 #include "cmd/config/settings.h"
@@ -14,6 +15,12 @@ namespace sotto {
 // Whether the variables or overrides set sync.tls.ca_key, and no file is named. The default file
 // is then not read, because it belongs to the host's own sottod.
 bool IsReplicaWithoutFile(const ConfigSources& sources);
+
+// The name of a replica without node.name. `config` has the host name there, which stays unless it
+// is "localhost". Such a replica keeps the name in its state directory. A new one appends `suffix`.
+std::string DefaultReplicaName(const Config& config, const std::string& suffix);
+// A random value for ConfigSources::name_suffix, such as "-3fa91c07be42".
+std::string NewNameSuffix();
 
 // The layer that completes a replica's `given` settings, with an error for each that cannot work.
 // `config` has the given values and the ordinary defaults.

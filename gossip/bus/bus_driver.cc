@@ -245,12 +245,22 @@ void BusDriver::WhenRoom(std::string_view topic, std::function<void()> callback)
   StepLater();
 }
 
+bool BusDriver::HasUnmetMembers() {
+  return expects_members_until_ && host_.Now() < *expects_members_until_ &&
+         host_.Membership().Members(true).size() <= 1;
+}
+
+bool BusDriver::LacksSubscribers() {
+  if (stats_.published == 0) return false;
+  return Machine().AwaitsSubscriptions() || HasUnmetMembers();
+}
+
 std::function<bool()> BusDriver::FlushCondition() {
   // The start phase adds its backlog to the queues, so the position is taken after it.
   const auto position = std::make_shared<std::optional<bus::Machine::Position>>();
-  if (!machine_.AwaitsSubscriptions()) *position = machine_.CurrentPosition();
+  if (!LacksSubscribers()) *position = machine_.CurrentPosition();
   return [this, position] {
-    if (!*position && !machine_.AwaitsSubscriptions()) *position = machine_.CurrentPosition();
+    if (!*position && !LacksSubscribers()) *position = machine_.CurrentPosition();
     return *position && machine_.IsAcknowledged(**position);
   };
 }
@@ -259,6 +269,7 @@ absl::Status BusDriver::Flush(milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const auto self = shared_from_this();
   std::unique_lock lock(*lock_);
+  if (is_stopped_) return NodeStopped();
   const std::function<bool()> is_flushed = FlushCondition();
   lock.unlock();
   Await(is_flushed, Deadline(timeout));
@@ -267,6 +278,12 @@ absl::Status BusDriver::Flush(milliseconds timeout) {
   // To an evicted node, the subscribers look dead.
   if (!has_left_) SOTTO_RETURN_IF_ERROR(membership_);
   if (is_flushed()) return absl::OkStatus();
+  if (HasUnmetMembers()) {
+    return CodedError(absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
+                      "the published messages may not have arrived: the database lists other "
+                      "running nodes, but this node has reached none; check TCP and UDP on the "
+                      "gossip port");
+  }
   if (machine_.AwaitsSubscriptions()) {
     return CodedError(
         absl::StatusCode::kDeadlineExceeded, codes::kMessageTimeout,
@@ -531,7 +548,9 @@ void BusDriver::UpdateJoinState() {
   const Protocol& protocol = host_.Membership();
   bus::JoinState state = bus::JoinState::kSearching;
   if (!host_.ExpectsMembers() && protocol.own_alive()) {
-    state = is_state_ready_ ? bus::JoinState::kJoined : bus::JoinState::kAlone;
+    state = !is_state_ready_    ? bus::JoinState::kAlone
+            : HasUnmetMembers() ? bus::JoinState::kHinted
+                                : bus::JoinState::kJoined;
   } else if (is_state_ready_ && protocol.Members(true).size() > 1) {
     state = bus::JoinState::kJoined;
   }
@@ -586,6 +605,13 @@ void BusDriver::SetEvicted(bool is_evicted) {
   const std::lock_guard lock(*lock_);
   is_evicted_ = is_evicted;
   UpdateMembership();
+}
+
+void BusDriver::ExpectMembersFor(milliseconds time) {
+  const std::lock_guard lock(*lock_);
+  if (is_stopped_ || (time.count() <= 0 && !expects_members_until_)) return;
+  expects_members_until_ = Deadline(time);
+  if (boot_id_) StepLater();
 }
 
 absl::Status BusDriver::CheckNotEvicted() {
@@ -760,7 +786,11 @@ void BusDriver::Step() {
   if (is_stepping_) return StepLater();
   is_stepping_ = true;
   is_step_due_ = false;
-  Instant next = Machine().Step();
+  if (expects_members_until_ && host_.Now() >= *expects_members_until_) {
+    expects_members_until_.reset();
+    UpdateJoinState();
+  }
+  Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
   PerformActions();
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();

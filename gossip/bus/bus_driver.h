@@ -100,6 +100,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   void OnLeft();
   void SetEvicted(bool is_evicted);
+  void ExpectMembersFor(std::chrono::milliseconds time);  // see Node
   std::optional<bus::Machine::Accepted> Accept(const std::string& name, const BootId& boot_id,
                                                uint64_t session, const MemberGroup& group);
   void OnOpened(bus::StreamId stream, uint64_t session);
@@ -134,6 +135,10 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // Tells the subscriptions if this node has stopped being a member, or is one again.
   void UpdateMembership();
   void ReportGap(const std::string& from, GapReason reason);
+  // Whether other nodes seem to be running, and this node has met none.
+  bool HasUnmetMembers();
+  // Whether this node has published, and does not know yet who subscribes.
+  bool LacksSubscribers();
   // Holds once everything that was published before this call is acknowledged.
   std::function<bool()> FlushCondition();
   // Steps at once after a pause, and later during a burst, so that the burst forms batches.
@@ -174,6 +179,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since
   Instant now_;
   Instant last_call_;
+  std::optional<Instant> expects_members_until_;
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
   bool are_members_stale_ = true;

@@ -121,7 +121,8 @@ class Topics {
   virtual void WhenRoom(std::string_view topic, std::function<void()> callback) = 0;
   // Waits until each living subscribing member has acknowledged what was published before the
   // call, as messages or as a gap. A node that has just started first waits to learn who
-  // subscribes. DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT.
+  // subscribes. A replica that has met nobody waits while the database lists a running node.
+  // DEADLINE_EXCEEDED MESSAGE_TIMEOUT; UNAVAILABLE EVICTED, NAME_CONFLICT.
   virtual absl::Status Flush(std::chrono::milliseconds timeout) = 0;
 
   // With a null `callback`, read the items with Take(). Otherwise `callback` gets each item as a

@@ -389,7 +389,7 @@ void ProtocolRouter::OnSyncFinished(SyncId id, SyncOutcome outcome, const Source
     OnTraffic();
     detector.prober().NoteReply();
     NotifyIfAccused(*peer);
-    local.CheckNameConflict(*peer);
+    local.CheckNameConflict(*peer, finished.contact && sync.contacts().IsOnce(*finished.contact));
   }
   sync.OnSyncFinished(finished, outcome, peer, reached);
   if (finished.contact) local.TryAnnounce();

@@ -174,6 +174,14 @@ absl::StatusOr<NodeState::Memory> NodeState::Read(const std::string& folder,
   return memory;
 }
 
+std::string NodeState::ReadName(const std::string& folder) {
+  const absl::StatusOr<std::string> text =
+      ReadPlainFile(StateDirectory(folder).PathOf(StateFile::kNodeState), kStateBytesMax);
+  std::string cluster, name;
+  Memory memory;
+  return text.ok() && Parse(*text, &cluster, &name, &memory) ? name : "";
+}
+
 NodeState::~NodeState() {
   if (lock_fd_.ok()) ForgetParentOnly(lock_fd_.get());
 }

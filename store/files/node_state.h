@@ -52,6 +52,8 @@ class NodeState {
   // STATE_CORRUPT for a file that Open would move aside.
   static absl::StatusOr<Memory> Read(const std::string& folder, std::string_view cluster,
                                      std::string_view name);
+  // The node name in the state file. Empty if the file is missing, unreadable or damaged.
+  static std::string ReadName(const std::string& folder);
   // Whether a process holds the folder's lock.
   static bool IsInUse(const std::string& folder);
   ~NodeState();

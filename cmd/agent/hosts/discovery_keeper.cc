@@ -35,6 +35,10 @@ constexpr int kUrgentJoins = 4;
 constexpr milliseconds kStandingPause{5'000};
 // Addresses offered to the node in one look: most of them may be resting.
 constexpr size_t kOfferedMax = 64;
+// How often a replica that misses no member reads all rows of a large table.
+constexpr milliseconds kReadAllInterval{180'000};
+// The rows that it reads in between. Each costs a round trip.
+constexpr size_t kFollowedRowsMax = 8;
 
 SqlTime In(milliseconds time) { return std::chrono::steady_clock::now() + time; }
 
@@ -59,6 +63,12 @@ std::vector<Endpoint> AddressesOfLiving(const NodeView& view) {
     out.insert(out.end(), member.claims->addresses.begin(), member.claims->addresses.end());
   }
   return out;
+}
+
+std::vector<Endpoint> OwnAddressesIn(const NodeView& view) {
+  std::vector<Endpoint> own = view.bound;
+  own.insert(own.end(), view.advertised.begin(), view.advertised.end());
+  return own;
 }
 
 // Like JoinCandidates, but it keeps the order. Crashed replicas leave many older rows.
@@ -222,9 +232,10 @@ void DiscoveryKeeper::Write(const NodeView& view) {
   if (view.advertised.empty() || IsUnroutable(view.advertised.front())) return;
   const absl::StatusOr<HostPort> here = SplitHostPort(ToString(view.advertised.front()));
   if (!here.ok()) return;
+  std::optional<DiscoveryRow> replaced;
   const absl::Status status = WithTable([&]() -> absl::Status {
     SOTTO_ASSIGN_OR_RETURN(const bool is_new,
-                           table_.Register(here->host, here->port, In(kCallDeadline)));
+                           table_.Register(here->host, here->port, In(kCallDeadline), &replaced));
     if (is_new) {
       options_.log({LogLevel::kInfo,
                     written_ ? "discovery_row_lost" : "discovery_row_written",
@@ -234,6 +245,7 @@ void DiscoveryKeeper::Write(const NodeView& view) {
     return absl::OkStatus();
   });
   Note("write", status, &write_status_);
+  if (replaced) Dial(JoinCandidates({*replaced}, OwnAddressesIn(view), {}, random_), 1);
   if (!status.ok() || !may_have_expired_rows_ || Clock::now() < clean_at_) return;
   const absl::StatusOr<size_t> cleaned = table_.CleanUp(In(kCallDeadline));
   if (cleaned.ok() && *cleaned == kDiscoveryCleanedMax) return;  // the rest at the next refresh
@@ -259,36 +271,67 @@ absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadRows(bool urgent)
   return std::move(page.others);
 }
 
-absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const NodeView& view) {
-  SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline), /*any_age=*/true));
+// Following lost members lets two equal halves meet again after a long partition.
+absl::Status DiscoveryKeeper::RefreshUnmetRows(const NodeView& view) {
+  std::vector<std::string> ids = dialed_ids_;
+  for (const MemberInfo& member : view.members) {
+    if (member.state != MemberState::kDead) continue;
+    std::string id = DiscoveryId(options_.cluster, member.name);
+    if (!absl::c_linear_search(ids, id)) ids.push_back(std::move(id));
+  }
+  if (ids.size() > kFollowedRowsMax) ids.resize(kFollowedRowsMax);
+  SOTTO_ASSIGN_OR_RETURN(const std::vector<DiscoveryRow> rows,
+                         table_.ReadByIds(ids, In(kCallDeadline)));
+  std::erase_if(unmet_rows_,
+                [&](const DiscoveryRow& row) { return absl::c_linear_search(ids, row.id); });
+  unmet_rows_.insert(unmet_rows_.begin(), rows.begin(), rows.end());
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryKeeper::ReadReplicaRows(const NodeView& view,
+                                                                           bool urgent) {
+  if (urgent || Clock::now() >= read_all_at_) {
+    SOTTO_ASSIGN_OR_RETURN(DiscoveryRows rows, table_.Read(In(kCallDeadline), /*any_age=*/true));
+    const bool is_large = rows.others.size() + rows.malformed >= kDiscoveryPageRows;
+    read_all_at_ = Clock::now() + (is_large ? kReadAllInterval : milliseconds(0));
+    unmet_rows_ = std::move(rows.others);
+  } else {
+    SOTTO_RETURN_IF_ERROR(RefreshUnmetRows(view));
+  }
   may_have_expired_rows_ = true;
   std::set<std::string> live;
   for (const MemberInfo& member : view.members) {
     if (IsLiving(member.state)) live.insert(DiscoveryId(options_.cluster, member.name));
   }
-  std::erase_if(rows.others, [&](const DiscoveryRow& row) { return live.contains(row.id); });
+  std::erase_if(unmet_rows_, [&](const DiscoveryRow& row) { return live.contains(row.id); });
   UnmetReplicas::Verdict verdict =
-      unmet_.Update(rows.others, Clock::now().time_since_epoch() / milliseconds(1), UnixMillis());
+      unmet_.Update(unmet_rows_, Clock::now().time_since_epoch() / milliseconds(1), UnixMillis());
+  node_->ExpectMembersFor(milliseconds(verdict.running_for_ms));
+  dialed_ids_.clear();
+  for (const DiscoveryRow& row : verdict.to_dial) dialed_ids_.push_back(row.id);
   const std::lock_guard lock(mutex_);
   unreachable_ = std::move(verdict.unreachable);
   return std::move(verdict.to_dial);
 }
 
 void DiscoveryKeeper::Look(const NodeView& view, bool urgent) {
-  int dials = urgent || options_.is_replica ? kUrgentJoins : 1;
   std::vector<DiscoveryRow> rows;
   const absl::Status status = WithTable([&]() -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, options_.is_replica ? ReadReplicaRows(view) : ReadRows(urgent));
+    SOTTO_ASSIGN_OR_RETURN(rows,
+                           options_.is_replica ? ReadReplicaRows(view, urgent) : ReadRows(urgent));
     return absl::OkStatus();
   });
   Note("read", status, &read_status_);
   if (!status.ok()) return;
-  std::vector<Endpoint> own = view.bound;
-  own.insert(own.end(), view.advertised.begin(), view.advertised.end());
   const auto choose = options_.is_replica ? CandidatesInOrder : JoinCandidates;
-  std::vector<std::string> candidates = choose(rows, own, AddressesOfLiving(view), random_);
+  std::vector<std::string> candidates =
+      choose(rows, OwnAddressesIn(view), AddressesOfLiving(view), random_);
   if (candidates.size() > kOfferedMax) candidates.resize(kOfferedMax);
-  for (const std::string& address : candidates) {
+  Dial(candidates, urgent || options_.is_replica ? kUrgentJoins : 1);
+}
+
+void DiscoveryKeeper::Dial(const std::vector<std::string>& addresses, int dials) {
+  for (const std::string& address : addresses) {
     if (dials == 0) return;
     if (node_->Knock(address) != KnockAnswer::kBegun) continue;
     options_.log({LogLevel::kInfo, "knocking", {{"address", address}}});

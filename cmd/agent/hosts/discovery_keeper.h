@@ -6,7 +6,10 @@
 // never met find each other so, and a table full of junk costs a failed dial now and then. Where a
 // living member is at home nobody dials.
 // Each look reads one page of the table. A node reads all rows once when it begins to miss members.
-// A replica reads all rows at each look, and dials those of running nodes (unmet_replicas.h).
+// A replica dials the rows of running nodes (unmet_replicas.h). It reads all rows while it misses
+// members, or if they fit into a page. Otherwise it does so every few minutes, and in between reads
+// only the rows of lost members and of the nodes that it is dialing.
+// A node that finds another address in its own row dials it, to detect a second node of its name.
 // Threads: Report and UnreachableReplicas from any; Stop by the owner.
 // Ownership: the node is borrowed until Stop.
 #ifndef SOTTO_CMD_AGENT_HOSTS_DISCOVERY_KEEPER_H_
@@ -65,7 +68,11 @@ class DiscoveryKeeper {
   void Write(const NodeView& view);
   void Look(const NodeView& view, bool urgent);
   absl::StatusOr<std::vector<DiscoveryRow>> ReadRows(bool urgent);
-  absl::StatusOr<std::vector<DiscoveryRow>> ReadReplicaRows(const NodeView& view);
+  absl::StatusOr<std::vector<DiscoveryRow>> ReadReplicaRows(const NodeView& view, bool urgent);
+  // Updates unmet_rows_ without a complete read.
+  absl::Status RefreshUnmetRows(const NodeView& view);
+  // Dials at most `dials` of the addresses.
+  void Dial(const std::vector<std::string>& addresses, int dials);
   // Runs `work`, once more where the table was missing and could be made.
   absl::Status WithTable(const std::function<absl::Status()>& work);
   void Note(std::string_view doing, const absl::Status& status, absl::Status* held);
@@ -84,6 +91,9 @@ class DiscoveryKeeper {
   // By the thread alone.
   std::mt19937_64 random_;
   UnmetReplicas unmet_{options_.interval.count()};
+  std::vector<DiscoveryRow> unmet_rows_;  // a replica's copy of the rows without a live member
+  std::vector<std::string> dialed_ids_;   // those of them that it last tried to dial
+  Clock::time_point read_all_at_;
   bool written_ = false;
   bool may_have_expired_rows_ = true;
   // The result of one complete read, while this node misses members.

@@ -1,14 +1,17 @@
 #include "cmd/agent/hosts/first_contacts.h"
 
 #include <algorithm>
+#include <chrono>
 #include <functional>
 #include <random>
+#include <thread>
 
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
 #include "cmd/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/node.h"
 #include "gossip/node/contacts.h"
 
 namespace sotto {
@@ -116,6 +119,17 @@ std::unique_ptr<PeerBook> OpenPeers(const AgentConfig& config, const LogSink& lo
           {"message", std::string(peers->recovered().message())}}});
   }
   return peers;
+}
+
+// It polls, because a callback of the program can delay the node's subscriptions.
+void AwaitFirstContacts(const AgentConfig& config, const Node& node) {
+  if (!IsReplica(config)) return;
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+  while (std::chrono::steady_clock::now() < deadline) {
+    const Standing standing = node.View()->standing;
+    if (standing.announced || standing.name_conflict) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
 }
 
 FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_number,

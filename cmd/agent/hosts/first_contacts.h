@@ -17,6 +17,8 @@
 
 namespace sotto {
 
+class Node;
+
 // Up to `count` peers to dial. Half are those seen last. The rest are random, so that the nodes of
 // a restarting cluster do not all dial the same few. Empty after `sotto leave`, unless
 // `rejoin_after_leave`.
@@ -32,6 +34,10 @@ std::vector<std::string> DropGonePeers(const std::set<std::string>& gone, PeerBo
 
 // Logs it if the file was damaged.
 std::unique_ptr<PeerBook> OpenPeers(const AgentConfig& config, const LogSink& log);
+
+// Gives a replica's first dials up to 2 s, because until they end it names itself as the leader.
+// A node with nothing to dial announces itself at once. Other nodes do not wait.
+void AwaitFirstContacts(const AgentConfig& config, const Node& node);
 
 struct FirstContacts {
   std::vector<std::string> join;   // for NodeOptions::join

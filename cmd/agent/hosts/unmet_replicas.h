@@ -19,7 +19,11 @@ class UnmetReplicas {
   struct Verdict {
     std::vector<DiscoveryRow> to_dial;     // new and fresh, or recently changed; in the given order
     std::vector<std::string> unreachable;  // the sorted addresses of rows that keep changing
+    // For this long, some row is under kRunningIntervals old, or has changed within that time.
+    int64_t running_for_ms = 0;
   };
+
+  static constexpr int kRunningIntervals = 3;
 
   // `interval_ms` is how often a running node refreshes its row.
   explicit UnmetReplicas(int64_t interval_ms) : interval_ms_(interval_ms) {}
@@ -32,6 +36,7 @@ class UnmetReplicas {
     int64_t last_ping_ms = 0;  // on the writer's clock
     int64_t changed_ms = 0;
     int64_t running_since_ms = 0;
+    bool has_changed = false;  // otherwise changed_ms is the time of the first read
   };
 
   int64_t interval_ms_;

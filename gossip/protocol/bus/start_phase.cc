@@ -23,7 +23,8 @@ const TopicLog* StartPhase::TakeBacklogFor(Instant now, const std::string& membe
 }
 
 bool StartPhase::IsFull(Instant now, Duration round_trip) const {
-  return backlog_ && backlog_->bytes() >= limits_.queue_bytes &&
+  return join_state_ != JoinState::kHinted && backlog_ &&
+         backlog_->bytes() >= limits_.queue_bytes &&
          now < backlog_->waiting_since() + kBacklogBlocksFor.At(round_trip);
 }
 

@@ -22,6 +22,7 @@ enum class JoinState : uint8_t {
   kSearching,  // the node expects other members, and does not have their list yet
   kAlone,      // it expects none, but former peers may still dial it
   kJoined,
+  kHinted,  // it has met nobody, but others seem to run; the backlog then blocks no publisher
 };
 
 class StartPhase {

@@ -63,10 +63,14 @@ bool LocalMember::MayHaveConflict() const {
          !ShareAddress(claims.addresses, self_.identity.addresses);
 }
 
-void LocalMember::CheckNameConflict(const Source& peer) {
-  if (!self_.announced && peer.name == self_.name() && peer.boot_id != self_.identity.boot_id) {
-    FallSilent("another process is using this node's name");
-  }
+// Two announced processes with one name normally learn of each other by gossip. If they are alone,
+// their shared discovery row makes each dial the other, and the lower boot id keeps the name.
+// A seed address proves less, because the process there may have given up the name already.
+void LocalMember::CheckNameConflict(const Source& peer, bool is_hint) {
+  if (peer.name != self_.name() || peer.boot_id == self_.identity.boot_id) return;
+  const bool loses_tie = is_hint && members_.living().empty() && !self_.leaving && !self_.left &&
+                         peer.boot_id < self_.identity.boot_id;
+  if (!self_.announced || loses_tie) FallSilent("another process is using this node's name");
 }
 
 void LocalMember::OnConflictCheckFinished(const Source* reached) {

@@ -43,8 +43,9 @@ class LocalMember {
   void Start();
   // Signs the first Alive once the contacts have answered and no other process uses this name.
   void TryAnnounce();
-  // A sync reached `peer`. If it has this node's name, it was there first and keeps the name.
-  void CheckNameConflict(const Source& peer);
+  // A sync reached `peer`, at a one-time address if `is_hint`. A peer with this node's name keeps
+  // the name if it was there first.
+  void CheckNameConflict(const Source& peer, bool is_hint);
   // `reached` is the process that answered the kTwin sync, or null.
   void OnConflictCheckFinished(const Source* reached);
   void OnBootPersisted(uint32_t boot_number);

@@ -27,6 +27,8 @@ class ContactDialer {
   void Add(uint32_t index);
   // Dials the contact once. False if this node is silent or leaving.
   bool AddOnce(uint32_t index);
+  // Whether AddOnce added this contact. Its dial must still be open.
+  bool IsOnce(uint32_t index) const { return contacts_.at(index).once; }
   bool empty() const { return contacts_.empty(); }
   // No contact has answered yet, and some first dial is still open and has not stalled.
   bool AwaitsFirstAnswer() const { return !first_round_.empty() && !join_.has_contact_answered(); }

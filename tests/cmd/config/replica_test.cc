@@ -158,5 +158,20 @@ TEST_F(ReplicaTest, AnExpiringCaPointsToTheGuide) {
   EXPECT_FALSE(std::filesystem::exists(dir_.File("scratch")));
 }
 
+TEST_F(ReplicaTest, LocalhostGetsAUniqueNameThatTheDirectoryKeeps) {
+  Config config = LoadWith().config;
+  EXPECT_EQ(DefaultReplicaName(config, "-1"), "pod-1");
+  config.node.name = "localhost";
+  EXPECT_EQ(DefaultReplicaName(config, "-1"), "localhost-1");
+  EXPECT_NE(NewNameSuffix(), NewNameSuffix());
+  EXPECT_FALSE(std::filesystem::exists(config.node.state_dir));
+  for (const std::string stored : {"localhost", "localhost-1"}) {
+    config.node.state_dir = dir_.File(stored);
+    SOTTO_ASSERT_OK(NodeState::Open(config.node.state_dir, "shop", stored).value()->Bump());
+    EXPECT_EQ(DefaultReplicaName(config, "-2"), stored);
+    EXPECT_EQ(DefaultReplicaName(config, ""), stored);
+  }
+}
+
 }  // namespace
 }  // namespace sotto

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
+#include <future>
 #include <memory>
 #include <random>
 #include <string>
@@ -10,6 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/paused_loop_internal.h"
+#include "gossip/base/clock.h"
 #include "gossip/node/contacts.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -80,13 +84,26 @@ class DiscoveryKeeperTest : public NodeTest {
   }
 
   std::unique_ptr<DiscoveryKeeper> Keep(Node& node, const std::string& name,
-                                        milliseconds interval = milliseconds(1'000)) {
+                                        milliseconds interval = milliseconds(1'000),
+                                        bool is_replica = false) {
     DiscoveryKeeper::Options options;
     options.cluster = kCluster;
     options.node = name;
     options.interval = interval;
+    options.is_replica = is_replica;
     options.log = [](const LogRecord&) {};
     return std::make_unique<DiscoveryKeeper>(std::move(options), database_, &node);
+  }
+
+  std::unique_ptr<DiscoveryKeeper> KeepReplica(Node& node, const std::string& name) {
+    return Keep(node, name, milliseconds(200), /*is_replica=*/true);
+  }
+
+  // Writes the row of a node whose clock is ahead by `skew_ms`.
+  void WriteRow(const std::string& name, const std::string& address, int64_t skew_ms) {
+    const absl::StatusOr<HostPort> at = SplitHostPort(address);
+    DiscoveryTable table(database_, kCluster, name, [skew_ms] { return UnixMillis() + skew_ms; });
+    SOTTO_EXPECT_OK(table.Register(at->host, at->port, Soon()));
   }
 
   // As another node sees it.
@@ -209,6 +226,100 @@ TEST_F(DiscoveryKeeperTest, WhoHasLeftIsNotWrittenAnew) {
   ASSERT_TRUE(a->Leave(seconds(5)).ok());
   Run("DELETE FROM ClusterDiscovery");
   EXPECT_FALSE(Eventually([&] { return !Rows().empty(); }, milliseconds(2'500)));
+}
+
+TEST_F(DiscoveryKeeperTest, OfThreeLoneNodesWithOneNameExactlyOneKeepsIt) {
+  std::vector<std::unique_ptr<Node>> nodes;
+  std::vector<std::unique_ptr<DiscoveryKeeper>> keepers;
+  for (int i = 0; i < 3; ++i) {
+    nodes.push_back(Start(Options("a")));
+    keepers.push_back(Keep(*nodes.back(), "a", milliseconds(200)));
+  }
+  const auto conflicts = [&] {
+    int count = 0;
+    for (const auto& node : nodes) count += node->View()->standing.name_conflict ? 1 : 0;
+    return count;
+  };
+  ASSERT_TRUE(Eventually([&] { return conflicts() >= 2; }));
+  EXPECT_FALSE(Eventually([&] { return conflicts() == 3; }, milliseconds(1'000)));
+}
+
+TEST_F(DiscoveryKeeperTest, ASeedWithTheSameNameSilencesNoRunningNode) {
+  auto one = Start(Options("a")), two = Start(Options("a"));
+  for (Node* node : {one.get(), two.get()}) {
+    ASSERT_TRUE(Eventually([&] { return node->View()->standing.announced; }));
+  }
+  one->Join({Address(*two)}, seconds(20)).IgnoreError();
+  two->Join({Address(*one)}, seconds(20)).IgnoreError();
+  EXPECT_FALSE(one->View()->standing.name_conflict || two->View()->standing.name_conflict);
+}
+
+TEST_F(DiscoveryKeeperTest, ANodeThatChangedItsAddressKeepsItsName) {
+  auto a = Start(Options("a"));
+  const std::string former = Address(*Start(Options("a")));
+  WriteRow("a", former, 0);
+  const auto keeper = Keep(*a, "a");
+  ASSERT_TRUE(Eventually([&] { return a->Stats().syncs_failed == 1; }));
+  EXPECT_FALSE(a->View()->standing.name_conflict);
+  EXPECT_EQ(Rows().at(0).address(), Address(*a));
+}
+
+TEST_F(DiscoveryKeeperTest, FlushFailsWhileARunningReplicaIsUnmet) {
+  auto a = Start(Options("a"));
+  const std::string closed = Address(*Start(Options("b")));
+  const auto keeper = KeepReplica(*a, "a");
+  ASSERT_TRUE(Eventually([&] { return a->State()->ready(); }));
+  SOTTO_ASSERT_OK(a->topics().Publish("t", "1", {}));
+  SOTTO_EXPECT_OK(a->topics().Flush(seconds(20)));
+  EXPECT_TRUE(Eventually([&] {
+    WriteRow("b", closed, -4 * kDiscoveryStaleMs);
+    return ErrorCode(a->topics().Flush(milliseconds(50))) == codes::kMessageTimeout;
+  }));
+  SOTTO_EXPECT_OK(a->topics().Flush(seconds(20)));  // the row has stopped changing
+}
+
+TEST_F(DiscoveryKeeperTest, FlushDeliversToAReplicaThatIsMetLate) {
+  auto b = Start(Options("b"));
+  std::atomic<int> received{0};
+  const auto subscription = b->topics().Subscribe(
+      "t", [&](const TopicItem& item) { received += item.payload == "1" ? 1 : 0; });
+  // The node must expect members before its state is ready, so its loop starts later.
+  PausedLoop loop("test");
+  NodeOptions options = Options("a");
+  options.io = &loop.io();
+  auto a = Start(std::move(options));
+  a->ExpectMembersFor(seconds(600));
+  loop.Release();
+  ASSERT_TRUE(Eventually([&] { return a->State()->ready(); }));
+  SOTTO_EXPECT_OK(a->topics().Flush({}));  // nothing was published
+  SOTTO_ASSERT_OK(a->topics().Publish("t", "1", {}));
+  EXPECT_THAT(a->topics().Flush(milliseconds(50)), HasCode("MESSAGE_TIMEOUT"));
+  auto flushed = std::async(std::launch::async, [&] { return a->topics().Flush(seconds(30)); });
+  EXPECT_EQ(a->Knock(Address(*b)), KnockAnswer::kBegun);
+  SOTTO_EXPECT_OK(flushed.get());
+  EXPECT_TRUE(Eventually([&] { return received == 1; }));
+}
+
+TEST_F(DiscoveryKeeperTest, AReplicaReadsALargeTableOnlyWhileItMissesMembers) {
+  Run("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 500) "
+      "INSERT INTO ClusterDiscovery (Id, Type, ClusterName, Hostname, GossipPort, LastPingAt) "
+      "SELECT 'old' || i, 'sotto', 'unit', '127.0.0.1', 1, "
+      "(strftime('%s', 'now') - 86400) * 1000 FROM n");
+  auto a = Start(Options("a")), b = Start(Options("b")), c = Start(Options("c"));
+  const auto keeper = KeepReplica(*a, "a");
+  ASSERT_TRUE(Eventually([&] {
+    WriteRow("b", Address(*b), -4 * kDiscoveryStaleMs);
+    return Alive(*a) == 2;
+  }));
+  // Two refreshes enclose a look that began with company.
+  for (int i = 0; i < 2; ++i) {
+    const int64_t now_ms = UnixMillis();
+    ASSERT_TRUE(Eventually([&] { return Rows().at(0).last_ping_ms > now_ms; }));
+  }
+  WriteRow("c", Address(*c), 0);
+  EXPECT_FALSE(Eventually([&] { return Alive(*c) > 1; }, milliseconds(1'000)));
+  SOTTO_ASSERT_OK(b->Leave(seconds(20)));
+  EXPECT_TRUE(Eventually([&] { return Alive(*c) > 1; }));
 }
 
 }  // namespace

@@ -56,5 +56,21 @@ TEST_F(UnmetReplicasTest, ARowFromAWrongClockIsDialedOnceItChanges) {
   EXPECT_EQ(Read(1, true).to_dial.size(), 1U);
 }
 
+TEST_F(UnmetReplicasTest, ARowCountsAsRunningForThreeIntervals) {
+  const auto running_for_ms = [&](int64_t last_ping_ms) {
+    row_.last_ping_ms = last_ping_ms;
+    return UnmetReplicas(kIntervalMs).Update({row_}, now_ms_, /*unix_ms=*/100'000).running_for_ms;
+  };
+  EXPECT_EQ(running_for_ms(96'000), 11'000);
+  EXPECT_EQ(running_for_ms(104'000), 15'000);
+  EXPECT_EQ(running_for_ms(85'000), 0);
+  EXPECT_EQ(running_for_ms(900'000), 0);
+
+  EXPECT_EQ(Read(1, false).running_for_ms, 0) << "its clock may be wrong";
+  EXPECT_EQ(Read(1, true).running_for_ms, 15'000);
+  EXPECT_EQ(Read(2, false).running_for_ms, 5'000);
+  EXPECT_EQ(Read(1, false).running_for_ms, 0);
+}
+
 }  // namespace
 }  // namespace sotto
