@@ -2,13 +2,26 @@
 
 #include <unistd.h>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "cmd/codes/codes.h"
 #include "cmd/config/address.h"
 #include "cmd/config/service_user.h"
+#include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
+namespace {
+
+constexpr char kRealFixPayload[] = "sotto/fix";
+
+const CodeInfo* PageToAdviseFrom(const absl::Status& error) {
+  return error.ok() || HasOwnAdvice(error) ? nullptr : FindCode(ErrorCode(error));
+}
+
+}  // namespace
 
 RealValues RealValuesOf(const Config& config) {
   RealValues values;
@@ -36,6 +49,24 @@ RealValues RealValuesOf(const Config& config) {
 
 std::string Advise(std::string_view fix, const RealValues& values) {
   return absl::StrReplaceAll(absl::string_view(fix.data(), fix.size()), values);
+}
+
+std::string AdviceText(const absl::Status& error, const RealValues& values) {
+  const std::string code = ErrorCode(error);
+  std::string text = absl::StrCat("error", code.empty() ? "" : " ", code, ": ", error.message());
+  const CodeInfo* page = PageToAdviseFrom(error);
+  if (page == nullptr) return text;
+  const auto stored = error.GetPayload(kRealFixPayload);
+  return absl::StrCat(text, "\n  why     ", std::string(page->why), "\n  do      ",
+                      stored ? std::string(*stored) : Advise(page->fix, values));
+}
+
+absl::Status WithRealValues(absl::Status error, const RealValues& values) {
+  const CodeInfo* page = PageToAdviseFrom(error);
+  if (page == nullptr) return error;
+  const std::string fix = Advise(page->fix, values);
+  if (fix != page->fix) error.SetPayload(kRealFixPayload, absl::Cord(fix));
+  return error;
 }
 
 }  // namespace sotto

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "cmd/config/config.h"
 
 namespace sotto {
@@ -17,6 +18,11 @@ RealValues RealValuesOf(const Config& config);
 
 // The fix of a page (CodeInfo::fix), to be pasted on this machine.
 std::string Advise(std::string_view fix, const RealValues& values);
+
+// The error's code and message, and then the cause and the fix from its page.
+std::string AdviceText(const absl::Status& error, const RealValues& values = {});
+// Stores the fix for this node in the error, for an AdviceText that has no values.
+absl::Status WithRealValues(absl::Status error, const RealValues& values);
 
 }  // namespace sotto
 

@@ -1,14 +1,25 @@
 #include "cmd/server/server.h"
 
+#include <thread>
 #include <utility>
 
+#include "cmd/agent/hosts/first_contacts.h"
+#include "cmd/server/advice.h"
+#include "cmd/server/log/stderr_sink.h"
 #include "cmd/server/server_core.h"
 #include "cmd/server/server_host.h"
 #include "crypto/openssl_check.h"
+#include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
+
+LogSink StderrLog() { return StderrSink(); }
+
+std::string DescribeWithAdvice(const absl::Status& status) {
+  return status.ok() ? "" : AdviceText(status);
+}
 
 Server::Server(std::unique_ptr<ServerCore> core) : core_(std::move(core)) {}
 
@@ -19,12 +30,19 @@ Server::~Server() {
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
   SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
-  return Start(std::move(options), std::move(host));
+  const Config config = host.loaded.config;
+  auto server = Start(std::move(options), std::move(host));
+  if (!server.ok()) return WithRealValues(server.status(), RealValuesOf(config));
+  AwaitFirstContacts(config, (*server)->agent().node());
+  return server;
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options, ServerHost host) {
   auto core = std::make_unique<ServerCore>(std::move(options), std::move(host));
-  SOTTO_RETURN_IF_ERROR(core->Start());
+  if (const absl::Status status = core->Start(); !status.ok()) {
+    core->stop_wait().ResendAtEnd();
+    return status;
+  }
   return std::unique_ptr<Server>(new Server(std::move(core)));
 }
 
@@ -37,6 +55,36 @@ std::string Server::Metrics() const { return core_->fork().InChild() ? "" : core
 absl::Status Server::Reload() {
   SOTTO_RETURN_IF_ERROR(core_->fork().Check());
   return core_->backend().Reload().status();
+}
+
+absl::Status Server::Ready() const {
+  SOTTO_RETURN_IF_ERROR(core_->fork().Check());
+  return core_->Ready();
+}
+
+// It polls, because readiness depends on findings that have no event.
+absl::Status Server::WaitReady(std::chrono::milliseconds timeout) const {
+  SOTTO_RETURN_IF_ERROR(core_->fork().Check());
+  const Node& node = core_->agent().node();
+  const auto start = std::chrono::steady_clock::now();
+  while (true) {
+    const Standing standing = node.View()->standing;
+    absl::Status status = core_->Ready();
+    if (standing.leaving || standing.left || standing.name_conflict) return status;
+    if (status.ok()) status = node.State()->CheckReady();
+    if (status.ok()) return status;
+    const auto waited = std::chrono::steady_clock::now() - start;
+    if (std::chrono::floor<std::chrono::milliseconds>(waited) >= timeout) {
+      return CodedError(absl::StatusCode::kDeadlineExceeded, ErrorCode(status),
+                        std::string(status.message()));
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+}
+
+bool Server::WaitForStop(std::chrono::milliseconds timeout) {
+  if (core_->fork().InChild()) return true;
+  return core_->stop_wait().Wait(timeout, [this] { Reload().IgnoreError(); });  // logged
 }
 
 absl::Status Server::Leave(std::chrono::milliseconds timeout) {

@@ -2,10 +2,10 @@
 // API, health, metrics, handlers and service checks. sottod is a program around this class.
 //
 //   auto server = sotto::Server::Start({.config_file = "/var/lib/app/sotto/sottod.toml"});
-//   if (!server.ok()) return Fail(sotto::Describe(server.status()));
+//   if (!server.ok()) return Fail(sotto::DescribeWithAdvice(server.status()));
 //   sotto::Cluster& cluster = (*server)->agent().cluster();
 //
-// The server installs no signal handler, changes no limit, and prints nothing.
+// The server changes no limit. By default, it installs no signal handler and prints nothing.
 // Threads: every method may be called from any thread. Callbacks must use their Agent argument
 // instead, because they also run during Start and the destructor.
 // Ownership: the destructor cancels waiting commands and joins the server's threads, so do not
@@ -29,6 +29,16 @@ namespace sotto {
 
 class ServerCore;
 struct ServerHost;
+
+// A sink for ServerOptions::log that writes to standard error from its own thread. If nobody reads
+// there, it drops lines and later logs their number. A server with this sink logs as sottod does,
+// so log.format applies, and log.file replaces standard error.
+// An Agent or a Node can use it too. It then has the same rate limits, and omits debug records.
+LogSink StderrLog();
+
+// An error as sottod prints it: the code and the message, then the cause and what to do.
+// It has up to three parts on separate lines, and no final line break. Empty for OK.
+std::string DescribeWithAdvice(const absl::Status& status);
 
 // Most programs set only `config_file`. Callbacks must not throw.
 struct ServerOptions {
@@ -55,6 +65,9 @@ struct ServerOptions {
   LogSink log{};
   // As in AgentOptions. `tags` and `services` start empty, and take the program's own.
   std::function<void(NodeOptions&)> configure_node{};
+  // Start installs the handlers of WaitForStop before the node joins, so that no signal is missed.
+  // If Start fails, it restores the previous handlers, and sends a caught stop signal again.
+  bool handle_signals = false;
 };
 
 class Server {
@@ -62,6 +75,7 @@ class Server {
   // Blocks on the disk and the database. For a bad configuration, the status has the code of the
   // first error and the text that sottod prints. Also ADMIN_SOCKET_IN_USE, and the codes of
   // Agent::Start. After a failure, the same call can be repeated.
+  // A replica also waits up to 2 s for its first dials, so that it knows the leader.
   static absl::StatusOr<std::unique_ptr<Server>> Start(ServerOptions options);
   ~Server();
   Server(const Server&) = delete;
@@ -76,6 +90,19 @@ class Server {
   std::string Metrics() const;
   // Applies the configuration file as `sotto reload` does. After an error nothing has changed.
   absl::Status Reload();
+
+  // The answer of /readyz: OK, or UNAVAILABLE NODE_NOT_READY with the reason.
+  absl::Status Ready() const;
+  // Waits until Ready() is OK and State()->ready() holds. DEADLINE_EXCEEDED with NODE_NOT_READY or
+  // STATE_NOT_READY. A node that has left or lost its name gets the error of Ready() at once.
+  absl::Status WaitReady(std::chrono::milliseconds timeout) const;
+
+  // Waits for SIGTERM, SIGINT or `sotto leave`, and calls Reload for SIGHUP. It returns false if
+  // `timeout` passes first. After true, stop your own work, and call Leave. Later calls, and calls
+  // in a forked child, return true at once.
+  // Without `handle_signals`, the first call installs the signal handlers. They replace the
+  // program's own until the destructor runs. Only the first SIGINT is caught.
+  bool WaitForStop(std::chrono::milliseconds timeout = std::chrono::milliseconds::max());
 
   // Call one of these two before the destructor. Both refuse further publishers on the admin API,
   // flush the topics, and give virtual addresses time to move.

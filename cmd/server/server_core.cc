@@ -51,6 +51,7 @@ ServerCore::~ServerCore() {
 }
 
 absl::Status ServerCore::Start() {
+  if (options_.handle_signals) stop_wait_.CatchSignals();
   SOTTO_RETURN_IF_ERROR(StartAgent());
   BeginServices();
   process_.AfterAgentStart(*agent_);
@@ -191,6 +192,7 @@ void ServerCore::StartApi() {
   NodeBackend::Hooks hooks;
   hooks.on_left = [this] {
     if (options_.on_left) boost::asio::post(io_, options_.on_left);
+    boost::asio::post(io_, [this] { stop_wait_.RequestStop(); });
   };
   hooks.before_reload = [this] { sockets_.RestoreGroups(*log_); };
   hooks.is_embedded = host_.process == nullptr;
@@ -236,6 +238,15 @@ void ServerCore::LogReady() {
 
 std::string ServerCore::Metrics() const {
   return MetricsText(backend_->Snapshot(), api_->watch_clients());
+}
+
+absl::Status ServerCore::Ready() const {
+  const DaemonSnapshot snapshot = backend_->Snapshot();
+  for (const HealthCheck& check : CheckReadiness(snapshot, FindHealthNotes(snapshot))) {
+    if (check.ok) continue;
+    return CodedError(absl::StatusCode::kUnavailable, codes::kNodeNotReady, check.reason);
+  }
+  return absl::OkStatus();
 }
 
 // The admin API keeps running meanwhile, so that lock holders can renew.

@@ -23,6 +23,7 @@
 #include "cmd/server/server_host.h"
 #include "cmd/server/server_sockets.h"
 #include "cmd/server/services/service_registry.h"
+#include "cmd/server/stop_wait.h"
 #include "gossip/base/fork_watch.h"
 
 namespace sotto {
@@ -46,9 +47,11 @@ class ServerCore {
   const ForkGuard& fork() const { return fork_; }
   Agent& agent() { return *agent_; }
   AdminBackend& backend() { return *backend_; }
+  StopWait& stop_wait() { return stop_wait_; }
 
   // As in Server.
   std::string Metrics() const;
+  absl::Status Ready() const;
   absl::Status Leave(std::chrono::milliseconds timeout);
   absl::Status PrepareRestart(std::chrono::milliseconds timeout);
   // Refuses further publishers, and returns whether PrepareRestart has nothing to wait for.
@@ -74,6 +77,7 @@ class ServerCore {
   void Tick();
 
   const ForkGuard fork_;
+  StopWait stop_wait_;
   const ServerOptions options_;
   const ServerHost host_;
   const Config& config_ = host_.loaded.config;

@@ -10,6 +10,8 @@
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/replica_settings.h"
+#include "cmd/server/advice.h"
+#include "cmd/server/log/stderr_sink.h"
 #include "cmd/server/start_checks.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -19,7 +21,7 @@ namespace sotto {
 namespace {
 
 absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
-  ConfigSources sources{options.config_file, SottoEnvironment(), {}};
+  ConfigSources sources{options.config_file, SottoEnvironment(), {}, NewNameSuffix()};
   for (const std::string& text : options.overrides) {
     SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
   }
@@ -53,12 +55,15 @@ absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options) {
   SOTTO_ASSIGN_OR_RETURN(host.sources, SourcesOf(options));
   host.loaded = LoadNodeConfig(host.sources);
   const Config& config = host.loaded.config;
-  if (host.loaded.ok()) SOTTO_RETURN_IF_ERROR(PrepareIdentity(config));
+  if (host.loaded.ok()) {
+    SOTTO_RETURN_IF_ERROR(WithRealValues(PrepareIdentity(config), RealValuesOf(config)));
+  }
   const std::vector<ConfigFinding> findings = CheckStart(host.loaded, /*check_only=*/false);
   SOTTO_RETURN_IF_ERROR(StatusOfFindings(findings));
   DaemonLog::Options log;
-  log.sink = options.log;
-  log.may_use_stderr = false;
+  // The log then writes by itself, as in sottod, so that log.format and log.file apply.
+  log.may_use_stderr = options.log.target<StderrSink>() != nullptr;
+  if (!log.may_use_stderr) log.sink = options.log;
   SOTTO_ASSIGN_OR_RETURN(host.log, OpenServerLog(config, findings, std::move(log)));
   if (!config.dns.bind.empty()) host.start_notes.push_back(UnservedNote("dns.bind"));
   if (!config.consul.bind.empty()) host.start_notes.push_back(UnservedNote("consul.bind"));

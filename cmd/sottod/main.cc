@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/codes/codes.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
+#include "cmd/config/replica_settings.h"
 #include "cmd/journal.h"
 #include "cmd/server/advice.h"
 #include "cmd/server/log/log.h"
@@ -26,7 +26,6 @@
 #include "cmd/sottod/startup.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -40,17 +39,6 @@ void Say(std::string text, LogLevel level = LogLevel::kError,
   Outbox out(LinesTo(STDERR_FILENO, /*owns=*/false), {.bytes_max = text.size(), .loss_text = {}});
   out.Put(std::move(text));
   out.Flush(patience);
-}
-
-// The form of every error that a person reads first: what, why, what to do.
-std::string ErrorText(const absl::Status& error, const RealValues& values = {}) {
-  const std::string code = ErrorCode(error);
-  std::string text = absl::StrCat("error ", code, ": ", error.message());
-  if (const CodeInfo* info = FindCode(code); info != nullptr && !HasOwnAdvice(error)) {
-    absl::StrAppend(&text, "\n  why     ", std::string(info->why), "\n  do      ",
-                    Advise(info->fix, values));
-  }
-  return text;
 }
 
 // Nobody has said anything about this node.
@@ -77,7 +65,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   const absl::Status prepared =
       loaded.ok() && !flags.check ? PrepareIdentity(loaded.config) : absl::OkStatus();
   if (!prepared.ok()) {
-    Say(ErrorText(prepared, RealValuesOf(loaded.config)));
+    Say(AdviceText(prepared, RealValuesOf(loaded.config)));
     return ExitCodeOf(prepared);
   }
   const std::vector<ConfigFinding> findings = CheckStart(loaded, flags.check);
@@ -93,7 +81,7 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
   }
   const auto log = OpenServerLog(loaded.config, findings, {});
   if (!log.ok()) {
-    Say(ErrorText(log.status(), RealValuesOf(loaded.config)));
+    Say(AdviceText(log.status(), RealValuesOf(loaded.config)));
     return ExitCodeOf(log.status());
   }
   return RunDaemon(sources, loaded, *log, secrets_locked, flags.accept_rollback, restart);
@@ -121,9 +109,10 @@ int Main(int argc, char** argv) {
   ConfigSources sources;
   sources.path = flags.config;
   sources.env = SottoEnvironment();
+  if (!flags.check) sources.name_suffix = NewNameSuffix();
   for (const std::string& text : flags.set) {
     if (const absl::Status status = ParseOverride(text, &sources); !status.ok()) {
-      Say(ErrorText(WithContext(status, absl::StrCat("--set ", text))));
+      Say(AdviceText(WithContext(status, absl::StrCat("--set ", text))));
       return kExitUsage;
     }
   }
@@ -133,8 +122,8 @@ int Main(int argc, char** argv) {
   if (exit != kExitTryAgain || !(restart.is_prepared() || restart.was_restarted())) return exit;
   if (!restart.is_prepared()) std::this_thread::sleep_for(kRetryPause);
   restart.Exec();
-  Say(ErrorText(CodedError(absl::StatusCode::kInternal, codes::kStartFailed,
-                           "sottod cannot execute its own program to use the new address")));
+  Say(AdviceText(CodedError(absl::StatusCode::kInternal, codes::kStartFailed,
+                            "sottod cannot execute its own program to use the new address")));
   return exit;
 }
 

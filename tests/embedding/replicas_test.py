@@ -1,6 +1,7 @@
 """Identical replicas form a cluster from PostgreSQL and a mounted CA, as an ordinary user.
 
 Each replica has its own network namespace. The even ones run sottod, and the odd ones catalogd.
+Some tests run the README's daemon instead.
 """
 
 import base64
@@ -9,17 +10,21 @@ import json
 import os
 import pathlib
 import shutil
+import signal
+import time
 import unittest
 
 from embedded_cluster import EXAMPLE
 from host_network import HostNetwork
 from local_cluster import BUILT, Cluster, Host, skip_without_root, temporary_directory
 from postgres import Postgres
+from source_tree import BIN
 from waiting import wait_for
 
 USER = 65534
 AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--pdeathsig=keep"]
 DATABASE_HOST = 6
+README_DAEMON = BIN.parent / "tests/examples/app"
 SHORT_TIMERS = {"SOTTO_DISCOVERY__INTERVAL": "1s", "SOTTO_STORE__POLL": "1s",
                 "SOTTO_GOSSIP__KEEP_DEAD": "3s", "SOTTO_GOSSIP__KEEP_LEFT": "3s"}
 
@@ -83,6 +88,23 @@ class ReplicasTest(unittest.TestCase):
             argv = ["./catalogd", "", f"p{pod}"] if pod % 2 else ["./sottod"]
             self.pods.spawn(f"p{pod}", [*host.prefix, *argv], host.environment, cwd=self.root)
 
+    def launch_readme_daemon(self, pod, *wrapper, **options):
+        """Its output goes to pN.out. An empty variable in self.timers is left out."""
+        if not (self.root / "app").exists():
+            shutil.copy(README_DAEMON, self.root)
+        host = self.host(pod)
+        self.pods.place(f"p{pod}", host)
+        variables = {name: value for name, value in host.environment.items() if value}
+        argv = self.network.command(pod, [*wrapper, *AS_USER, "./app"])
+        with open(self.root / f"p{pod}.out", "w") as output:
+            self.pods.spawn(f"p{pod}", argv, variables, cwd=self.root, stdout=output, **options)
+
+    def ticks(self, receiver, sender):
+        """The numbers that the README's daemon got from a sender, with None for each gap."""
+        lines = (self.root / f"p{receiver}.out").read_text().split("\n")[:-1]
+        return [None if tick == "gap" else int(tick)
+                for name, tick in (line.split(" ") for line in lines) if name in ("", f"p{sender}")]
+
     def attempt(self, pod, *argv):
         host = self.host(pod)
         return self.pods.execute([*host.prefix, *argv], host.environment)
@@ -119,6 +141,95 @@ class ReplicasTest(unittest.TestCase):
         self.assertIn("is a replica", self.sotto(0, "lock", "voters", "set", "p0"))
         for command in "issuer add --ca-dir .", "ca rotate --compromised --yes", "evict p1 --yes":
             self.assertIn("docs/replicas.md", self.attempt(0, "./sotto", *command.split()).stderr)
+
+    def test_the_readmes_daemon_survives_a_rolling_deploy_and_two_rotations(self):
+        def start(pod, *others):
+            self.launch_readme_daemon(pod)
+            self.meet(pod, *others)
+            wait_for(f"p{pod} publishes", lambda: any(self.ticks(pod, pod)))
+
+        def stop(pod, *others):
+            self.assertEqual(self.pods.stop(f"p{pod}"), 0, self.pods.log_tails())
+            last = self.ticks(pod, pod)[-1]
+            for other in others:
+                wait_for(f"p{other} has the last message of p{pod}, or a gap",
+                         lambda: self.ticks(other, pod)[-1:] in ([last], [None]))
+
+        self.timers = {}
+        keys = {self.key}
+        for pod in range(3):
+            start(pod, *range(pod))
+        for old in range(3):
+            start(old + 3, old, old + 1, old + 2)
+            if old < 2:
+                self.sotto(old + 1, "keys", "rotate", *(["--now", "--yes"] if old else []))
+                keys.add(self.stored_key())
+            stop(old, old + 1, old + 2, old + 3)
+        self.assertEqual(len(keys), 3)
+        self.sotto(3, "keys", "verify")
+        self.sotto(3, "wait", "--healthy")
+        for pod in 3, 4, 5:
+            stop(pod, *range(pod + 1, 6))
+
+        for receiver in range(6):
+            log = self.pods.log(f"p{receiver}")
+            self.assertIn('"member_joined"', log)
+            self.assertNotIn('"member_died"', log)
+            for sender in range(max(receiver - 3, 0), min(receiver + 4, 6)):
+                # A receiver that ran first must get the sender's messages from the first one on.
+                ticks = [0 if receiver <= sender else None, *self.ticks(receiver, sender)]
+                for before, tick in zip(ticks, ticks[1:]):
+                    self.assertTrue(None in (before, tick) or tick == before + 1,
+                                    f"p{receiver} got {ticks} from p{sender}")
+
+    def test_the_readmes_daemon_leaves_as_pid_1_with_a_full_stderr(self):
+        reader, writer = os.pipe2(os.O_NONBLOCK)
+        self.addCleanup(os.close, reader)
+        self.addCleanup(os.close, writer)
+        os.write(writer, bytes(1 << 20))
+        os.set_blocking(writer, True)
+        self.launch(0)
+        self.launch_readme_daemon(1, "unshare", "--pid", "--kill-child", stderr=writer)
+        self.meet(0, 1)
+        parent = self.pods.pid("p1")
+        daemon = int(pathlib.Path(f"/proc/{parent}/task/{parent}/children").read_text())
+        os.kill(daemon, signal.SIGHUP)
+        self.sotto(1, "keys", "rotate")
+        os.kill(daemon, signal.SIGTERM)
+        self.assertEqual(self.pods.processes["p1"].wait(60), 0)
+        wait_for("p1 has left", lambda: '"member_left"' in self.pods.log("p0"))
+
+    def test_replicas_named_localhost_get_unique_names_and_keep_them(self):
+        def launch(pod):
+            self.launch_readme_daemon(pod, "unshare", "--uts", "sh", "-c",
+                                      'hostname localhost && exec "$@"', "sh")
+
+        self.timers = {"SOTTO_NODE__NAME": ""}
+        launch(0)
+        launch(1)
+        wait_for("they meet", lambda: len(self.pods.alive("p0")) == 2, details=self.pods.log_tails)
+        names = self.pods.alive("p0")
+        self.pods.stop("p1")
+        launch(1)
+        wait_for("p1 returns", lambda: self.pods.alive("p1") == names, details=self.pods.log_tails)
+
+    def test_rotate_now_does_not_await_a_replica_that_has_left(self):
+        self.launch(0, 1)
+        self.meet(0, 1)
+        host = self.host(0)
+        changes = self.pods.log("p1").count("keys_changed")
+        command = self.pods.spawn(
+            "rotate", [*host.prefix, "./sotto", "keys", "rotate", "--now", "--yes"],
+            host.environment, cwd=self.root)
+        # The pause makes p1 miss the order, which follows the switch after half a second.
+        wait_for("p1 switches", lambda: self.pods.log("p1").count("keys_changed") >= changes + 2,
+                 interval_s=0.01)
+        time.sleep(0.25)
+        self.pods.send_signal("p1", signal.SIGSTOP)
+        wait_for("the order", lambda: "leaked_keys_destroyed" in self.pods.log("p0"))
+        self.pods.send_signal("p1", signal.SIGTERM)
+        self.pods.send_signal("p1", signal.SIGCONT)
+        self.assertEqual(command.wait(120), 0, self.pods.log("rotate"))
 
     def test_no_file_or_memory_keeps_the_ca_key(self):
         lines = (self.root / "ca.key").read_bytes().splitlines()[1:-1]

@@ -48,7 +48,8 @@ class DaemonTest(unittest.TestCase):
         def without_layout(starlark):
             return re.sub(r"\s|,(?=\s*\))", "", starlark)
 
-        _program, test = blocks("README.md", "cpp")
+        program, test = blocks("README.md", "cpp")
+        self.assertLessEqual(len(program.splitlines()), 30)
         self.assertIn(textwrap.indent(test, "  "), (ROOT / EXAMPLE / "catalog_test.cc").read_text())
         module, = blocks("README.md", "python")
         self.assertIn(without_layout(module),

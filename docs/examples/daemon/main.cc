@@ -2,6 +2,7 @@
 #include <sotto/server.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <csignal>
 #include <iostream>
@@ -13,15 +14,15 @@
 namespace {
 
 void PrintIfError(const absl::Status& status) {
-  if (!status.ok()) std::cerr << sotto::Describe(status) << "\n";
+  if (!status.ok()) std::cerr << sotto::DescribeWithAdvice(status) << "\n";
 }
 
-sigset_t BlockSignals() {
-  sigset_t signals;
-  sigemptyset(&signals);
-  for (const int signal : {SIGTERM, SIGINT, SIGHUP, SIGUSR1}) sigaddset(&signals, signal);
-  pthread_sigmask(SIG_BLOCK, &signals, nullptr);
-  return signals;
+// SIGUSR1 asks for a planned restart, during which the node stays a member.
+std::atomic<bool> is_restarting = false;
+
+void StopForRestart(int /*signal*/) {
+  is_restarting = true;
+  kill(getpid(), SIGTERM);
 }
 
 // A request is KEY or KEY=VALUE.
@@ -45,20 +46,15 @@ auto ServeRequests(sotto::Cluster& cluster, Catalog& catalog) {
   return cluster.Watch(on_item, {.answers_queries = true});
 }
 
-// Returns the signal that stopped the catalog. The catalog's destructor releases its lock.
-absl::StatusOr<int> RunCatalog(sotto::Server& server, Database& database, const sigset_t& signals) {
+// Runs until SIGTERM, SIGINT or `sotto leave`. The catalog's destructor releases its lock.
+absl::Status RunCatalog(sotto::Server& server, Database& database) {
   sotto::Cluster& cluster = server.agent().cluster();
   const auto catalog = Catalog::Start(cluster, database);
   if (!catalog.ok()) return catalog.status();
   const auto requests = ServeRequests(cluster, **catalog);
 
-  while (true) {
-    const timespec one_second = {.tv_sec = 1, .tv_nsec = 0};
-    const int signal = sigtimedwait(&signals, nullptr, &one_second);
-    if (signal > 0 && signal != SIGHUP) return signal;
-    if (signal == SIGHUP) PrintIfError(server.Reload());
-    PrintIfError((*catalog)->Tick());
-  }
+  while (!server.WaitForStop(std::chrono::seconds(1))) PrintIfError((*catalog)->Tick());
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -68,20 +64,18 @@ int main(int argc, char** argv) {
     std::cerr << "usage: catalogd SOTTOD_TOML DATA_DIRECTORY\n";
     return 2;
   }
-  // Block the signals first, because the server's threads inherit the mask.
-  const sigset_t signals = BlockSignals();
-  const auto stop = [] { kill(getpid(), SIGTERM); };  // after `sotto leave`
-  const auto server = sotto::Server::Start({.config_file = argv[1], .on_left = stop});
+  std::signal(SIGUSR1, StopForRestart);
+  const auto server = sotto::Server::Start(
+      {.config_file = argv[1], .log = sotto::StderrLog(), .handle_signals = true});
   PrintIfError(server.status());
   if (!server.ok()) return 1;
 
   FileDatabase database(argv[2]);
-  const absl::StatusOr<int> signal = RunCatalog(**server, database, signals);
-  PrintIfError(signal.status());
-  if (!signal.ok()) return 1;
+  const absl::Status status = RunCatalog(**server, database);
+  PrintIfError(status);
 
-  // SIGUSR1 is a planned restart, so the node stays a member. The stop succeeds even if other
-  // members are unreachable.
+  // The stop succeeds even if other members are unreachable.
   const std::chrono::seconds timeout(5);
-  PrintIfError(*signal == SIGUSR1 ? (*server)->PrepareRestart(timeout) : (*server)->Leave(timeout));
+  PrintIfError(is_restarting ? (*server)->PrepareRestart(timeout) : (*server)->Leave(timeout));
+  return status.ok() ? 0 : 1;
 }

@@ -26,7 +26,9 @@
 #include "cmd/agent/node_files.h"
 #include "cmd/config/http_bind.h"
 #include "cmd/http/http_listener.h"
+#include "cmd/server/advice.h"
 #include "cmd/server/server.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/cluster.h"
 #include "store/files/state_directory.h"
 #include "tests/support/daemon_cluster.h"
@@ -328,6 +330,81 @@ TEST_F(EmbeddedServer, AForkedChildLeavesTheParentsServerAlone) {
   }));
   Command("/v1/reload");
   WithIdleChild([&] { EXPECT_THAT(Start(), IsOk()); });
+}
+
+TEST_F(EmbeddedServer, ReadyHasTheAnswerOfReadyz) {
+  options_.overrides = {"gossip.join=" + lab_->IpOf(0) + ":1"};
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_THAT(server_->Ready(), HasCode("NODE_NOT_READY"));
+  EXPECT_TRUE(absl::IsDeadlineExceeded(server_->WaitReady(std::chrono::milliseconds(30))));
+  options_.overrides = {};
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(server_->WaitReady(std::chrono::minutes(1)));
+  EXPECT_TRUE(node().State()->ready());
+  EXPECT_FALSE(server_->WaitForStop({}));
+  Command("/v1/leave");
+  EXPECT_TRUE(server_->WaitForStop(std::chrono::minutes(1)));
+  EXPECT_THAT(server_->WaitReady(std::chrono::milliseconds::max()), HasCode("NODE_NOT_READY"));
+}
+
+TEST_F(EmbeddedServer, WaitForStopSeesSignalsThatOtherThreadsReceived) {
+  options_.handle_signals = true;
+  SOTTO_ASSERT_OK(Start());
+  WriteDropIn("[node]\ntags = { zone = \"b\" }\n");
+  std::async(std::launch::async, [] { return raise(SIGHUP); }).get();
+  EXPECT_FALSE(server_->WaitForStop({}));
+  EXPECT_EQ(Tags(), "zone=b");
+
+  const pid_t child = fork();
+  if (child == 0) _exit(server_->WaitForStop() ? raise(SIGTERM) : 1);
+  int status = 0;
+  ASSERT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_TRUE(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
+  EXPECT_FALSE(server_->WaitForStop(std::chrono::milliseconds(10)));
+
+  auto stopped = std::async(std::launch::async, [this] { return server_->WaitForStop(); });
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(raise(SIGTERM), 0);
+  EXPECT_TRUE(stopped.get());
+  EXPECT_TRUE(server_->WaitForStop({}));
+  server_.reset();
+  EXPECT_EQ(std::signal(SIGTERM, SIG_DFL), SIG_DFL);
+}
+
+TEST_F(EmbeddedServer, AFailedStartPassesAStopSignalToTheProgram) {
+  static std::atomic<bool> is_signaled{false};
+  const auto previous = std::signal(SIGTERM, [](int) { is_signaled = true; });
+  options_.handle_signals = true;
+  options_.configure_node = [](NodeOptions& own) {
+    EXPECT_EQ(raise(SIGTERM), 0);
+    EXPECT_FALSE(is_signaled);
+    own.bind.clear();
+  };
+  EXPECT_THAT(DescribeWithAdvice(Start()), testing::StartsWith("error "));
+  EXPECT_TRUE(Eventually([] { return is_signaled.load(); }));
+  EXPECT_NE(std::signal(SIGTERM, previous), SIG_ERR);
+}
+
+TEST_F(EmbeddedServer, TheAdviceNamesThisNodesPort) {
+  const absl::Status error = CodedError(absl::StatusCode::kUnavailable, "ISOLATED", "alone");
+  EXPECT_THAT(DescribeWithAdvice(error),
+              testing::MatchesRegex("error ISOLATED: alone\n  why .*\n  do .*7950.*"));
+  EXPECT_THAT(DescribeWithAdvice(WithRealValues(error, {{"7950", "7961"}})), HasSubstr("7961"));
+  EXPECT_EQ(DescribeWithAdvice(absl::CancelledError("stopped")), "error: stopped");
+  EXPECT_EQ(DescribeWithAdvice(absl::OkStatus()), "");
+}
+
+TEST(StderrLog, AFullPipeDropsLinesAndBlocksNobody) {
+  Pipe pipe;
+  ASSERT_TRUE(pipe.Open());
+  EXPECT_TRUE(PassesInChild([&] {
+    dup2(pipe.write.get(), STDERR_FILENO);
+    const LogSink sink = StderrLog();
+    const LogRecord record{LogLevel::kInfo, "filler", {{"text", std::string(1'000, 'x')}}};
+    for (int i = 0; i < 2'000; ++i) sink(record);
+  }));
+  std::string text(200, ' ');
+  ASSERT_GT(read(pipe.read.get(), text.data(), text.size()), 0);
+  EXPECT_THAT(text, HasSubstr("filler"));
 }
 
 // Each of these requests would wait for a minute, because the peer is frozen.
