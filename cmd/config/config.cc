@@ -169,10 +169,10 @@ class Loader {
     Apply(ReadToml(*text, path));
   }
 
-  ConfigResult Finish() {
+  ConfigResult Finish(const ConfigSources& sources) {
     SetAll();
     WorkOutDefaults();
-    if (IsReplica(config())) ApplyReplicaSettings();
+    if (IsReplica(config())) ApplyReplicaSettings(sources.name_suffix);
     ShortenSocketPaths();
     // What a file that was not read would have set is unknown: to complain about it hides the one
     // thing that is wrong.
@@ -297,7 +297,8 @@ class Loader {
     if (!status.ok()) Error("store.url", ErrorCode(status), std::string(status.message()));
   }
 
-  void ApplyReplicaSettings() {
+  void ApplyReplicaSettings(const std::string& name_suffix) {
+    if (!IsSet("node.name")) config().node.name = DefaultReplicaName(config(), name_suffix);
     Settings layer = ReplicaSettings(config(), chosen_);
     for (const Setting& setting : layer.settings) setting.spec->set(config(), setting.value);
     if (is_unread_) layer.findings.clear();
@@ -734,7 +735,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   }
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
-  ConfigResult result = loader.Finish();
+  ConfigResult result = loader.Finish(sources);
   const auto missing =
       std::find_if(result.findings.begin(), result.findings.end(),
                    [](const auto& one) { return one.code == codes::kConfigMissing; });
@@ -752,7 +753,7 @@ ConfigResult LoadConfigText(std::string_view text, std::string_view name,
   loader.Apply(ReadToml(text, std::string(name)));
   loader.Apply(ReadEnvironment(sources.env));
   loader.Apply(ReadOverrides(sources.overrides));
-  return loader.Finish();
+  return loader.Finish(sources);
 }
 
 absl::Status ParseOverride(std::string_view text, ConfigSources* sources) {

@@ -140,6 +140,8 @@ struct ConfigSources {
   std::vector<std::pair<std::string, std::string>> overrides;  // "section.key", text
   // If set, the base of relative paths that come from no file. It makes them absolute.
   std::string working_directory = {};
+  // Set only by the start of a node: see DefaultReplicaName.
+  std::string name_suffix{};
 };
 
 // Reads and checks everything that can be checked without a look at the world. All errors at once.

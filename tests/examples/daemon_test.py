@@ -48,7 +48,8 @@ class DaemonTest(unittest.TestCase):
         def without_layout(starlark):
             return re.sub(r"\s|,(?=\s*\))", "", starlark)
 
-        _program, test = blocks("README.md", "cpp")
+        program, test = blocks("README.md", "cpp")
+        self.assertLessEqual(len(program.splitlines()), 30)
         test = test.replace("CheckSeeds(200,", "CheckSeeds(20,")  # CI runs the example many times
         self.assertIn(textwrap.indent(test, "  "), (ROOT / EXAMPLE / "catalog_test.cc").read_text())
         module, = blocks("README.md", "python")
