@@ -12,8 +12,8 @@ void ExtensionHost::Arm(uint32_t timer, Instant at) {
   ctx_.Arm(TimerKind::kExtension, at, id);
 }
 
-void ExtensionHost::Broadcast(const StatementRef& statement) {
-  gossip_.Broadcast(BroadcastClass::kEvent, statement);
+void ExtensionHost::Broadcast(const StatementRef& statement, Instant expires) {
+  gossip_.Broadcast(BroadcastClass::kEvent, statement, expires);
 }
 
 void ExtensionHost::Send(MemberEntry& to, const StatementRef& statement) {

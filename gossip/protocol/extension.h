@@ -88,8 +88,8 @@ class ExtensionHost {
   void Output(Action action) { ctx_.actions.push_back(std::move(action)); }
 
   // ---- datagrams
-  // Gossips the statement at a lower priority than membership.
-  void Broadcast(const StatementRef& statement);
+  // Gossips the statement at a lower priority than membership, but not after `expires`.
+  void Broadcast(const StatementRef& statement, Instant expires = Instant::Never());
   void Send(MemberEntry& to, const StatementRef& statement);
   // The packet carries no broadcasts, so a member cannot use them up by provoking replies.
   void Send(MemberEntry& to, Message message);

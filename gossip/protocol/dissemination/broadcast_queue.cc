@@ -36,8 +36,9 @@ BroadcastQueue::Key BroadcastQueue::KeyOf(const Statement& statement) {
   return {{}, statement.subject, IsOwnersKind(statement.kind) ? std::string() : statement.signer};
 }
 
-void BroadcastQueue::Push(BroadcastClass broadcast_class, StatementRef statement) {
+void BroadcastQueue::Push(BroadcastClass broadcast_class, StatementRef statement, Instant expires) {
   SOTTO_CHECK(IsSaidKind(statement->kind) == (broadcast_class == BroadcastClass::kEvent));
+  SOTTO_CHECK(expires == Instant::Never() || broadcast_class == BroadcastClass::kEvent);
   Key key = KeyOf(*statement);
   if (const auto it = entries_.find(key); it != entries_.end()) {
     if (!Supersedes(*statement, *it->second.statement)) return;
@@ -45,10 +46,17 @@ void BroadcastQueue::Push(BroadcastClass broadcast_class, StatementRef statement
   }
   if (IsOwnersKind(statement->kind)) EraseAnsweredBy(*statement);
   const Place place{0, next_age_--};
-  const auto it =
-      entries_.emplace(std::move(key), Entry{broadcast_class, place, std::move(statement)}).first;
+  if (expires != Instant::Never()) expiries_.emplace(expires, key.said);
+  Entry entry{broadcast_class, place, std::move(statement), expires};
+  const auto it = entries_.emplace(std::move(key), std::move(entry)).first;
   Of(broadcast_class).order.emplace(place, it);
   KeepBounds(broadcast_class);
+}
+
+void BroadcastQueue::DropExpired(Instant now) {
+  while (!expiries_.empty() && expiries_.begin()->first <= now) {
+    Erase(entries_.find(Key{expiries_.begin()->second, {}, {}}));
+  }
 }
 
 void BroadcastQueue::EraseAnsweredBy(const Statement& owners) {
@@ -203,6 +211,7 @@ void BroadcastQueue::DropAccusationsBy(std::string_view signer) {
 
 void BroadcastQueue::Erase(Entries::iterator it) {
   Of(it->second.broadcast_class).order.erase(it->second.place);
+  expiries_.erase({it->second.expires, it->first.said});
   entries_.erase(it);
 }
 

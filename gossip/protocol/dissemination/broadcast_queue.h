@@ -4,7 +4,8 @@
 // One entry for each (subject, accuser), the owner's own statements being one entry of their own:
 // what is newer about the same replaces what is older, and starts anew. A new statement of the
 // owner throws out accusations below its incarnation. What members say to each other (user events,
-// queries, answers) has an entry for each statement, which nothing replaces.
+// queries, answers) has an entry for each statement, which nothing replaces. Such an entry can have
+// an expiry time.
 //
 // Order within a class: fewest transmissions, then newest first. Every Take grants each class a
 // share of its bytes, which is saved up while the class's next entry is longer; what is not used
@@ -19,10 +20,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "gossip/base/time.h"
 #include "gossip/protocol/statement.h"
 
 namespace sotto {
@@ -55,7 +59,11 @@ class BroadcastQueue {
   static constexpr size_t kEntriesKept = 2'048;
 
   // kEvent is for what members say, and what members say is kEvent (checked).
-  void Push(BroadcastClass broadcast_class, StatementRef statement);
+  // Only kEvent can expire (checked). A statement that is already queued keeps its expiry time.
+  void Push(BroadcastClass broadcast_class, StatementRef statement,
+            Instant expires = Instant::Never());
+  // Drops the entries that have expired, even if they were never sent.
+  void DropExpired(Instant now);
 
   struct Request {
     size_t bytes = 0;  // the sum of WireSizeMax() to fill at most
@@ -102,6 +110,7 @@ class BroadcastQueue {
     BroadcastClass broadcast_class = BroadcastClass::kUpdate;
     Place place;
     StatementRef statement;
+    Instant expires = Instant::Never();
   };
   using Entries = std::map<Key, Entry>;
   using Order = std::map<Place, Entries::iterator>;
@@ -128,6 +137,7 @@ class BroadcastQueue {
   void Count(Entries::iterator it, int transmit_limit);
 
   Entries entries_;
+  std::set<std::pair<Instant, Hash256>> expiries_;  // of the entries that can expire
   std::array<Class, kBroadcastClasses> classes_;
   uint64_t next_age_ = UINT64_MAX;
 };

@@ -32,10 +32,12 @@ bool WastesBroadcasts(const ProtocolOptions& options, const Membership& members,
 
 // ---- broadcasts ---------------------------------------------------------------------------------
 
-void Disseminator::Broadcast(BroadcastClass broadcast_class, const StatementRef& statement) {
+void Disseminator::Broadcast(BroadcastClass broadcast_class, const StatementRef& statement,
+                             Instant expires) {
   // A hash sync delivers a statement that fits no packet.
   if (!ctx_.self.IsActive() || !FitsPacket(*statement)) return;
-  queue_.Push(broadcast_class, statement);
+  queue_.DropExpired(ctx_.now);  // a node without members runs no gossip round
+  queue_.Push(broadcast_class, statement, expires);
   ArmGossip();
   if (IsPressing(broadcast_class)) HurryGossip();
 }
@@ -66,6 +68,7 @@ void Disseminator::OnTimer() {
     dead_.pop_front();
   }
   if (!ctx_.self.IsActive()) return;
+  queue_.DropExpired(ctx_.now);
   const auto share = static_cast<size_t>(options.gossip_bytes_per_s * passed.millis() / 1'000 /
                                          options.gossip_fanout);
   const size_t bytes = std::max(share, options.packet_bytes_max);
@@ -175,6 +178,7 @@ void Disseminator::SendMessages(MemberEntry& member, std::vector<Message> messag
     member.limits.Edit().tell_after = ctx_.now + ctx_.options.probe_interval / 2;
   }
   if (WastesBroadcasts(ctx_.options, members_, member)) return Send(member, std::move(packet));
+  queue_.DropExpired(ctx_.now);
   for (StatementRef& statement : queue_.Take({.bytes = bytes_max - std::min(bytes_max, used),
                                  .entries_max = kStatementsPerPacket,
                                  .transmit_limit = TransmitLimit(),

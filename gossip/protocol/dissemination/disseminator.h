@@ -26,7 +26,8 @@ class Disseminator {
       : ctx_(ctx), members_(members), gossip_after_(ctx.now) {}
 
   // ---- broadcasts
-  void Broadcast(BroadcastClass broadcast_class, const StatementRef& statement);
+  void Broadcast(BroadcastClass broadcast_class, const StatementRef& statement,
+                 Instant expires = Instant::Never());
   // Another member sent a statement that this node knows, so it needs fewer retransmissions.
   void NoteDuplicate(const Statement& statement) { queue_.HeardAgain(statement, TransmitLimit()); }
   void DropOwnAccusations() { queue_.DropAccusationsBy(ctx_.self.name()); }

@@ -59,6 +59,12 @@ bool IsSentDirectly(const SaidQuery& query, const Membership& members) {
          members.LivingCount() > kUnpacedMembersMax;
 }
 
+// A late user query would run a command whose result nobody sees, and a late key query would give
+// an outdated order. The other internal queries carry revocations and gap notices, which stay true.
+bool ExpiresWithTimeout(const SaidQuery& query) {
+  return !IsInternalName(query.name) || query.name == kKeysQueryName;
+}
+
 }  // namespace
 
 Queries::Queries(const ExtensionHost& host, UserMessageGate& gate)
@@ -110,6 +116,14 @@ void Queries::OnTimer(uint32_t timer) {
   EndQueries();
 }
 
+// In a partition, a node with few reachable members never uses up a query's transmissions. Without
+// an expiry time, it would deliver the query when the partition heals.
+void Queries::Gossip(const StatementRef& statement) {
+  const auto& query = std::get<SaidQuery>(*statement->said);
+  const Instant deadline = host_.now() + Duration::Millis(query.timeout_ms);
+  host_.Broadcast(statement, ExpiresWithTimeout(query) ? deadline : Instant::Never());
+}
+
 // ---- this node's queries ------------------------------------------------------------------------
 
 Duration Queries::GossipTime(int rounds) const {
@@ -158,7 +172,7 @@ void Queries::OnQuerySigned(const StatementRef& statement) {
   own_.Open(host_.now(), statement, std::move(expected), ends_at,
             ReplyWait(GossipTime(kResendRounds), host_.members().LongestRoundTrip()));
   if (!IsSentDirectly(query, host_.members())) {
-    host_.Broadcast(statement);
+    Gossip(statement);
   } else if (MemberEntry* receiver = host_.members().FindOther(query.filter.names.front())) {
     host_.Send(*receiver, statement);
   }
@@ -200,7 +214,7 @@ void Queries::ResendQueries() {
     // The direct link may be down, so relays broadcast the query again.
     const auto& query = std::get<SaidQuery>(*again.query->said);
     host_.SendToSome(query.relays, nullptr, again.query);
-    if (IsSentDirectly(query, host_.members())) host_.Broadcast(again.query);
+    if (IsSentDirectly(query, host_.members())) Gossip(again.query);
   }
 }
 
@@ -231,13 +245,13 @@ void Queries::OnQuery(const StatementRef& statement, const MemberEntry* source) 
     // The origin resends a query when some member has not replied.
     const bool is_resent = query.relays > 0 && source && source->name == statement->signer;
     if (is_resent && relay_rates_.TakeToken(host_.now(), statement->signer)) {
-      host_.Broadcast(statement);
+      Gossip(statement);
     }
     return;
   }
   if (!gate_.Admit(*statement, query.lamport)) return;
   if (!IsSentDirectly(query, host_.members()) || query.filter.names.front() != self.name()) {
-    host_.Broadcast(statement);
+    Gossip(statement);
   }
   if (self.IsParticipating() && Matches(query.filter, self.name(), self.alive->alive->tags)) {
     Deliver(statement, host_.now() + Duration::Millis(query.timeout_ms));

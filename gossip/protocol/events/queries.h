@@ -48,6 +48,8 @@ class Queries final : public Extension {
 
   // `rounds` gossip intervals, scaled to the size of the cluster.
   Duration GossipTime(int rounds) const;
+  // Queues this node's or another member's query for gossip.
+  void Gossip(const StatementRef& statement);
   void OnQuerySigned(const StatementRef& statement);
   void OnReply(const QueryKey& query, std::string_view from, bool is_ack, std::string payload);
   void ResendQueries();
