@@ -1,8 +1,11 @@
 #include "cmd/agent/agent_admin.h"
 
 #include <algorithm>
+#include <chrono>
+#include <future>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <stop_token>
 #include <string>
@@ -124,6 +127,24 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int
   return out;
 }
 
+// Without its row, no rotation waits for this node. A database error does not fail the leave.
+// The result says whether the row is gone. A repeated leave tries again after a failure.
+std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
+  const auto delete_row = [&parts] {
+    const absl::Status status = parts.keys->DeleteOwnRow();
+    if (status.ok()) return true;
+    parts.log({LogLevel::kWarn,
+               "key_row_not_removed",
+               {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    return false;
+  };
+  const std::lock_guard lock(parts.leave_mutex);
+  std::shared_future<bool>& deletion = parts.row_deletion;
+  if (!deletion.valid() || deletion.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
+    deletion = std::async(std::launch::async, delete_row);
+  return deletion;
+}
+
 }  // namespace
 
 bool AgentAdmin::PrepareReset() {
@@ -134,10 +155,13 @@ bool AgentAdmin::PrepareReset() {
 absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout,
                                                       bool is_reset) {
   const bool is_reset_confirmed = is_reset && PrepareReset();
+  using Clock = std::chrono::steady_clock;
+  const Clock::time_point deadline = Clock::now() + timeout;
   parts_.keys->probe().AnnounceLeave();
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
-  const absl::Status status = parts_.node->Leave(timeout);
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+  const absl::Status status = parts_.node->Leave(std::max(left, timeout / 4));
   const bool unheard = absl::IsDeadlineExceeded(status);
   if (!status.ok() && !unheard) {
     parts_.hosts->MarkLeft(false);
@@ -153,15 +177,17 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
                 "leave_not_recorded",
                 {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
   }
-  // Without its row, no rotation waits for this node. A database error does not fail the leave.
-  const absl::Status forgotten = parts_.keys->DeleteOwnRow();
-  if (!forgotten.ok()) {
-    parts_.log({LogLevel::kWarn,
-                "key_row_not_removed",
-                {{"code", ErrorCode(forgotten)}, {"message", std::string(forgotten.message())}}});
-  }
   parts_.has_left = true;
-  return LeaveOutcome{!unheard, is_reset_confirmed, !forgotten.ok()};
+  // A distant database must not delay the answer. A reset waits, because it reports a kept row.
+  const std::shared_future<bool> is_deleted = BeginRowDeletion(parts_);
+  const Clock::time_point until = std::max(deadline, Clock::now() + timeout / 16);
+  const bool is_known = is_reset || is_deleted.wait_until(until) == std::future_status::ready;
+  return LeaveOutcome{!unheard, is_reset_confirmed, !is_known || !is_deleted.get()};
+}
+
+void AgentAdmin::FinishLeave() {
+  const std::lock_guard lock(parts_.leave_mutex);
+  if (parts_.row_deletion.valid()) parts_.row_deletion.wait();
 }
 
 std::vector<HealthNote> AgentAdmin::Cost(const PlannedChange& change) {

@@ -84,7 +84,10 @@ class AgentAdmin final : public ClusterAdmin {
   void ApplyKeks(const AgentConfig& next, const KekRingRef& ring);
 
   // Leaves the cluster, and keeps the next start from contacting the former peers.
+  // Unless `is_reset`, it does not wait for the database beyond `timeout`.
   absl::StatusOr<LeaveOutcome> LeaveForGood(std::chrono::milliseconds timeout, bool is_reset);
+  // Waits for the database work that LeaveForGood has left running, if any.
+  void FinishLeave();
   // The part of a reset before the leave. It deletes the CA key, and tells the members not to wait
   // for this host again. Returns whether they confirmed that.
   bool PrepareReset();

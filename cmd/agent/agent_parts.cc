@@ -466,6 +466,7 @@ AgentParts::~AgentParts() {
   eviction_guard->Store();
   tls->Stop();
   if (discovery != nullptr) discovery->Stop(/*remove=*/has_left);
+  admin.FinishLeave();
 }
 
 }  // namespace sotto

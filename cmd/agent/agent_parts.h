@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <list>
 #include <memory>
 #include <mutex>
@@ -155,6 +156,10 @@ struct AgentParts {
   std::unique_ptr<FindingReporter> findings;
   std::unique_ptr<Ticker> ticker;
   std::unique_ptr<EventFeed> events;
+
+  // A leave deletes this node's member row in the background.
+  std::mutex leave_mutex;
+  std::shared_future<bool> row_deletion;
 };
 
 }  // namespace sotto

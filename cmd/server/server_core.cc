@@ -275,6 +275,7 @@ absl::Status ServerCore::PrepareRestart(std::chrono::milliseconds timeout) {
 void ServerCore::Finish(bool for_restart) {
   services_->Stop(for_restart);
   agent_->admin().StopDiscovery(/*remove=*/!for_restart);
+  agent_->admin().FinishLeave();
   output_.handlers().Replace({});  // they answer queries through the node
   output_.Flush();
   log_->Write({LogLevel::kInfo, "stopped", {{"node", config_.node.name}}});

@@ -245,8 +245,7 @@ class Machine:
                 daemon.send_signal(how)
                 if self.is_frozen:
                     daemon.send_signal(signal.SIGCONT)
-                with contextlib.suppress(subprocess.TimeoutExpired):
-                    daemon.wait(20 * self._history.patience)
+                self._await_exit()
                 daemon.kill()
                 self._record_exit(daemon.wait(), None if has_failed else how)
 
@@ -254,14 +253,20 @@ class Machine:
         self.stop(signal.SIGUSR1)
         self.start(*flags)
 
-    def depart(self, words: str, exit_codes: Set[int], sends: int = 0) -> bool:
-        """These exit codes mean that the command has stopped the daemon. It may send a signal."""
+    def depart(self, words: str, exit_codes: Set[int], sends: int = 0,
+               undecided: Set[int] = frozenset()) -> bool:
+        """These exit codes mean that the command has stopped the daemon. It may send a signal.
+
+        After an `undecided` exit code, the daemon may stop soon or keep running.
+        """
         with self._mutex:  # the supervisor must not restart the daemon
             self.enter(State.DOWN)
             self.enter(State.WITHDRAWN)
             done = self.attempt(words)
             self.asked_for_forget = "sotto forget" in done.stderr
-            if has_departed := done.returncode in exit_codes:
+            has_departed = done.returncode in exit_codes or (
+                done.returncode in undecided and self._await_exit() == 0)
+            if has_departed:
                 self.stop(sends)
             elif self.daemon:
                 self.cancel(State.DOWN)
@@ -281,6 +286,12 @@ class Machine:
                 if not self.is_in(State.EVICTED):
                     self.start()
             self._apply_drain()
+
+    def _await_exit(self) -> int | None:
+        """The daemon's exit code, or None if it still runs after the time for a stop."""
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return self.daemon.wait(20 * self._history.patience) if self.daemon else None
+        return None
 
     def _record_exit(self, code: int, how: int | None) -> None:
         self._history.add(Exit(self.id, self._history.now(), code, how))

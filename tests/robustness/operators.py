@@ -298,7 +298,7 @@ class Operators:
         self._run(machine, f"forget {' '.join(sorted(names))}")
 
     def leave(self, machine: Machine, _: Machine) -> None:
-        if machine.api("version") and machine.depart("leave --timeout 10s", {0, 3}):
+        if machine.api("version") and machine.depart("leave --timeout 10s", {0, 3}, undecided={6}):
             machine.enter(State.RETURNING)
             machine.record(Change.LEFT)
             self._faults.on_heal(machine.start)
