@@ -19,13 +19,22 @@ const Refusal* FindKeyRefusal(const AgentStatus& status, const std::set<KeyId>& 
   const auto found = std::ranges::find_if(status.refusals, [&](const Refusal& refusal) {
     // A peer that uses one of this node's former keys is the one that is locked out.
     const bool is_peer_behind = refusal.peer_key && former_keys.contains(*refusal.peer_key);
-    return refusal.code == codes::kKeyMismatch && status.unix_ms - refusal.unix_ms < kEvidenceMs &&
+    return LacksPeerKey(*status.view, refusal) && status.unix_ms - refusal.unix_ms < kEvidenceMs &&
            !is_peer_behind;
   });
   return found == status.refusals.end() ? nullptr : &*found;
 }
 
 }  // namespace
+
+bool LacksPeerKey(const NodeView& view, const Refusal& refusal) {
+  return refusal.code == codes::kKeyMismatch &&
+         (!refusal.peer_key || std::ranges::count(view.keys, *refusal.peer_key) == 0);
+}
+
+bool DiffersFromPeerKey(const NodeView& view, const Refusal& refusal) {
+  return refusal.code == codes::kKeyMismatch && refusal.peer_key != view.sealing_key;
+}
 
 bool NeedsDatabaseForKey(const AgentStatus& status) {
   return status.store.is_shared && status.store.code.starts_with("DB_") &&

@@ -68,6 +68,11 @@ struct AgentStatus {
   bool is_replica = false;
 };
 
+// Whether the refusal is a key mismatch, and this node still lacks the peer's key.
+bool LacksPeerKey(const NodeView& view, const Refusal& refusal);
+// Whether the refusal is a key mismatch, and this node still encrypts with another key.
+bool DiffersFromPeerKey(const NodeView& view, const Refusal& refusal);
+
 // Whether the members have a key that this node lacks while it cannot read their shared database.
 // It then needs the database, and a rejoin would not help.
 bool NeedsDatabaseForKey(const AgentStatus& status);

@@ -79,6 +79,8 @@ struct Standing {
   std::vector<std::string> doubted_by;
   // Live members that reply only through relays, neither by UDP nor by TCP; sorted.
   std::vector<std::string> relayed;
+  // This node currently cannot decrypt the frames of most live members.
+  bool has_key_errors = false;
 };
 
 // How many members have the same table as this node, judged by the set hashes in their last acks.

@@ -68,7 +68,9 @@ void AddStanding(const AgentStatus& s, Notes& notes) {
   if (standing.sends_refused > 0) {
     notes.push_back(findings::kSendsRefused.Note(standing.sends_refused));
   }
-  if (s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
+  // The members stop sending to a node that is cut off, so silence does not prove a recovery.
+  const bool may_last = standing.has_key_errors || standing.isolated || standing.minority;
+  if (may_last && s.key_trouble_s_ago && *s.key_trouble_s_ago < kKeyTroubleS) {
     notes.push_back(findings::kKeyTrouble.Note(std::lround(*s.key_trouble_s_ago)));
   }
 }
@@ -260,8 +262,8 @@ bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
   if (HasNote(notes, codes::kCaRejoinPending)) return false;
   if (s.is_replica || NeedsDatabaseForKey(s)) return false;
   if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
-  return std::ranges::any_of(s.refusals, [](const Refusal& refusal) {
-    return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||
+  return std::ranges::any_of(s.refusals, [&s](const Refusal& refusal) {
+    return LacksPeerKey(*s.view, refusal) || refusal.code == codes::kCertUntrusted ||
            refusal.code == codes::kTlsRefusedUnknownCa || refusal.code == codes::kTlsRefusedExpired;
   });
 }
@@ -270,12 +272,15 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   std::map<std::string, size_t> by_code;
   const Refusal* last = nullptr;
   const Refusal* revoked = nullptr;  // the last that calls our own certificate so
+  bool is_rejected = false;
   for (const Refusal& refusal : s.refusals) {
     if (s.unix_ms - refusal.unix_ms > kRecentRefusalMs) continue;
     if (!IsRefusalOfPeer(refusal.code)) continue;
     ++by_code[refusal.code];
     last = &refusal;
     if (refusal.code == codes::kTlsRefusedRevoked) revoked = &refusal;
+    is_rejected |=
+        DiffersFromPeerKey(*s.view, refusal) || refusal.code == codes::kTlsRefusedUnknownCa;
   }
   if (last == nullptr) return;
   std::string counts;
@@ -284,8 +289,6 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   }
   // A stranger may connect to any node. A node that no member accepts has the wrong key or CA.
   const bool is_alone = IsAlone(*s.view);
-  const bool is_rejected =
-      by_code.contains(codes::kKeyMismatch) || by_code.contains(codes::kTlsRefusedUnknownCa);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
     notes.push_back(findings::kEvictedByPeer.Note(revoked->peer, findings::RejoinAdvice(s.node)));
@@ -327,6 +330,8 @@ std::optional<HealthNote> FindKeySplit(const AgentStatus& status) {
     if (refusal.code == codes::kKeyMismatch && is_recent)
       latest[RefusedMemberOf(refusal)] = &refusal;
   }
+  std::erase_if(latest,
+                [&](const auto& one) { return !DiffersFromPeerKey(*status.view, *one.second); });
   if (latest.empty()) return std::nullopt;
   // A member that died long after the mismatch had been repaired in between.
   constexpr int64_t kDetectionMs = 30'000;

@@ -8,6 +8,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/group_tokens.h"
@@ -62,8 +63,8 @@ bool IsIssuerName(const ClusterRecord& record, const std::string& name) {
 // Anyone can present a foreign certificate or send a TLS alert, so neither is evidence. Keys are
 // compared only after TLS has authenticated the peer. An unauthenticated alert has an address as
 // its peer, not a name.
-bool IsLockoutEvidence(const Refusal& refusal) {
-  return refusal.code == codes::kKeyMismatch ||
+bool IsLockoutEvidence(const NodeView& view, const Refusal& refusal) {
+  return LacksPeerKey(view, refusal) ||
          (refusal.code == codes::kTlsRefusedRevoked && IsValidMemberName(refusal.peer));
 }
 
@@ -74,7 +75,7 @@ bool MayBeLockedOut(const AgentEnv& env) {
   if (view->members.size() > 1 && !view->standing.isolated) return false;
   const std::vector<Refusal> refusals = env.Refusals();
   return std::ranges::any_of(refusals, [&](const Refusal& refusal) {
-    return env.UnixMs() - refusal.unix_ms < kLockedOutForMs && IsLockoutEvidence(refusal);
+    return env.UnixMs() - refusal.unix_ms < kLockedOutForMs && IsLockoutEvidence(*view, refusal);
   });
 }
 

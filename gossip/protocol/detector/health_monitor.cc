@@ -56,6 +56,7 @@ void HealthMonitor::Describe(Standing& standing) const {
   standing.health_score = local_health_.score();
   standing.sends_refused = send_errors_.refused();
   standing.inbound = hearing_.inbound();
+  standing.has_key_errors = HasKeyErrors();
   standing.doubted_by = doubters_.Names(ctx_.now);
 }
 

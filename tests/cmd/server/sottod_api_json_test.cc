@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <boost/json.hpp>
 #include <functional>
 #include <string>
@@ -329,7 +330,12 @@ const HealthCase kHealthCases[] = {
     {"SendsRefused",
      [](auto& s) { s = WithView(s, [](NodeView& v) { v.standing.sends_refused = 2; }); },
      "SENDS_REFUSED", "warning"},
-    {"KeyTrouble", [](auto& s) { s.key_trouble_s_ago = 3; }, "KEY_TROUBLE", "critical"},
+    {"KeyTrouble",
+     [](auto& s) {
+       s = WithView(s, [](NodeView& v) { v.standing.has_key_errors = true; });
+       s.key_trouble_s_ago = 3;
+     },
+     "KEY_TROUBLE", "critical"},
     {"DatabaseAway",
      [](auto& s) {
        s.store.ok = false;
@@ -464,7 +470,8 @@ TEST(HealthAddresses, OneThatAnInterfaceHasLostIsToldWithTheNewOne) {
 }
 
 TEST(HealthNotes, BordersAndOldFindings) {
-  DaemonSnapshot s = MakeSnapshot();
+  DaemonSnapshot s =
+      WithView(MakeSnapshot(), [](NodeView& v) { v.standing.has_key_errors = true; });
   CertificateEndsIn(s, 60 * 86'400);
   s.refusals = {{s.unix_ms - 11 * 60 * 1000, "CERT_UNTRUSTED", "10.0.0.9:1", "no"}};
   s.key_trouble_s_ago = 61;
@@ -474,8 +481,17 @@ TEST(HealthNotes, BordersAndOldFindings) {
   EXPECT_THAT(FindHealthNotes(s), testing::IsEmpty());
 }
 
-TEST(HealthNotes, TheWorstStandsFirst) {
+TEST(HealthNotes, KeyTroubleEndsWithTheErrorsUnlessTheNodeIsCutOff) {
   DaemonSnapshot s = MakeSnapshot();
+  s.key_trouble_s_ago = 10;
+  EXPECT_THAT(FindHealthNotes(s), testing::IsEmpty());
+  s = WithView(s, [](NodeView& v) { v.standing.isolated = true; });
+  EXPECT_EQ(std::ranges::count(FindHealthNotes(s), "KEY_TROUBLE", &HealthNote::code), 1);
+}
+
+TEST(HealthNotes, TheWorstStandsFirst) {
+  DaemonSnapshot s =
+      WithView(MakeSnapshot(), [](NodeView& v) { v.standing.has_key_errors = true; });
   CertificateEndsIn(s, 86'400);
   s.key_trouble_s_ago = 1;
   s.refusals = {{s.unix_ms, "CERT_UNTRUSTED", "10.0.0.9:1", "no"}};

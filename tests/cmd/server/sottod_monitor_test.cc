@@ -262,6 +262,28 @@ TEST(Health, AMinorityIsLockedOutUnlessThePeerUsesAFormerKey) {
   EXPECT_FALSE(FindLockout(snapshot, {peers_key}).has_value());
 }
 
+TEST(Health, ARefusalStopsCountingOnceTheNodeHasThePeersKey) {
+  const KeyId peers_key = ParseKeyId("1234-5678").value();
+  DaemonSnapshot snapshot = MakeSnapshot();
+  snapshot.refusals = {{snapshot.unix_ms, "KEY_MISMATCH", "gw-9", "any wording", peers_key}};
+  const auto view = std::make_shared<NodeView>(*snapshot.view);
+  view->standing.isolated = true;
+  snapshot.view = view;
+  const auto findings_text = [&snapshot] {
+    std::string text;
+    for (const HealthNote& note : FindHealthNotes(snapshot)) text += note.code + " " + note.text;
+    return text;
+  };
+  EXPECT_TRUE(FindLockout(snapshot).has_value());
+  EXPECT_THAT(findings_text(), testing::AllOf(HasSubstr("KEY_SPLIT"), HasSubstr("sotto join")));
+  view->keys.push_back(peers_key);
+  EXPECT_FALSE(FindLockout(snapshot).has_value());
+  EXPECT_THAT(findings_text(), HasSubstr("KEY_SPLIT")) << "the two still use different keys";
+  view->sealing_key = peers_key;
+  EXPECT_THAT(findings_text(),
+              testing::Not(testing::AnyOf(HasSubstr("KEY_SPLIT"), HasSubstr("sotto join"))));
+}
+
 TEST(Health, ReportsTwoLiveMembersWithOneAddress) {
   DaemonSnapshot snapshot = MakeSnapshot();
   const auto view = std::make_shared<NodeView>(*snapshot.view);
