@@ -593,6 +593,17 @@ class LiveUpdatesTest(unittest.TestCase):
         page.expect("#attention", "Notes", "SYSTEMS_SHARED", HOSTILE)
         page.expect("#health", "Healthy")
 
+    def test_a_findings_headline_is_its_first_sentence(self):
+        def prepare(node):
+            node.responses["/v1/status"]["findings"] = [
+                {"code": "KEY_NOT_DESTROYED", "level": "warning", "members": [], "layer": "keys",
+                 "text": "Leaked keys are still accepted. Run `sotto keys rotate --now`."}]
+        self.start(prepare)
+        page = self.open()
+        page.expect("#attention li p", "KEY_NOT_DESTROYED. Run sotto keys rotate --now")
+        self.assertIn("Leaked keys are still accepted", page.texts("#attention li a"))
+        self.assertEqual(page.texts("#attention li p code"), ["sotto keys rotate --now"])
+
     def test_an_expiry_that_no_finding_reports_is_shown(self):
         def prepare(node):
             node.responses["/v1/status"]["findings"] = []

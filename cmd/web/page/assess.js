@@ -1,6 +1,6 @@
 // The state of the cluster, and what needs attention. sottod decides what is a problem.
 
-import {plural, sentence} from "./format.js";
+import {plural, sentence, splitMessage} from "./format.js";
 import {NOTE_LEVELS, byLevel, inState, memberProblems, namesOf, serviceProblem, services}
   from "./levels.js";
 import * as older from "./older-daemons.js";
@@ -102,9 +102,11 @@ const findings = () => part("status")?.findings;
 function problemOf({code, level, text, members: names, subject, layer, cause, remedy, command}) {
   const view = (code !== "MEMBER_DEAD" && LAYER_VIEWS[layer]) || "members";
   const item = {members: names.length === 1 && names[0], services: subject}[view];
-  return {code, layer, cause, command, view, level: NOTE_LEVELS[level], title: sentence(text),
-    link: href(view, item || ""), key: `${code} ${text}`,
-    detail: code + (cause ? `, follows from ${cause}` : "") + (remedy ? `. ${remedy}:` : "")};
+  const [first, rest] = splitMessage(text);
+  const detail = [code + (cause ? `, follows from ${cause}` : ""), rest.replace(/\.$/, ""),
+    remedy && `${remedy}:`].filter(Boolean).join(". ");
+  return {code, layer, cause, command, view, level: NOTE_LEVELS[level], title: sentence(first),
+    link: href(view, item || ""), key: `${code} ${text}`, detail};
 }
 
 const listedProblems = () => findings()?.map(problemOf).concat(older.expiryProblems(findings()));

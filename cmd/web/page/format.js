@@ -12,6 +12,11 @@ export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 // A message of the daemon can start with a member's name, which must keep its case.
 export const sentence = (text) =>
   text.replace(/^(a|an|cannot|inbound|locks|no|reported|service|some|the|this) /, capitalize);
+// A message's first sentence without its period, and the rest. A period in backticks does not count.
+export function splitMessage(text) {
+  const match = /^((?:[^`]|`[^`]*`)*?)\. (.+)$/s.exec(text);
+  return match ? [match[1], match[2]] : [text, ""];
+}
 export const rounded = (number) => count(Number(number.toPrecision(3)));
 
 export function duration(seconds) {

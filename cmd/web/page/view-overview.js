@@ -10,7 +10,7 @@ import {members, nodes, now, outage, part, partError} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
 import {rotationState} from "./view-keys.js";
 import {badge, card, columns, facts, icon, memberLink, mono, moreLink, muted, note, outdated,
-  page, problemList, stateLevel, tile} from "./widgets.js";
+  page, problemList, stateLevel, tile, withCode} from "./widgets.js";
 
 const GROUP_NAMES_MAX = 16;
 
@@ -45,7 +45,8 @@ function hero() {
   const silent = nodes.slice(1).filter((node) => node?.trouble);
   return h("section.card.hero", {id: "cluster", class: level},
     h("div.verdict", {}, icon(level),
-      h("div", {}, h("span.label", {}, "Cluster"), h("h2", {}, title), h("p", {}, detail))),
+      h("div", {}, h("span.label", {}, "Cluster"), h("h2", {}, title),
+        h("p", {}, withCode(detail)))),
     members().length > 0 && !outage() && !partError("members") && memberMap(),
     silent.length > 0 && note(`${plural(silent.length, "other monitored node")} did not answer.`));
 }

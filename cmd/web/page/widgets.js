@@ -100,12 +100,16 @@ export function meter(done, total) {
     `${count(done)} of ${count(total)}`);
 }
 
+// The daemon's messages put commands in backticks.
+export const withCode = (text) =>
+  text.split(/`([^`]+)`/).map((piece, index) => (index % 2 ? h("code", {}, piece) : piece));
+
 export function problemList(problems, limit = 12) {
   return h("ul.problems", {},
     problems.slice(0, limit).map(({level, title, detail, link, command: cli, key}) =>
       h("li", {key: key ?? `${link} ${cli ?? title}`}, levelIcon(level),
-        h("div.text", {}, h(link ? "a.name" : "strong", {href: link}, title),
-          detail && h("p", {}, detail)),
+        h("div.text", {}, h(link ? "a.name" : "strong", {href: link}, withCode(title)),
+          detail && h("p", {}, withCode(detail))),
         cli && command(cli))),
     problems.length > limit && h("li", {}, muted(`and ${count(problems.length - limit)} more`)));
 }
