@@ -96,6 +96,11 @@ SOTTO_MESSAGE(EvictRequest, "", SOTTO_FIELD(name, 0, kName), SOTTO_FIELD(rekey, 
 
 SOTTO_MESSAGE(KeysRequest, "", SOTTO_FIELD(ask, kOmitIfEmpty), SOTTO_FIELD(removed, kOmitIfEmpty));
 
+SOTTO_MESSAGE(KeyStatusRequest, "", SOTTO_FIELD(ask, kOmitIfEmpty),
+              SOTTO_FIELD(removed, kOmitIfEmpty),
+              SOTTO_FIELD(dry_run, kOmitIfEmpty, {.values = "rotate now"}),
+              SOTTO_FIELD(skip, kOmitIfEmpty));
+
 SOTTO_MESSAGE(KeyHistoryRequest, "", SOTTO_FIELD(limit, kOmitIfEmpty));
 
 SOTTO_MESSAGE(PrepareKeyRequest, "", SOTTO_FIELD(automatic, kOmitIfEmpty),

@@ -138,6 +138,14 @@ struct KeysRequest {
   static const Type& Describe();
 };
 
+struct KeyStatusRequest {
+  bool ask = false;  // first query the live members and record their answers
+  bool removed = false;
+  std::string dry_run{};  // "rotate" or "now": also report what would refuse that command
+  std::string skip{};     // the command's --skip, separated by commas
+  static const Type& Describe();
+};
+
 struct KeyHistoryRequest {
   std::optional<uint64_t> limit;
   static const Type& Describe();

@@ -213,7 +213,8 @@ SOTTO_MESSAGE(KeyStatus, "", SOTTO_FIELD(cluster), SOTTO_FIELD(store),
               SOTTO_FIELD(next_rotation_at, kNullIfEmpty, kTime),
               SOTTO_FIELD(retire_after_s, 0, {.minimum = 0}), SOTTO_FIELD(blocked, kNullIfEmpty),
               SOTTO_FIELD(remark, kNullIfEmpty | kOptional), SOTTO_FIELD(key_agreed),
-              SOTTO_FIELD(security, kOmitIfEmpty), SOTTO_FIELD(notes, kOmitIfEmpty));
+              SOTTO_FIELD(security, kOmitIfEmpty), SOTTO_FIELD(notes, kOmitIfEmpty),
+              SOTTO_FIELD(obstacle, kOmitIfEmpty));
 
 SOTTO_MESSAGE(PreparedKey, "", SOTTO_FIELD(key, kInline), SOTTO_FIELD(active),
               SOTTO_FIELD(kek, kNullIfEmpty), SOTTO_FIELD(resumed));

@@ -513,6 +513,7 @@ struct KeyStatus {
   bool key_agreed = false;
   std::optional<KeySecurity> security;  // absent in earlier releases
   std::vector<Error> notes = {};        // about the Systems row
+  Error obstacle = {};                  // what would refuse the command in `dry_run`
   static const Type& Describe();
 };
 

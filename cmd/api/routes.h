@@ -102,7 +102,7 @@ extern const TypedRoute<PingRequest, Ping> kGetPing;
 extern const TypedRoute<RttRequest, Rtt> kGetRtt;
 extern const TypedRoute<TimeoutRequest, Reach> kGetReach;
 extern const TypedRoute<KeysRequest, std::vector<Key>> kGetKeys;
-extern const TypedRoute<KeysRequest, KeyStatus> kGetKeyStatus;
+extern const TypedRoute<KeyStatusRequest, KeyStatus> kGetKeyStatus;
 extern const TypedRoute<KeyHistoryRequest, std::vector<KeyChange>> kGetKeyHistory;
 extern const TypedRoute<PrepareKeyRequest, PreparedKey> kPostKeyPrepare;
 extern const TypedRoute<ReplaceKeyRequest, PreparedKey> kPostKeyReplace;

@@ -76,6 +76,7 @@ struct KeyOverview {
   std::vector<std::string> cannot_confirm;  // live earlier releases, and programs with own keys
 
   std::vector<HealthNote> notes = {};  // about the Systems row
+  absl::Status obstacle = {};          // the result of CheckRotation, if it was requested
 };
 
 struct PrepareOrder {
@@ -124,6 +125,8 @@ class KeyAdmin {
   // With `ask`, living members whose record is not fresh are asked first (at most 2 s); `removed`:
   // rows of removed keys, too. Without the database: what this node holds, and `store` says why.
   virtual absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) = 0;
+  // The error that PrepareKey would return now, or ReplaceKey if `is_leaked`. It changes no key.
+  virtual absl::Status CheckRotation(bool is_leaked, const std::vector<std::string>& skip) = 0;
   // A new key in the table, or the one that waits there already. STORE_NOT_SHARED, KEY_RING_FULL,
   // KEY_ROLLBACK, STORE_MOVED, SCHEMA_NOT_ALLOWED, DB_*.
   virtual absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) = 0;

@@ -17,6 +17,7 @@
 #include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/exchange/key_holders.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/group_refusal.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/member_limits.h"
@@ -65,6 +66,11 @@ absl::Status CheckNotLockedOut(const KeyOperations::Parts& parts) {
   const std::optional<HealthNote> lockout = FindLockout(status, parts.reconciler.FormerKeys());
   if (!lockout || MayHaveCaKey(parts.roster.options().state_dir)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
+}
+
+bool IsNewestKeyStale(const KeyOperations::Parts& parts, const KeyRows& rows) {
+  const KeyRow* newest = rows.newest_usable();
+  return newest != nullptr && parts.ledger.Verdict(newest->id) != KeyMark::kNone;
 }
 
 absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster,
@@ -390,24 +396,44 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
   return out;
 }
 
+absl::Status KeyOperations::CheckPlannedRotation(KeyTable& table,
+                                                 const std::vector<std::string>& skip,
+                                                 Instant deadline, ClusterRows* rows) {
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
+  // The answers tell who cannot receive keys.
+  Ask(*rows, /*is_news=*/false, deadline);
+  if (parts_.reconciler.CheckReach(*rows, skip).ok()) return absl::OkStatus();
+  Ask(*rows, /*is_news=*/true, deadline);
+  AdmitReaders(table, deadline, rows);
+  return parts_.reconciler.CheckReach(*rows, skip);
+}
+
+absl::Status KeyOperations::CheckRotation(bool is_leaked, const std::vector<std::string>& skip) {
+  const Instant deadline = parts_.env.Now() + kAnswersWithin;
+  const std::shared_ptr<const NodeView> view = parts_.env.View();
+  SOTTO_RETURN_IF_ERROR(
+      CheckGroupRule(view->rules, view->group, Permission::kAdminister, "change the cluster key"));
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
+  if (is_leaked) {
+    Ask(rows, /*is_news=*/false, deadline);
+    AdmitReaders(*table, deadline, &rows);
+  } else {
+    SOTTO_RETURN_IF_ERROR(CheckPlannedRotation(*table, skip, deadline, &rows));
+  }
+  return parts_.driver.Rehearse(*table, is_leaked || IsNewestKeyStale(parts_, rows), skip);
+}
+
 absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& order) {
   const Instant deadline = parts_.env.Now() + kAnswersWithin;
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, UsableTable());
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table->Read());
-  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
-  // The answers tell who cannot receive keys.
-  Ask(rows, /*is_news=*/false, deadline);
-  if (!parts_.reconciler.CheckReach(rows, order.skip).ok()) {
-    Ask(rows, /*is_news=*/true, deadline);
-    AdmitReaders(*table, deadline, &rows);
-    SOTTO_RETURN_IF_ERROR(parts_.reconciler.CheckReach(rows, order.skip));
-  }
-  const KeyRow* newest = rows.newest_usable();
-  const bool is_stale = newest != nullptr && parts_.ledger.Verdict(newest->id) != KeyMark::kNone;
+  SOTTO_RETURN_IF_ERROR(CheckPlannedRotation(*table, order.skip, deadline, &rows));
   SOTTO_ASSIGN_OR_RETURN(
       const KeyTable::Prepared prepared,
-      is_stale ? parts_.driver.Replace(*table, order.actor, order.skip)
-               : parts_.driver.Prepare(*table, {nullptr, order.automatic, order.actor}));
+      IsNewestKeyStale(parts_, rows)
+          ? parts_.driver.Replace(*table, order.actor, order.skip)
+          : parts_.driver.Prepare(*table, {nullptr, order.automatic, order.actor}));
   return Describe(prepared, *table, deadline);
 }
 
@@ -533,7 +559,7 @@ absl::Status KeyOperations::CheckNotSplit() const {
   if (has_company) return absl::OkStatus();
   const std::vector<Refusal> refusals = parts_.env.Refusals();
   const auto last = std::find_if(refusals.rbegin(), refusals.rend(), [&](const Refusal& refusal) {
-    return refusal.code == codes::kKeyMismatch &&
+    return DiffersFromPeerKey(*view, refusal) &&
            parts_.env.UnixMs() - refusal.unix_ms < kMismatchMs;
   });
   if (last == refusals.rend()) return absl::OkStatus();

@@ -44,6 +44,7 @@ class KeyOperations final : public KeyAdmin {
   explicit KeyOperations(const Parts& parts) : parts_(parts) {}
 
   absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
+  absl::Status CheckRotation(bool is_leaked, const std::vector<std::string>& skip) override;
   absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override;
   absl::StatusOr<PrepareOutcome> ReplaceKey(const ReplaceOrder& order) override;
   absl::Status ActivateKey(const ActivateOrder& order) override;
@@ -62,6 +63,9 @@ class KeyOperations final : public KeyAdmin {
   // Call it after Ask. Gives read-only members their rows, and then reads `rows` again. Returns
   // whether there was such a member.
   bool AdmitReaders(KeyTable& table, Instant deadline, ClusterRows* rows);
+  // Whether a rotation without a leak may start. It can read `rows` again.
+  absl::Status CheckPlannedRotation(KeyTable& table, const std::vector<std::string>& skip,
+                                    Instant deadline, ClusterRows* rows);
   absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
                                           Instant deadline);
   void AddUnmet(const ClusterRows& rows, KeyOverview* out) const;

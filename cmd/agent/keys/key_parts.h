@@ -44,7 +44,7 @@ struct KeyParts {
                     sharing, hosts, store, removals, shared_rows, provenance}};
   KeySurvey survey{{options, env, scheduler, roster, keyring, ledger, sharing, shared_rows}};
   RotationDriver driver{{options, env, scheduler, keyring, ledger, orders, sharing, hosts, store,
-                         gossip, survey, shared_rows, removals}};
+                         gossip, survey, shared_rows, removals, provenance}};
   LeakCleanup cleanup{{options, env, scheduler, roster, ledger, sharing, hosts, survey}};
   TableRepair repair{{options, env, scheduler, roster, keyring, ledger, access, orders, sharing,
                       hosts, store, survey}};

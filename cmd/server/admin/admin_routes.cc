@@ -160,10 +160,8 @@ Answer PostLeave(const Call& call, const api::LeaveRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(const auto warnings, GuardChange(call, {.leave = true}, request.strict));
   std::chrono::milliseconds timeout = TimeoutFrom(request.timeout_s);
   // The wait for a silent voter counts towards the timeout.
-  if (!warnings.empty()) {
-    timeout -=
-        std::min(timeout / 2, std::chrono::milliseconds((SteadyNanos() - start_ns) / 1'000'000));
-  }
+  timeout -=
+      std::min(timeout / 2, std::chrono::milliseconds((SteadyNanos() - start_ns) / 1'000'000));
   SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome left, call.backend.Leave(timeout, request.reset));
   return Respond(api::kPostLeave, CurrentObserver(call.backend),
                  {left.is_heard, left.is_forgotten, left.keeps_row, ToApiWarnings(warnings)});
@@ -242,9 +240,18 @@ Answer GetKeys(const Call& call, const api::KeysRequest& request) {
   return KeysJson(CurrentObserver(call.backend), keys);
 }
 
-Answer GetKeyStatus(const Call& call, const api::KeysRequest& request) {
-  SOTTO_ASSIGN_OR_RETURN(const KeyOverview keys,
-                         call.backend.cluster().keys().Keys(request.ask, request.removed));
+Answer GetKeyStatus(const Call& call, const api::KeyStatusRequest& request) {
+  const bool is_leaked = request.dry_run == "now";
+  if (!request.dry_run.empty() && request.dry_run != "rotate" && !is_leaked)
+    return api::BadRequest("\"dry_run\" must be rotate or now");
+  // The parameter `ask` needs the admin permission, and so must a dry run.
+  if (!request.dry_run.empty() && !request.ask) return api::BadRequest("\"dry_run\" needs \"ask\"");
+  KeyAdmin& admin = call.backend.cluster().keys();
+  SOTTO_ASSIGN_OR_RETURN(KeyOverview keys, admin.Keys(request.ask, request.removed));
+  if (!request.dry_run.empty()) {
+    const std::vector<std::string> skip = absl::StrSplit(request.skip, ',', absl::SkipEmpty());
+    keys.obstacle = admin.CheckRotation(is_leaked, skip);
+  }
   return KeyStatusJson(CurrentObserver(call.backend), keys);
 }
 

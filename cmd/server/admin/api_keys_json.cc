@@ -139,7 +139,8 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
                      .retire_after_s = keys.retire_after_s,
                      .blocked = ErrorOf(keys.blocked),
                      .remark = ErrorOf(keys.remark),
-                     .security = SecurityOf(keys)};
+                     .security = SecurityOf(keys),
+                     .obstacle = ErrorOf(keys.obstacle)};
   for (const KeyRowView& key : keys.keys) {
     const api::KeyName name{key.generation, ToString(key.id)};
     if (key.state == "active") {

@@ -75,7 +75,9 @@ void PrintTsv(Context& context, size_t rows, const std::vector<const Field*>& fi
 void PrintTable(Context& context, size_t rows, const ListView& view,
                 const std::vector<const Field*>& fields) {
   std::vector<TableColumn> columns;
-  for (const Field* field : fields) columns.push_back({field->name, field->right, field->cut});
+  for (const Field* field : fields) {
+    columns.push_back({field->name, field->right, field->cut, field->wraps});
+  }
   Table table(std::move(columns));
   std::vector<size_t> order;
   const std::vector<std::string> sections =

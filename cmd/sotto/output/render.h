@@ -39,6 +39,7 @@ struct Field {
   RowText color;        // null: none
   bool in_tsv = true;   // false: TSV has it only with --columns, which keeps a released layout
   bool hidden = false;  // only with --columns
+  bool wraps = false;   // as in TableColumn
 };
 
 // The GROUP column of members. Tables show it if a member has a group.

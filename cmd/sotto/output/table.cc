@@ -1,6 +1,7 @@
 #include "cmd/sotto/output/table.h"
 
 #include <algorithm>
+#include <numeric>
 #include <string_view>
 
 #include "cmd/sotto/output/width.h"
@@ -9,8 +10,9 @@
 namespace sotto::cli {
 namespace {
 
-constexpr size_t kGap = 2;       // between two columns
-constexpr size_t kCutWidth = 4;  // no column is cut below this
+constexpr size_t kGap = 2;         // between two columns
+constexpr size_t kCutWidth = 4;    // no column is cut below this
+constexpr size_t kWrapWidth = 16;  // no column is wrapped below this
 
 // How wide each column may be in a terminal of `width` columns: the widest of those that may be cut
 // give way first.
@@ -54,6 +56,21 @@ std::string AlignedLine(const std::vector<TableColumn>& columns, const std::vect
   }
   line.erase(line.find_last_not_of(' ') + 1);
   return line;
+}
+
+// Like AlignedLine, but the last cell is wrapped between words to fit `width`.
+std::string WrappedLine(const std::vector<TableColumn>& columns, const std::vector<size_t>& widths,
+                        std::vector<Cell> cells, size_t width) {
+  const size_t indent =
+      std::accumulate(widths.begin(), widths.end() - 1, kGap * (widths.size() - 1));
+  const bool fits = indent + WidthOf(cells.back().text) <= width;
+  if (fits || indent + kWrapWidth > width) return AlignedLine(columns, widths, cells);
+  std::string wrapped = WrapWords(std::string(indent, ' '), cells.back().text, width);
+  wrapped.pop_back();
+  cells.back() = {"-", ""};
+  std::string line = AlignedLine(columns, widths, cells);
+  line.pop_back();
+  return line + wrapped.substr(indent);
 }
 
 }  // namespace
@@ -104,7 +121,11 @@ std::vector<std::string> Table::Lines(bool headers, int width, bool color) const
   }
   std::vector<std::string> lines;
   lines.reserve(grid.size());
-  for (const std::vector<Cell>& cells : grid) lines.push_back(AlignedLine(columns_, widths, cells));
+  const bool wraps = width > 0 && columns_.back().wraps;
+  for (const std::vector<Cell>& cells : grid) {
+    lines.push_back(wraps ? WrappedLine(columns_, widths, cells, static_cast<size_t>(width))
+                          : AlignedLine(columns_, widths, cells));
+  }
   return lines;
 }
 

@@ -11,6 +11,7 @@ struct TableColumn {
   std::string name;
   bool right = false;  // numbers
   bool cut = false;    // may lose its end (~) where the terminal is narrow
+  bool wraps = false;  // the last column continues on further lines where the terminal is narrow
 };
 
 struct Cell {
@@ -25,6 +26,7 @@ class Table {
   void Add(std::vector<Cell> cells) { rows_.push_back(std::move(cells)); }
 
   // One line for each row, after the headings' line if `headers`. `width` 0: as wide as it needs.
+  // The line of a wrapped row contains newlines.
   std::vector<std::string> Lines(bool headers, int width, bool color) const;
 
  private:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_join.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -66,6 +67,13 @@ ApiKeyCalls::ApiKeyCalls(api::ApiClient client, double timeout_s) : client_(std:
 
 absl::StatusOr<KeyStatus> ApiKeyCalls::Look(bool ask) {
   SOTTO_ASSIGN_OR_RETURN(const auto envelope, client_.Call(api::kGetKeyStatus, {.ask = ask}));
+  return ReadKeyStatus(envelope);
+}
+
+absl::StatusOr<KeyStatus> ApiKeyCalls::DryRun(bool now, const std::vector<std::string>& skip) {
+  const api::KeyStatusRequest request{
+      .ask = true, .dry_run = now ? "now" : "rotate", .skip = absl::StrJoin(skip, ",")};
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client_.Call(api::kGetKeyStatus, request));
   return ReadKeyStatus(envelope);
 }
 

@@ -78,6 +78,9 @@ class ApiKeyCalls final : public KeyCalls {
                         std::optional<int64_t> retire_after_s) override;
   absl::Status Remove(uint64_t generation) override;
 
+  // Look, with `obstacle` set to what would refuse this rotation. Releases up to 0.7.0 reject it.
+  absl::StatusOr<KeyStatus> DryRun(bool now, const std::vector<std::string>& skip);
+
  private:
   api::ApiClient client_;
 };

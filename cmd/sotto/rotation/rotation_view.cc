@@ -63,7 +63,13 @@ class TextView : public RotationView {
 
   Context& context() const { return context_; }
 
-  void Print(const std::string& head, const std::string& text, size_t columns = 0) {
+  size_t Columns() const {
+    return static_cast<size_t>(std::max(context_.streams().columns - 1, 20));
+  }
+
+  // A terminal gets the text wrapped between words.
+  void Print(const std::string& head, const std::string& text) {
+    const size_t columns = context_.streams().err_is_terminal ? Columns() : 0;
     context_.err() << WrapWords(head, Escape(text), columns) << std::flush;
   }
 
@@ -102,23 +108,19 @@ class TerminalView final : public TextView {
 
   void StepDone(Step step, double, const RotationRecord& record) override {
     Erase();
-    Print(HeadOf(step), StepText(step, record), Columns());
+    Print(HeadOf(step), StepText(step, record));
   }
 
   // What stays of a block is its bar: the complaint that follows has the members.
   void End(const RotationRecord& record) override {
     if (lines_ > 0) {
       Erase();
-      Print("", BarLine(record));
+      context().err() << Escape(BarLine(record)) << '\n' << std::flush;
     }
     TextView::End(record);
   }
 
  private:
-  size_t Columns() const {
-    return static_cast<size_t>(std::max(context().streams().columns - 1, 20));
-  }
-
   void Erase() {
     if (lines_ > 0) context().err() << "\x1b[" << lines_ << "A\r\x1b[J";
     lines_ = 0;

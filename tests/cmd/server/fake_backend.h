@@ -176,6 +176,11 @@ class FakeKeys final : public KeyAdmin {
     return out;
   }
 
+  absl::Status CheckRotation(bool is_leaked, const std::vector<std::string>& /*skip*/) override {
+    std::lock_guard lock(mutex_);
+    return Failure(is_leaked ? "check_replace" : "check_prepare");
+  }
+
   absl::StatusOr<PrepareOutcome> PrepareKey(const PrepareOrder& order) override {
     std::lock_guard lock(mutex_);
     calls_.push_back("prepare by " + order.actor);

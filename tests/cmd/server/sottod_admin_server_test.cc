@@ -177,6 +177,7 @@ TEST_F(AdminServerTest, AtTheDoorForLookingNothingCanBeChanged) {
   EXPECT_EQ(http.Get("/v1/members").status, 200);
   EXPECT_EQ(http.Get("/v1/reach").status, 200);
   EXPECT_EQ(http.Get("/v1/keys/status").status, 200);
+  EXPECT_EQ(UnixHttp(path).Get("/v1/keys/status?dry_run=rotate").status, 400);
   // What asks the members, or has them written down.
   for (const char* const call : {"/v1/keys/status?ask=1", "/v1/keys/status?ask",
                                  "/v1/keys/status?%61sk=1", "/v1/keys?ask=1", "/v1/ping/gw-2"}) {
@@ -189,6 +190,19 @@ TEST_F(AdminServerTest, AtTheDoorForLookingNothingCanBeChanged) {
   }
   server_.reset();
   EXPECT_FALSE(std::filesystem::exists(path));
+}
+
+TEST_F(AdminServerTest, ADryRunReportsTheObstacleOfTheRequestedCommand) {
+  Serve();
+  backend_.fake_keys().Fail("check_prepare",
+                            CodedError(absl::StatusCode::kFailedPrecondition, "LOCKED_OUT", "no"));
+  UnixHttp http(path_);
+  const HttpReply planned = http.Get("/v1/keys/status?ask=1&dry_run=rotate&skip=gw-2,gw-3");
+  EXPECT_EQ(CheckAnswer(planned.body), "");
+  EXPECT_THAT(planned.body, HasSubstr(R"("obstacle":{"code":"LOCKED_OUT")"));
+  EXPECT_THAT(http.Get("/v1/keys/status?ask=1&dry_run=now").body,
+              testing::Not(HasSubstr("obstacle")));
+  EXPECT_EQ(http.Get("/v1/keys/status?ask=1&dry_run=later").status, 400);
 }
 
 class AppSocketTest : public AdminServerTest {

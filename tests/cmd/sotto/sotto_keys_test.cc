@@ -449,6 +449,43 @@ TEST_F(Keys, ADryRunNamesOnlyAnObstacleThatStopsTheCommand) {
   }
 }
 
+TEST_F(Keys, ADryRunTakesItsObstacleFromACurrentDaemon) {
+  json::value status = json::parse(StatusOf({}));
+  json::object& data = status.at("data").as_object();
+  data["blocked"] = json::object{{"code", "KEY_RING_FULL"}, {"message", "stops the schedule"}};
+  daemon_->Answer(std::string(kAsk) + "&dry_run=rotate", json::serialize(status));
+  EXPECT_EQ(json::parse(Ask({"rotate", "--dry-run", "-o", "jsonl"}).out).at("obstacle"),
+            json::value());
+  data["obstacle"] = json::object{{"code", "STORE_NOT_SHARED"}, {"message", "because"}};
+  daemon_->Answer(std::string(kAsk) + "&dry_run=now&skip=gw-2", json::serialize(status));
+  EXPECT_THAT(Ask({"rotate", "--dry-run", "--now", "--skip", "gw-2"}).out,
+              HasSubstr("blocked by: STORE_NOT_SHARED"));
+}
+
+TEST_F(Keys, StatusDoesNotCountAMemberWithANewerKeyForTheActiveOne) {
+  daemon_->Answer(kAsk, StatusOf({.next = 13, .gw2_held = 13, .gw2_sealing = 13}));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("1 of 2 live members encrypt with it"));
+}
+
+TEST_F(Keys, ATerminalGetsNoLineThatIsTooLong) {
+  AnswerARotation();
+  daemon_->Answer("GET /v1/keys?ask=1", Envelope("keys", json::parse(R"([
+      {"generation":13,"id":"41d0-77be","state":"active","held_by":2,"seals_for":2,"known":3,
+       "held_here":true,"missing":[{"name":"gw-3","state":"left","heard":true}]},
+      {"generation":12,"id":"9f3c-21aa","state":"retired","held_by":3,"seals_for":1,"known":3,
+       "held_here":true,"retire_at":"2026-11-22T13:00:00.000Z"}])")));
+  const RunOptions terminal{.out_is_terminal = true, .err_is_terminal = true};
+  for (const char* command : {"rotate", "status", "ls"}) {
+    const RunResult result = Ask({command, "--progress", "plain", "--color", "never"}, terminal);
+    EXPECT_EQ(result.exit, 0) << result.err;
+    std::istringstream lines(result.err + result.out);
+    for (std::string line; std::getline(lines, line);) EXPECT_LE(line.size(), 80U) << line;
+  }
+  EXPECT_THAT(Ask({"ls"}, terminal).out,
+              HasSubstr("13:00\n" + std::string(47, ' ') + "or later\n"));
+  EXPECT_THAT(Ask({"ls"}).out, HasSubstr("13:00 or later\n")) << "a pipe gets one line per key";
+}
+
 TEST_F(Keys, ADryRunSeesThatAStoppedHostFillsTheKeyRing) {
   json::value status = json::parse(StatusOf({.active = 15}));
   for (const int generation : {14, 13, 12}) {

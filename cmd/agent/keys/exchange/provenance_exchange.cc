@@ -49,6 +49,12 @@ absl::Status ProvenanceExchange::Store(const KeyRows& rows, KeyTable& table) {
   return absl::OkStatus();
 }
 
+bool ProvenanceExchange::IsImported(KeyId id) const {
+  const MutexLock lock(mutex_);
+  const auto found = known_.find(id);
+  return found != known_.end() && found->second.reason == KeyProvenance::kImport;
+}
+
 std::string ProvenanceExchange::Export() const {
   const NodeKeys ring = parts_.keyring.ring();
   const MutexLock lock(mutex_);

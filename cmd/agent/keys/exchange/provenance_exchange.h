@@ -1,7 +1,7 @@
 // Copies each key's provenance between separate databases, as `origin` lines of the key history.
 //
-// Threads: Export and Merge from any thread. Load and Store from the key thread; they block on the
-// database, and the next step repeats what fails. Ownership: the parts are borrowed.
+// Threads: Load and Store from the key thread; they block on the database, and the next step
+// repeats what fails. The others from any thread. Ownership: the parts are borrowed.
 #ifndef SOTTO_CMD_AGENT_KEYS_EXCHANGE_PROVENANCE_EXCHANGE_H_
 #define SOTTO_CMD_AGENT_KEYS_EXCHANGE_PROVENANCE_EXCHANGE_H_
 
@@ -30,6 +30,9 @@ class ProvenanceExchange {
   absl::Status Load(const KeyRows& rows, KeyTable& table);
   // Writes what members have sent for the keys in `rows`.
   absl::Status Store(const KeyRows& rows, KeyTable& table);
+
+  // Whether the key came from `sotto keys import`. False until its provenance is loaded.
+  bool IsImported(KeyId id) const;
 
   std::string Export() const;
   // The first report for a key of the ring counts. Returns whether there is something to store.

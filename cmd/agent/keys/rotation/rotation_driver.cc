@@ -53,10 +53,12 @@ bool AllEncryptWith(const KeyRow& key, const std::vector<LivingMember>& living,
   });
 }
 
-// A key from a manual UPDATE has no number. Other stores need one to order it.
+// A key from a manual UPDATE or from `sotto keys import` has no number, because no daemon made it.
+// Other stores need one to order it.
 absl::Status NumberManualKey(const RotationDriver::Parts& parts, const KeyRow& key) {
-  if (parts.sharing.mode() != DatabaseMode::kSeparate || key.origin() != KeyOrigin::kSystemsRow)
-    return absl::OkStatus();
+  const bool is_manual = key.origin() == KeyOrigin::kSystemsRow ||
+                         (key.origin() == KeyOrigin::kLocal && parts.provenance.IsImported(key.id));
+  if (parts.sharing.mode() != DatabaseMode::kSeparate || !is_manual) return absl::OkStatus();
   parts.keyring.NoteNumber(key.id, parts.keyring.HighestKnownNumber() + 1);
   return parts.ledger.Save();
 }
@@ -602,14 +604,38 @@ absl::StatusOr<KeyTable::Prepared> RotationDriver::Replace(KeyTable& table,
   if (newest != nullptr && parts_.ledger.Verdict(newest->id) == KeyMark::kNone) {
     return KeyTable::Prepared{newest->generation, newest->id, true};
   }
-  if (newest != nullptr) {
-    const RotationPlan plan = PlanReplacement(
-        rows, parts_.survey.Living(rows), parts_.hosts.Sharing(/*for_operator=*/true), skip, {});
-    SOTTO_RETURN_IF_ERROR(plan.blocked);
-    params.replaces = newest->id;
-    params.makes_room = params.is_urgent = true;
-  }
+  SOTTO_RETURN_IF_ERROR(PlanForCommand(rows, skip, &params));
   return Prepare(table, std::move(params));
+}
+
+absl::Status RotationDriver::PlanForCommand(const ClusterRows& rows,
+                                            const std::vector<std::string>& skip,
+                                            KeyTable::PrepareParams* params) const {
+  const KeyRow* newest = rows.newest_usable();
+  if (newest == nullptr) return absl::OkStatus();
+  params->replaces = newest->id;
+  params->makes_room = params->is_urgent = true;
+  const StoreSharing sharing = parts_.hosts.Sharing(/*for_operator=*/true);
+  return PlanReplacement(rows, parts_.survey.Living(rows), sharing, skip, {}).blocked;
+}
+
+absl::Status RotationDriver::Rehearse(KeyTable& table, bool replaces,
+                                      const std::vector<std::string>& skip) {
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
+  parts_.hosts.DropUncounted(&rows);
+  KeyTable::PrepareParams params;
+  if (replaces) SOTTO_RETURN_IF_ERROR(PlanForCommand(rows, skip, &params));
+  params.is_separate = parts_.sharing.mode() == DatabaseMode::kSeparate;
+  bool has_passed = false;
+  params.before_row = [&has_passed](const ClusterKey& /*key*/) {
+    has_passed = true;
+    return absl::CancelledError("this is a dry run");
+  };
+  const absl::Status status = table.Prepare(parts_.keyring.policy(), params).status();
+  // AddKey imports a key from the Systems row, and removes a spare key from a full table.
+  if (has_passed || ErrorCode(status) == codes::kRowChanged) return absl::OkStatus();
+  if (ErrorCode(status) != codes::kKeyRingFull) return status;
+  return FindSpareKey(rows, parts_.survey.Living(rows)).status();
 }
 
 absl::Status RotationDriver::DoStep(const RotationPlan& plan, const ClusterRows& rows,

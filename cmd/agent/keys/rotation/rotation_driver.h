@@ -21,6 +21,7 @@
 #include "cmd/agent/keys/database/table_orders.h"
 #include "cmd/agent/keys/exchange/key_gossip.h"
 #include "cmd/agent/keys/exchange/key_survey.h"
+#include "cmd/agent/keys/exchange/provenance_exchange.h"
 #include "cmd/agent/keys/key_hosts.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
@@ -69,6 +70,7 @@ class RotationDriver {
     KeySurvey& survey;
     SharedRowReports& shared_rows;
     const KeyRemovals& removals;
+    const ProvenanceExchange& provenance;
   };
 
   explicit RotationDriver(const Parts& parts) : parts_(parts) {}
@@ -90,6 +92,9 @@ class RotationDriver {
   // `skip`: programs that manage their own keys. STORE_NOT_SHARED, DB_*.
   absl::StatusOr<KeyTable::Prepared> Replace(KeyTable& table, const std::string& actor,
                                              const std::vector<std::string>& skip);
+  // The error that Prepare would return, or Replace if `replaces`. It runs their transaction, and
+  // rolls it back before the key is written.
+  absl::Status Rehearse(KeyTable& table, bool replaces, const std::vector<std::string>& skip);
   // Prepares the key that somebody wrote into the Systems row. Errors: as KeyTable::TakeExternal.
   // `is_urgent`: a full shared table loses its oldest key even if a host needs it. A separate
   // database always does, because a returning host needs only the key's hand-over secret.
@@ -113,6 +118,9 @@ class RotationDriver {
                         const std::vector<LivingMember>& living) const;
 
  private:
+  // Makes `params` replace the newest key, unless the new key cannot reach a live member.
+  absl::Status PlanForCommand(const ClusterRows& rows, const std::vector<std::string>& skip,
+                              KeyTable::PrepareParams* params) const;
   absl::Status RemoveSpareKey(KeyTable& table, const std::string& actor);
   bool IsLessSafe(const KeyRow& key, const KeyRows& rows) const;
   void Follow(const ClusterRows& rows, const std::vector<LivingMember>& living, KeyTable& table);

@@ -14,6 +14,12 @@ void PrintWrapped(Context& context, const std::string& head, const std::string& 
   context.out() << WrapWords(head, Escape(text), static_cast<size_t>(columns));
 }
 
+void NoteWrapped(Context& context, const std::string& text) {
+  if (context.flags().quiet) return;
+  const int columns = context.streams().err_is_terminal ? context.streams().columns : 0;
+  context.err() << WrapWords("", Escape(text), static_cast<size_t>(columns)) << std::flush;
+}
+
 void AddKeys(Verb& root) {
   Verb verb = root.Sub("keys", "List, rotate, import or export the cluster key")
                   .Details(

@@ -35,6 +35,8 @@ absl::Status CheckMemberWords(const std::vector<std::string>& names);
 
 // Prints `head` and `text` on standard output. A terminal gets the text wrapped between words.
 void PrintWrapped(Context& context, const std::string& head, const std::string& text);
+// Context::Note, wrapped in the same way.
+void NoteWrapped(Context& context, const std::string& text);
 
 // The most member names that one line lists.
 inline constexpr size_t kHolderNamesMax = 4;

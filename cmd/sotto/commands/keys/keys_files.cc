@@ -1,5 +1,6 @@
 // sotto keys generate, import, export: making a key, and carrying one from host to host in a file.
 // No verb takes a key as a word, and none prints one.
+#include <algorithm>
 #include <boost/json/object.hpp>
 #include <chrono>
 #include <istream>
@@ -250,6 +251,13 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   return stored;
 }
 
+// Whether removing one key makes room in a shared table, and no host needs that key.
+bool HasSpareKey(const ClusterRows& rows) {
+  const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
+  return CheckRoom(rows, kStoredKeysMax + 1).ok() && oldest != rows.keys.end() &&
+         NeededBy(rows, oldest->generation).empty();
+}
+
 // Stores the next key of a running cluster. The daemon passes it to the other members.
 absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFilesFlags& flags,
                                                   const StoreTarget& target) {
@@ -268,7 +276,15 @@ absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFi
   const absl::StatusOr<Config> config = LoadSettings(context);
   const KeyProvenance provenance{KeyProvenance::kImport, config.ok() ? config->node.name : "",
                                  actor};
-  return table.Prepare(target.policy, {.key = key, .actor = actor, .provenance = provenance});
+  // The daemon keeps this file while a member has another database.
+  const bool is_separate =
+      config.ok() && StateDirectory(config->node.state_dir).Has(StateFile::kApart);
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table.Read());
+  return table.Prepare(target.policy, {.key = key,
+                                       .actor = actor,
+                                       .is_separate = is_separate,
+                                       .makes_room = HasSpareKey(rows),
+                                       .provenance = provenance});
 }
 
 // The end of an import: nothing needs the file here any more.

@@ -126,7 +126,7 @@ int ListKeys(Context& context, bool removed) {
                   .raw = Cells(rows, &api::Key::frames_sealed),
                   .wide = true,
                   .right = true},
-                 {"NOTE", Cells(rows, note)}};
+                 {.name = "NOTE", .text = Cells(rows, note), .wraps = true}};
   view.empty = "This node has no cluster key.";
   if (!rows.empty() && rows[0].other_stores > 0 && IsDatabaseShared(rows[0])) {
     const uint64_t others = rows[0].other_stores;

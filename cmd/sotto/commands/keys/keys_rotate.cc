@@ -72,14 +72,24 @@ bool StopsCommand(const std::string& code, const KeyStatus& status, const Rotati
   return !is_about_reach || status.next_rotation_at.empty();
 }
 
-// The code that would stop the command, as far as the status shows it.
-std::string ObstacleOf(const KeyStatus& status, const RotationOrder& order,
-                       const std::vector<std::string>& waiting) {
+// The code that would stop the command, as far as the status of an older daemon shows it.
+std::string GuessObstacle(const KeyStatus& status, const RotationOrder& order,
+                          const std::vector<std::string>& waiting) {
   if (!status.store.ok) return status.store.code;
   if (StopsCommand(status.blocked.code, status, order, waiting)) return status.blocked.code;
   const bool is_full =
       HasNoRoomForKey(status) && StopsCommand(codes::kKeyRingFull, status, order, waiting);
   return is_full ? codes::kKeyRingFull : "";
+}
+
+// The daemon's refusal, or else the reason why the command would start and then stall.
+std::string ObstacleOf(const KeyStatus& status, const RotationOrder& order,
+                       const std::vector<std::string>& waiting) {
+  if (!status.obstacle.code.empty()) return status.obstacle.code;
+  // --now overwrites an invalid key in the Systems row.
+  if (!status.store.ok && !order.now) return status.store.code;
+  const bool stalls = status.blocked.code == codes::kKeySpreadStalled && !waiting.empty();
+  return stalls ? codes::kKeySpreadStalled : "";
 }
 
 // What a rotation without --now would do in step 4.
@@ -102,8 +112,12 @@ std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
          " (see --yes-lock-out)";
 }
 
-int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
-  const auto status = calls.Look(/*ask=*/true);
+int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
+  auto status = calls.DryRun(order.now, order.skip);
+  const bool is_checked = status.ok();
+  // An older daemon rejects that request. After any other failure, this one fails too.
+  if (!is_checked && ErrorCode(status.status()) != codes::kDaemonTimeout)
+    status = calls.Look(/*ask=*/true);
   if (!status.ok()) return context.Fail(status.status());
   const bool destroys = order.now && status->security;
   const bool resumes = status->next.generation != 0 && !destroys;
@@ -118,7 +132,7 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
   // A host that shares the database reads the new key there when it returns.
   std::erase_if(lacking, [&](const std::string& name) { return status->Find(name)->in_store; });
   lacking.insert(lacking.end(), skipped.begin(), skipped.end());
-  const std::string obstacle = ObstacleOf(*status, order, waiting);
+  const std::string obstacle = (is_checked ? ObstacleOf : GuessObstacle)(*status, order, waiting);
   const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);
   const json::value envelope = LocalEnvelope(
       "sotto.key_rotation_plan/1",
@@ -154,8 +168,8 @@ int DryRun(Context& context, KeyCalls& calls, const RotationOrder& order) {
     const std::string warning = RotationWarning(*status, order);
     if (!warning.empty()) PrintWrapped(context, "Warning: ", warning);
     if (!obstacle.empty()) {
-      out << Escape("Currently blocked by: " + obstacle + ". See `sotto explain " + obstacle + "`.")
-          << '\n';
+      PrintWrapped(context, "",
+                   "Currently blocked by: " + obstacle + ". See `sotto explain " + obstacle + "`.");
     }
   });
 }
@@ -168,9 +182,11 @@ RotationRecord Watch(Context& context, KeyCalls& calls, const RotationOrder& ord
 
 int Finish(Context& context, const RotationRecord& record, const RotationOrder& order) {
   if (record.end != RotationEnd::kDone) return context.Fail(RotationComplaint(record, order));
-  if (!record.own_retention.empty()) context.Note(OwnRetentionText(record.own_retention));
-  return PrintDone(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
-                   DoneText(record));
+  if (!record.own_retention.empty()) NoteWrapped(context, OwnRetentionText(record.own_retention));
+  return PrintOne(context, LocalEnvelope("sotto.key_rotation/1", RotationJson(record)),
+                  [&](std::ostream& /*out*/) {
+                    if (!context.flags().quiet) PrintWrapped(context, "", DoneText(record));
+                  });
 }
 
 int RunRotate(Context& context, const KeysRotateFlags& flags) {

@@ -75,7 +75,12 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status, bool is
 }
 
 void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) {
-  Table table({{"NODE"}, {"STATE"}, {"NEWEST KEY"}, {"ENCRYPTS WITH"}, {"LAST SEEN"}, {"NOTE"}});
+  Table table({{"NODE"},
+               {"STATE"},
+               {"NEWEST KEY"},
+               {"ENCRYPTS WITH"},
+               {"LAST SEEN"},
+               {.name = "NOTE", .wraps = true}});
   const bool is_mixed = !MembersWithOtherDatabase(status).empty();
   for (const KeyHolder& member : status.members) {
     const std::string color = member.state == "dead" ? "red" : member.living ? "" : "yellow";
@@ -89,8 +94,9 @@ void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) 
                {member.seen_s ? HumanDuration(*member.seen_s) + " ago" : "", ""},
                {Escape(HolderNote(member, status, is_mixed)), ""}});
   }
+  const int width = context.streams().out_is_terminal ? context.streams().columns : 0;
   for (const std::string& line :
-       table.Lines(!context.flags().no_headers, /*width=*/0, context.color_out())) {
+       table.Lines(!context.flags().no_headers, width, context.color_out())) {
     out << line << '\n';
   }
 }
@@ -111,8 +117,14 @@ std::string ReachText(const KeyStatus& status, Step step, uint64_t generation) {
   const size_t down = progress.nodes.size() - progress.living;
   const std::string verb = step == Step::kSpread ? (one ? " has it" : " have it")
                                                  : (one ? " encrypts with it" : " encrypt with it");
-  return std::to_string(progress.living_reached) + " of " + Plural(progress.living, "live member") +
-         verb + (down == 0 ? "" : ", " + std::to_string(down) + " down");
+  // A member with a newer key has this one too, but no longer encrypts with it.
+  const auto has_moved_on = [&](const KeyHolder& member) {
+    return step == Step::kActivate && member.living && member.sealing.value_or(0) > generation;
+  };
+  const auto ahead = static_cast<size_t>(std::ranges::count_if(status.members, has_moved_on));
+  return std::to_string(progress.living_reached - ahead) + " of " +
+         Plural(progress.living, "live member") + verb +
+         (down == 0 ? "" : ", " + std::to_string(down) + " down");
 }
 
 // The daemon can append a warning about an exposed key to its remark on the schedule.

@@ -55,7 +55,8 @@ int RunPrepare(Context& context) {
       PrintDone(context, *envelope,
                 "Key " + KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
                     (kek.empty() ? "" : ", encrypted with KEK " + kek));
-  context.Note("Next, run `sotto keys status --wait`, then `sotto keys activate " + key.id + "`.");
+  NoteWrapped(context,
+              "Next, run `sotto keys status --wait`, then `sotto keys activate " + key.id + "`.");
   return exit;
 }
 
@@ -144,9 +145,10 @@ void TellWhoLacksIt(Context& context, const KeyStatus& status, uint64_t generati
   }
   if (names.empty()) return;
   const bool is_one = names.size() == 1;
-  context.Note(JoinWords(names) + (is_one ? " lacks" : " lack") +
-               " the key. A host gets it from any member when it reconnects.");
-  context.Note(
+  NoteWrapped(context, JoinWords(names) + (is_one ? " lacks" : " lack") +
+                           " the key. A host gets it from any member when it reconnects.");
+  NoteWrapped(
+      context,
       "A host that runs release 0.1.0 may need a copy. Run `sotto keys export --to FILE` here, "
       "then `sotto keys import --prepared --from FILE` on that host.");
 }
@@ -205,12 +207,12 @@ int RunActivate(Context& context, const KeysStepsFlags& flags) {
     const KeyStatus status = ReadKeyStatus(*response);
     TellWhoLacksIt(context, status, *generation);
     const std::vector<std::string> older = MembersWithOwnRetention(status);
-    if (retire_after->has_value() && !older.empty()) context.Note(OwnRetentionText(older));
+    if (retire_after->has_value() && !older.empty()) NoteWrapped(context, OwnRetentionText(older));
     if (status.remark.code == codes::kSystemsShared) {
-      context.Note("Warning: " + status.remark.code + ": " + status.remark.message);
+      NoteWrapped(context, "Warning: " + status.remark.code + ": " + status.remark.message);
     }
   }
-  context.Note("Run `sotto keys status --wait` to wait until all live members use it.");
+  NoteWrapped(context, "Run `sotto keys status --wait` to wait until all live members use it.");
   return exit;
 }
 
