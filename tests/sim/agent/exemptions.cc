@@ -14,14 +14,8 @@ bool HasHostFault(const Host& host) {
 }
 
 bool HasClusterFault(const World& world) {
-  for (const Host& host : world.hosts) {
-    if (host.side != 0) return true;
-    if (host.role != Role::kLiar) continue;
-    for (const Host& other : world.hosts) {
-      if (other.node && other.is_honest() && !other.node->Refuses(host)) return true;
-    }
-  }
-  return false;
+  return std::ranges::any_of(world.hosts, [](const Host& host) { return host.side != 0; }) ||
+         HasAcceptedLiar(world);
 }
 
 // A node writes its roster within a few seconds, and retries a failed write within five.
@@ -84,12 +78,23 @@ void UpdateExemptions(World& world) {
   bool has_fault = false;
   for (Host& host : world.hosts) {
     NoteStoredPeers(world, host);
+    if (host.node && HasHostFault(host)) host.faulty_ms = world.now_ms;
     const bool has_own_fault = HasHostFault(host) || world.broken_link.contains(host.index);
     if (host.is_gone || (!has_cluster_fault && !has_own_fault)) continue;
     host.disturbed_ms = world.now_ms;
     has_fault |= host.is_honest();
   }
   ExpireExemptions(world, has_fault);
+}
+
+bool HasAcceptedLiar(const World& world) {
+  for (const Host& host : world.hosts) {
+    if (host.role != Role::kLiar) continue;
+    for (const Host& other : world.hosts) {
+      if (other.node && other.is_honest() && !other.node->Refuses(host)) return true;
+    }
+  }
+  return false;
 }
 
 bool HasExemptHost(const World& world) {

@@ -23,6 +23,8 @@ inline constexpr int64_t kExpireAfterMs = 8'000;
 
 // Call it once a second. It also notes which members each host has had time to store.
 void UpdateExemptions(World& world);
+// Whether an honest node accepts a liar as a member.
+bool HasAcceptedLiar(const World& world);
 // Whether an honest host is exempt for lost state or a lock-out.
 bool HasExemptHost(const World& world);
 // The node destroys leaked keys.

@@ -8,6 +8,7 @@
 #include "crypto/base64.h"
 #include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
+#include "tests/sim/agent/network.h"
 
 namespace sotto::agent_sim {
 namespace {
@@ -91,6 +92,17 @@ std::string FindUnfinished(SimNode& node) {
   const NodeKeys ring = node.reconciler()->keyring().ring();
   if (ring.newest() == ring.sealing_generation()) return {};
   return absl::StrCat("agreement: ", name, " has a key that is not activated");
+}
+
+// Whether `host` lacks the key of `other` for a reason that the manual states.
+bool MayLackKeyOf(const Host& host, const Host& other) {
+  const World& world = other.node->world();
+  if (world.now_ms - host.faulty_ms <= kGraceMs) return true;
+  // The other node switches after its wait, and the death follows kDeathAfterMs later. Both
+  // times count in whole gossip rounds.
+  const int64_t held_ms = world.now_ms - other.node->HeldSinceMs(other.node->sealing());
+  return !host.has_tcp && !world.shared_database &&
+         held_ms >= kFollowPatienceMs + kDeathAfterMs - 1'000;
 }
 
 }  // namespace
@@ -192,6 +204,20 @@ void CheckFrame(const SimNode& from, const SimNode& to, std::span<const uint8_t>
   }
   world.Fail(absl::StrCat("frames: ", receiver.name, " lacks the key ", ToString(from.sealing()),
                           " of ", sender.name));
+}
+
+void CheckDeath(const SimNode& node, const Host& member, int64_t heard_ms) {
+  World& world = node.world();
+  const Host& host = node.host();
+  const auto cut = host.unreachable_ms.find(member.index);
+  if (cut != host.unreachable_ms.end() && cut->second >= heard_ms) return;
+  for (const Host* end : {&host, &member}) {
+    if (!end->is_honest() || end->may_be_locked_out || end->has_lost_state) return;
+  }
+  if (HasAcceptedLiar(world) || MayLackKeyOf(host, member) || MayLackKeyOf(member, host))
+    return world.Count("death_excused");
+  world.Fail(absl::StrCat("liveness: ", host.name, " declares ", member.name,
+                          " dead, although it can reach that member"));
 }
 
 void NoteClaim(SimNode& node, std::string_view claim) {

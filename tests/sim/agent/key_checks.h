@@ -24,6 +24,10 @@
 //   frames    No nonce repeats. No frame is dropped for its key. Exempt: "disturbed", "lost state"
 //             or "lock-out" at either end; a key's first kGraceMs, if any host is "disturbed".
 //             A removed key decrypts nothing. Exempt: until the node has read the removal.
+//   liveness  No node declares a member dead that it has reached since it last heard from it.
+//             Exempt: "lost state" or "lock-out" at either end; a disk or database fault at either
+//             end, for kGraceMs; an accepted liar; a member without TCP, once the node with the
+//             newer key has waited kFollowPatienceMs for it.
 //   agreement After healing, all hosts use one key and report nothing unmet. Exempt: "lock-out";
 //             "lost state" after a leak; a host that the liar cut off before its eviction;
 //             STATE_CORRUPT while the host is alone.
@@ -49,6 +53,8 @@ void CheckAfterStep(SimNode& node);
 void CheckNewRecord(SimNode& node);
 void CheckFrame(const SimNode& from, const SimNode& to, std::span<const uint8_t> frame,
                 DropReason drop);
+// The node last heard from the member at `heard_ms`, and now declares it dead.
+void CheckDeath(const SimNode& node, const Host& member, int64_t heard_ms);
 // The node answers a query with this claim.
 void NoteClaim(SimNode& node, std::string_view claim);
 // The node has a key that no ring had before.

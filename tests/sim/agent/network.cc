@@ -14,7 +14,6 @@
 namespace sotto::agent_sim {
 namespace {
 
-constexpr int64_t kDeathAfterMs = 5'000;
 constexpr int64_t kRoutineSyncMs = 60'000;
 
 bool IsBroken(const World& world, const Host& a, const Host& b) {
@@ -284,7 +283,15 @@ void StartDialing(SimNode& node) {
 void RunGossipRound(World& world) {
   std::vector<std::vector<char>> talks;
   talks.reserve(world.hosts.size());
-  for (const Host& host : world.hosts) talks.push_back(TalksOf(world, host));
+  for (Host& host : world.hosts) {
+    talks.push_back(TalksOf(world, host));
+    for (const Host& other : world.hosts) {
+      const bool is_reachable =
+          talks.back()[other.index] != 0 ||
+          (AreLinked(host, other) && Accepts(host, other) && Accepts(other, host));
+      if (!is_reachable) host.unreachable_ms[other.index] = world.now_ms;
+    }
+  }
   for (const Host& host : world.hosts) {
     if (!host.node) continue;
     SimNode& node = *host.node;
@@ -295,6 +302,7 @@ void RunGossipRound(World& world) {
     }
     for (const auto& [index, member] : node.members()) {
       if (member.state == MemberState::kAlive && world.now_ms - member.heard_ms > kDeathAfterMs) {
+        CheckDeath(node, world.hosts[index], member.heard_ms);
         node.SetState(world.hosts[index], MemberState::kDead);
       }
     }

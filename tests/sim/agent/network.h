@@ -12,6 +12,8 @@
 
 namespace sotto::agent_sim {
 
+inline constexpr int64_t kDeathAfterMs = 5'000;
+
 using Delivery = std::function<void(SimNode& receiver)>;
 
 // Whether both run and can connect directly.

@@ -128,6 +128,9 @@ struct Host {
   std::set<size_t> login_witnesses;
   uint64_t state_losses = 0, ca_key_deletions = 0;
   int64_t unwritable_ms = 0;  // the last time at which its disk had a fault
+  int64_t faulty_ms = 0;      // the same for its disk or its database
+  // By Host::index: the last time at which no frame could pass, whatever its key.
+  std::map<size_t, int64_t> unreachable_ms;
 
   // exemptions.h says when these begin and expire.
   int64_t disturbed_ms = 0;
