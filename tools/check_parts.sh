@@ -1,6 +1,7 @@
 # The parts of tools/check, which sources this file and defines run, step, build, tests and suite.
 
-all_parts=(default extended packaging lint packages includes optimised asan tsan simulation fuzz)
+all_parts=(default extended packaging lint tooling)
+all_parts+=(packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
 all_parts+=(databases sites soak previous mutations)
 
@@ -9,7 +10,7 @@ packages_of() {
   case $1 in
     default | quick) echo check ;;
     lint) echo lint ;;
-    extended | packaging) echo ci ;;
+    extended | packaging | tooling) echo ci ;;
     *) echo all ;;
   esac
 }
@@ -30,8 +31,9 @@ describe_left_out() {
   is_selected default || echo "  tools/check            the larger tests of the default suite"
   cat <<'END'
   tools/check extended   the other tests on real daemons, PostgreSQL and MariaDB, the web UI,
-                         the demo, most commands of the CLI, the key, CA, bus and lease simulators,
-                         fuzz inputs, examples and tools
+                         the demo, most commands of the CLI, random key changes, the CA, bus
+                         and lease simulators, fuzz inputs and examples
+  tools/check tooling    the tests of the scripts and benchmarks in tools/
   .ci/run                both suites, lint and the packages
   tools/check --all      also the sanitizers, long simulations and other systems (takes hours)
 END
@@ -70,7 +72,7 @@ await_lint() {
   ! jobs -pr | grep -qx "$lint_job" || echo 0 2>/dev/null >"/proc/$lint_job/autogroup"
   wait "$lint_job" || code=$?
   cat "$work/lint"
-  echo "background lint: exit $code after $((SECONDS - begin)) s"
+  end_stage "background lint" $code $begin
   return $code
 }
 
@@ -79,8 +81,12 @@ check_extended() {
   suite "extended suite" 5400 --config=extended //...
   step "generated reference" 600 tools/reference --check
   step "purity of the core: the dependency graph" 600 tools/purity --query
-  step "purity of the core: planted includes are found" 1200 tools/purity --planted
   find_unused_tests
+}
+
+check_tooling() {
+  tests "the scripts and benchmarks" 3600 --config=tooling //...
+  step "purity of the core: planted includes are found" 1200 tools/purity --planted
 }
 
 check_lint() {

@@ -46,6 +46,18 @@ jobs:
       - run: tools/setup ci
       - run: .ci/run
 
+  tooling:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --init --privileged
+    steps:
+      - *install-git
+      - *checkout
+      - run: tools/setup ci
+      - run: tools/check tooling
+
   bazelisk:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

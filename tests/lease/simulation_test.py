@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Runs the lease simulator on the production code, and on copies with one mutation each.
 
-  tests/lease/simulation_test.py               300 seeds, and MUTATIONS
-  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds, and also MORE_MUTATIONS
+  tests/lease/simulation_test.py               300 seeds; the mutations must still apply
+  SOTTO_LONG=1 tests/lease/simulation_test.py  10,000 seeds; each mutation must be caught
 
 SIM_SEED is the first seed for the production code, and SIM_SEEDS is the number of seeds. SIM_SEED
 alone runs one seed. The mutations always get the same seeds, which are known to catch them.
@@ -43,8 +43,6 @@ MUTATIONS = {
                                       "request_.kind == Kind::kRenew ? reply.name.empty() : "
                                       "reply.round != request_.round"),
     "no token check": ("voter.cc", "request.token <= HighestToken(request.name)", "false"),
-}
-MORE_MUTATIONS = {
     "the reply does not wait for the disk": ("voter.cc", "needed <= stored_version_", "true"),
     "a lost disk still votes": ("voter.cc", " || named->id != state_.id", ""),
     "a new list does not wait": ("voter.cc", "ctx_.now + list.wait", "ctx_.now"),
@@ -89,7 +87,7 @@ class SimulationTest(unittest.TestCase):
         directory = tempfile.TemporaryDirectory(prefix="lease-sim-")
         cls.addClassCleanup(directory.cleanup)
         cls.work = pathlib.Path(directory.name)
-        mutated = {file for file, _, _ in (MUTATIONS | MORE_MUTATIONS).values()}
+        mutated = {file for file, _, _ in MUTATIONS.values() if LONG}
         cls.objects = {file: cls.compile(file, (CORE / file).read_text(), "-O1")
                        for file in mutated}
         rest = [*(path for path in CORE.glob("*.cc") if path.name not in mutated),
@@ -114,15 +112,19 @@ class SimulationTest(unittest.TestCase):
             self.assertGreater(int(output.split()[2]), 5 * SEEDS,
                                "too few holdings to prove anything")
 
-    def test_each_mutation_is_caught(self) -> None:
-        for name, (file, old, new) in (MUTATIONS | (MORE_MUTATIONS if LONG else {})).items():
-            with self.subTest(name):
-                source = (CORE / file).read_text()
-                self.assertEqual(source.count(old), 1)
-                mutant = self.compile("mutant", source.replace(old, new), "-O0")
-                output = find_safety_violation(self.link({file: mutant}))
-                print(f"{name}: {output}")
-                self.assertRegex(output, SAFETY)
+    def test_each_mutation_applies(self) -> None:
+        for name, (file, old, _) in MUTATIONS.items():
+            self.assertEqual((CORE / file).read_text().count(old), 1, name)
+
+    if LONG:
+        def test_each_mutation_is_caught(self) -> None:
+            for name, (file, old, new) in MUTATIONS.items():
+                with self.subTest(name):
+                    source = (CORE / file).read_text().replace(old, new)
+                    mutant = self.compile("mutant", source, "-O0")
+                    output = find_safety_violation(self.link({file: mutant}))
+                    print(f"{name}: {output}")
+                    self.assertRegex(output, SAFETY)
 
 
 if __name__ == "__main__":

@@ -53,6 +53,10 @@ def _program(name, deps, data = []):
         deps = deps + ["//tests/support", "//tests/support:group_main"],
     )
 
+def _without(cases):
+    """A flag that leaves out these cases, and still obeys Bazel's --test_filter."""
+    return ' "--gtest_filter=${TESTBRIDGE_TEST_ONLY:-*}-%s"' % cases
+
 def test_group(
         name,
         deps,
@@ -64,6 +68,7 @@ def test_group(
         data = [],
         tags = [],
         tagged = {},
+        on_servers = [],
         program = None):
     """Each test runs in its own process. A test that replaces a library function needs a cc_test.
 
@@ -81,11 +86,12 @@ def test_group(
       data: the files that the tests read or run.
       tags: the tags of all tests (command_test.bzl).
       tagged: maps a further tag to the tests that have it.
+      on_servers: tests whose PostgreSQL and MySQL cases move to a target `x_servers_test`.
       program: the absolute label of the test_program that compiles this group, if any.
     """
     tests = [file[:-len(".cc")] for file in native.glob(files, exclude, allow_empty = False)]
     tests = [test for test in tests if not native.existing_rule(test)]
-    for listed in [medium, large, shards] + tagged.values():
+    for listed in [medium, large, shards, on_servers] + tagged.values():
         for test in listed:
             if test not in tests:
                 fail("%s.cc is not a file of the group %s" % (test, name))
@@ -97,11 +103,20 @@ def test_group(
         program = "//%s:%s" % (native.package_name(), name)
     path = program.lstrip("/").replace(":", "/")
     for test in tests:
-        command_test(
-            name = test,
-            size = "large" if test in large else "medium" if test in medium else "small",
-            command = "exec %s --source=%s/%s.cc" % (path, native.package_name(), test),
-            data = [program],
-            shard_count = shards.get(test),
-            tags = suite_tags(tags + [tag for tag in tagged if test in tagged[tag]]),
-        )
+        targets = [(test, "", [])]
+        if test in on_servers:
+            servers_test = test[:-len("test")] + "servers_test"
+            targets = [
+                (test, _without("*/PostgreSQL:*/MySQL"), []),
+                (servers_test, _without("*/SQLite"), ["needs-database"]),
+            ]
+        for target, flags, needs in targets:
+            source = "%s/%s.cc" % (native.package_name(), test)
+            command_test(
+                name = target,
+                size = "large" if test in large else "medium" if test in medium else "small",
+                command = "exec %s --source=%s%s" % (path, source, flags),
+                data = [program],
+                shard_count = shards.get(test),
+                tags = suite_tags(tags + needs + [tag for tag in tagged if test in tagged[tag]]),
+            )

@@ -99,6 +99,18 @@ class Check(unittest.TestCase):
         self.assertEqual(re.findall(r"//slow:(\d+)", self.output), "7 11 10 9 8 6 5 4 3 2".split())
         self.assertIn(" 14 s  //slow:7\n", self.output)
 
+    def test_it_ends_with_the_time_of_each_stage(self) -> None:
+        self.totals(".ci/run")
+        stages = re.findall(r"^ +\d+ s  (.*)", self.output.partition("\nStages:\n")[2], re.M)
+        self.assertEqual(stages[:2] + stages[-1:],
+                         ["default suite", "extended suite", "background lint"])
+
+    def test_only_the_part_tooling_tests_the_tools(self) -> None:
+        for command, runs in ((".ci/run",), False), (("tools/check", "tooling"), True):
+            self.totals(*command)
+            self.assertEqual("tools/purity --planted" in self.calls, runs)
+            self.assertEqual("--config=tooling" in " ".join(self.calls), runs)
+
     def test_all_includes_ci(self) -> None:
         self.totals(".ci/run", "--all")
         self.assertEqual(self.suites()[:2], ["default", "extended"])

@@ -213,6 +213,7 @@ class Configuration(unittest.TestCase):
     def test_the_workflow_runs_every_part(self) -> None:
         scheduled = self.find(r"part: \[([^]]*)", ".github/workflows/ci.yml").replace(",", "")
         on_push = self.find(r"exec tools/check ([\w ]+)", ".ci/run")
+        on_push += " " + self.find(r"run: tools/check (\w+)", ".github/workflows/ci.yml")
         parts = self.find(r"all_parts\+?=\((.*)\)", "tools/check_parts.sh")
         self.assertCountEqual(f"{scheduled} {on_push}".split(), parts.split())
 
