@@ -168,6 +168,8 @@ struct NodeOptions {
   std::function<absl::StatusOr<uint64_t>(Node&, const StateUpdate&)> merge_services;
   // Whether the pause after a failed Knock grows from 10 s to 10 minutes. Otherwise it stays 10 s.
   bool backs_off_hints = true;
+  // For Agent: tells the members that this node takes its locks from the database.
+  bool has_database_locks = false;
 };
 
 // What the node has counted since it started.

@@ -64,6 +64,9 @@ struct AgentConfig {
     // Makes the node a replica (docs/replicas.md). Only sottod and Server take it.
     std::string ca_key = {};
   };
+  struct Locks {
+    std::string granted_by = "voters";  // or "database"
+  };
 
   Node node;
   Gossip gossip;
@@ -72,6 +75,7 @@ struct AgentConfig {
   Discovery discovery;
   Rotation rotation;
   Tls tls;  // [sync.tls]
+  Locks locks = {};
 };
 
 }  // namespace sotto

@@ -32,6 +32,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
+#include "store/tables/lease_rows.h"
 
 namespace sotto {
 namespace {
@@ -67,6 +68,7 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
   parts.database = options.database;
+  parts.identity = options.identity;
   parts.host_roster = std::make_unique<Roster>(RosterOptionsOf(config, start.peers, start.unix_ms));
   parts.keys = std::make_shared<KeyReconciler>(std::move(options), parts.env, &parts.roster(),
                                                &parts.key_scheduler);
@@ -157,6 +159,33 @@ bool WasOnlyMember(const FirstContacts& contacts, const AgentParts& parts) {
          roster.damage().ok() && roster.Down().empty() && roster.Gone().empty();
 }
 
+absl::Status MakeLeases(AgentParts& parts) {
+  const AgentConfig& config = parts.config;
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
+  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
+                                      std::bind_front(&CallbackThread::Post, &parts.callbacks),
+                                      parts.log};
+  SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
+  lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
+  lease_options.roster = &parts.roster();
+  lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
+  // A report can wait for its budget, which must not delay a renewal.
+  lease_options.report_change = [&parts](const std::string& action) {
+    parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
+  };
+  lease_options.cluster = config.node.cluster;
+  if (IsServerStore(config)) lease_options.database = parts.database;
+  if (UsesDatabaseLocks(config)) {
+    // A second handle, because even a new connection of the first would wait for its transactions.
+    SOTTO_ASSIGN_OR_RETURN(auto own, OpenDatabase(config.store.url, StoreOptionsOf(config)));
+    lease_options.rows =
+        std::make_shared<LeaseRows>(std::move(own), config.node.cluster,
+                                    std::bind_front(&ClusterIdentity::Check, parts.identity));
+  }
+  parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
+  return absl::OkStatus();
+}
+
 // The node binds its sockets, but does nothing until its loop is released.
 absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOptions&)>& configure,
                         AgentParts& parts) {
@@ -192,18 +221,8 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.io = &parts.protocol_loop->io();
   options.callbacks_io = nullptr;
   options.post_callback = std::bind_front(&CallbackThread::Post, &parts.callbacks);
-  SOTTO_ASSIGN_OR_RETURN(const uint64_t lease_seed, RandomSeed64());
-  LeaseService::Options lease_options{config.node.name, config.node.state_dir, lease_seed,
-                                      options.post_callback, parts.log};
-  SOTTO_RETURN_IF_ERROR(FillRandom(lease_options.new_handle_key));
-  lease_options.is_evicted = [&parts] { return parts.eviction_guard->is_evicted(); };
-  lease_options.roster = &parts.roster();
-  lease_options.ephemeral_delays = [&parts] { return parts.env->EphemeralDelays(); };
-  // A report can wait for its budget, which must not delay a renewal.
-  lease_options.report_change = [&parts](const std::string& action) {
-    parts.disk_queue.Post([&parts, action] { ReportChange(*parts.env, action); });
-  };
-  parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
+  SOTTO_RETURN_IF_ERROR(MakeLeases(parts));
+  options.has_database_locks = UsesDatabaseLocks(config);
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
@@ -396,6 +415,12 @@ void AgentParts::Tick() {
 absl::Status AgentParts::Start(const AgentHost& host,
                                const std::function<void(NodeOptions&)>& configure_node,
                                EventFeed::Consumers consumers) {
+  // A join token can supply the store, so the options' own check is too early for this one.
+  if (UsesDatabaseLocks(config) && !IsServerStore(config)) {
+    return CodedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
+                      "locks.granted_by = \"database\" needs PostgreSQL or MySQL in store.url, "
+                      "because the nodes do not share an SQLite file");
+  }
   SOTTO_ASSIGN_OR_RETURN(FirstContacts contacts, Open(host.accept_rollback));
   join_server = std::make_shared<JoinServer>(admissions.get(), log);
   SOTTO_RETURN_IF_ERROR(CreateNode(std::move(contacts), configure_node, *this));

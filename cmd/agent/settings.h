@@ -19,6 +19,9 @@ namespace sotto {
 
 // Whether the node signs its own certificate, and expects its peers to be replaced at each deploy.
 inline bool IsReplica(const AgentConfig& config) { return !config.tls.ca_key.empty(); }
+inline bool UsesDatabaseLocks(const AgentConfig& config) {
+  return config.locks.granted_by == "database";
+}
 // Replicas have no issuer, so this page replaces the advice to run `ca rotate` or `invite`.
 inline constexpr char kReplicaCaGuide[] = "docs/replicas.md#replace-the-ca";
 

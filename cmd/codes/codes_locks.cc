@@ -24,12 +24,13 @@ constexpr CodeInfo kLockPages[] = {
      "processes."},
     {"LOCK_HELD", "Another process holds the lock.",
      "The holder is running, or it has failed and its lease has not expired yet. After a change of "
-     "the voters, the new ones first wait for earlier leases to expire.",
+     "the voters, the new ones first wait for earlier leases to expire. So does a database after a "
+     "restart, a failover or a restore.",
      "Run `sotto lock ls` to see the holder. Try again later."},
     {"LOCK_INVALID", "The lock name, the TTL or the voter list is invalid.",
      "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
      "a digit. A TTL is from 2 to 60 seconds. The voters must be 1, 3 or 5 different members that "
-     "support locks.",
+     "support locks. Locks from the database have no voters, priorities or virtual IP addresses.",
      "Correct the name, the TTL or the list. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
      "A cluster holds at most 320 locks at a time, or 256 with voters older than 0.4.0. "
@@ -37,7 +38,8 @@ constexpr CodeInfo kLockPages[] = {
      "Release locks that are not needed. `sotto lock ls` lists them. `sotto status` names the user "
      "that holds the most."},
     {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
-     "The holder could not reach its sottod or a majority of the voters, or it was frozen.",
+     "The holder could not reach its sottod, a majority of the voters or the database, or it was "
+     "frozen.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
      "if short outages should not stop the holder."},
     {"LOCK_MEMBER_UNREACHABLE", "A member did not take part in naming the lock voters.",
@@ -50,18 +52,23 @@ constexpr CodeInfo kLockPages[] = {
      "waiting. For `sotto vip`, a device has no carrier or an address already exists. An "
      "application cannot hold a lock that the operator's `sotto vip` uses.",
      "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
-    {"LOCK_NO_MAJORITY", "No majority of the lock voters is available.",
+    {"LOCK_NO_MAJORITY",
+     "No majority of the lock voters is available, or the database grants no lock.",
      "Most voters are down, cut off from this node, or cannot write to their disks in time. Locks "
      "need UDP "
-     "between this node and the voters.",
-     "Run `sotto lock voters` and repair the voters. If most of them are lost for good, see `sotto "
+     "between this node and the voters. With locks.granted_by = \"database\", the database is "
+     "unreachable or read-only, or it waits for members that lack this setting.",
+     "Run `sotto lock voters`, and repair what it names. If most voters are lost for good, see "
+     "`sotto "
      "lock voters reset --help`."},
     {"LOCK_NO_VOTERS", "No lock voters have been named.",
      "Locks are not set up in this cluster, or the members that know the voters are unreachable.",
-     "Name 1, 3 or 5 members, for example: sotto lock voters set gw-1 gw-2 gw-3"},
+     "On a shared database, set locks.granted_by = \"database\" (docs/replicas.md). Name 1, 3 or 5 "
+     "members otherwise, for example: sotto lock voters set gw-1 gw-2 gw-3"},
     {"LOCK_RESET_NEEDED", "No lock is granted until the voters are reset.",
      "Most or all voters have lost their state, a reset was interrupted, or two clusters with "
-     "different voters were joined. A restored or rejoined node also reports this until it reaches "
+     "different voters were joined. A cluster that stops using locks from its database needs a "
+     "reset too. A restored or rejoined node also reports this until it reaches "
      "a member that has the voter list.",
      "Check that this node reaches its cluster. Then find the highest fencing token in use, and "
      "see `sotto lock voters reset --help`."},

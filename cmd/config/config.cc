@@ -438,6 +438,11 @@ class Loader {
       Error(store.password.empty() ? "store.password_file" : "store.password",
             codes::kConfigContradiction, "SQLite does not use a password; remove this setting");
     }
+    if (url.ok() && url->dialect == SqlDialect::kSqlite && UsesDatabaseLocks(config())) {
+      Error("locks.granted_by", codes::kConfigContradiction,
+            "the nodes do not share an SQLite file, so it cannot grant locks; use voters, or set "
+            "store.url to a PostgreSQL or MySQL database");
+    }
   }
 
   void CheckSocket() {

@@ -335,6 +335,12 @@ constexpr KeySpec kSchema[] = {
                "are ignored"),
            kSecond, 10 * kMinute),
 
+    Key<&Config::locks, &Config::Locks::granted_by>(
+        "locks.granted_by", kText, "voters",
+        "who grants locks: named voters, or the PostgreSQL or MySQL database that all nodes share. "
+        "Use the same value on every node",
+        "voters|database"),
+
     Ranged(
         Key<&Config::rotation, &Rotation::interval>(
             "rotation.interval", kDuration, "30d",

@@ -11,16 +11,17 @@
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/lease/lease_text.h"
+#include "gossip/lease/voter_engine.h"
 #include "gossip/node.h"
 #include "gossip/node/member_errors.h"
 #include "gossip/node/member_limits.h"
-#include "gossip/protocol/lease/machine.h"
 #include "gossip/wire/lease_codec.h"
 
 namespace sotto {
 namespace {
 
 constexpr size_t kQueuedDatagramsMax = 4'096;
+constexpr Duration kNoVotersWarningAfter = Duration::Seconds(5);
 
 absl::Status InvalidLock(std::string_view message) {
   return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kLockInvalid, message);
@@ -34,47 +35,6 @@ absl::Status CheckLeaseRequest(std::string_view name, Duration ttl) {
   }
   if (ttl >= lease::kTtlMin && ttl <= lease::kTtlMax) return absl::OkStatus();
   return InvalidLock("the TTL must be from 2 to 60 seconds");
-}
-
-// A member that is known only from an accusation might support leases, so it counts.
-bool MaySupportLeases(const MemberInfo& member) {
-  return member.claims->addresses.empty() || (member.claims->capabilities & kCapabilityLeases) != 0;
-}
-
-// The member table may have dropped an evicted voter, so the result includes such voters too.
-std::vector<lease::Peer> LeasePeersOf(const LeaseDriver::Host& host, const lease::VoterList& list) {
-  const auto is_evicted = [&host](const std::string& name) {
-    return host.is_name_evicted && host.is_name_evicted(name);
-  };
-  const std::shared_ptr<const NodeView> view = host.view();
-  std::vector<std::string> unlisted = list.Names();
-  std::vector<lease::Peer> peers;
-  for (const MemberInfo& member : view->members) {
-    std::erase(unlisted, member.name);
-    if (member.name == host.name || !MaySupportLeases(member)) continue;
-    const bool has_left = member.state == MemberState::kLeft;
-    // A live member may be a successor whose admission this node has not processed yet.
-    const bool is_down = has_left || member.state == MemberState::kDead;
-    peers.push_back(
-        {member.name, has_left,
-         member.state == MemberState::kForgotten || (is_down && is_evicted(member.name)),
-         IsLimitedMember(*view, member)});
-  }
-  for (const std::string& name : unlisted) {
-    if (is_evicted(name)) peers.push_back({.name = name, .is_forgotten = true});
-  }
-  return peers;
-}
-
-LeaseDriver::Health LeaseHealthOf(lease::Machine& machine) {
-  const lease::Monitor& monitor = machine.monitor();
-  return {machine.list(),       monitor.Statuses(),      monitor.IsListLost(),
-          monitor.IsInvolved(), monitor.IsUnconfirmed(), monitor.HighUsage()};
-}
-
-bool HasReachedCluster(const NodeView& view) {
-  return view.members.size() > 1 ||
-         std::ranges::all_of(view.contacts, [](auto& c) { return c.is_self; });
 }
 
 absl::Status CheckGoneVoters(const VoterChange& change, const NodeView& view) {
@@ -157,7 +117,7 @@ class LeaseDriver::Handle final : public Lease {
     }
     driver_->Enqueue([driver = driver_.get(), operation = operation_] {
       driver->operations_.erase(operation);
-      driver->machine_->holder().Drop(operation);
+      driver->engine_->Drop(operation);
     });
   }
 
@@ -198,7 +158,7 @@ absl::StatusOr<std::unique_ptr<Lease>> LeaseDriver::Request(std::string_view nam
   const uint64_t operation = Begin(
       {std::string(name), std::bind_front(&LeaseDriver::OnStandingResult, this, standing), true},
       [this, own_name = std::string(name), ttl](uint64_t number) {
-        machine_->holder().AcquireAndRenew(number, own_name, ttl);
+        engine_->AcquireAndRenew(number, own_name, ttl);
         return absl::OkStatus();
       });
   return std::make_unique<Handle>(shared_from_this(), std::move(standing), operation);
@@ -232,6 +192,13 @@ absl::Status LeaseDriver::CheckMayHold(std::string_view name) const {
   return CheckGroupRule(view->rules, view->group, Permission::kLock, name);
 }
 
+absl::Status LeaseDriver::CheckHasVoters(std::string_view feature) const {
+  if (!is_database_) return absl::OkStatus();
+  return InvalidLock(std::string(feature) +
+                     " needs lock voters, but the database grants this node's locks "
+                     "(locks.granted_by). See docs/locks.md");
+}
+
 // ---- single operations --------------------------------------------------------------------------
 
 void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, uint32_t priority,
@@ -240,7 +207,8 @@ void LeaseDriver::Acquire(const std::string& name, Duration ttl, Duration wait, 
     const Duration whole_ttl = Duration::Millis(ttl.millis());  // as the voters will get it
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(name, whole_ttl));
     SOTTO_RETURN_IF_ERROR(CheckMayHold(name));
-    machine_->holder().Acquire(number, name, whole_ttl, wait, priority, user);
+    if (priority > 0) SOTTO_RETURN_IF_ERROR(CheckHasVoters("a priority"));
+    engine_->Acquire(number, {.name = name, .ttl = whole_ttl, .user = user}, wait, priority);
     return absl::OkStatus();
   });
 }
@@ -249,7 +217,7 @@ void LeaseDriver::Renew(const lease::Grant& grant, Done done) {
   Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
     SOTTO_RETURN_IF_ERROR(CheckMayHold(grant.name));
-    machine_->holder().Renew(number, grant);
+    engine_->Renew(number, grant);
     return absl::OkStatus();
   });
 }
@@ -257,12 +225,18 @@ void LeaseDriver::Renew(const lease::Grant& grant, Done done) {
 void LeaseDriver::Release(const lease::Grant& grant, Done done) {
   Begin({grant.name, std::move(done)}, [this, grant](uint64_t number) {
     SOTTO_RETURN_IF_ERROR(CheckLeaseRequest(grant.name, grant.ttl));
-    machine_->holder().Release(number, grant);
+    engine_->Release(number, grant);
     return absl::OkStatus();
   });
 }
 
 void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
+  if (!host_.guard_change) return BeginVoterChange(std::move(change), std::move(done));
+  host_.guard_change(std::move(change), std::move(done),
+                     std::bind_front(&LeaseDriver::BeginVoterChange, this));
+}
+
+void LeaseDriver::BeginVoterChange(VoterChange change, Done done) {
   auto report = [this, verb = change.reset_token_floor ? "reset" : "changed",
                  done = std::move(done)](const absl::Status& status, const lease::Result& result) {
     const bool is_in_force = status.ok() || result.outcome == lease::Outcome::kUnfinished;
@@ -273,11 +247,9 @@ void LeaseDriver::ChangeVoters(VoterChange change, Done done) {
     done(status, result);
   };
   Begin({"", std::move(report)}, [this, change = std::move(change)](uint64_t number) {
+    SOTTO_RETURN_IF_ERROR(CheckHasVoters("a change of the voters"));
     SOTTO_RETURN_IF_ERROR(CheckVoterChange(change, *host_.view()));
-    machine_->changer().Begin(
-        number, {change.voters, change.reset_token_floor, change.gone,
-                 host_.ephemeral_members ? host_.ephemeral_members() : std::set<std::string>(),
-                 change.allow_ephemeral});
+    engine_->ChangeVoters(number, change);
     return absl::OkStatus();
   });
 }
@@ -295,26 +267,22 @@ void LeaseDriver::SetVoters(VoterChange change, std::function<void(absl::Status)
 
 void LeaseDriver::ListLeases(Done done) {
   Begin({"", std::move(done)}, [this](uint64_t number) {
-    machine_->monitor().ListLeases(number);
+    engine_->ListLeases(number);
     return absl::OkStatus();
   });
 }
 
 // ---- the loop -----------------------------------------------------------------------------------
 
-LeaseDriver::LeaseDriver(Host host, lease::StoredState state)
+LeaseDriver::LeaseDriver(const Host& host, const lease::StoredState& state)
+    : LeaseDriver(host, state.handle_key, MakeVoterEngine(host, state)) {}
+
+LeaseDriver::LeaseDriver(Host host, std::string key, std::unique_ptr<LeaseEngine> engine)
     : host_(std::move(host)),
-      handle_key_(state.handle_key),
-      machine_(std::make_unique<lease::Machine>(
-          host_.name, [this] { return LeasePeersOf(host_, machine_->list()); }, std::move(state),
-          host_.seed, host_.now())),
-      health_(LeaseHealthOf(*machine_)) {
-  machine_->set_round_trips([this](const std::string& name) {
-    const std::shared_ptr<const NodeView> view = host_.view();
-    const auto member = std::ranges::lower_bound(view->members, name, {}, &MemberInfo::name);
-    return member != view->members.end() && member->name == name ? member->round_trip : Duration();
-  });
-}
+      handle_key_(std::move(key)),
+      engine_(std::move(engine)),
+      is_database_(engine_->health().is_database),
+      health_(engine_->health()) {}
 
 LeaseDriver::~LeaseDriver() = default;
 
@@ -338,18 +306,30 @@ void LeaseDriver::Enqueue(std::function<void()> input, bool may_drop) {
 
 void LeaseDriver::Receive(const std::string& from, const std::string& payload,
                           std::optional<GroupRule> rule) {
-  Enqueue(
-      [this, from, payload, rule = std::move(rule)] {
-        const auto message = lease::DecodeMessage(payload);
-        if (!message) return;
-        if (rule) return machine_->OnLimitedMessage(from, *message, *rule);
-        machine_->OnMessage(from, *message);
-      },
-      /*may_drop=*/true);
+  Enqueue([this, from, payload, rule = std::move(rule)] { engine_->Receive(from, payload, rule); },
+          /*may_drop=*/true);
 }
 
 void LeaseDriver::OnStored(bool ok) {
-  Enqueue([this, ok] { machine_->OnStored(ok); });
+  Enqueue([this, ok] { engine_->OnStored(ok); });
+}
+
+// A standing request returns no error, so the log must say that it will wait for ever.
+absl::Status LeaseDriver::AdviseOnVoters(const std::string& name, absl::Status status) {
+  if (ErrorCode(status) != codes::kLockNoVoters) {
+    no_voters_since_ = Instant::Never();
+    return status;
+  }
+  if (!host_.no_voters_advice.empty()) {
+    status = AdvisedError(status.code(), codes::kLockNoVoters,
+                          std::string(status.message()) + ". " + host_.no_voters_advice);
+  }
+  no_voters_since_ = std::min(no_voters_since_, host_.now());
+  if (host_.warn && host_.now() - no_voters_since_ >= kNoVotersWarningAfter &&
+      !std::exchange(has_warned_, true)) {
+    host_.warn(name, status);
+  }
+  return status;
 }
 
 Instant LeaseDriver::Step() {
@@ -358,19 +338,13 @@ Instant LeaseDriver::Step() {
   const std::vector<std::function<void()>> inputs = std::exchange(inputs_, {});
   lock.unlock();
   const std::shared_ptr<const NodeView> view = host_.view();
-  machine_->set_own_rule(view->rules.CopyRuleOf(view->group));
   // The clock is read after the inputs were taken, so no voter starts a TTL before its request.
-  machine_->At(host_.now());
-  machine_->set_evicted(host_.is_evicted && host_.is_evicted());
+  engine_->Begin(host_.now(), view->rules.CopyRuleOf(view->group),
+                 host_.is_evicted && host_.is_evicted());
   for (const auto& input : inputs) input();
-  lease::Machine::Output output = machine_->Run();
-  for (const lease::Outgoing& send : output.sends) {
-    host_.send(send.to, lease::EncodeMessage(send.message));
-  }
-  if (output.store) host_.store(*output.store);
+  const LeaseEngine::Output output = engine_->Run();
   if (host_.on_change) std::ranges::for_each(output.changes, host_.on_change);
-  for (lease::Result& result : output.results) {
-    result.is_cut_off = !machine_->list().exists() && !HasReachedCluster(*host_.view());
+  for (const lease::Result& result : output.results) {
     const auto found = operations_.find(result.operation);
     if (found == operations_.end()) continue;
     const std::string& name = found->second.name;
@@ -378,11 +352,12 @@ Instant LeaseDriver::Step() {
     const bool is_unanswered = result.outcome == lease::Outcome::kNoMajority && !name.empty();
     absl::Status status = is_unanswered ? CheckMayHold(name) : absl::OkStatus();
     status.Update(LeaseStatusOf(result, name));
+    if (!name.empty()) status = AdviseOnVoters(name, std::move(status));
     found->second.done(status, result);
     if (!found->second.repeats) operations_.erase(found);
   }
   lock.lock();
-  health_ = LeaseHealthOf(*machine_);
+  health_ = engine_->health();
   return output.wake;
 }
 

@@ -1,5 +1,5 @@
-// Connects the pure lease machine to a node, real or simulated. It has no thread, clock or file of
-// its own. Inputs wait in a queue, and the owner calls Step to process them.
+// Connects a lease engine to a node, real or simulated. It has no thread, clock or file of its
+// own. Inputs wait in a queue, and the owner calls Step to process them.
 //
 // Threads: Step and Stop from one thread at a time; everything else from any thread.
 // Ownership: shared with each Lease. After Stop, it calls no function of its Host.
@@ -22,18 +22,21 @@
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/group_rule.h"
 #include "gossip/base/time.h"
+#include "gossip/lease/lease_engine.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
 
 namespace sotto {
 
 struct NodeView;
-namespace lease {
-class Machine;
-}
 
 class LeaseDriver final : public Leases, public std::enable_shared_from_this<LeaseDriver> {
  public:
+  using Health = LeaseEngine::Health;
+  // Called once, from Step or Host::guard_change, unless the driver stops first. It must not block.
+  using Done = std::function<void(const absl::Status&, const lease::Result&)>;
+  using BeginChange = std::function<void(VoterChange, Done)>;
+
   struct Host {
     std::string name;
     uint64_t seed = 0;
@@ -52,20 +55,16 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<std::set<std::string>()> ephemeral_members;  // may be null
     // Gets a description of each voter change that this host has asked for. May be null.
     std::function<void(const std::string& action)> report_change;
+    // Gets each voter change first, on any thread, and calls one of the two functions. May be null.
+    std::function<void(VoterChange, Done, BeginChange)> guard_change{};
+    // Called once if requests keep meeting LOCK_NO_VOTERS. May be null.
+    std::function<void(const std::string& lock, const absl::Status&)> warn{};
+    std::string no_voters_advice{};  // replaces the general advice for that code
   };
-  // The voters, as this node last heard from them.
-  struct Health {
-    lease::VoterList list;
-    std::vector<lease::VoterStatus> voters;
-    bool is_list_lost = false;
-    bool is_involved = false;     // this node votes or uses leases
-    bool is_unconfirmed = false;  // no working majority has answered since the start
-    std::optional<lease::Usage> usage;
-  };
-  // Called once from Step, unless the driver stops first. It must not block.
-  using Done = std::function<void(const absl::Status&, const lease::Result&)>;
 
-  LeaseDriver(Host host, lease::StoredState state);
+  // With voters.
+  LeaseDriver(const Host& host, const lease::StoredState& state);
+  LeaseDriver(Host host, std::string key, std::unique_ptr<LeaseEngine> engine);
   ~LeaseDriver() override;
 
   // `rule` is set if the sender is limited.
@@ -87,6 +86,8 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void ChangeVoters(VoterChange change, Done done);
   void ListLeases(Done done);
   Health health() const;
+  // LOCK_INVALID if a database grants the locks. `feature` is the subject of the message.
+  absl::Status CheckHasVoters(std::string_view feature) const;
   const std::string& name() const { return host_.name; }
   const std::string& handle_key() const { return handle_key_; }
 
@@ -103,14 +104,20 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   void Enqueue(std::function<void()> input, bool may_drop = false);
   void OnStandingResult(const std::shared_ptr<StandingRequest>& standing,
                         const absl::Status& status, const lease::Result& result);
+  void BeginVoterChange(VoterChange change, Done done);
+  absl::Status AdviseOnVoters(const std::string& name, absl::Status status);
   Duration TimeUntil(Instant deadline) const;
   absl::Status CheckMayHold(std::string_view name) const;
 
   const ForkGuard fork_;  // a forked child holds no lease
   const Host host_;
   const std::string handle_key_;
-  const std::unique_ptr<lease::Machine> machine_;  // only Step uses these two
+  const std::unique_ptr<LeaseEngine> engine_;
+  const bool is_database_;
+  // Only Step uses the engine and these three.
   std::map<uint64_t, Operation> operations_;
+  Instant no_voters_since_ = Instant::Never();
+  bool has_warned_ = false;
 
   mutable std::mutex mutex_;  // guards what follows
   std::vector<std::function<void()>> inputs_;

@@ -85,6 +85,11 @@ VotersState VotersStateOf(const lease::VoterList& list, std::span<const lease::V
 absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name) {
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
+  if (result.is_from_database && result.outcome == Outcome::kNoMajority) {
+    return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
+                      "the database grants no lock: " +
+                          (result.problem.empty() ? "it accepts no renewal" : result.problem));
+  }
   if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
     return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
                       "no majority of the lock voters is available, because this node was evicted");
@@ -108,6 +113,12 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
                                      " may still be held under the former voters, "
                                      "so the new voters wait another ",
                                      result.wait.seconds() + 1, " s"));
+    case Outcome::kUnconfirmed:  // its kind tells `sotto lock` that a wait is worthwhile
+      return CodedError(
+          Kind::kUnavailable, codes::kLockHeld,
+          absl::StrCat("lock ", name, " may still be held by ",
+                       result.held_by.empty() ? "an earlier holder" : result.held_by,
+                       ", so this node waits another ", result.wait.seconds() + 1, " s"));
     case Outcome::kFull:
       return CodedError(Kind::kResourceExhausted, codes::kLockLimit,
                         "too many locks are held, or this node has too many open lock requests");

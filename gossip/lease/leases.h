@@ -1,4 +1,4 @@
-// At most one holder at a time, decided by a majority of fixed voters (docs/locks.md).
+// At most one holder at a time, decided by fixed voters or by the database (docs/locks.md).
 // Agent::leases() and testing::SimCluster::leases() both give this interface.
 //
 //   auto lease = agent->leases().Request("scheduler", {.ttl = std::chrono::seconds(5)});
@@ -45,6 +45,7 @@ class Lease {
   virtual ~Lease() = default;
 
   // The fencing token if the lease is held at this moment. Each call reads the clock.
+  // Store all 64 bits.
   virtual std::optional<uint64_t> Token() const = 0;
   // How long the lease stays valid without another renewal. Zero if it is not held.
   virtual std::chrono::nanoseconds Remaining() const = 0;

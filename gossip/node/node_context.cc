@@ -31,7 +31,7 @@ NodeContext::NodeContext(const NodeOptions& options, const boost::asio::any_io_e
   protocol_.AllowHangUps();
   protocol_.EnableBus();
   protocol_.EnableStreamQueries();
-  if (options.on_lease_datagram) protocol_.EnableLeases();
+  if (options.on_lease_datagram) protocol_.EnableLeases(options.has_database_locks);
   // NodeOptions::Validate has checked the first document.
   protocol_.EnableState(Sha256,
                         ApplyStateUpdate({}, {.set = options.state, .offer = options.services})

@@ -302,7 +302,10 @@ void Protocol::EnableBus() {
   router_->local.AddCapability(kCapabilityBus | kCapabilityTopicPrefixes);
 }
 
-void Protocol::EnableLeases() { router_->local.AddCapability(kCapabilityLeases); }
+void Protocol::EnableLeases(bool are_from_database) {
+  router_->local.AddCapability(kCapabilityLeases |
+                               (are_from_database ? kCapabilityDatabaseLocks : 0));
+}
 
 void Protocol::SendLeaseDatagram(Instant now, std::string_view member, std::string payload) {
   ProtocolRouter& router = router_->At(now);

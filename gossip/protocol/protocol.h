@@ -189,7 +189,7 @@ class Protocol {
 
   // ---- leases -----------------------------------------------------------------------------------
   // Call it before Start if the driver runs a lease::Machine. Other members then send to it.
-  void EnableLeases();
+  void EnableLeases(bool are_from_database = false);
   // Best effort, and only to a member that has enabled leases. The member need not be alive.
   void SendLeaseDatagram(Instant now, std::string_view member, std::string payload);
 

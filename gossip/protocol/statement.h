@@ -66,6 +66,9 @@ inline constexpr uint64_t kCapabilityHangUp = 16;
 inline constexpr uint64_t kCapabilityTopicPrefixes = 32;
 // The member enforces the rules of limited groups.
 inline constexpr uint64_t kCapabilityGroupRules = 64;
+// The member takes its locks from the database. It keeps kCapabilityLeases and never answers, which
+// stops the others from naming voters.
+inline constexpr uint64_t kCapabilityDatabaseLocks = 128;
 
 // What an Alive says beyond its incarnation.
 struct AliveClaims {

@@ -73,6 +73,10 @@ class RevocableConnection : public SqlConnection {
   absl::StatusOr<bool> IsReadOnly(SqlTime deadline) override {
     return IsOpen() ? inner_->IsReadOnly(deadline) : closed_;
   }
+  bool CanBatch() const override { return inner_ != nullptr && inner_->CanBatch(); }
+  SqlReply RunBatch(const SqlBatch& batch, SqlTime deadline) override {
+    return IsOpen() ? inner_->RunBatch(batch, deadline) : SqlReply{{}, closed_};
+  }
   absl::Status Listen(std::string_view channel, SqlTime deadline) override {
     return IsOpen() ? inner_->Listen(channel, deadline) : closed_;
   }

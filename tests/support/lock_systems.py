@@ -138,6 +138,8 @@ class System:
 class SottoLock(System):
     """`sotto lock` with a TTL of 2 s."""
 
+    RELEASE_TARGET_S = 0.3
+
     def __init__(self, folder: pathlib.Path) -> None:
         super().__init__(folder)
         self.cluster = Cluster(str(folder), name="bench")
@@ -170,6 +172,9 @@ class SottoLock(System):
             return [voter["state"] for voter in leases["voters"]]
         except (Failure, OSError, http.client.HTTPException):
             return []
+
+    def is_ready(self) -> bool:
+        return self.voter_states(0) == ["voting"] * len(HOSTS)
 
     def ttl_s(self) -> float:
         words = self.contender(0)

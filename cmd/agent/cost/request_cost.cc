@@ -107,8 +107,9 @@ CostWarnings CostOfGroupRule(const AgentParts& parts, const std::string& group,
     }
   }
   LeaseDriver& leases = parts.leases->driver();
+  const LeaseDriver::Health health = leases.health();
   const std::optional<lease::Result> survey =
-      leases.health().list.exists() ? SurveyLeases(leases) : lease::Result();
+      health.list.exists() || health.is_database ? SurveyLeases(leases) : lease::Result();
   const lease::Result held = survey.value_or(lease::Result());
   for (const lease::HeldLease& one : held.leases) {
     if (hosts.contains(one.member) && !rule->Allows(Permission::kLock, one.name)) {
@@ -144,7 +145,7 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
     add_removal(change.evict, VoterLoss::kEviction);
   if (change.leave && !HasOnlyItself(parts)) add_removal(self, VoterLoss::kLeave);
   if (change.delete_ca_key) add(CostOfLosingCaKey(parts, self));
-  if (!change.voters.empty()) {
+  if (!change.voters.empty() && !leases.health().is_database) {
     lease::VoterList list = leases.health().list;
     if (!list.exists()) {
       const std::optional<lease::Result> survey = SurveyLeases(leases);

@@ -72,6 +72,9 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
       options.store.when_down != "refuse") {
     return BadOption("store.when_down", "must be \"cached\", \"cached-plain\" or \"refuse\"");
   }
+  if (options.locks.granted_by != "voters" && !UsesDatabaseLocks(options)) {
+    return BadOption("locks.granted_by", "must be \"voters\" or \"database\"");
+  }
   if (IsReplica(options))
     return BadOption("tls.ca_key", "works only with sotto::Server and sottod");
   const bool has_own = HasOwnCertificates(options);

@@ -27,6 +27,10 @@ inline constexpr auto kLocksNotChecked =
     Case<0>(kStateNotReadyKind,
             "the effect on locks was not checked, because the voters did not answer in time. See "
             "`sotto lock voters`.");
+inline constexpr auto kLockDatabaseNotChecked = Case<1>(
+    kStateNotReadyKind,
+    "the database did not answer, so it may still grant locks: $0. If this cluster has used "
+    "locks.granted_by = \"database\", run `sotto lock voters reset` when it is back.");
 inline constexpr auto kRuleNotChecked =
     Case<2>(kStateNotReadyKind,
             "the new rule of group $0 was not checked, because this node has not fetched the "
@@ -37,10 +41,10 @@ inline constexpr auto kLosesVoterMajority =
             "IP addresses stop.")
         .At(kRed);
 inline constexpr auto kLosesVoter = Case<2>(kLockVoterDownKind, "$0 is a lock voter. $1");
-inline constexpr auto kVotersOnReplica = Case<0>(
-    kLockNoMajorityKind,
-    "this node is a replica, and replicas lose their votes at each deploy. Name only voters "
-    "that keep their name and volume: docs/replicas.md#locks");
+inline constexpr auto kVotersOnReplica =
+    Case<0>(kLockNoMajorityKind,
+            "this node is a replica, and replicas lose their votes at each deploy. Set "
+            "locks.granted_by = \"database\" instead: docs/replicas.md#locks");
 inline constexpr auto kShortensVoterList =
     Case<5>(kLockVoterDownKind,
             "the new voter list ($0) tolerates $1. It replaces the whole list ($2), which "

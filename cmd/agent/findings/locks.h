@@ -26,8 +26,9 @@ inline constexpr FindingKind kLockNoMajorityKind = {
     .layer = "locks",
     .causes = kNoLocks,
     .follows = kCutOff,
-    .sentence = "$0 cannot acquire a lock, because no majority of the voters is available",
-    .remedy = "Repair the voters that have failed. To list them",
+    .sentence =
+        "$0 cannot acquire a lock, because neither the voters nor the database can grant one",
+    .remedy = "Repair what grants the locks. To see its state",
     .command = "sotto lock voters"};
 inline constexpr auto kLockNoMajority =
     Case<1>(kLockNoMajorityKind,
@@ -35,6 +36,8 @@ inline constexpr auto kLockNoMajority =
 inline constexpr auto kVotersNotReached = Case<0>(
     kLockNoMajorityKind,
     "this node cannot acquire a lock, because it has not reached a majority of the voters yet");
+inline constexpr auto kLockDatabaseFails =
+    Case<1>(kLockNoMajorityKind, "the database grants this node no lock: $0");
 
 inline constexpr FindingKind kLockVoterDownKind = {
     .code = codes::kLockVoterDown,

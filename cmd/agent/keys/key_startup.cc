@@ -32,6 +32,7 @@
 #include "store/systems_table.h"
 #include "store/tables/first_key.h"
 #include "store/tables/key_table.h"
+#include "store/tables/lease_rows.h"
 #include "store/tables/local_server.h"
 
 namespace sotto {
@@ -269,13 +270,26 @@ absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys, KeyTab
   return absl::OkStatus();
 }
 
+// No voter can exist before the first key, so database locks need no gate. An imported key proves
+// that only on a node that knows of no member. After a failure, the gate creates the row.
+void SkipLockGate(const KeyStartup& start, const FirstKeys& keys, bool is_key_created) {
+  const AgentConfig& config = start.config;
+  if (!UsesDatabaseLocks(config) || !IsServerStore(config) || !start.peers.empty()) return;
+  if (!is_key_created && !config.gossip.join.empty()) return;
+  const auto add = [&config](SqlTransaction& transaction) {
+    return AddLockServerRow(transaction, config.node.cluster);
+  };
+  keys.database->Transact(SqlMode::kLocked, add).IgnoreError();
+}
+
 absl::Status AdoptFirstKey(const KeyStartup& start, const FirstKeys& keys, KeyTable& table) {
   const std::string& node = start.config.node.name;
   KeyPolicy policy = keys.policy;
   if (start.accept_rollback) policy.generation_seen = 0;
   if (policy.may_create) SOTTO_RETURN_IF_ERROR(BeginCluster(start, keys, table));
-  absl::Status status = KeyOfSystems(start, keys).status();
-  if (status.ok()) status = table.Adopt(policy, node);
+  const absl::StatusOr<StoredKey> key = KeyOfSystems(start, keys);
+  absl::Status status = key.ok() ? table.Adopt(policy, node) : key.status();
+  if (status.ok() && policy.may_create) SkipLockGate(start, keys, key->created);
   // A cluster that never started must not keep the next one from the shared row.
   if (!status.ok() && policy.may_create) table.ForgetMember(node).IgnoreError();
   return status;

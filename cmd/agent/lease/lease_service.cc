@@ -12,6 +12,8 @@
 #include "cmd/agent/findings/locks.h"
 #include "cmd/agent/hosts/roster.h"
 #include "cmd/agent/lease/boot_clock.h"
+#include "cmd/agent/lease/database_leases.h"
+#include "cmd/agent/lease/voter_change_guard.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -26,6 +28,9 @@
 namespace sotto {
 namespace {
 
+// How long a stopping node waits for the database to record its releases.
+constexpr Duration kLastReleasesTime = Duration::Seconds(2);
+
 std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::string>& text) {
   const absl::StatusOr<std::string> body =
       CheckedBody(InfoOf(StateFile::kLeases).header, text.value_or(""));
@@ -35,6 +40,7 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 }
 
 std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
+  if (!health.problem.empty()) return {findings::kLockDatabaseFails.Note(health.problem)};
   const std::string problems = DescribeVoterProblems(health.voters);
   const VotersState state = VotersStateOf(health.list, health.voters, health.is_list_lost);
   if (health.is_list_lost) {
@@ -99,13 +105,42 @@ LeaseService::LeaseService(Options options)
       .is_name_evicted = std::bind_front(&Roster::IsEvicted, options_.roster),
       .ephemeral_members = [this] { return EphemeralMembers(); }};
   host.report_change = options_.report_change;
+  host.warn = [this](const std::string& lock, const absl::Status& status) {
+    options_.log({LogLevel::kWarn,
+                  "lock_unavailable",
+                  {{"lock", lock},
+                   {"code", ErrorCode(status)},
+                   {"message", std::string(status.message())}}});
+  };
   lease::StoredState state = Load();
-  runs_at_start_ = state.had_voters || state.list.exists();
+  runs_at_start_ = state.had_voters || state.list.exists() || options_.rows != nullptr;
   logged_rank_ = state.list.rank;
   if (state.handle_key.empty()) {
     state.handle_key.assign(options_.new_handle_key.begin(), options_.new_handle_key.end());
   }
-  driver_ = std::make_shared<LeaseDriver>(std::move(host), std::move(state));
+  MakeDriver(std::move(host), std::move(state));
+}
+
+LeaseService::~LeaseService() { Stop(); }
+
+void LeaseService::MakeDriver(LeaseDriver::Host host, lease::StoredState state) {
+  if (options_.rows != nullptr) {
+    host.store = std::bind_front(&LeaseService::PostWrite, this);
+    auto engine = std::make_unique<DatabaseLeases>(
+        DatabaseLeases::Options{host, state, options_.roster, options_.rows});
+    database_engine_ = engine.get();
+    driver_ = std::make_shared<LeaseDriver>(host, std::move(state.handle_key), std::move(engine));
+    return;
+  }
+  if (options_.database != nullptr) {
+    change_guard_ =
+        std::make_unique<VoterChangeGuard>(options_.database, options_.cluster, options_.log);
+    host.guard_change = std::bind_front(&VoterChangeGuard::Guard, change_guard_.get());
+    host.no_voters_advice =
+        "Set locks.granted_by = \"database\" on every node (docs/replicas.md#locks). Hosts that "
+        "keep their name and disk can instead be named with `sotto lock voters set`";
+  }
+  driver_ = std::make_shared<LeaseDriver>(host, state);
 }
 
 void LeaseService::Receive(const std::string& from, const std::string& payload) {
@@ -159,6 +194,10 @@ void LeaseService::Store(const lease::StoredState& state) {
                   is_reset ? "lock_voters_reset" : "lock_voters_changed",
                   {{"voters", absl::StrJoin(state.list.Names(), ",")}}});
   }
+  PostWrite(state);
+}
+
+void LeaseService::PostWrite(const lease::StoredState& state) {
   const bool is_posted = disk_.Post([this, state] {
     const absl::Status status = Write(state);
     if (!std::exchange(is_disk_failing_, !status.ok()) && !status.ok()) {
@@ -183,16 +222,18 @@ void LeaseService::Wake() {
 
 void LeaseService::Run() {
   std::unique_lock lock(mutex_);
-  for (bool is_last = false; !is_last;) {
-    is_last = is_stopping_;
+  for (Instant give_up = Instant::Never();;) {
+    const bool was_stopping = is_stopping_;
+    if (was_stopping) give_up = std::min(give_up, BootNow() + kLastReleasesTime);
     is_woken_ = false;
     lock.unlock();
-    const Instant wake = driver_->Step();
+    const Instant wake = std::min(driver_->Step(), give_up);
+    const bool is_last = was_stopping && (BootNow() >= give_up || !driver_->health().is_releasing);
     lock.lock();
-    if (wake == Instant::Never() && !is_woken_) break;
+    if (is_last || (wake == Instant::Never() && !is_woken_)) break;
     if (wake == Instant::Never()) continue;
     changed_.wait_for(lock, std::chrono::nanoseconds((wake - BootNow()).nanos()),
-                      [this] { return is_woken_ || is_stopping_; });
+                      [&] { return is_woken_ || is_stopping_ != was_stopping; });
   }
   is_running_ = false;
 }
@@ -205,6 +246,8 @@ void LeaseService::Stop() {
   }
   thread_.Join();
   driver_->Stop();
+  if (database_engine_ != nullptr) database_engine_->Stop();
+  if (change_guard_ != nullptr) change_guard_->Stop();
   disk_.Join();
 }
 
@@ -233,8 +276,18 @@ void LeaseService::OnHolderChange(const lease::HolderChange& change) {
 }
 
 LockStatisticsByName LeaseService::Statistics() const {
+  const LeaseDriver::Health health = driver_->health();
   const std::lock_guard lock(statistics_mutex_);
   LockStatisticsByName recent = statistics_;
+  // A node counts only its own writes to the database, but it reads every holder.
+  for (const lease::HeldLease& held : health.held) recent.try_emplace(held.name);
+  for (auto& [name, entry] : recent) {
+    if (!health.is_database) break;
+    const auto held = std::ranges::find(health.held, name, &lease::HeldLease::name);
+    entry.is_from_database = true;
+    entry.holder = held == health.held.end() ? "" : held->member;
+    if (held != health.held.end()) entry.changed_unix_ms = held->acquired_unix_ms;
+  }
   std::erase_if(recent, [oldest = UnixMillis() - Duration::Hours(24).millis()](const auto& entry) {
     return entry.second.holder.empty() && entry.second.changed_unix_ms < oldest;
   });

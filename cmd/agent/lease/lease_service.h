@@ -1,4 +1,5 @@
 // Runs the lease driver of an agent: it gives it a thread, the clock and the file `leases`.
+// It alone chooses between the two engines, the voters and the database.
 // The file `lock-voters` only records that the cluster has had voters. Backups include it.
 // An agent whose cluster does not use leases has neither the thread nor the files.
 //
@@ -26,8 +27,12 @@
 
 namespace sotto {
 
+class Database;
+class DatabaseLeases;
+class LeaseRows;
 class Node;
 class Roster;
+class VoterChangeGuard;
 
 // Whether the file `leases` makes the host `name` a voter. False if it cannot be read.
 bool IsStoredLockVoter(const std::string& state_dir, const std::string& name);
@@ -45,11 +50,14 @@ class LeaseService {
     const Roster* roster = nullptr;
     std::function<std::map<std::string, int64_t>()> ephemeral_delays;  // see AgentEnv
     std::function<void(const std::string& action)> report_change;      // must not block
+    std::string cluster{};
+    std::shared_ptr<Database> database{};  // null unless it is on a server
+    std::shared_ptr<LeaseRows> rows{};     // set: the database grants the locks
   };
 
   // A file that cannot be read counts as a lost disk: it is logged, and the host does not vote.
   explicit LeaseService(Options options);
-  ~LeaseService() { Stop(); }
+  ~LeaseService();
 
   // Call it before any use of the driver.
   void SetNode(Node* node) { node_ = node; }
@@ -65,12 +73,14 @@ class LeaseService {
   // Each voter's state as in VoterStateOf, or nothing unless `member` is a voter. With `ask`, it
   // blocks for up to 3 s to get fresh answers.
   std::map<std::string, std::string> VoterStatesFor(const std::string& member, bool ask);
-  // Empty unless this host is a voter. A lock that has been free for a day is left out.
+  // With voters, empty unless this host is one. A lock that has been free for a day is left out.
   LockStatisticsByName Statistics() const;
 
  private:
   lease::StoredState Load();
+  void MakeDriver(LeaseDriver::Host host, lease::StoredState state);
   void Store(const lease::StoredState& state);
+  void PostWrite(const lease::StoredState& state);
   absl::Status Write(const lease::StoredState& state);
   void OnHolderChange(const lease::HolderChange& change);
   std::set<std::string> EphemeralMembers() const;
@@ -87,6 +97,8 @@ class LeaseService {
   bool has_marker_ = false;
   bool is_disk_failing_ = false;
   std::shared_ptr<LeaseDriver> driver_;
+  DatabaseLeases* database_engine_ = nullptr;  // the driver owns it
+  std::unique_ptr<VoterChangeGuard> change_guard_;
 
   mutable std::mutex statistics_mutex_;
   LockStatisticsByName statistics_;

@@ -1,4 +1,4 @@
-// What a voter has seen of each lock since it started, for the metrics.
+// What a node has seen of each lock since it started, for the metrics.
 //
 // Plain data.
 #ifndef SOTTO_CMD_AGENT_LEASE_LOCK_STATISTICS_H_
@@ -15,6 +15,7 @@ struct LockStatistics {
   int64_t changed_unix_ms = 0;
   uint64_t acquisitions = 0;
   uint64_t expiries = 0;
+  bool is_from_database = false;  // the counts then cover only this node's writes
 };
 
 using LockStatisticsByName = std::map<std::string, LockStatistics>;

@@ -41,7 +41,9 @@ SOTTO_MESSAGE(HeldLease, "held_lease", SOTTO_FIELD(name), SOTTO_FIELD(member), S
 
 SOTTO_MESSAGE(LeaseOverview, "",
               SOTTO_FIELD(state, 0, {.values = "ok no_voters no_majority needs_reset"}),
-              SOTTO_FIELD(voters), SOTTO_FIELD(leases), SOTTO_FIELD(awaited, kOmitIfEmpty));
+              SOTTO_FIELD(voters), SOTTO_FIELD(leases), SOTTO_FIELD(awaited, kOmitIfEmpty),
+              SOTTO_FIELD(granted_by, kOptional, {.values = "voters database"}),
+              SOTTO_FIELD(problem, kOmitIfEmpty));
 
 SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
               SOTTO_FIELD(state, 0, {.values = "holder standby fault"}),

@@ -90,6 +90,8 @@ struct LeaseOverview {
   std::vector<LeaseVoter> voters;
   std::vector<HeldLease> leases;
   bool awaited = false;  // a host has asked for a lease in the last seconds
+  std::string granted_by = "voters";
+  std::string problem{};  // why the database grants no lock
   static const Type& Describe();
 };
 

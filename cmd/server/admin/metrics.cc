@@ -382,15 +382,21 @@ void AddLocks(const LockStatisticsByName& locks, const std::vector<api::VipStatu
   }
   out.Gauge("sotto_vip_standbys", "Hosts that are ready to take over the virtual IP address");
   for (const api::VipStatus& vip : vips) out.Add({{"lock", vip.lock}}, vip.standbys.size());
-  out.Gauge("sotto_lock_acquired_timestamp_seconds", "When this voter first saw the holder");
+  out.Gauge("sotto_lock_acquired_timestamp_seconds",
+            "When the holder got the lock, as this node saw it");
   for (const auto& [name, lock] : locks) {
     if (lock.holder.empty()) continue;
     out.Add({{"lock", name}, {"member", lock.holder}}, lock.changed_unix_ms / 1000);
   }
-  out.Counter("sotto_lock_acquisitions_total", "New holders that this voter has seen");
+  out.Counter("sotto_lock_acquisitions_total",
+              "New holders that this voter has seen, or this node has written to the database");
   for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, lock.acquisitions);
   out.Counter("sotto_lock_expiries_total", "Leases that ended without a release");
-  for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, lock.expiries);
+  // Each voter counts an expiry, but only one node records it in a database. Alerts must know which.
+  for (const auto& [name, lock] : locks) {
+    if (lock.is_from_database) out.Add({{"lock", name}, {"granted_by", "database"}}, lock.expiries);
+    if (!lock.is_from_database) out.Add({{"lock", name}}, lock.expiries);
+  }
 }
 
 void AddTopicMetrics(const TopicStats& topics, Families& out) {

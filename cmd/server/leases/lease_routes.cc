@@ -16,6 +16,7 @@
 #include "absl/strings/str_split.h"
 #include "cmd/agent/cost/request_cost.h"
 #include "cmd/agent/cost/voter_cost.h"
+#include "cmd/agent/findings/costs.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/server/admin/json_parts.h"
 #include "cmd/server/leases/vip_monitor.h"
@@ -140,6 +141,11 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
                                static_cast<uint64_t>(held.age.seconds()), held.is_restored});
   }
   overview.awaited = result.is_awaited;
+  if (result.is_from_database) {
+    overview.state = result.problem.empty() ? "ok" : "no_majority";
+    overview.granted_by = "database";
+    overview.problem = result.problem;
+  }
   return overview;
 }
 
@@ -155,6 +161,9 @@ absl::StatusOr<lease::Grant> GrantIn(const std::string& response, const LeaseDri
 void BeginVoterChange(const LeaseCall& call, const api::LeaseVotersRequest& request) {
   const auto warnings = std::make_shared<std::vector<HealthNote>>();
   const auto reply = call.Reply(api::kPostLeaseVoters, [warnings](const lease::Result& result) {
+    if (!result.problem.empty()) {
+      warnings->push_back(findings::kLockDatabaseNotChecked.Note(result.problem));
+    }
     return api::LeaseVotersNamed{result.list.Names(), Seconds(result.wait), result.is_changed,
                                  result.is_ephemeral, ToApiWarnings(*warnings)};
   });

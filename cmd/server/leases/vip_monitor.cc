@@ -78,6 +78,7 @@ Duration FarthestOf(const NodeView& view, const std::vector<std::string>& names)
 
 absl::StatusOr<api::VipNotice> VipMonitor::Report(const api::VipReport& report) {
   if (!lease::IsValidLeaseName(report.lock)) return api::BadRequest("\"lock\" is not a lock name");
+  SOTTO_RETURN_IF_ERROR(leases_.CheckHasVoters("a virtual IP address"));
   if (!ReportedState(report)) {
     return api::BadRequest("\"state\" must be holder, standby or fault");
   }

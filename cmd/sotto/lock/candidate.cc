@@ -26,6 +26,8 @@ constexpr Duration kConfirmationTime = Duration::Seconds(5);
 // With --if-held, the rivals exit before the voters have stored the grant, so the winner must wait
 // for slow disks. A much longer wait could start the job after a rival's --hold-at-least.
 constexpr Duration kSlowGrantTime = Duration::Seconds(10);
+constexpr Duration kUnconfirmedHolderTime = lease::kTtlMax + kConfirmationTime;
+constexpr Duration kUnconfirmedHolderPause = Duration::Millis(500);
 
 double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
 
@@ -130,7 +132,11 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
     if (code == codes::kDaemonUnreachable) client_ = context_.Client().value_or(client_);
     notifier_.Enter(is_held ? "standby" : "fault");
     if (terms.on_refusal) terms.on_refusal(status);
-    if (BootNow() >= give_up) {
+    // The database shows no live holder. A new daemon would otherwise never take an abandoned lock.
+    const bool is_unconfirmed = is_held && absl::IsUnavailable(status);
+    if (is_unconfirmed && BootNow() >= give_up && BootNow() < give_up + kUnconfirmedHolderTime) {
+      if (const int signal = signals_.Take(kUnconfirmedHolderPause)) return {.signal = signal};
+    } else if (BootNow() >= give_up) {
       const bool is_final = BootNow() >= give_up + kConfirmationTime;
       if (const auto result = GiveUp(terms, status, is_final)) return *result;
       if (const int signal = signals_.Take(kRetryPause)) return {.signal = signal};
@@ -272,10 +278,12 @@ void LockCandidate::ReleaseAtDeadline() {
   client_.Call(api::kPostLeaseRelease, {lease_.handle}).IgnoreError();
 }
 
+bool LockCandidate::is_lost() const { return ErrorCode(renewal_) == codes::kLockLost; }
+
 std::string LockCandidate::DescribeLoss() const {
   return absl::StrCat("lock ", flags_.name, " was not renewed in time", renewal_.ok() ? "" : ": ",
                       ErrorCode(renewal_) == codes::kDaemonTimeout
-                          ? "sottod or the voters did not answer"
+                          ? "sottod, the voters or the database did not answer"
                           : renewal_.message());
 }
 

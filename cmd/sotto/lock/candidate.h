@@ -78,6 +78,8 @@ class LockCandidate {
   uint64_t token() const { return lease_.token; }
   Instant deadline() const { return deadline_; }
   bool is_preempted() const { return is_preempted_; }
+  // Whether sottod has said that the lease is over, whatever its deadline.
+  bool is_lost() const;
   const ApiClient& client() const { return client_; }
   std::string DescribeLoss() const;
   CaughtSignals& signals() { return signals_; }

@@ -100,7 +100,9 @@ int RunLock(Context& context, const LockFlags& flags) {
 }
 
 // Why no lock can be acquired. Empty if one can.
-std::string StateMessage(const std::string& state) {
+std::string StateMessage(const api::LeaseOverview& overview) {
+  const std::string& state = overview.state;
+  if (!overview.problem.empty()) return "The database grants no lock: " + overview.problem + ".";
   if (state == "no_voters") return "No voters are named. See `sotto explain LOCK_NO_VOTERS`.";
   if (state == "needs_reset") return "Locks are stopped. See `sotto explain LOCK_RESET_NEEDED`.";
   if (state == "ok") return "";
@@ -138,7 +140,9 @@ ListView LockVotersView(const api::LeaseOverview& overview) {
                           return absl::StrCat(row.state, " ", std::ceil(row.wait_s), "s");
                         }),
                   Cells(rows, &Row::state)}};
-  view.empty = "There are no voters.";
+  view.empty = overview.granted_by == "database"
+                   ? "There are no voters. The database grants the locks (locks.granted_by)."
+                   : "There are no voters.";
   return view;
 }
 
@@ -154,7 +158,7 @@ int ListLocks(Context& context, const char* part, ListView (*view_of)(const api:
   }
   const std::string& state = response->data.state;
   const int exit = PrintList(context, response->json, view_of(response->data));
-  if (state != "ok") context.Note(StateMessage(state));
+  if (state != "ok") context.Note(StateMessage(response->data));
   return exit == kExitOk && state != "ok" && state != "no_voters" ? kExitPartial : exit;
 }
 
@@ -277,7 +281,8 @@ void AddLock(Verb& root) {
           "Waits for the lock, runs the command with the fencing token in SOTTO_LOCK_TOKEN, and "
           "exits with the command's exit code. If the lock cannot be renewed, the command and all "
           "its descendants get SIGTERM and then SIGKILL before another node can start, and the "
-          "exit code is 75. A majority of the voters must be reachable.")
+          "exit code is 75. A majority of the voters must be reachable, or the database if "
+          "locks.granted_by says so.")
       .Example("sotto lock voters set gw-1 gw-2 gw-3", "Name the voters, once for the cluster")
       .Example("sotto lock scheduler -- /usr/local/bin/scheduler", "Run one scheduler at a time")
       .Word("NAME", &flags->run.candidate.name, false, "The name of the lock")

@@ -131,7 +131,8 @@ class LockHolder {
       }
       candidate_.RenewIfDue(KillTime());
       watchdog.SetKillTime(KillTime());
-      if (!yield_reason_.empty()) continue;
+      if (candidate_.is_lost() && !std::exchange(has_stopped_, true)) watchdog.Stop();
+      if (has_stopped_ || !yield_reason_.empty()) continue;
       yield_reason_ = candidate_.ReasonToYield(KillTime());
       if (!yield_reason_.empty()) watchdog.Stop();
     }
@@ -181,6 +182,7 @@ class LockHolder {
   CaughtSignals& signals_ = candidate_.signals();
   std::string yield_reason_;
   bool was_told_to_end_ = false;
+  bool has_stopped_ = false;  // the command, after LOCK_LOST
 };
 
 }  // namespace

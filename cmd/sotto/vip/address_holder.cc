@@ -157,6 +157,7 @@ class AddressHolder {
   }
 
   absl::Status CheckAddressesAreFree() {
+    SOTTO_RETURN_IF_ERROR(reporter_.support());
     SOTTO_RETURN_IF_ERROR(CheckCarriers());
     for (const VirtualAddress& address : addresses_) {
       if (address.is_v6()) SOTTO_RETURN_IF_ERROR(CheckIpv6Enabled(address));

@@ -104,6 +104,8 @@ void VipReporter::Send(Duration timeout) {
   }
   repeat_at_ = BootNow() + kHolderReportInterval;
   if (ErrorCode(response.status()) == codes::kNotPermitted) app_socket_ = client_.socket_path();
+  const bool is_refused = ErrorCode(response.status()) == codes::kLockInvalid;
+  if (response.ok() || is_refused) support_ = response.status();
   if (response.ok()) {
     notice_ = response->data;
     // An older sottod also reports no conflict while it is still fetching the members' state.

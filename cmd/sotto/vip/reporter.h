@@ -32,6 +32,8 @@ class VipReporter {
   void FetchNotice();
 
   const api::VipNotice& notice() const { return notice_; }
+  // Not OK if sottod cannot serve a virtual IP address at all.
+  const absl::Status& support() const { return support_; }
 
  private:
   // sottod rejects the fields that its release does not know.
@@ -43,6 +45,7 @@ class VipReporter {
   const ApiClient& client_;
   api::VipReport report_;
   api::VipNotice notice_;
+  absl::Status support_;
   std::string app_socket_;  // it takes no reports
   Fields fields_ = Fields::kAll;
   Instant repeat_at_;

@@ -247,7 +247,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Locks have stopped in cluster {{ or $labels.exported_cluster $labels.cluster }}"
-          description: "No majority of the voters is available. Run `sotto lock voters` to see which ones have failed."
+          description: "The voters have no majority, or the database grants no lock. Run `sotto lock voters` to see why."
 
       # A scheduled job's lock is normally free. Add other locks that must always have a holder.
       - alert: SottoLockHasNoHolder
@@ -264,12 +264,14 @@ groups:
 
       - alert: SottoLockKeepsExpiring
         expr: >-
-          min by (cluster, exported_cluster, lock) (increase(sotto_lock_expiries_total[15m])
+          min by (cluster, exported_cluster, lock) (increase(sotto_lock_expiries_total{granted_by=""}[15m])
+          * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) >= 3
+          or sum by (cluster, exported_cluster, lock) (increase(sotto_lock_expiries_total{granted_by="database"}[15m])
           * on (job, instance) group_left (cluster, exported_cluster) sotto_node_info) >= 3
         labels: {severity: warning}
         annotations:
           summary: "Lock {{ $labels.lock }} keeps losing its holder"
-          description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."
+          description: "Its holders crash or cannot reach the voters or the database. Search the logs for lock_expired to see which ones."
 
       # `subject` lets this alert inhibit the warnings about the service's instances.
       - alert: SottoServiceDown

@@ -231,7 +231,24 @@ tests:
           - exp_labels: {severity: warning, cluster: edge, lock: backup}
             exp_annotations:
               summary: "Lock backup keeps losing its holder"
-              description: "Its holders crash or cannot reach the voters. Run `sotto events` on a voter to see which ones."
+              description: "Its holders crash or cannot reach the voters or the database. Search the logs for lock_expired to see which ones."
+
+  - name: each node records some of the expiries of a lock in the database
+    interval: 1m
+    input_series:
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge"}', values: "1x30"}
+      - {series: 'sotto_node_info{job="sotto", instance="b", cluster="edge"}', values: "1x30"}
+      - {series: 'sotto_lock_expiries_total{job="sotto", instance="a", lock="backup", granted_by="database"}', values: "0x10 1 2x18"}
+      - {series: 'sotto_lock_expiries_total{job="sotto", instance="b", lock="backup", granted_by="database"}', values: "0x14 1 2x14"}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: SottoLockKeepsExpiring, exp_alerts: []}
+      - eval_time: 20m
+        alertname: SottoLockKeepsExpiring
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: edge, lock: backup}
+            exp_annotations:
+              summary: "Lock backup keeps losing its holder"
+              description: "Its holders crash or cannot reach the voters or the database. Search the logs for lock_expired to see which ones."
 
   - name: a service loses its last instance
     interval: 1m
@@ -388,7 +405,7 @@ tests:
           - exp_labels: {severity: critical, cluster: edge}
             exp_annotations:
               summary: "Locks have stopped in cluster edge"
-              description: "No majority of the voters is available. Run `sotto lock voters` to see which ones have failed."
+              description: "The voters have no majority, or the database grants no lock. Run `sotto lock voters` to see why."
 
   - name: a flapping host neither alerts nor delays another host's alert
     interval: 1m

@@ -79,7 +79,7 @@ export function memberProblems(state, level) {
 export const voterLevel = (voter) => VOTER_LEVELS[voter.state] ?? "critical";
 
 // A cut-off node reports "no_majority" even if its cluster has never used locks.
-export const usesLocks = ({state, voters = []}) =>
+export const usesLocks = ({state, voters = [], granted_by: grantedBy}) => grantedBy === "database" ||
   state !== "no_voters" && (state !== "no_majority" || voters.length > 0);
 
 export function serviceProblem({name, level, label, served, instances}) {

@@ -3,7 +3,7 @@
 import {lockProblems} from "./assess.js";
 import {usesLocks, voterLevel} from "./levels.js";
 import {h} from "./dom.js";
-import {clock, duration, words} from "./format.js";
+import {clock, duration, sentence, words} from "./format.js";
 import {currentLocks, currentVips, part} from "./store.js";
 import {badge, card, empty, memberLink, missing, muted, page, problemList, table}
   from "./widgets.js";
@@ -57,11 +57,17 @@ function voterTable({voters: rows, age_s: age}) {
         muted(` grants no new lock for ${duration(Math.ceil(row.wait_s - age))}`)]}]});
 }
 
+function databaseCard({problem}) {
+  return card({id: "lock-database", title: "Granted by the database"}, problem ?
+    empty("The database grants no lock", sentence(problem), "sotto lock voters") :
+    empty("The database grants the locks", "This cluster needs no voters."));
+}
+
 export function locksView() {
   const locks = currentLocks();
   if (!locks || !hasLocks()) {
     return page({title: "Locks"}, card({id: "locks"}, missing("leases", "locks", Boolean(locks)) ??
-      empty("Locks are not set up", "Name 1, 3 or 5 members as voters.",
+      empty("Locks are not set up", "Name voters, or let the database grant locks.",
         "sotto explain LOCK_NO_VOTERS")), vipCard());
   }
   const problems = lockProblems().map((problem) => ({...problem, link: null}));
@@ -72,6 +78,6 @@ export function locksView() {
     card({id: "locks", title: "Holders", aside: muted(`reported at ${clock(locks.as_of)}`)},
       locks.leases.length ? leaseTable(locks) :
         empty(locks.state === "ok" ? "No lock is held" : "No holder is known")),
-    card({id: "voters", title: "Voters",
+    locks.granted_by === "database" ? databaseCard(locks) : card({id: "voters", title: "Voters",
       aside: muted(`${voting} of ${locks.voters.length} voting`)}, voterTable(locks)));
 }

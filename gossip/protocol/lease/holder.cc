@@ -9,7 +9,6 @@
 namespace sotto::lease {
 namespace {
 
-constexpr size_t kSessionsMax = 1'024;
 constexpr Duration kRoundLength = Duration::Seconds(1);
 constexpr Duration kReleaseLength = Duration::Millis(300);
 // `sotto lock` waits 2 s for the result of a renewal or a release.

@@ -25,6 +25,7 @@ inline constexpr size_t kNameBytesMax = 64;
 inline constexpr size_t kNamesMax = 320;  // held at one time
 // Applications and limited hosts together get this many. The rest is reserved for the operator.
 inline constexpr size_t kApplicationNamesMax = 256;
+inline constexpr size_t kSessionsMax = 1'024;  // open requests of one host
 inline constexpr size_t kVotersMax = 5;
 inline constexpr size_t kLineagesMax = 8;
 inline constexpr size_t kGrantsPerPage = 4;       // this many fit into one datagram
@@ -223,7 +224,8 @@ struct VoterStatus {
 };
 
 struct HeldLease : GrantInfo {
-  size_t votes = 0;
+  size_t votes = 0;              // from a database: 1 unless the lease is overdue
+  int64_t acquired_unix_ms = 0;  // only from a database
 };
 
 // A change of holder, as one voter saw it.
@@ -235,17 +237,18 @@ struct HolderChange {
 
 enum class Outcome : uint8_t {
   kOk,
-  kHeld,        // by `held_by`, if that is known
-  kWaiting,     // for `wait`
-  kFull,        // too many leases or requests
-  kNoVoters,    // no member knows a list
-  kNoMajority,  // `voters` has those that did not vote
-  kLost,        // the deadline has passed
-  kNoAnswer,    // `voters` has the members that a change needs and did not get
-  kNeedsReset,  // the list is lost, two lists conflict, or a reset was interrupted
-  kBusy,        // another change is in progress
-  kUnfinished,  // the list is chosen, but `voters` have not stored it
-  kEphemeral,   // the list would start to depend on ephemeral members
+  kHeld,         // by `held_by`, if that is known
+  kWaiting,      // for `wait`
+  kFull,         // too many leases or requests
+  kNoVoters,     // no member knows a list
+  kNoMajority,   // `voters` has those that did not vote
+  kLost,         // the deadline has passed
+  kNoAnswer,     // `voters` has the members that a change needs and did not get
+  kNeedsReset,   // the list is lost, two lists conflict, or a reset was interrupted
+  kBusy,         // another change is in progress
+  kUnfinished,   // the list is chosen, but `voters` have not stored it
+  kEphemeral,    // the list would start to depend on ephemeral members
+  kUnconfirmed,  // the database shows no live holder, but a lease may be valid for `wait`
 };
 
 // The outcome of an operation. The fields that an outcome does not mention are empty.
@@ -265,6 +268,9 @@ struct Result {
   bool is_changed = false;        // the list differs from the one that the change found
   bool is_ephemeral = false;      // after a change: most voters are ephemeral
   bool is_awaited = false;        // in a listing: a host has recently asked for a lease
+  bool is_from_database = false;
+  // Why the database grants no lock. After a change of the voters: why it was not checked.
+  std::string problem{};
 };
 
 }  // namespace sotto::lease

@@ -65,6 +65,19 @@ def killed_with_children(system: System, holder: Span) -> Iterator[None]:
 
 
 @contextlib.contextmanager
+def frozen_holder(system: System, holder: Span) -> Iterator[None]:
+    """The contender, its children and the command freeze. They are killed afterwards."""
+    parent = system.contenders[holder.host].pid
+    processes = {parent, *children_of(parent), holder.pid}
+    for pid in processes:
+        os.kill(pid, signal.SIGSTOP)
+    yield
+    for pid in processes:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGKILL)
+
+
+@contextlib.contextmanager
 def killed_daemon(system: System, holder: Span) -> Iterator[None]:
     os.kill(system.daemon_pid(holder.host), signal.SIGKILL)
     yield
@@ -104,8 +117,7 @@ class Run:
 def settle(system: System) -> Span:
     """Waits until one host is active, and the others have had time to queue up."""
     if isinstance(system, SottoLock):
-        states = system.voter_states
-        system.wait(lambda: states(0) == ["voting"] * len(HOSTS))
+        system.wait(system.is_ready)
     for _ in range(10):
         system.wait(system.active)
         before = [span.start for span in system.active()]

@@ -1,0 +1,351 @@
+#include "gossip/protocol/lease/row_machine.h"
+
+#include <algorithm>
+
+#include "gossip/base/check.h"
+
+namespace sotto::lease {
+namespace {
+
+using Condition = RowWrite::Condition;
+
+constexpr Duration kRowPollInterval = Duration::Millis(520);
+constexpr Duration kRowScanInterval = Duration::Seconds(5);
+constexpr Duration kRowScanRetry = Duration::Seconds(1);
+constexpr Duration kRowRenewalRetry = Duration::Millis(200);
+// A single failure that is quicker than this is usually a connection that the server has closed.
+constexpr Duration kQuickRowFailure = Duration::Seconds(1);
+constexpr int kRowMissesMax = 4;
+constexpr size_t kRowsFreedPerScan = 64;
+
+// A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
+Duration RowLeaseValidity(Duration ttl) { return ttl * 98 / 100; }
+
+GrantInfo GrantInfoOf(const Row& row, int64_t now_ms) {
+  const int64_t age_s = std::clamp<int64_t>((now_ms - row.acquired_ms) / 1000, 0, INT32_MAX);
+  return {row.name, row.member, row.token, row.ttl, {}, Duration::Seconds(age_s)};
+}
+
+}  // namespace
+
+// ---- operations ---------------------------------------------------------------------------------
+
+RowMachine& RowMachine::At(Instant now) {
+  SOTTO_CHECK(now >= now_);
+  now_ = now;
+  return *this;
+}
+
+RowMachine::Session* RowMachine::Add(Session session) {
+  session.due = now_;
+  if (sessions_.size() < kSessionsMax) return &(sessions_[++last_session_] = std::move(session));
+  Report(session, {.outcome = Outcome::kFull}, true);
+  return nullptr;
+}
+
+void RowMachine::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait) {
+  Session* session =
+      Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, false, now_ + wait});
+  // A client waits through many short calls, which must not add to the polls.
+  if (session != nullptr && observer_.RowOf(name).holder != 0) {
+    session->due = std::min(next_poll_, session->give_up);
+  }
+}
+
+void RowMachine::AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl) {
+  Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, true, Instant::Never()});
+}
+
+void RowMachine::Renew(uint64_t operation, const Grant& grant) {
+  Session* session = Add({operation, Goal::kRenew, grant, false, now_, {}, RenewalOf(grant)});
+  // Voters have granted it, so no row protects it.
+  if (session != nullptr && grant.rank.generation != 0) session->grant.deadline = Instant();
+}
+
+void RowMachine::Release(uint64_t operation, const Grant& grant) {
+  released_[grant.holder] = now_ + kTtlMax;
+  RowWrite write{Condition::kHolder, RenewalOf(grant).row, grant.holder};
+  write.row.holder = 0;
+  Add({operation, Goal::kRelease, grant, false, now_, {}, write});
+}
+
+void RowMachine::Drop(uint64_t operation) {
+  const auto found = std::ranges::find(sessions_, operation,
+                                       [](const auto& entry) { return entry.second.operation; });
+  if (found == sessions_.end()) return;
+  const Session session = std::move(sessions_.extract(found).mapped());
+  // A grant that is still on its way counts too.
+  if (session.goal == Goal::kRenew || session.write) Release(operation, session.grant);
+}
+
+// A handle has no other place for the time of the acquisition than its rank.
+RowWrite RowMachine::RenewalOf(const Grant& grant) const {
+  return {Condition::kRenewal,
+          {Row::Type::kLock, 0, grant.name, grant.holder, self_, grant.token, grant.ttl,
+           static_cast<int64_t>(grant.rank.epoch)}};
+}
+
+void RowMachine::Report(Session& session, Result result, bool is_last) {
+  result.operation = session.operation;
+  output_.results.push_back(std::move(result));
+  session.is_done = is_last;
+}
+
+void RowMachine::Refuse(Session& session, Result result, Instant retry) {
+  session.due = retry;
+  session.misses = 0;
+  if (session.auto_renews) return Report(session, std::move(result), false);
+  session.refusal = std::move(result);
+}
+
+bool RowMachine::LoseIfLate(Session& session) {
+  if (session.goal != Goal::kRenew) return false;
+  if (now_ < session.grant.deadline && !released_.contains(session.grant.holder)) return false;
+  session.goal = Goal::kAcquire;
+  session.write.reset();
+  session.due = now_;
+  Report(session, {.outcome = Outcome::kLost}, !session.auto_renews);
+  return true;
+}
+
+// ---- requests -----------------------------------------------------------------------------------
+
+RowMachine::Output RowMachine::Run() {
+  OnTime();
+  if (!open_) output_.request = NextRequest();
+  output_.wake = NextWake();
+  return std::exchange(output_, {});
+}
+
+void RowMachine::OnTime() {
+  std::erase_if(released_, [this](const auto& entry) { return entry.second <= now_; });
+  for (auto& [id, session] : sessions_) {
+    if (session.is_done) continue;
+    LoseIfLate(session);
+    if (own_rule_ && session.goal != Goal::kRelease && session.due <= now_ &&
+        !own_rule_->Allows(Permission::kLock, session.grant.name)) {
+      Refuse(session, {.outcome = Outcome::kNoMajority}, now_ + kRowScanRetry);
+    }
+    if (!session.is_done && session.refusal && now_ >= session.give_up) {
+      Report(session, *session.refusal, true);
+    }
+  }
+  std::erase_if(sessions_, [](const auto& entry) { return entry.second.is_done; });
+}
+
+RowRequest RowMachine::Send(RowWrite write, std::vector<uint64_t> sessions) {
+  write.row.version = rng_.Next() | 1;
+  return open_.emplace(OpenRequest{std::move(write), now_, std::move(sessions), {}}).request;
+}
+
+std::optional<RowRequest> RowMachine::NextRequest() {
+  const auto urgency = [](const Session& one) {
+    return one.goal == Goal::kRenew ? one.grant.deadline : Instant::Never();
+  };
+  uint64_t writer = 0;
+  RowRead read{.is_scan = now_ >= next_scan_ || !listings_.empty()};
+  bool is_read_due = read.is_scan;
+  for (const auto& [id, session] : sessions_) {
+    if (session.due > now_) continue;
+    is_read_due |= !session.write;
+    if (session.write && (writer == 0 || urgency(session) < urgency(sessions_[writer]))) {
+      writer = id;
+    }
+  }
+  if (writer != 0) return Send(*sessions_[writer].write, {writer});
+  if (!upkeep_.empty()) {
+    RowWrite write = std::move(upkeep_.front());
+    upkeep_.pop_front();
+    return Send(std::move(write), {});
+  }
+  if (!is_read_due) return std::nullopt;
+  std::vector<uint64_t> readers;
+  for (const auto& [id, session] : sessions_) {
+    if (session.write || (own_rule_ && !own_rule_->Allows(Permission::kLock, session.grant.name))) {
+      continue;
+    }
+    readers.push_back(id);
+    read.names.push_back(session.grant.name);
+  }
+  read.checks_members = read.is_scan && !observer_.is_open();
+  if (!readers.empty()) next_poll_ = now_ + kRowPollInterval;
+  if (read.is_scan) next_scan_ = now_ + kRowScanInterval;
+  open_ = OpenRequest{std::move(read), now_, std::move(readers), std::exchange(listings_, {})};
+  return open_->request;
+}
+
+Instant RowMachine::NextWake() const {
+  Instant wake = open_ ? Instant::Never() : next_scan_;
+  for (const auto& [id, session] : sessions_) {
+    if (!open_) wake = std::min(wake, session.due);
+    if (session.refusal) wake = std::min(wake, session.give_up);
+    if (session.goal == Goal::kRenew) wake = std::min(wake, session.grant.deadline);
+  }
+  return wake;
+}
+
+// ---- replies ------------------------------------------------------------------------------------
+
+void RowMachine::OnReply(RowReply reply) {
+  SOTTO_CHECK(open_.has_value());
+  OpenRequest done = *std::exchange(open_, std::nullopt);
+  // A holder whose lease has ended meanwhile must not use the reply.
+  std::erase_if(done.sessions, [this](uint64_t id) {
+    const auto found = sessions_.find(id);
+    return found == sessions_.end() || LoseIfLate(found->second);
+  });
+  is_failing_ = !reply.error.empty() && (!error_.empty() || now_ - done.sent >= kQuickRowFailure);
+  error_ = std::move(reply.error);
+  if (!error_.empty()) return OnFailure(done);
+  if (const auto* read = std::get_if<RowRead>(&done.request)) {
+    observer_.OnRead(*read, std::move(reply.snapshot), now_);
+    for (const uint64_t id : done.sessions) {
+      Session& session = sessions_[id];
+      session.goal == Goal::kRenew ? OnHolderRead(session) : OnWaiterRead(session, done.sent);
+    }
+    if (read->is_scan) OnScan(done);
+    return;
+  }
+  const RowWrite& write = std::get<RowWrite>(done.request);
+  if (reply.is_applied) NoteWritten(write);
+  for (const uint64_t id : done.sessions) {
+    Session& session = sessions_[id];
+    if (!session.write) continue;  // it has lost the lease that this write renewed
+    session.write.reset();
+    if (reply.is_applied || session.goal == Goal::kRelease) {
+      OnWritten(session, write.row, done.sent);
+    } else if (++session.misses == kRowMissesMax) {
+      const bool is_held = session.goal == Goal::kAcquire;
+      Refuse(session, {.outcome = is_held ? Outcome::kHeld : Outcome::kNoMajority},
+             now_ + kRowPollInterval);
+    }
+  }
+}
+
+void RowMachine::OnFailure(const OpenRequest& failed) {
+  upkeep_.clear();
+  next_scan_ = std::min(next_scan_, now_ + kRowScanRetry);
+  listings_.insert(listings_.end(), failed.listings.begin(), failed.listings.end());
+  for (auto& [id, session] : sessions_) {
+    if (session.is_done) continue;
+    // Nobody will use this grant, so this host may replace its row at once.
+    if (session.goal == Goal::kAcquire && std::exchange(session.write, std::nullopt)) {
+      released_[session.grant.holder] = now_ + kTtlMax;
+    }
+    if (!is_failing_ || session.due > now_) continue;
+    Refuse(session, {.outcome = Outcome::kNoMajority, .problem = error_},
+           now_ + (session.goal == Goal::kRenew ? kRowRenewalRetry : kRowPollInterval));
+  }
+  if (!is_failing_) return;
+  for (const uint64_t operation : std::exchange(listings_, {})) {
+    output_.results.push_back({.operation = operation, .problem = error_});
+  }
+}
+
+bool RowMachine::IsFree(const Row& row, Duration ttl, Instant asked) const {
+  return asked >= observer_.FreeFrom(row.name, ttl, released_.contains(row.holder));
+}
+
+void RowMachine::OnWaiterRead(Session& session, Instant asked) {
+  if (!observer_.is_open()) {
+    return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
+  }
+  Grant& grant = session.grant;
+  const Row row = observer_.RowOf(grant.name);
+  if (!IsFree(row, grant.ttl, asked)) {
+    const bool is_released = released_.contains(row.holder);
+    const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released);
+    const bool has_holder = row.holder != 0 && !is_released && !observer_.IsOverdue(row);
+    return Refuse(session,
+                  {.outcome = has_holder ? Outcome::kHeld : Outcome::kUnconfirmed,
+                   .held_by = row.holder != 0 ? row.member : "",
+                   .wait = std::max(free - now_, Duration())},
+                  std::min(free, next_poll_));
+  }
+  grant.holder = rng_.Next() | 1;
+  grant.token = observer_.NextToken(grant.name);
+  grant.rank = {0, static_cast<uint64_t>(observer_.last().now_ms)};
+  session.write = observer_.Replace(row, RenewalOf(grant).row);
+  session.refusal.reset();
+  session.due = now_;
+}
+
+// The holder reads only after a renewal did not apply.
+void RowMachine::OnHolderRead(Session& session) {
+  const Grant& grant = session.grant;
+  const Row row = observer_.RowOf(grant.name);
+  session.write = RenewalOf(grant);
+  if (row.holder != grant.holder && row.token >= grant.token) {
+    session.grant.deadline = Instant();
+    LoseIfLate(session);
+  } else if (observer_.last().server.version == 0) {
+    Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
+  } else if (row.version == 0) {
+    session.write = observer_.Replace(row, session.write->row);
+  }
+}
+
+void RowMachine::OnScan(const OpenRequest& scan) {
+  for (const uint64_t operation : scan.listings) {
+    output_.results.push_back(
+        {.operation = operation, .leases = observer_.HeldLeases(), .problem = Problem()});
+  }
+  for (const auto& [name, row] : observer_.last().locks) {
+    if (row.holder == 0 || !IsFree(row, row.ttl, scan.sent)) continue;
+    if (upkeep_.size() == kRowsFreedPerScan) break;
+    upkeep_.push_back(observer_.Replace(row, row));
+    upkeep_.back().row.holder = 0;
+  }
+  // It goes last, because it can change the stamp that the other writes expect.
+  if (std::optional<RowWrite> write = observer_.Upkeep(scan.sent)) upkeep_.push_back(*write);
+}
+
+void RowMachine::NoteWritten(const RowWrite& write) {
+  using Type = HolderChange::Type;
+  const Row& row = write.row;
+  if (row.type == Row::Type::kServer && !observer_.is_open()) next_scan_ = now_;
+  if (row.type != Row::Type::kLock || write.condition == Condition::kPurge) return;
+  const Row old = observer_.RowOf(row.name);
+  const int64_t now_ms = observer_.last().now_ms;
+  if (write.condition == Condition::kHolder) {
+    output_.changes.push_back({Type::kReleased, GrantInfoOf(row, now_ms)});
+  } else if (write.condition == Condition::kUnchanged) {
+    if (old.holder != 0) {
+      const Type end = released_.contains(old.holder) ? Type::kReleased : Type::kExpired;
+      output_.changes.push_back({end, GrantInfoOf(old, now_ms)});
+    }
+    if (row.holder != 0) output_.changes.push_back({Type::kAcquired, GrantInfoOf(row, now_ms)});
+  }
+  observer_.OnRow(row, now_);
+  for (auto& [id, session] : sessions_) {
+    if (row.holder == 0 && !session.write && session.grant.name == row.name) session.due = now_;
+  }
+}
+
+void RowMachine::OnWritten(Session& session, const Row& row, Instant sent) {
+  if (session.goal == Goal::kRelease) return Report(session, {}, true);
+  Grant& grant = session.grant;
+  // No node can have seen this version before the request was sent.
+  grant.deadline = sent + RowLeaseValidity(grant.ttl);
+  if (now_ >= grant.deadline) {
+    released_[row.holder] = now_ + kTtlMax;
+    return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = "its reply came too late"},
+                  now_);
+  }
+  session.goal = Goal::kRenew;
+  session.write = RenewalOf(grant);
+  session.due = sent + grant.ttl / kRenewalsPerTtl;
+  session.misses = 0;
+  Report(session, {.grant = grant}, !session.auto_renews);
+}
+
+std::string RowMachine::Problem() const {
+  return is_failing_ ? error_ : observer_.DescribeGate(now_);
+}
+
+bool RowMachine::is_releasing() const {
+  return std::ranges::any_of(sessions_,
+                             [](const auto& entry) { return entry.second.goal == Goal::kRelease; });
+}
+
+}  // namespace sotto::lease

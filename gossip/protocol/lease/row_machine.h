@@ -1,0 +1,123 @@
+// The leases of one host, granted by a database, as a pure state machine (decision 0072).
+//
+//   machine.At(now).Acquire(…);                  // or another input
+//   RowMachine::Output output = machine.Run();   // run the request, and call again at `wake`
+//
+// One request is open at a time. Renewals go first, and one read serves all waiters. As with
+// voters, a Grant has all that a renewal needs.
+// Threads: none. Errors: outcomes in the results.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_MACHINE_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_MACHINE_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "gossip/base/group_rule.h"
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/row_observer.h"
+#include "gossip/protocol/lease/row_values.h"
+#include "gossip/protocol/lease/values.h"
+#include "gossip/protocol/rng.h"
+
+namespace sotto::lease {
+
+class RowMachine {
+ public:
+  struct Output {
+    std::optional<RowRequest> request;  // run it once, then call OnReply
+    std::vector<Result> results;
+    std::vector<HolderChange> changes;  // that this host has written
+    Instant wake;
+  };
+
+  // `seed` must differ at each start. `floor` is the highest token that voters may have granted.
+  RowMachine(std::string self, uint64_t floor, uint64_t seed)
+      : self_(std::move(self)), rng_(seed), observer_(floor) {}
+
+  // Sets the time for the next inputs. It must not go back.
+  RowMachine& At(Instant now);
+  // These five are as in Holder.
+  void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait);
+  void AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl);
+  void Renew(uint64_t operation, const Grant& grant);
+  void Release(uint64_t operation, const Grant& grant);
+  void Drop(uint64_t operation);
+  void ListLeases(uint64_t operation) { listings_.push_back(operation); }
+  // A lease that this host's rule forbids is neither acquired nor renewed.
+  void set_own_rule(std::optional<GroupRule> rule) { own_rule_ = std::move(rule); }
+  // The time must have been read after the reply arrived.
+  void OnReply(RowReply reply);
+  Output Run();
+
+  // Why this host cannot get a lock. Empty if it can.
+  std::string Problem() const;
+  bool is_releasing() const;
+  const RowObserver& observer() const { return observer_; }
+
+ private:
+  enum class Goal : uint8_t { kAcquire, kRenew, kRelease };
+  struct Session {
+    uint64_t operation = 0;
+    Goal goal = Goal::kAcquire;
+    Grant grant{};
+    bool auto_renews = false;
+    Instant give_up{};
+    Instant due{};                    // of the next statement
+    std::optional<RowWrite> write{};  // unset: the next statement is a read
+    std::optional<Result> refusal{};  // from the last read; it is the result at `give_up`
+    int misses = 0;                   // writes in a row whose condition did not hold
+    bool is_done = false;
+  };
+  struct OpenRequest {
+    RowRequest request;
+    Instant sent;
+    std::vector<uint64_t> sessions;
+    std::vector<uint64_t> listings;
+  };
+
+  Session* Add(Session session);
+  bool IsFree(const Row& row, Duration ttl, Instant asked) const;
+  RowWrite RenewalOf(const Grant& grant) const;
+  void Report(Session& session, Result result, bool is_last);
+  void Refuse(Session& session, Result result, Instant retry);
+  bool LoseIfLate(Session& session);
+
+  void OnTime();
+  std::optional<RowRequest> NextRequest();
+  RowRequest Send(RowWrite write, std::vector<uint64_t> sessions);
+  Instant NextWake() const;
+
+  void OnFailure(const OpenRequest& failed);
+  void OnWaiterRead(Session& session, Instant asked);
+  void OnHolderRead(Session& session);
+  void OnScan(const OpenRequest& scan);
+  void NoteWritten(const RowWrite& write);
+  void OnWritten(Session& session, const Row& row, Instant sent);
+
+  const std::string self_;
+  Rng rng_;
+  RowObserver observer_;
+  Instant now_;
+  std::optional<GroupRule> own_rule_;
+  std::map<uint64_t, Session> sessions_;
+  uint64_t last_session_ = 0;
+  std::vector<uint64_t> listings_;
+  std::deque<RowWrite> upkeep_;
+  std::optional<OpenRequest> open_;
+  Instant next_poll_;
+  Instant next_scan_;
+  // The holder IDs that this host has given up, until their leases would have expired.
+  std::map<uint64_t, Instant> released_;
+  std::string error_;  // of the last request
+  bool is_failing_ = false;
+  Output output_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_MACHINE_H_

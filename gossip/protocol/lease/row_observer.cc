@@ -1,0 +1,158 @@
+#include "gossip/protocol/lease/row_observer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace sotto::lease {
+namespace {
+
+// Running nodes keep the server row fresh, so an old one has come from a backup or outlived them.
+constexpr Duration kServerRowRefresh = Duration::Seconds(15);
+constexpr Duration kServerRowStale = Duration::Seconds(45);
+constexpr Duration kServerRowAbandoned = Duration::Minutes(5);
+constexpr Duration kGateGapMax = Duration::Seconds(15);  // between two checks of the members
+constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
+constexpr size_t kAwaitedNamesShown = 8;
+
+// The clock may have stepped in either direction.
+bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
+  const int64_t age_ms = snapshot.now_ms - snapshot.server.written_ms;
+  return age_ms < age.millis() && -age_ms < age.millis();
+}
+
+}  // namespace
+
+void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
+  const bool was_settled = is_settled_;
+  // The cluster may have returned to voters without deleting the row.
+  if (snapshot.may_have_voters && !IsServerRowWithin(kServerRowAbandoned, snapshot)) {
+    abandoned_version_ = snapshot.server.version;
+  }
+  is_open_ = snapshot.server.version != 0 && snapshot.server.version != abandoned_version_;
+  is_settled_ = is_open_ && snapshot.server.name == snapshot.epoch &&
+                IsServerRowWithin(kServerRowStale, snapshot);
+  const bool is_other_server = !last_.epoch.empty() && snapshot.epoch != last_.epoch;
+  if (is_other_server || (!is_settled_ && (was_settled || snapshot.stamp != last_.stamp))) {
+    doubt_since_ = now;
+  }
+  if (is_open_) {
+    gate_checked_.reset();
+    awaited_.clear();
+  } else if (snapshot.awaited) {
+    // The wait counts from the first of an unbroken series of checks that found no such member.
+    const bool was_clear = gate_checked_ && awaited_.empty() && now - *gate_checked_ < kGateGapMax;
+    awaited_ = *snapshot.awaited;
+    gate_checked_ = now;
+    if (!was_clear || !awaited_.empty()) doubt_since_ = now;
+  }
+}
+
+void RowObserver::OnRead(const RowRead& read, RowSnapshot snapshot, Instant now) {
+  JudgeServerRow(snapshot, now);
+  last_ = std::move(snapshot);
+  if (read.is_scan) {
+    std::erase_if(seen_,
+                  [now](const auto& one) { return now - one.second.last_seen > kSeenRowLifetime; });
+    for (auto& [name, seen] : seen_) {
+      if (!last_.locks.contains(name)) seen.row = {.name = name, .token = seen.row.token};
+    }
+  }
+  for (const std::string& name : read.names) last_.locks.try_emplace(name, Row{.name = name});
+  for (const auto& [name, row] : last_.locks) {
+    // The floor accounts for a deleted row. Any other fall of a token is a rollback.
+    const uint64_t token = row.version == 0 ? last_.floor.token : row.token;
+    if (token < RowOf(name).token) doubt_since_ = now;
+    OnRow(row, now);
+  }
+}
+
+void RowObserver::OnRow(const Row& row, Instant now) {
+  Seen& seen = seen_[row.name];
+  if (seen.row.version != row.version) seen.since = now;
+  seen.row = row;
+  seen.last_seen = now;
+  seen.highest = std::max(seen.highest, row.token);
+}
+
+std::string RowObserver::DescribeGate(Instant now) const {
+  if (is_open_ || !doubt_since_) return "";
+  if (awaited_.empty()) {
+    const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
+    return "it waits about " + std::to_string(left_s) + " s for any earlier lease to expire";
+  }
+  std::string text =
+      "it waits for these members to leave, or to run on this database with "
+      "locks.granted_by = \"database\": ";
+  for (size_t i = 0; i < std::min(awaited_.size(), kAwaitedNamesShown); ++i) {
+    text += (i == 0 ? "" : ", ") + awaited_[i];
+  }
+  if (awaited_.size() <= kAwaitedNamesShown) return text;
+  return text + " and " + std::to_string(awaited_.size() - kAwaitedNamesShown) + " more";
+}
+
+Row RowObserver::RowOf(const std::string& name) const {
+  const auto seen = seen_.find(name);
+  return seen == seen_.end() ? Row{.name = name} : seen->second.row;
+}
+
+Instant RowObserver::FreeFrom(const std::string& name, Duration ttl, bool is_released) const {
+  const Seen& seen = seen_.at(name);
+  Instant from;
+  if (seen.row.holder != 0 && !is_released) from = seen.since + seen.row.ttl;
+  if (doubt_since_) from = std::max(from, *doubt_since_ + std::max(ttl, seen.row.ttl));
+  return from;
+}
+
+uint64_t RowObserver::NextToken(const std::string& name) const {
+  const uint64_t highest = std::max({seen_.at(name).highest, last_.floor.token, own_floor_});
+  return std::max(highest + 1, static_cast<uint64_t>(std::max<int64_t>(last_.now_ms, 0)));
+}
+
+// A row that this node has written since the last read has no time yet.
+bool RowObserver::IsOverdue(const Row& row) const {
+  return row.written_ms != 0 && last_.now_ms - row.written_ms > row.ttl.millis();
+}
+
+std::vector<HeldLease> RowObserver::HeldLeases() const {
+  const auto elapsed = [this](int64_t since_ms) {
+    constexpr int64_t kLongestMs = Duration::Hours(1'000'000).millis();
+    return Duration::Millis(std::clamp<int64_t>(last_.now_ms - since_ms, 0, kLongestMs));
+  };
+  std::vector<HeldLease> leases;
+  for (const auto& [name, seen] : seen_) {
+    const Row& row = seen.row;
+    if (row.holder == 0) continue;
+    const Duration remaining = std::max(row.ttl - elapsed(row.written_ms), Duration());
+    leases.push_back({{name, row.member, row.token, row.ttl, remaining, elapsed(row.acquired_ms)},
+                      IsOverdue(row) ? 0u : 1u,
+                      row.acquired_ms});
+  }
+  return leases;
+}
+
+RowWrite RowObserver::Replace(const Row& old, Row row) const {
+  return {RowWrite::Condition::kUnchanged, std::move(row), old.version, last_.stamp};
+}
+
+std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
+  const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
+                          asked >= *doubt_since_ + kTtlMax;
+  if (is_settled_ ? !IsServerRowWithin(kServerRowRefresh, last_) : may_settle) {
+    return Replace(last_.server, {.type = Row::Type::kServer, .name = last_.epoch});
+  }
+  uint64_t oldest_kept = 0;
+  uint64_t deletable = 0;
+  if (last_.now_ms > kFreeRowLifetime.millis()) {
+    oldest_kept = static_cast<uint64_t>(last_.now_ms - kFreeRowLifetime.millis());
+  }
+  for (const auto& [name, row] : last_.locks) {
+    if (row.holder == 0 && row.token < oldest_kept) deletable = std::max(deletable, row.token);
+  }
+  if (const uint64_t floor = std::max(deletable, own_floor_); floor > last_.floor.token) {
+    return Replace(last_.floor, {.type = Row::Type::kFloor, .token = floor});
+  }
+  if (deletable == 0) return std::nullopt;
+  return RowWrite{RowWrite::Condition::kPurge, {.token = deletable}, 0, last_.stamp};
+}
+
+}  // namespace sotto::lease

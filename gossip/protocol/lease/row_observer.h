@@ -1,0 +1,74 @@
+// What one node has seen of the lease rows, and what follows from it: when a lock may be taken,
+// with which token, and which rows need upkeep. Decision 0072 has the safety argument.
+//
+// Ownership: the RowMachine owns it. Threads: none. Errors: none.
+#ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_OBSERVER_H_
+#define SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_OBSERVER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "gossip/base/time.h"
+#include "gossip/protocol/lease/row_values.h"
+#include "gossip/protocol/lease/values.h"
+
+namespace sotto::lease {
+
+class RowObserver {
+ public:
+  // `floor` is the highest token that this node knows from voters.
+  explicit RowObserver(uint64_t floor) : own_floor_(floor) {}
+
+  // `now` must not be earlier than the arrival of the reply.
+  void OnRead(const RowRead& read, RowSnapshot snapshot, Instant now);
+  // For a lock's row that this node has written.
+  void OnRow(const Row& row, Instant now);
+
+  // Whether the database grants locks.
+  bool is_open() const { return is_open_; }
+  // Why it does not. Empty if it does, or before the first read.
+  std::string DescribeGate(Instant now) const;
+  const RowSnapshot& last() const { return last_; }
+
+  Row RowOf(const std::string& name) const;
+  // From when on no lease can be valid, if the lock's row stays as it is. `ttl` is the caller's.
+  // `is_released`: this node knows that the row's holder has stopped.
+  Instant FreeFrom(const std::string& name, Duration ttl, bool is_released) const;
+  uint64_t NextToken(const std::string& name) const;
+  // By the database's clock, which makes this a hint.
+  bool IsOverdue(const Row& row) const;
+  std::vector<HeldLease> HeldLeases() const;
+
+  // Replaces a row of the last read, unless the database has changed since.
+  RowWrite Replace(const Row& old, Row row) const;
+  // The write that the server row, the floor or old free rows need. Call it after a scan.
+  std::optional<RowWrite> Upkeep(Instant asked) const;
+
+ private:
+  struct Seen {
+    Row row;
+    Instant since;  // when this node first saw this version
+    Instant last_seen;
+    uint64_t highest = 0;
+  };
+
+  void JudgeServerRow(const RowSnapshot& snapshot, Instant now);
+
+  const uint64_t own_floor_;
+  RowSnapshot last_;
+  std::map<std::string, Seen> seen_;
+  bool is_open_ = false;
+  uint64_t abandoned_version_ = 0;  // of a server row that counts as missing
+  bool is_settled_ = false;         // every valid lease has its row
+  // A lease from before this moment may be missing from the rows.
+  std::optional<Instant> doubt_since_;
+  std::vector<std::string> awaited_;
+  std::optional<Instant> gate_checked_;
+};
+
+}  // namespace sotto::lease
+
+#endif  // SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_OBSERVER_H_

@@ -1,0 +1,351 @@
+#include "store/tables/lease_rows.h"
+
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "crypto/secure_random.h"
+#include "crypto/sha256.h"
+#include "gossip/base/status_macros.h"
+#include "gossip/protocol/lease/values.h"
+#include "store/sql/sql_internal.h"
+
+namespace sotto {
+namespace {
+
+using lease::Row;
+
+constexpr std::chrono::seconds kLeaseStatementTime{2};
+constexpr size_t kLeaseRowsPerRead = 8'192;
+constexpr char kFreeAction[] = "free";
+constexpr char kHeldAction[] = "held ";
+
+// The parts of the statements that differ between the servers.
+struct LeaseDialect {
+  const char* now_ms;
+  const char* epoch;
+  const char* is_writable;
+  const char* makes_durable;
+  const char* insert;
+  const char* if_absent;
+};
+
+// PostgreSQL keeps its start time when it recovers from a backend's crash, so no commit may be lost
+// then. The table's file changes with a restore and with TRUNCATE.
+constexpr LeaseDialect kPostgresLeases{
+    "CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000 AS BIGINT)",
+    "CONCAT(EXTRACT(EPOCH FROM pg_postmaster_start_time()), '/', "
+    "pg_relation_filenode('ClusterKeyHistory'))",
+    "NOT pg_is_in_recovery() AND current_setting('default_transaction_read_only') = 'off'",
+    " AND CASE WHEN current_setting('synchronous_commit') = 'off' "
+    "THEN set_config('synchronous_commit', 'local', true) ELSE '' END IS NOT NULL",
+    "INSERT",
+    " ON CONFLICT DO NOTHING"};
+// The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
+constexpr LeaseDialect kMysqlLeases{
+    "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000",
+    "CONCAT(@@server_id, '/', UUID_SHORT() >> 24, '/', COALESCE((SELECT "
+    "MAX(UNIX_TIMESTAMP(create_time)) FROM information_schema.tables WHERE table_schema = "
+    "DATABASE() AND table_name = 'ClusterKeyHistory'), 0))",
+    "CONCAT(@@GLOBAL.read_only) IN ('0', 'OFF') AND CONCAT(@@GLOBAL.innodb_read_only) IN ('0', "
+    "'OFF')",
+    "",
+    "INSERT IGNORE",
+    ""};
+
+// Expands the words with a $, and fills in the values. The cluster's name is the value of $CLUSTER.
+// MySQL lets a write read its own table only through a derived table with an aggregate.
+SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::string text,
+                            const std::vector<SqlParam>& values) {
+  const LeaseDialect& words = dialect == SqlDialect::kMysql ? kMysqlLeases : kPostgresLeases;
+  absl::StrReplaceAll(
+      {{"$ALLOWED", "$WRITABLE AND NOT $MOVED$DURABLE"},
+       {"$STAMP",
+        "CONCAT($EPOCH, (SELECT v FROM (SELECT CONCAT('/', COALESCE(MAX(CASE WHEN Id = 'server' "
+        "THEN KeyId END), ''), '/', COALESCE(MAX(CASE WHEN Id = 'floor' THEN KeyId END), '')) AS v "
+        "FROM ClusterKeyHistory WHERE $ROWS AND Id IN ('server', 'floor')) AS s))"},
+       {"$OPEN",
+        "(SELECT n FROM (SELECT COUNT(*) AS n FROM ClusterKeyHistory WHERE $ROWS AND Id = "
+        "'server') AS s) = 1"}},
+      &text);
+  absl::StrReplaceAll(
+      {{"$MOVED", "EXISTS (SELECT 1 FROM ClusterMoves WHERE ClusterName = $CLUSTER)"},
+       {"$ROWS", "ClusterName = $CLUSTER AND At = -3"},
+       {"$NOW", words.now_ms},
+       {"$EPOCH", words.epoch},
+       {"$WRITABLE", words.is_writable},
+       {"$DURABLE", words.makes_durable},
+       {"$INSERT", words.insert},
+       {"$IF_ABSENT", words.if_absent}},
+      &text);
+  std::vector<SqlParam> params;
+  size_t next = 0;
+  for (const char c : text) {
+    if (c == '$') params.emplace_back(cluster);
+    if (c == '?') params.push_back(values.at(next++));
+  }
+  return {absl::StrReplaceAll(text, {{"$CLUSTER", "?"}}), params};
+}
+
+std::string LockRowId(std::string_view name) {
+  const Hash256 hash = Sha256(name);
+  std::string id;
+  for (size_t i = 0; i < 16; ++i) absl::StrAppend(&id, absl::Hex(hash.bytes[i], absl::kZeroPad2));
+  return id;
+}
+
+std::string SixteenHexDigits(uint64_t number) {
+  return absl::StrCat(absl::Hex(number, absl::kZeroPad16));
+}
+
+std::string ActionOfHolder(uint64_t holder) {
+  return holder == 0 ? kFreeAction : kHeldAction + SixteenHexDigits(holder);
+}
+
+SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster,
+                        const lease::RowWrite& write) {
+  using Condition = lease::RowWrite::Condition;
+  const Row& row = write.row;
+  const std::string id = row.type == Row::Type::kServer  ? "server"
+                         : row.type == Row::Type::kFloor ? "floor"
+                                                         : LockRowId(row.name);
+  const std::string action = ActionOfHolder(row.holder);
+  const std::string version = SixteenHexDigits(row.version);
+  const std::string detail =
+      absl::StrCat(" ", row.acquired_ms, " ", row.ttl.millis(), " ", row.name);
+  const auto token = static_cast<int64_t>(row.token);
+  std::vector<SqlParam> values = {row.member, action, token, version, detail, id};
+  const auto with = [&](std::string text, const std::vector<SqlParam>& more) {
+    values.insert(values.end(), more.begin(), more.end());
+    return LeaseStatement(dialect, cluster, std::move(text), values);
+  };
+  const std::string update =
+      "UPDATE ClusterKeyHistory SET Actor = ?, Action = ?, Generation = ?, KeyId = ?, Detail = "
+      "CONCAT($NOW, ?) WHERE $ROWS AND Id = ? AND $ALLOWED AND ";
+  if (write.condition == Condition::kRenewal) {
+    return with(update + "(Action = ? OR Generation < ?) AND $OPEN", {action, token});
+  }
+  if (write.condition == Condition::kHolder) {
+    return with(update + "Action = ?", {ActionOfHolder(write.expected)});
+  }
+  if (write.condition == Condition::kPurge) {
+    return LeaseStatement(dialect, cluster,
+                          "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id NOT IN ('server', "
+                          "'floor') AND Action = ? AND Generation <= ? AND $ALLOWED AND $STAMP = ?",
+                          {action, token, write.stamp});
+  }
+  if (write.expected != 0) {
+    return with(update + "KeyId = ? AND $STAMP = ?",
+                {SixteenHexDigits(write.expected), write.stamp});
+  }
+  return with(
+      "$INSERT INTO ClusterKeyHistory (Actor, Action, Generation, KeyId, Detail, Id, ClusterName, "
+      "At) SELECT ?, ?, ?, ?, CONCAT($NOW, ?), ?, $CLUSTER, -3 FROM (SELECT 1 AS one) AS d WHERE "
+      "$ALLOWED AND $STAMP = ?$IF_ABSENT",
+      {write.stamp});
+}
+
+// The first six columns describe the server, and are the same in each row.
+enum LeaseColumn : uint8_t {
+  kWritableColumn,
+  kMovedColumn,
+  kNowColumn,
+  kEpochColumn,
+  kStampColumn,
+  kIdentityColumn,
+  kIdColumn,
+  kMemberColumn,
+  kActionColumn,
+  kTokenColumn,
+  kVersionColumn,
+  kDetailColumn
+};
+
+SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease::RowRead& read) {
+  std::string wanted = "Id IN ('server', 'floor'";
+  for (const std::string& name : read.names) absl::StrAppend(&wanted, ", '", LockRowId(name), "'");
+  wanted += ")";
+  if (read.is_scan) {
+    absl::StrAppend(&wanted, " OR Action <> '", kFreeAction, "' OR Generation < h.now_ms - ",
+                    lease::kFreeRowLifetime.millis());
+  }
+  // A row that was asked for must never be cut off, because it would look free.
+  const std::string first = wanted.substr(0, wanted.find(')') + 1);
+  return LeaseStatement(
+      dialect, cluster,
+      absl::StrCat(
+          "SELECT h.*, Id, Actor, Action, Generation, KeyId, Detail FROM (SELECT CASE WHEN "
+          "$WRITABLE THEN 1 ELSE 0 END AS is_writable, CASE WHEN $MOVED THEN 1 ELSE 0 END AS "
+          "is_moved, $NOW AS now_ms, $EPOCH AS epoch_text, $STAMP AS stamp, (SELECT Detail FROM "
+          "ClusterKeyHistory WHERE ClusterName = $CLUSTER AND At = -2 AND Id = 'identity') AS "
+          "owner_note) AS h LEFT JOIN ClusterKeyHistory ON $ROWS AND (",
+          wanted, ") ORDER BY ", first, " DESC, Action DESC LIMIT ", kLeaseRowsPerRead),
+      {});
+}
+
+std::string LeaseText(const SqlResult& result, size_t row, LeaseColumn column) {
+  const std::string* text = result.Text(row, column);
+  return text == nullptr ? "" : *text;
+}
+
+int64_t LeaseNumber(const SqlResult& result, size_t row, LeaseColumn column) {
+  const int64_t* number = result.Number(row, column);
+  return number == nullptr ? 0 : *number;
+}
+
+std::optional<Row> ParseLeaseRow(const SqlResult& result, size_t index) {
+  const std::string action = LeaseText(result, index, kActionColumn);
+  const std::vector<std::string> words =
+      absl::StrSplit(LeaseText(result, index, kDetailColumn), ' ');
+  Row row{.member = LeaseText(result, index, kMemberColumn),
+          .token = static_cast<uint64_t>(LeaseNumber(result, index, kTokenColumn))};
+  int64_t ttl_ms = 0;
+  const bool is_valid =
+      words.size() >= 4 && absl::SimpleAtoi(words[0], &row.written_ms) &&
+      absl::SimpleAtoi(words[1], &row.acquired_ms) && absl::SimpleAtoi(words[2], &ttl_ms) &&
+      std::min({row.written_ms, row.acquired_ms, ttl_ms}) >= 0 &&
+      ttl_ms <= lease::kTtlMax.millis() && row.token <= 2 * lease::kTokenFloorMax &&
+      absl::SimpleHexAtoi(LeaseText(result, index, kVersionColumn), &row.version) &&
+      row.version != 0 &&
+      (action == kFreeAction ||
+       (action.starts_with(kHeldAction) &&
+        absl::SimpleHexAtoi(action.substr(sizeof kHeldAction - 1), &row.holder)));
+  if (!is_valid) return std::nullopt;
+  row.ttl = Duration::Millis(ttl_ms);
+  row.name = words[3];
+  return row;
+}
+
+absl::StatusOr<lease::RowSnapshot> ParseLeaseRows(const SqlResult& result,
+                                                  const lease::RowRead& read,
+                                                  const std::string& where) {
+  lease::RowSnapshot snapshot{LeaseText(result, 0, kEpochColumn),
+                              LeaseText(result, 0, kStampColumn),
+                              LeaseNumber(result, 0, kNowColumn)};
+  for (size_t i = 0; i < result.rows.size() && result.Text(i, kIdColumn) != nullptr; ++i) {
+    const std::string id = LeaseText(result, i, kIdColumn);
+    const std::optional<Row> row = ParseLeaseRow(result, i);
+    const bool is_lock = id != "server" && id != "floor";
+    if (row && !is_lock) {
+      (id == "server" ? snapshot.server : snapshot.floor) = *row;
+    } else if (row && LockRowId(row->name) == id) {
+      snapshot.locks[row->name] = *row;
+    } else if (!is_lock || std::ranges::count(read.names, id, LockRowId) > 0) {
+      return internal::DbError(absl::StatusCode::kDataLoss, codes::kDbCorrupt, where,
+                               "a lock's row is damaged. Stop its holder, and delete the row with "
+                               "At = -3 and Id = '" +
+                                   id + "' from ClusterKeyHistory");
+    }
+  }
+  return snapshot;
+}
+
+}  // namespace
+
+// A statement that has timed out may still wait on the server. Its successors therefore carry the
+// server's own time limits, so that a locked table does not collect connections.
+absl::StatusOr<SqlResult> LeaseRows::Run(SqlMode mode, const SqlStatement& statement) {
+  const auto deadline = [] { return std::chrono::steady_clock::now() + kLeaseStatementTime; };
+  if (connection_ == nullptr) {
+    SOTTO_ASSIGN_OR_RETURN(connection_, database_->Connect(deadline()));
+  }
+  absl::StatusOr<SqlResult> result;
+  if (has_timed_out_ && connection_->CanBatch()) {
+    SqlReply reply = connection_->RunBatch({mode, {statement}, /*commits=*/true}, deadline());
+    result = reply.status;
+    if (reply.status.ok()) result = std::move(reply.results.front());
+  } else {
+    result = connection_->Run(statement.sql(), statement.params(), deadline());
+  }
+  has_timed_out_ =
+      !result.ok() && (has_timed_out_ || ErrorCode(result.status()) == codes::kDbTimeout);
+  if (!result.ok()) Disconnect();
+  return result;
+}
+
+absl::Status LeaseRows::CheckOwner(const std::string& identity) {
+  if (!check_owner_ || (identity_ == identity && owner_.ok())) return absl::OkStatus();
+  SqlTransaction statements(*connection_, database_->display_url(),
+                            std::chrono::steady_clock::now() + kLeaseStatementTime, false);
+  absl::Status status = check_owner_(statements);
+  if (status.ok()) identity_ = identity;
+  if (status.ok() || ErrorCode(status) == codes::kStoreOtherCluster) owner_ = status;
+  return status;
+}
+
+absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
+  const std::string& where = database_->display_url();
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
+                         Run(SqlMode::kRead, LeaseRead(database_->dialect(), cluster_, read)));
+  if (LeaseNumber(result, 0, kWritableColumn) == 0) {
+    Disconnect();  // a new connection may lead to the new primary
+    return internal::DbReadOnly(where);
+  }
+  if (LeaseNumber(result, 0, kMovedColumn) != 0) {
+    return internal::DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, where,
+                             "`sotto store copy` has moved the cluster, or is still running");
+  }
+  SOTTO_RETURN_IF_ERROR(CheckOwner(LeaseText(result, 0, kIdentityColumn)));
+  return ParseLeaseRows(result, read, where);
+}
+
+absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
+  SOTTO_RETURN_IF_ERROR(owner_);
+  const absl::StatusOr<SqlResult> result =
+      Run(SqlMode::kWrite, LeaseWrite(database_->dialect(), cluster_, write));
+  // The server has rolled it back in favour of a rival's statement.
+  if (ErrorCode(result.status()) == codes::kDbConflict) return false;
+  SOTTO_RETURN_IF_ERROR(result.status());
+  return result->changed > 0;
+}
+
+absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult result,
+      Run(SqlMode::kRead, {"SELECT Name FROM ClusterMembers WHERE ClusterName = ?", {cluster_}}));
+  std::set<std::string> names;
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    if (const std::string* name = result.Text(i, 0)) names.insert(*name);
+  }
+  return names;
+}
+
+// The row names no epoch, so each node still waits one TTL.
+absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view cluster) {
+  SOTTO_ASSIGN_OR_RETURN(const uint64_t version, RandomSeed64());
+  return transaction
+      .Run(
+          LeaseStatement(transaction.dialect(), cluster,
+                         "$INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Generation, "
+                         "KeyId, Detail) VALUES ($CLUSTER, -3, 'server', 'free', 0, ?, "
+                         "CONCAT($NOW, ' 0 0 new'))$IF_ABSENT",
+                         {SixteenHexDigits(version | 1)}))
+      .status();
+}
+
+absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view cluster) {
+  return transaction
+      .Run("DELETE FROM ClusterKeyHistory WHERE ClusterName = ? AND At = -3 AND Id = 'server'",
+           {cluster})
+      .status();
+}
+
+absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
+                                                  std::string_view cluster) {
+  SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
+  SOTTO_ASSIGN_OR_RETURN(
+      const SqlResult result,
+      transaction.Run("SELECT COUNT(CASE WHEN Id = 'server' THEN 1 END), MAX(Generation) FROM "
+                      "ClusterKeyHistory WHERE ClusterName = ? AND At = -3",
+                      {cluster}));
+  const int64_t *servers = result.Number(0, 0), *token = result.Number(0, 1);
+  return LockRowsSummary{
+      servers != nullptr && *servers > 0,
+      token == nullptr ? 0 : static_cast<uint64_t>(std::max<int64_t>(*token, 0))};
+}
+
+}  // namespace sotto

@@ -1,0 +1,78 @@
+// The rows of the locks that the database grants (decision 0072), on a connection of their own.
+//
+// They are rows of ClusterKeyHistory with At = -3, so they need no new table or grant. No history
+// shows them, and `sotto store copy` copies them. Each read and each write is one statement outside
+// a transaction, so a client that freezes leaves no row locked.
+//
+//   Id          "server", "floor", or 32 hex digits of the SHA-256 of the lock's name
+//   Action      "free", or "held " and the holder's ID
+//   Actor       the member
+//   Generation  the token
+//   KeyId       the version
+//   Detail      "WRITTEN_MS ACQUIRED_MS TTL_MS NAME". It is text, because the server adds the time.
+//
+// Threads: one at a time. Blocking: each statement takes up to 2 s. Errors: those of sql.h, and
+// DB_READ_ONLY also for a database that the cluster has left.
+#ifndef SOTTO_STORE_TABLES_LEASE_ROWS_H_
+#define SOTTO_STORE_TABLES_LEASE_ROWS_H_
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "gossip/protocol/lease/row_values.h"
+#include "store/sql/database.h"
+
+namespace sotto {
+
+class LeaseRows {
+ public:
+  // `database` is on a server. `check_owner` may be null; it runs when the cluster's identity in
+  // the database has changed.
+  LeaseRows(std::shared_ptr<Database> database, std::string cluster, Database::Body check_owner)
+      : database_(std::move(database)),
+        cluster_(std::move(cluster)),
+        check_owner_(std::move(check_owner)) {}
+
+  // It leaves `awaited` and `may_have_voters` to the caller.
+  absl::StatusOr<lease::RowSnapshot> Read(const lease::RowRead& read);
+  // Returns whether the condition held.
+  absl::StatusOr<bool> Write(const lease::RowWrite& write);
+  // The names in ClusterMembers.
+  absl::StatusOr<std::set<std::string>> ReadMembers();
+  void Disconnect() { connection_.reset(); }
+
+ private:
+  absl::StatusOr<SqlResult> Run(SqlMode mode, const SqlStatement& statement);
+  absl::Status CheckOwner(const std::string& identity);
+
+  const std::shared_ptr<Database> database_;
+  const std::string cluster_;
+  const Database::Body check_owner_;
+  std::unique_ptr<SqlConnection> connection_;
+  bool has_timed_out_ = false;
+  std::optional<std::string> identity_;  // the last one that passed the check
+  absl::Status owner_;
+};
+
+// For a cluster that has just got its first key: lets the database grant locks without the gate.
+absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view cluster);
+// Stops the database from granting and renewing locks.
+absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view cluster);
+
+struct LockRowsSummary {
+  bool has_server_row = false;
+  uint64_t highest_token = 0;
+};
+absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
+                                                  std::string_view cluster);
+
+}  // namespace sotto
+
+#endif  // SOTTO_STORE_TABLES_LEASE_ROWS_H_

@@ -1,0 +1,302 @@
+#!/usr/bin/env python3
+"""Locks from PostgreSQL and MariaDB, on real replicas.
+
+SOTTO_LONG=1 adds PgBouncer, the remaining disturbances, and several rounds of each.
+"""
+
+import concurrent.futures
+import contextlib
+import os
+import pathlib
+import random
+import signal
+import sys
+import time
+import unittest
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+sys.path.append(os.path.dirname(__file__))
+from host_network import HostNetwork  # noqa: E402
+from local_cluster import skip_without_root, temporary_directory  # noqa: E402
+from lock_databases import MariadbServer, PostgresServer, Replicas  # noqa: E402
+from lock_trial import TTL_S, Trial  # noqa: E402
+from waiting import wait_for  # noqa: E402
+
+LONG = bool(os.environ.get("SOTTO_LONG"))
+HOSTS = range(5)
+TABLES = ("ClusterKeyHistory", "ClusterKeys", "ClusterMembers", "ClusterDiscovery", "Systems")
+
+
+@contextlib.contextmanager
+def replicas_on(kind, count, **options):
+    skip_without_root()
+    with temporary_directory() as folder, contextlib.closing(HostNetwork(count)) as network, \
+            Replicas(folder, network, kind, **options) as replicas:
+        yield replicas
+
+
+class Disturbances:
+    """Each method is one disturbance, while the trial's clients contend."""
+
+    def __init__(self, replicas):
+        self.replicas, self.trial = replicas, Trial(replicas)
+        self.rollbacks = 0
+
+    def holder(self):
+        self.trial.wait_for_grants(1)
+        return self.trial.holdings[-1].host
+
+    def kill(self):
+        host = self.holder()
+        self.replicas.kill(self.replicas.current[host])
+        self.replicas.deploy(host)
+
+    def freeze(self):
+        name = self.replicas.current[self.holder()]
+        self.replicas.send_signal(name, signal.SIGSTOP)
+        self.trial.wait_for_grants(3)
+        self.replicas.send_signal(name, signal.SIGCONT)
+
+    def stall(self):
+        relay = self.replicas.relays[self.holder()]
+        relay.mode = "stall"
+        self.trial.wait_for_grants(3)
+        relay.mode = "pass"
+
+    def lose_replies(self):
+        for relay in random.sample(self.replicas.relays, 3):
+            relay.mode = "lose replies"
+        self.trial.wait_for_grants(3)
+        for relay in self.replicas.relays:
+            relay.mode = "pass"
+
+    def end_sessions(self):
+        self.replicas.front.disconnect()
+
+    def crash_database(self):
+        self.replicas.server.crash()
+        self.replicas.server.start()
+
+    def step_clock(self):
+        """It ends ahead, so that a later rollback does not meet a clock that went back."""
+        for offset_s in (-30, 0, 30):
+            self.replicas.step_clock(offset_s)
+            self.trial.wait_for_grants(6)
+
+    def deploy(self):
+        for host in HOSTS:
+            self.replicas.deploy(host)
+
+    def partition(self):
+        network = self.replicas.network
+        network.partition({0, 1}, {2, 3, 4})
+        network.apply()
+        wait_for("the sides give each other up",
+                 lambda: len(self.replicas.alive(self.replicas.current[0])) == 2)
+        for host in (0, 4):
+            self.trial.release(*self.trial.must_acquire([host], "busy", TTL_S))
+        network.heal()
+        self.replicas.wait_for_current()
+
+    def rotate_key(self):
+        self.replicas.wait_for_current()
+        self.replicas.run(self.replicas.current[0], "keys", "rotate", "--yes")
+
+    def lose_grant(self, lose):
+        """Host 0 gets a lock and is cut off. `lose` removes its row, and a new replica asks."""
+        self.rollbacks += 1
+        lock = f"lost-{self.rollbacks}"
+        self.trial.must_acquire([0], lock, 8)
+        self.replicas.relays[0].disconnect("refuse")
+        lose()
+        self.replicas.deploy(1)
+        self.trial.must_acquire(HOSTS[1:], lock, 8)
+        self.replicas.relays[0].mode = "pass"
+
+    def fail_over(self):
+        self.replicas.spare().sql(self.replicas.server.dump())
+        self.lose_grant(self.replicas.fail_over)
+
+    def restore(self):
+        backup = self.replicas.server.dump()
+
+        def load():
+            self.replicas.front.disconnect("refuse")
+            self.replicas.server.sql(backup)
+            self.replicas.front.mode = "pass"
+
+        self.lose_grant(load)
+
+    def settle(self):
+        """Afterwards, only the server's identity tells a new replica of a rollback."""
+        self.replicas.deploy(2)
+        detail = "SELECT Detail FROM ClusterKeyHistory WHERE At = -3 AND Id = 'server'"
+        began = time.monotonic()
+        wait_for("the server row names this server", lambda: time.monotonic() > began + 70
+                 and "/" in self.replicas.server.sql(detail), 120, 1)
+
+    def copy_store(self):
+        replicas = self.replicas
+
+        def copy():
+            replicas.local(replicas.current[2], "store", "copy",
+                           "--from", replicas.kind.url(replicas.front.directory, "app"),
+                           "--to", replicas.kind.url(replicas.front.directory, "copy"))
+            replicas.database = "copy"
+
+        self.lose_grant(copy)
+        self.deploy()
+
+    def empty_database(self):
+        """The new replica takes it for a new cluster, while the others cannot repair it."""
+        def empty():
+            for relay in self.replicas.relays[2:]:
+                relay.disconnect("refuse")
+            self.replicas.stop(self.replicas.current[1])
+            self.replicas.server.sql("".join(f"DELETE FROM {table};" for table in TABLES),
+                                     self.replicas.database)
+
+        self.lose_grant(empty)
+        for relay in self.replicas.relays:
+            relay.mode = "pass"
+
+
+SHORT = "kill freeze lose_replies end_sessions restore empty_database".split()
+ROUND = "kill freeze stall lose_replies end_sessions crash_database fail_over restore".split()
+ALL = [*ROUND, "settle", "fail_over", "settle", "restore", "deploy", "partition", "rotate_key",
+       *ROUND, "step_clock", *ROUND, "copy_store", "empty_database"]
+
+
+def contend(kind, pooled):
+    with replicas_on(kind, len(HOSTS), pooled=pooled, clock_steps=LONG) as replicas:
+        for host in HOSTS:
+            replicas.deploy(host)
+        faults = Disturbances(replicas)
+        faults.trial.start()
+        try:
+            for name in ALL if LONG else SHORT:
+                print(f"{time.strftime('%T')} {kind.__name__}, {pooled=}: {name}", flush=True)
+                getattr(faults, name)()
+                faults.trial.wait_for_grants(5 if LONG else 2)
+        finally:
+            faults.trial.stop()
+            print(f"{kind.__name__}, {pooled=}: {len(faults.trial.holdings)} grants, "
+                  f"violations: {faults.trial.violations()}", flush=True)
+        return faults.trial.violations()
+
+
+class ContentionTest(unittest.TestCase):
+    def test_one_holder_and_rising_tokens(self):
+        setups = [(PostgresServer, False), (MariadbServer, False)] + [(PostgresServer, True)] * LONG
+        with concurrent.futures.ThreadPoolExecutor(len(setups)) as pool:
+            for setup, run in [(setup, pool.submit(contend, *setup)) for setup in setups]:
+                with self.subTest(setup):
+                    self.assertEqual(run.result(), [])
+
+
+class SurfacesTest(unittest.TestCase):
+    """Three replicas on PostgreSQL."""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.replicas = cls.enterClassContext(replicas_on(PostgresServer, 3))
+        for host in range(3):
+            cls.replicas.deploy(host)
+
+    def sotto(self, host, *words):
+        return self.replicas.attempt(self.replicas.current[host], *words)
+
+    def spawn(self, host, *words):
+        name = self.replicas.current[host]
+        return self.replicas.spawn(f"cli-{name}", self.replicas.cli(name, *words))
+
+    def hold(self, host, lock, ttl):
+        started = pathlib.Path(self.replicas.folder, f"started-{lock}")
+        process = self.spawn(host, "lock", lock, "--ttl", ttl, "--", "sh", "-c",
+                             f"touch {started}; exec sleep 600")
+        self.addCleanup(process.terminate)
+        wait_for("the command runs", started.exists, details=self.replicas.log_tails)
+        return process
+
+    def test_every_node_shows_the_holder_and_the_database(self):
+        self.hold(0, "shown", "3s")
+        overview = self.replicas.call(1, "leases")
+        self.assertEqual((overview["state"], overview["granted_by"]), ("ok", "database"))
+        held, = [one for one in overview["leases"] if one["name"] == "shown"]
+        self.assertEqual((held["member"], held["confirmed"]), (self.replicas.current[0], True))
+        self.assertGreater(held["token"], 1 << 32)
+        voters = self.sotto(1, "lock", "voters")
+        self.assertIn("The database grants the locks", voters.stdout + voters.stderr)
+        refused = self.sotto(1, "lock", "shown", "--no-wait", "--", "true")
+        self.assertEqual(refused.returncode, 75)
+        self.assertIn(f"held by {self.replicas.current[0]}", refused.stderr)
+        self.assertIn("lock_acquired", self.replicas.log(self.replicas.current[0]))
+        history = self.sotto(1, "keys", "history")
+        self.assertEqual(history.returncode, 0)
+        self.assertNotIn("shown", history.stdout)
+
+    def test_what_needs_voters_is_refused(self):
+        name = self.replicas.current[0]
+        for words in (["lock", "voters", "set", name],
+                      ["lock", "voters", "reset", name, "--token-floor", "1", "--yes"],
+                      ["lock", "job", "--priority", "3", "--", "true"],
+                      ["vip", "web", "10.77.0.99/24@eth0"]):
+            with self.subTest(words):
+                done = self.sotto(0, *words)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertRegex(done.stderr, "LOCK_INVALID.*locks.granted_by")
+
+    def test_a_node_without_the_setting_cannot_name_voters(self):
+        self.addCleanup(self.replicas.deploy, 2)
+        name = self.replicas.deploy(2, granted_by="")
+        self.assertIn("docs/replicas.md", self.sotto(2, "lock", "job", "--", "true").stderr)
+        self.assertRegex(self.sotto(2, "lock", "voters", "set", name).stderr,
+                         "LOCK_RESET_NEEDED.*the database grants")
+
+    def test_the_command_stops_when_its_row_has_a_later_holder(self):
+        holder = self.hold(0, "taken", "10s")
+        self.replicas.server.sql("UPDATE ClusterKeyHistory SET Action = 'held 0000000000000001', "
+                                 "Generation = Generation + 1 WHERE Detail LIKE '% taken'")
+        self.assertEqual(holder.wait(60), 75)
+        self.assertIn("expired or was released",
+                      self.replicas.log(f"cli-{self.replicas.current[0]}"))
+
+    def test_an_outage_is_reported_and_leaves_the_node_ready(self):
+        self.replicas.relays[0].disconnect("refuse")
+        self.addCleanup(self.replicas.relays[0].disconnect)
+        listing = self.sotto(0, "lock", "ls")
+        self.assertEqual(listing.returncode, 3)
+        self.assertIn("The database grants no lock", listing.stderr)
+        wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in self.sotto(0, "status").stdout)
+        self.assertEqual(self.sotto(0, "wait", "--ready", "--timeout", "5s").returncode, 0)
+
+    def test_old_free_rows_are_deleted_and_leave_a_floor(self):
+        self.assertEqual(self.sotto(0, "lock", "old", "--ttl", "2s", "--", "true").returncode, 0)
+        sql = self.replicas.server.sql
+        sql("UPDATE ClusterKeyHistory SET Generation = 7 WHERE Detail LIKE '% old'")
+        wait_for("the row is gone", lambda: self.replicas.call(1, "leases") and sql(
+            "SELECT Id FROM ClusterKeyHistory WHERE At = -3 AND Generation = 7") == "floor\n",
+            interval_s=0.3)
+
+    def test_new_daemons_run_the_job_once_after_a_crash(self):
+        runs = pathlib.Path(self.replicas.folder, "runs")
+        for lock, flags in (("every", ["--every", "30s", "--hold-at-least", "3s"]),
+                            ("once", ["--no-wait"])):
+            with self.subTest(flags):
+                holder = self.hold(0, lock, "4s")
+                for name in self.replicas.current.values():
+                    self.replicas.kill(name)
+                holder.wait(60)
+                time.sleep(1)  # the row must be overdue by the database's clock
+                for host in range(3):
+                    self.replicas.deploy(host)
+                runs.write_text("")
+                rivals = [self.spawn(host, "lock", lock, "--ttl", "4s", *flags, "--", "sh", "-c",
+                                     f"echo run >> {runs}; sleep 3") for host in range(3)]
+                self.assertEqual(sorted(rival.wait(60) for rival in rivals),
+                                 [0, 0, 0] if lock == "every" else [0, 75, 75])
+                self.assertEqual(runs.read_text(), "run\n")
+
+
+if __name__ == "__main__":
+    unittest.main()
