@@ -256,8 +256,8 @@ absl::StatusOr<SqlResult> LeaseRows::Run(SqlMode mode, const SqlStatement& state
   absl::StatusOr<SqlResult> result;
   if (has_timed_out_ && connection_->CanBatch()) {
     SqlReply reply = connection_->RunBatch({mode, {statement}, /*commits=*/true}, deadline());
-    result = reply.status;
     if (reply.status.ok()) result = std::move(reply.results.front());
+    if (!reply.status.ok()) result = reply.status;
   } else {
     result = connection_->Run(statement.sql(), statement.params(), deadline());
   }
@@ -322,7 +322,7 @@ absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view clus
           LeaseStatement(transaction.dialect(), cluster,
                          "$INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Generation, "
                          "KeyId, Detail) VALUES ($CLUSTER, -3, 'server', 'free', 0, ?, "
-                         "CONCAT($NOW, ' 0 0 new'))$IF_ABSENT",
+                         "CONCAT($NOW, ' ', $NOW, ' 0 new'))$IF_ABSENT",
                          {SixteenHexDigits(version | 1)}))
       .status();
 }

@@ -114,12 +114,13 @@ class RowWorld {
     database_.ignored = ignored;
     // A rollback needs one TTL per name and a clock that does not go back. Other seeds have neither.
     has_rollbacks_ = seed % 3 != 0;
+    restores_in_place_ = seed % 5 == 0;
     for (const char* name : {"a", "b"}) ttls_[name] = RandomTtl();
     if (seed % 4 == 0) {
       StartWithVoters();
     } else {
       database_.table.server = {Row::Type::kServer, 1, "new"};
-      database_.table.server.written_ms = kClockStartMs;
+      database_.table.server.acquired_ms = kClockStartMs;
     }
     for (int host = 0; host < kHosts; ++host) {
       hosts_[host].rate = rng_.Chance(1, 2) ? 990 : 1010;
@@ -154,6 +155,10 @@ class RowWorld {
     events_.emplace(now_ + delay, std::move(event));
   }
   bool IsFaulty() const { return now_ < Instant() + kFaultyTime; }
+  // Pauses between the rollbacks let the server row settle.
+  bool MayRollBack() const {
+    return has_rollbacks_ && IsFaulty() && (now_ - Instant()).seconds() / 100 % 2 == 1;
+  }
   Duration RandomTtl() { return Duration::Seconds(rng_.Chance(1, 6) ? 60 : 2 + rng_.Below(9)); }
   int64_t DatabaseMs() const {
     return kClockStartMs + (now_ - Instant()).millis() + clock_step_ms_;
@@ -286,8 +291,18 @@ class RowWorld {
       });
     };
     const bool is_lost = IsFaulty() && rng_.Chance(1, 80);
-    const Duration there = is_lost && rng_.Chance(1, 2) ? rng_.Between(Ms(0), Ms(90'000)) : Delay();
+    Duration there = is_lost && rng_.Chance(1, 2) ? rng_.Between(Ms(0), Ms(90'000)) : Delay();
     const Duration back = Delay();
+    // The worst moment for a failover: it undoes a rival's grant just before this one arrives.
+    const auto* write = std::get_if<RowWrite>(&request);
+    if (write != nullptr && write->condition == RowWrite::Condition::kUnchanged && MayRollBack() &&
+        !restores_in_place_ && rng_.Chance(1, 10)) {
+      there = Ms(1'500);
+      After(there - Ms(1), [this, backup = database_.table] {
+        database_.table = backup;
+        ++database_.epoch;
+      });
+    }
     if (is_lost || there + back > Ms(2'000)) answer(Ms(2'000), {.error = "timeout"});
     After(there, [=, this] {
       const bool is_down = now_ < std::max(database_.down_until, hosts_[host].cut_off_until);
@@ -321,20 +336,22 @@ class RowWorld {
     if (fault == 16) database_.down_until = until;
     if (fault == 17) clock_step_ms_ += rng_.Chance(1, 2) ? 2 * kDayMs : 30'000;
     if (fault == 18 && !has_rollbacks_) clock_step_ms_ -= rng_.Chance(1, 2) ? 3 * kDayMs : 30'000;
-    // Pauses between the rollbacks let the server row settle.
-    if (fault > 20 && has_rollbacks_ && (now_ - Instant()).seconds() / 100 % 2 == 1) RollBack(host);
+    if (fault > 20 && MayRollBack()) RollBack(host);
   }
 
   void RollBack(int host) {
-    const uint64_t kind = rng_.Below(6);
+    const uint64_t kind = restores_in_place_ ? 4 : rng_.Below(6);
     const size_t back =
         rng_.Below(kind < 3 ? std::min<size_t>(3, backups_.size()) : backups_.size());
     const auto& [taken, backup] = backups_[backups_.size() - 1 - back];
     if (kind == 4) {  // an old backup is loaded into the same table of the same server
-      if (now_ - taken > Ms(46'000)) database_.table = backup;
+      const bool is_visible =
+          now_ - taken > Ms(46'000) && backup.server.version != database_.table.server.version;
+      if (is_visible) database_.table = backup;
+      Restart(host);
     } else if (kind == 5 && now_ > voters_stop_ + kTtlMax) {  // a new replica finds it empty
       database_.table = {.server = {Row::Type::kServer, rng_.Next() | 1, "new"}};
-      database_.table.server.written_ms = DatabaseMs();
+      database_.table.server.acquired_ms = DatabaseMs();
       Restart(host);
     } else {  // a lagging failover, or a restore
       database_.table = backup;
@@ -349,6 +366,7 @@ class RowWorld {
   std::vector<std::pair<Instant, Table>> backups_;
   int64_t clock_step_ms_ = 0;
   bool has_rollbacks_ = false;
+  bool restores_in_place_ = false;  // and has no other rollback
   Instant voters_stop_;
   uint64_t voter_token_ = 0;
   std::map<std::string, Duration> ttls_;

@@ -14,9 +14,10 @@ constexpr Duration kGateGapMax = Duration::Seconds(15);  // between two checks o
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
 constexpr size_t kAwaitedNamesShown = 8;
 
+// The row has the time of the read behind it, so a write that arrives late is not fresh.
 // The clock may have stepped in either direction.
 bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
-  const int64_t age_ms = snapshot.now_ms - snapshot.server.written_ms;
+  const int64_t age_ms = snapshot.now_ms - snapshot.server.acquired_ms;
   return age_ms < age.millis() && -age_ms < age.millis();
 }
 
@@ -138,7 +139,8 @@ std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
   const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
                           asked >= *doubt_since_ + kTtlMax;
   if (is_settled_ ? !IsServerRowWithin(kServerRowRefresh, last_) : may_settle) {
-    return Replace(last_.server, {.type = Row::Type::kServer, .name = last_.epoch});
+    return Replace(last_.server,
+                   {.type = Row::Type::kServer, .name = last_.epoch, .acquired_ms = last_.now_ms});
   }
   uint64_t oldest_kept = 0;
   uint64_t deletable = 0;
