@@ -22,6 +22,8 @@ struct TlsMaterial {
   // The cluster record, with the evictions: lines of crypto/pki/cluster_record.h. A reload adds to
   // it.
   std::string evicted{};
+  // Which certificates without a sotto URI are members, as the setting sync.tls.members.
+  std::string members{};
 };
 
 class CertificateCourier {

@@ -243,7 +243,9 @@ struct Refusal {
   std::string peer;  // address, or name where it is known
   std::string message;
   std::optional<KeyId> peer_key = std::nullopt;  // for KEY_MISMATCH: the key that the peer uses
-  std::string peer_name = {};  // for KEY_MISMATCH, if `peer` is the address that was dialed
+  // For KEY_MISMATCH and TLS_REFUSED_*: the name that the dialed peer has proven.
+  std::string peer_name = {};
+  bool is_resolved = false;  // a connection with `peer_name` has succeeded since
 };
 
 // First of all, and after a slow consumer lost `missed` items: everything as it is.

@@ -107,7 +107,7 @@ absl::Status AddSubjectEntry(X509* x509, const char* field, std::string_view val
 }
 
 // Each field of a GroupMark is one organizational unit of the subject.
-constexpr char kGroupUnit[] = "sotto-group:";
+using internal::kGroupUnit;
 constexpr char kTokenUnit[] = "sotto-token:";
 constexpr char kEphemeralUnit[] = "sotto-ephemeral:";
 

@@ -16,6 +16,7 @@
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/public_key_internal.h"
+#include "crypto/pki/vouching_internal.h"
 #include "crypto/sha256.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
@@ -135,6 +136,21 @@ std::string NameText(const X509_NAME* name) {
   return std::string(data, static_cast<size_t>(size));
 }
 
+std::string_view ViewOf(const ASN1_STRING* text) {
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
+          static_cast<size_t>(ASN1_STRING_length(text))};
+}
+
+std::vector<std::string> SubjectUnitsOf(const X509* x509) {
+  const X509_NAME* subject = X509_get_subject_name(x509);
+  std::vector<std::string> units;
+  int at = -1;
+  while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0) {
+    units.emplace_back(ViewOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
+  }
+  return units;
+}
+
 absl::StatusOr<CertificateIdentity> IdentityOf(const X509* x509) {
   const GeneralNamesPtr names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(x509, NID_subject_alt_name, nullptr, nullptr)));
@@ -202,27 +218,12 @@ absl::StatusOr<CertificateRef> FromDerOfFile(std::string_view der) {
   return Certificate::Native::Make(std::move(x509), der);
 }
 
-std::string_view ViewOf(const ASN1_STRING* text) {
-  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(text)),
-          static_cast<size_t>(ASN1_STRING_length(text))};
-}
-
-std::vector<std::string> SubjectUnitsOf(const X509* x509) {
-  const X509_NAME* subject = X509_get_subject_name(x509);
-  std::vector<std::string> units;
-  int at = -1;
-  while ((at = X509_NAME_get_index_by_NID(subject, NID_organizationalUnitName, at)) >= 0) {
-    units.emplace_back(ViewOf(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at))));
-  }
-  return units;
-}
-
 // Hashes the fields that X509_check_issued reads.
 uint64_t IssuerIdOf(const X509* x509) {
   std::string fields = internal::DerOf(i2d_X509_NAME, X509_get_issuer_name(x509));
   absl::StrAppend(&fields, X509_get_signature_nid(x509), " ");
   const int at = X509_get_ext_by_NID(x509, NID_authority_key_identifier, -1);
-  if (at >= 0) fields += ViewOf(X509_EXTENSION_get_data(X509_get_ext(x509, at)));
+  if (at >= 0) fields += internal::ViewOf(X509_EXTENSION_get_data(X509_get_ext(x509, at)));
   uint64_t id = 0;
   std::memcpy(&id, Sha256(fields).bytes.data(), sizeof id);
   return id;
@@ -299,7 +300,13 @@ absl::StatusOr<CertificateRef> Certificate::Native::Make(internal::X509Ptr parse
   certificate->sha256_ = Sha256(der);
   SOTTO_ASSIGN_OR_RETURN(certificate->not_before_, internal::UnixTime(X509_get0_notBefore(x509)));
   SOTTO_ASSIGN_OR_RETURN(certificate->not_after_, internal::UnixTime(X509_get0_notAfter(x509)));
-  Summary summary{SubjectUnitsOf(x509), internal::AdmittedMsOf(x509), IssuerIdOf(x509)};
+  Summary summary{internal::SubjectUnitsOf(x509), internal::AdmittedMsOf(x509),
+                  IssuerIdOf(internal::CaSignedPartOf(x509).get())};
+  summary.is_vouched = internal::HasVoucher(x509);
+  // The verifier compares OpenSSL's encoding, so another one must not get in under a new hash.
+  if (summary.is_vouched && internal::DerOf(i2d_X509, x509) != der) {
+    return Unreadable("the vouched certificate is not encoded as DER");
+  }
   const std::string key = internal::PublicKeyDerOf(x509);
   if (const size_t at = der.find(key); internal::IsStandardKey(key) && at != der.npos) {
     summary.key_offset = static_cast<uint16_t>(at);

@@ -1,8 +1,8 @@
 // X.509 certificates as sotto reads them: who it names, in which role, until when.
 //
-// Identity is one URI SAN, sotto://<cluster>/node/<name> or sotto://<cluster>/admin/<name>. No CN,
-// no DNS name counts. OpenSSL's types stay in *_internal.h and .cc files. Threads: immutable after
-// parsing; share freely.
+// Identity is one URI SAN, sotto://<cluster>/node/<name> or sotto://<cluster>/admin/<name>. Other
+// certificates need vouching (vouching.h). OpenSSL's types stay in *_internal.h and .cc files.
+// Threads: immutable after parsing; share freely.
 #ifndef SOTTO_CRYPTO_PKI_CERTIFICATE_H_
 #define SOTTO_CRYPTO_PKI_CERTIFICATE_H_
 
@@ -129,10 +129,11 @@ class TrustStore {
   // CA_UNREADABLE: no certificate in `ca_pem`, a damaged one, or one that is not a CA.
   // CRL_UNREADABLE: not a list, or a damaged or forged one. No system roots, ever.
   // `issuers` null: a pool of its own. `evicted`: lines of cluster_record.h.
+  // `members`: as the setting sync.tls.members; OPTIONS_INVALID if it is malformed.
   static absl::StatusOr<std::shared_ptr<const TrustStore>> Create(
       std::string_view ca_pem, std::string_view crl_pem, std::string_view cluster,
       uint64_t generation, std::shared_ptr<IssuerPool> issuers = nullptr,
-      std::string_view evicted = {});
+      std::string_view evicted = {}, std::string_view members = {});
   ~TrustStore();
 
   // Whether `certificate` (with `chain`, intermediates) speaks for a member of this cluster in
@@ -194,6 +195,10 @@ class Credentials {
   const std::vector<CertificateRef>& chain() const { return chain_; }
   // 64 bytes, as Certificate::VerifySignature takes them. INTERNAL: OpenSSL refused.
   absl::StatusOr<std::string> Sign(std::string_view message) const;
+  // A new P-256 key with a certificate for `identity`, for which this key vouches. The verifier
+  // decides whether it may. SIGN_FAILED, CERT_MAKE_FAILED, CERT_UNREADABLE (too long).
+  absl::StatusOr<std::shared_ptr<const Credentials>> Vouch(
+      const CertificateIdentity& identity) const;
 
   struct Native;
   const Native& native() const { return *native_; }

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/member_pattern.h"
 #include "crypto/pki/revocation_internal.h"
 
 namespace sotto {
@@ -28,6 +29,7 @@ struct Certificate::Native {
     // The public key's place in the DER. The size is 0 unless IsStandardKey holds.
     uint16_t key_offset = 0;
     uint16_t key_size = 0;
+    bool is_vouched = false;
   };
 
   // `parsed` was read from `der`. CERT_UNREADABLE: the key or the dates cannot be read.
@@ -49,6 +51,7 @@ struct TrustStore::Native {
   Hash256 revoked_hash;  // of the lists' text
   // The bundle has an intermediate without the root above it, which then is where a chain ends.
   bool has_anchor_below_root = false;
+  MemberPattern members;
 };
 
 struct Credentials::Native {
@@ -108,6 +111,10 @@ absl::StatusOr<int64_t> UnixTime(const ASN1_TIME* time);
 // Lowercase hexadecimal digits. Empty if `number` is null.
 std::string IntegerHex(const ASN1_INTEGER* number);
 std::string NameText(const X509_NAME* name);
+std::string_view ViewOf(const ASN1_STRING* text);
+std::vector<std::string> SubjectUnitsOf(const X509* x509);  // the OU values
+// The start of the OU that names a member's group.
+inline constexpr char kGroupUnit[] = "sotto-group:";
 
 // A serial number that tells when the host was let in: this mark, that moment in milliseconds, and
 // random bytes.

@@ -18,8 +18,9 @@ absl::Status SignFailed() {
                                 "cannot sign with the certificate's private key");
 }
 
-// DER to r || s with the low s: of the two signatures (r, s) and (r, n - s), one is ours.
-absl::StatusOr<std::string> EcdsaRaw(std::string_view der) {
+}  // namespace
+
+absl::StatusOr<std::string> internal::EcdsaRaw(std::string_view der) {
   const auto* at = reinterpret_cast<const uint8_t*>(der.data());
   const internal::EcdsaSigPtr sig(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
   const internal::BnPtr low(BN_new());
@@ -36,8 +37,6 @@ absl::StatusOr<std::string> EcdsaRaw(std::string_view der) {
   }
   return raw;
 }
-
-}  // namespace
 
 Credentials::Credentials() : native_(std::make_unique<Native>()) {}
 Credentials::~Credentials() = default;
@@ -96,7 +95,7 @@ absl::StatusOr<std::string> Credentials::Sign(std::string_view message) const {
     return SignFailed();
   }
   out.resize(size);
-  if (is_ec) return EcdsaRaw(out);
+  if (is_ec) return internal::EcdsaRaw(out);
   return out;
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "crypto/pki/vouching_internal.h"
+
 namespace sotto {
 
 void IssuerPool::Add(X509* authority) {
@@ -35,7 +37,8 @@ std::vector<CertificateRef> IssuerPool::AboveCached(const Certificate& certifica
   if (issuers_.empty()) return {};
   if (const auto known = above_.find(id); known != above_.end()) return known->second;
   if (above_.size() >= kIssuersMax) above_.clear();
-  return above_[id] = AboveLocked({internal::X509Of(certificate).get()});
+  return above_[id] =
+             AboveLocked({internal::CaSignedPartOf(internal::X509Of(certificate).get()).get()});
 }
 
 std::vector<CertificateRef> IssuerPool::AboveLocked(std::vector<X509*> below) const {

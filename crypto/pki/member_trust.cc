@@ -27,11 +27,16 @@ TrustChange::TrustChange(const TrustStore& former, const TrustStore& next, int64
     : next_(next),
       now_unix_s_(now_unix_s),
       is_comparable_(former.cluster() == next.cluster() &&
-                     former.native().revoked_hash == next.native().revoked_hash) {}
+                     former.native().revoked_hash == next.native().revoked_hash),
+      is_unchanged_(former.fingerprint() == next.fingerprint()) {}
 
 std::optional<absl::Status> TrustChange::QuickVerdict(const Certificate& certificate,
                                                       const std::string& name) {
   const Certificate::Native& native = certificate.native();
+  // A vouched certificate takes ten times as long to verify, and is often renewed.
+  if (native.summary.is_vouched && is_unchanged_ && IsValidAt(certificate, now_unix_s_)) {
+    return absl::OkStatus();
+  }
   if (!is_comparable_ || native.signer == nullptr || !IsValidAt(certificate, now_unix_s_) ||
       !internal::CheckEviction(next_, name, native.summary.admitted_ms).status.ok()) {
     return std::nullopt;

@@ -39,6 +39,7 @@ class TrustChange {
   const TrustStore& next_;
   const int64_t now_unix_s_;
   const bool is_comparable_;  // the stores differ only in their CAs and cluster records
+  const bool is_unchanged_;   // both give the same verdicts, as after this node's renewal
   std::map<Hash256, std::optional<absl::Status>> signers_;
 };
 

@@ -70,7 +70,8 @@ OSSL_LIB_CTX* ContextWithoutDecoders() {
   return context;
 }
 
-// Converts r || s to DER for OpenSSL. Empty unless both are in range and s is low.
+}  // namespace
+
 std::string EcdsaDer(std::string_view raw) {
   const BIGNUM* order = P256Order();
   const auto* bytes = reinterpret_cast<const uint8_t*>(raw.data());
@@ -88,8 +89,6 @@ std::string EcdsaDer(std::string_view raw) {
   (void)s.release();
   return DerOf(i2d_ECDSA_SIG, sig.get());
 }
-
-}  // namespace
 
 std::string PublicKeyDerOf(const X509* x509) {
   return DerOf(i2d_X509_PUBKEY, X509_get_X509_PUBKEY(x509));

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "absl/status/statusor.h"
 #include "crypto/openssl_internal.h"
 
 namespace sotto::internal {
@@ -28,6 +29,11 @@ X509Ptr ParseP256Leaf(std::string_view der);
 
 // The order of the P-256 group.
 const BIGNUM* P256Order();
+
+// Converts the 64 bytes r || s to DER. Empty unless both are in range and s is low.
+std::string EcdsaDer(std::string_view raw);
+// The reverse. Of the two signatures (r, s) and (r, n - s), it returns the one with the low s.
+absl::StatusOr<std::string> EcdsaRaw(std::string_view der);
 
 // See Certificate::VerifySignature. `key` may be null.
 bool VerifyWithKey(EVP_PKEY* key, std::string_view message, std::string_view signature);

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -12,6 +13,8 @@
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/issuer_pool.h"
 #include "crypto/pki/pem_text.h"
+#include "crypto/pki/vouching.h"
+#include "crypto/pki/vouching_internal.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -89,52 +92,51 @@ int AllowGrace(int preverified, X509_STORE_CTX* context) {
   return 1;
 }
 
-// The key's kind and the usages of the leaf and of every CA above it.
-Refusal CheckUsage(X509* leaf, STACK_OF(X509) * chain) {
+// What is wrong with the leaf's key type, and with its usages and those of the CAs in `chain`.
+// `vouches`: the leaf is a company certificate that vouches for the node's key.
+std::vector<Refusal> UsageDefects(X509* leaf, STACK_OF(X509) * chain, bool vouches) {
   const uint32_t flags = X509_get_extension_flags(leaf);
   if ((flags & EXFLAG_INVALID) != 0) {
-    return OwnRefusal(codes::kCertUntrusted, "the certificate's extensions cannot be read");
+    return {OwnRefusal(codes::kCertUntrusted, "the certificate's extensions cannot be read")};
   }
+  std::vector<Refusal> defects;
+  const auto add = [&defects](std::string_view code, std::string_view text) {
+    defects.push_back(OwnRefusal(code, text, X509_V_ERR_INVALID_PURPOSE));
+  };
   if (X509_check_ca(leaf) != 0) {
-    return OwnRefusal(codes::kCertWrongUsage,
-                      "a CA certificate cannot be used as a node certificate",
-                      X509_V_ERR_INVALID_PURPOSE);
+    add(codes::kCertWrongUsage, "a CA certificate cannot be used as a node certificate");
   }
-  // Without the extension OpenSSL takes every purpose as granted.
-  if ((flags & EXFLAG_XKUSAGE) == 0) {
-    return OwnRefusal(
-        codes::kCertNoUsage,
-        "the certificate has no extended key usage; it needs serverAuth and clientAuth",
-        X509_V_ERR_INVALID_PURPOSE);
+  // Without the extension, OpenSSL reports every purpose as granted.
+  if ((flags & EXFLAG_XKUSAGE) == 0 && !vouches) {
+    add(codes::kCertNoUsage,
+        "the certificate has no extended key usage; it needs serverAuth and clientAuth");
   }
   const uint32_t usage = X509_get_extended_key_usage(leaf);
   if ((usage & XKU_SSL_SERVER) == 0 || (usage & XKU_SSL_CLIENT) == 0) {
-    return OwnRefusal(
-        codes::kCertWrongUsage,
-        "the certificate's extended key usage must include both serverAuth and clientAuth",
-        X509_V_ERR_INVALID_PURPOSE);
+    add(codes::kCertWrongUsage,
+        "the certificate's extended key usage must include both serverAuth and clientAuth");
   }
   if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
-    return OwnRefusal(codes::kCertWrongUsage, "the certificate's key usage lacks digitalSignature",
-                      X509_V_ERR_INVALID_PURPOSE);
+    add(codes::kCertWrongUsage, "the certificate's key usage lacks digitalSignature");
   }
   for (int i = 1; i < sk_X509_num(chain); ++i) {
     X509* authority = sk_X509_value(chain, i);
     if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
         X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
-      return OwnRefusal(
-          codes::kCertWrongUsage,
-          "a CA in the chain is not allowed to issue both server and client certificates",
-          X509_V_ERR_INVALID_PURPOSE);
+      add(codes::kCertWrongUsage,
+          "a CA in the chain is not allowed to issue both server and client certificates");
+      break;
     }
   }
   EVP_PKEY* key = X509_get0_pubkey(leaf);
-  if (!IsP256(key) && !IsEd25519(key)) {
-    return OwnRefusal(codes::kCertKeyKind,
-                      absl::StrCat("the key type ", KeyTextOf(key),
-                                   " is not supported; use EC P-256 or ED25519"));
+  if (vouches ? !CanVouchWith(key) : !IsP256(key) && !IsEd25519(key)) {
+    defects.push_back(OwnRefusal(
+        codes::kCertKeyKind,
+        absl::StrCat("the key type ", KeyTextOf(key), " is not supported; use ",
+                     vouches ? "RSA, EC P-256, EC P-384 or ED25519" : "EC P-256 or ED25519")));
   }
-  return {};
+  ERR_clear_error();
+  return defects;
 }
 
 Refusal CheckIdentity(const TrustStore& trust, CertificateRole role,
@@ -206,8 +208,9 @@ struct FreeX509Chain {
 using X509Chain = std::unique_ptr<STACK_OF(X509), FreeX509Chain>;
 
 // The chain of `leaf`, whose intermediates are learned; null with why there is none.
+// Without `uses_pool`, only the intermediates in `shown` count.
 X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * shown, Grace grace,
-                      Refusal* refusal) {
+                      Refusal* refusal, bool uses_pool = true) {
   ERR_clear_error();
   std::vector<X509*> below = {leaf};
   const X509StackView untrusted(sk_X509_new_null());
@@ -215,7 +218,8 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
     below.push_back(sk_X509_value(shown, i));
     sk_X509_push(untrusted.get(), below.back());
   }
-  const std::vector<CertificateRef> known = trust.issuers()->Above(std::move(below));
+  const std::vector<CertificateRef> known =
+      uses_pool ? trust.issuers()->Above(std::move(below)) : std::vector<CertificateRef>();
   for (const CertificateRef& issuer : known) {
     if (untrusted) sk_X509_push(untrusted.get(), issuer->native().x509.get());
   }
@@ -267,18 +271,27 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
         X509_V_ERR_CERT_CHAIN_TOO_LONG};
     return refusal->status;
   }
-  const X509Chain chain = VerifyChain(trust, leaf, untrusted, {now_unix_s, grace_s}, refusal);
+  // OpenSSL refuses a leaf whose voucher is malformed, because that extension is critical.
+  const std::optional<Voucher> voucher = ReadVoucher(leaf);
+  X509* const ca_signed = voucher ? voucher->company.get() : leaf;
+  const X509Chain chain = VerifyChain(trust, ca_signed, untrusted, {now_unix_s, grace_s}, refusal);
   if (!chain) return refusal->status;
-  *refusal = CheckUsage(leaf, chain.get());
-  ERR_clear_error();
-  if (!refusal->status.ok()) return refusal->status;
+  const std::vector<Refusal> defects = UsageDefects(ca_signed, chain.get(), voucher.has_value());
+  if (!defects.empty()) {
+    *refusal = defects.front();
+    return refusal->status;
+  }
   absl::StatusOr<CertificateIdentity> identity = IdentityOf(leaf);
   *refusal = CheckIdentity(trust, role, identity);
+  if (refusal->status.ok() && voucher) {
+    refusal->status = CheckVoucher(trust, leaf, *voucher, *identity);
+    if (!refusal->status.ok()) refusal->x509_error = X509_V_ERR_APPLICATION_VERIFICATION;
+  }
   if (refusal->status.ok() && role == CertificateRole::kNode) {
     *refusal = CheckEviction(trust, identity->name, AdmittedMsOf(leaf));
   }
   if (!refusal->status.ok()) return refusal->status;
-  if (signer == nullptr || sk_X509_num(chain.get()) != 2) return identity;
+  if (signer == nullptr || voucher || sk_X509_num(chain.get()) != 2) return identity;
   for (const CertificateRef& ca : trust.authorities()) {
     const bool is_signer = X509_cmp(ca->native().x509.get(), sk_X509_value(chain.get(), 1)) == 0;
     if (is_signer && ca->IsSelfIssued()) *signer = ca;
@@ -287,6 +300,28 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
 }
 
 }  // namespace internal
+
+std::vector<absl::Status> FindDefects(const Credentials& configured, const TrustStore& trust) {
+  const Certificate& certificate = *configured.certificate();
+  X509* const leaf = certificate.native().x509.get();
+  const internal::X509StackView shown(sk_X509_new_null());
+  for (const CertificateRef& above : configured.chain()) {
+    sk_X509_push(shown.get(), above->native().x509.get());
+  }
+  internal::Refusal refusal;
+  const internal::X509Chain chain =
+      internal::VerifyChain(trust, leaf, shown.get(), {kAnyTime, 0}, &refusal, /*uses_pool=*/false);
+  std::vector<absl::Status> defects = {refusal.status};
+  const bool vouches = NeedsVouching(certificate);
+  for (const internal::Refusal& usage : internal::UsageDefects(leaf, chain.get(), vouches)) {
+    defects.push_back(usage.status);
+  }
+  if (vouches) defects.push_back(internal::CheckMayVouch(leaf));
+  const auto identity = MemberIdentityOf(certificate, trust, /*claimed=*/"");
+  defects.push_back(internal::CheckIdentity(trust, CertificateRole::kNode, identity).status);
+  std::erase(defects, absl::OkStatus());
+  return defects;
+}
 
 namespace {
 
@@ -419,7 +454,8 @@ TrustStore::~TrustStore() = default;
 absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::string_view crl_pem,
                                                  std::string_view cluster, uint64_t generation,
                                                  std::shared_ptr<IssuerPool> issuers,
-                                                 std::string_view evicted) {
+                                                 std::string_view evicted,
+                                                 std::string_view members) {
   const auto unreadable = [](std::string_view text) {
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable, text);
   };
@@ -430,6 +466,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   trust->issuers_ = issuers ? std::move(issuers) : MakeIssuerPool();
   trust->cluster_ = cluster;
   trust->generation_ = generation;
+  SOTTO_ASSIGN_OR_RETURN(trust->native_->members, MemberPattern::Parse(members));
   KeepOpenSslAtExit();
   // Never the system's roots: any public CA could then make members.
   trust->native_->store.reset(X509_STORE_new());
@@ -460,9 +497,9 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
     trust->native_->revoked_hash = Sha256(crl_pem);
   }
   // The lengths in front: the parts have one reading.
-  trust->fingerprint_ = Sha256(
-      absl::StrCat(trust->record_.Digest(), " ", trusted, " ", cluster.size(), " ", ca_pem.size(),
-                   " ", std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
+  trust->fingerprint_ = Sha256(absl::StrCat(
+      trust->record_.Digest(), " ", trusted, " ", std::string(members), " ", cluster.size(), " ",
+      ca_pem.size(), " ", std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
   return TrustStoreRef(std::move(trust));
 }
 

@@ -12,6 +12,7 @@
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/eviction.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
@@ -31,12 +32,17 @@ std::string Day(int64_t unix_s) {
 }
 
 std::string Left(int64_t seconds) {
+  if (seconds < 3'600) return absl::StrCat(seconds / 60, " minutes");
   return seconds < 2 * kDayS ? absl::StrCat(seconds / 3'600, " hours")
                              : absl::StrCat(seconds / kDayS, " days");
 }
 
 int64_t LifetimeOf(const ValidityItem& item) {
   return item.not_after_unix_s - std::max(item.not_before_unix_s, item.issued_unix_s);
+}
+
+bool IsShortAndOutside(const ValidityItem& item) {
+  return item.is_outside && LifetimeOf(item) < 3 * kCertificateAlarmS;
 }
 
 // CreateAuthority makes a root that is restricted to the URIs of one cluster.
@@ -110,25 +116,26 @@ class ValidityChecker {
 
   void LookAtCertificate(const ValidityItem& item) {
     const bool is_node = item.kind == ValidityKind::kNode;
+    const bool is_sotto_node = is_node && !item.is_outside;
     const bool is_needed = is_node || IsNeeded(item);
     const std::string who = is_node ? "the node's certificate"
                                     : absl::StrCat("the certificate of the CA ", item.subject);
     // One that another authority has issued is renewed there, and stays what it is.
-    const bool is_root = item.subject == item.issuer;
+    const bool is_root = !is_node && item.subject == item.issuer;
     const std::string renew =
-        is_node   ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir ./")
-        : is_root ? "sotto ca rotate"
-                  : absl::StrCat("have it renewed by its issuer, ", item.issuer);
+        is_sotto_node ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir ./")
+        : is_root     ? "sotto ca rotate"
+                      : absl::StrCat("have it renewed by its issuer, ", item.issuer);
     const std::string then =
-        is_node
+        is_sotto_node
             ? ". To renew it manually, run this in the CA directory, install both files and reload"
         : is_root
             ? ". Replace the CA manually (docs/certificates.md), or on a host that has the CA key"
             : "";
     const std::string rejoin =
-        is_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
-                               std::string(node_), "` there and `sotto join TOKEN` here")
-                : "";
+        is_sotto_node ? absl::StrCat(". If the cluster has an issuer, run `sotto invite ",
+                                     std::string(node_), "` there and `sotto join TOKEN` here")
+                      : "";
     const int64_t left = item.not_after_unix_s - now_;
     const Expiry expiry = JudgeExpiry(item, now_);
     if (item.not_before_unix_s > now_) {
@@ -138,7 +145,7 @@ class ValidityChecker {
                        ". If that date is correct, the certificate must be replaced. Otherwise set "
                        "the clock"),
           "timedatectl");
-    } else if (expiry == Expiry::kExpired && is_needed && !is_node && is_root) {
+    } else if (expiry == Expiry::kExpired && is_needed && is_root) {
       Add(item, ValidityLevel::kBroken, codes::kCertExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        ", so the other members reject this node. Check this host's clock. If it is "
@@ -156,7 +163,7 @@ class ValidityChecker {
       Add(item, ValidityLevel::kWarning, codes::kCertExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
-    } else if (is_needed && !is_node && is_root &&
+    } else if (is_needed && is_root && !IsShortAndOutside(item) &&
                left < std::min(kRootAlarmS, LifetimeOf(item) / 5)) {
       Add(item, ValidityLevel::kWarning, codes::kCaExpiresSoon,
           absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
@@ -207,7 +214,8 @@ ValidityItem ItemOf(ValidityKind kind, const Certificate& certificate) {
           certificate.not_before_unix_s(),
           certificate.not_after_unix_s(),
           true,
-          IssuedAt(certificate)};
+          IssuedAt(certificate),
+          IsOutside(certificate)};
 }
 
 }  // namespace
@@ -217,14 +225,23 @@ Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s) {
   if (is_list && item.not_after_unix_s == 0) return Expiry::kOk;
   const int64_t left = item.not_after_unix_s - now_unix_s;
   if (left <= 0) return Expiry::kExpired;
-  const int64_t warning_s = is_list ? std::min(kListAlarmS, LifetimeOf(item) / 2)
-                                    : std::min(kCertificateAlarmS, LifetimeOf(item) / 3);
+  const int64_t share_s = LifetimeOf(item) / (is_list ? 2 : IsShortAndOutside(item) ? 20 : 3);
+  const int64_t warning_s = std::min(is_list ? kListAlarmS : kCertificateAlarmS, share_s);
   return left < warning_s ? Expiry::kSoon : Expiry::kOk;
 }
 
 std::string_view ToString(Expiry expiry) {
   if (expiry == Expiry::kOk) return "ok";
   return expiry == Expiry::kSoon ? "soon" : "expired";
+}
+
+bool IsOutside(const Certificate& certificate) {
+  if (certificate.IsAuthority()) return !IsSottoAuthority(certificate);
+  if (AdmittedMs(certificate) != 0) return false;
+  // A replica's certificate has no admission time. The subject of sotto's CA is the cluster.
+  const absl::StatusOr<CertificateIdentity> identity = certificate.Identity();
+  return IsVouched(certificate) || !identity.ok() ||
+         certificate.IssuerText() != "O=" + identity->cluster;
 }
 
 int64_t IssuedAt(const Certificate& certificate) {
@@ -256,6 +273,7 @@ bool HaveSameSigner(const Certificate& one, const Certificate& other) {
 }
 
 int64_t RenewalDueAt(const Certificate& certificate) {
+  if (IsVouched(certificate)) return certificate.not_after_unix_s();
   const int64_t begin =
       std::max(certificate.not_before_unix_s(), certificate.not_after_unix_s() - kLifeMaxS);
   const int64_t life = certificate.not_after_unix_s() - begin;

@@ -24,6 +24,7 @@ struct ValidityItem {
   int64_t not_after_unix_s = 0;  // 0: it names no end
   bool counts = true;            // RevocationListInfo
   int64_t issued_unix_s = 0;     // see IssuedAt; 0: the start date
+  bool is_outside = false;       // see IsOutside
 };
 
 enum class ValidityLevel : uint8_t {
@@ -44,9 +45,13 @@ enum class Expiry : uint8_t { kOk, kSoon, kExpired };
 
 // The one expiry rule. A certificate expires soon in the last third of its lifetime, but at most 60
 // days ahead. For a revocation list, it is the last half and 14 days. The lifetime starts at issue.
+// Tools renew a short outside certificate late, so that expires soon only in its last 5 %.
 Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s);
 // "ok", "soon" or "expired".
 std::string_view ToString(Expiry expiry);
+
+// Whether the certificate comes from a CA that sotto did not create.
+bool IsOutside(const Certificate& certificate);
 
 // The start date without sotto's backdating. The start date from any other tool is taken as it is.
 // For an automatically renewed certificate, the result can be as early as the host's admission.
@@ -64,6 +69,7 @@ bool HaveSameSigner(const Certificate& one, const Certificate& other);
 // When a certificate's renewal is due: after a third of its life, later by up to a twelfth, which
 // its fingerprint decides, so that nodes made in one hour do not all ask in one hour. Only the last
 // 830 days count as its life, because an issuer sets the start date to that of the CA.
+// No issuer renews a vouched certificate, so the result is then its expiry.
 int64_t RenewalDueAt(const Certificate& certificate);
 
 // What a node called `node` uses: its certificate, the authorities above it and those of its

@@ -53,6 +53,7 @@ inline constexpr char kCertKeyKind[] = "CERT_KEY_KIND";
 inline constexpr char kCertKeyMismatch[] = "CERT_KEY_MISMATCH";
 inline constexpr char kCertMakeFailed[] = "CERT_MAKE_FAILED";
 inline constexpr char kCertMissing[] = "CERT_MISSING";
+inline constexpr char kCertNotAccepted[] = "CERT_NOT_ACCEPTED";
 inline constexpr char kCertNotYetValid[] = "CERT_NOT_YET_VALID";
 inline constexpr char kCertNoIdentity[] = "CERT_NO_IDENTITY";
 inline constexpr char kCertNoUsage[] = "CERT_NO_USAGE";

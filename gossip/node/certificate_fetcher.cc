@@ -8,7 +8,7 @@ namespace sotto {
 
 CertificateFetcher::Requests CertificateFetcher::Request(Instant now, const std::string& member,
                                                          const std::vector<Hash256>& missing,
-                                                         Duration round_trip) {
+                                                         Duration round_trip, bool likely_large) {
   Requests requests;
   for (const Hash256& hash : missing) {
     auto it = wanted_.find(hash);
@@ -20,9 +20,9 @@ CertificateFetcher::Requests CertificateFetcher::Request(Instant now, const std:
     }
     it->second.last_request = now;
     it->second.wait = ReplyWait(retry_after_, round_trip);
-    if (it->second.tries++ >= kDatagramTriesMax) {
-      requests.by_stream.push_back(hash);
-    } else if (requests.by_datagram.size() < kPacketWantsMax) {
+    const bool has_datagram_try = it->second.tries++ < kDatagramTriesMax;
+    if (likely_large || !has_datagram_try) requests.by_stream.push_back(hash);
+    if (has_datagram_try && requests.by_datagram.size() < kPacketWantsMax) {
       requests.by_datagram.push_back(hash);
     }
   }

@@ -39,8 +39,9 @@ class CertificateFetcher {
   };
 
   // What to request now from `member`, which sent statements that need these certificates.
+  // If they are `likely_large`, the stream does not wait for the datagrams to time out.
   Requests Request(Instant now, const std::string& member, const std::vector<Hash256>& missing,
-                   Duration round_trip = {});
+                   Duration round_trip = {}, bool likely_large = false);
   void EndStream(const std::string& member) { streams_.erase(member); }
   // Whether the first request has timed out: the certificate is refused here, or no member has it.
   bool IsOverdue(Instant now, const Hash256& certificate) const;

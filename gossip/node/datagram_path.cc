@@ -6,6 +6,7 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/bytes.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/endpoint_text.h"
@@ -203,8 +204,13 @@ void DatagramPath::SendCertificates(const Statement& to, const std::vector<Hash2
 }
 
 void DatagramPath::RequestCertificates(const Statement& from, const std::vector<Hash256>& missing) {
-  CertificateFetcher::Requests requests = fetcher_.Request(
-      SteadyNow(), from.subject, missing, context_.protocol().RoundTripTo(from.subject));
+  // The certificates of one company have about the same size.
+  const Certificate& own = signer_.certificate();
+  const bool likely_large = IsVouched(own) && CertificateWireSizeMax(own.der().size()) >
+                                                  context_.options().packet_bytes_max;
+  CertificateFetcher::Requests requests =
+      fetcher_.Request(SteadyNow(), from.subject, missing,
+                       context_.protocol().RoundTripTo(from.subject), likely_large);
   if (!requests.by_datagram.empty()) {
     Send(from, EncodePacket(Packet{}, requests.by_datagram), false);
   }

@@ -33,6 +33,10 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer, std::str
   refusals_.erase(repeated == refusals_.end() ? refusals_.begin() : repeated);
 }
 
+void NodeReporter::NoteConnected(const std::string& peer_name) {
+  for (Refusal& refusal : refusals_) refusal.is_resolved |= refusal.peer_name == peer_name;
+}
+
 NodeStats NodeReporter::Snapshot() const {
   NodeStats snapshot = stats_;
   snapshot.refusals.assign(refusal_counts_.begin(), refusal_counts_.end());

@@ -31,6 +31,8 @@ class NodeReporter {
   void Log(LogLevel level, std::string event, LogFields fields) const;
   // Counts the refusal under its error code, and adds it to the recent ones.
   void Refuse(const absl::Status& status, std::string peer, std::string peer_name = "");
+  // Marks the recent refusals with this peer name as resolved.
+  void NoteConnected(const std::string& peer_name);
 
   // The counters that the parts increment.
   NodeStats& stats() { return stats_; }

@@ -8,6 +8,8 @@
 #include "crypto/pki/authority.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
+#include "crypto/pki/validity.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -43,6 +45,16 @@ absl::StatusOr<LoadedTls> MakeLoadedTls(CredentialsRef credentials, TrustStoreRe
   return LoadedTls{std::move(credentials), std::move(trust), std::move(context)};
 }
 
+// The error has the code of the first defect, and describes all.
+absl::Status CheckNoDefects(const Credentials& configured, const TrustStore& trust) {
+  const std::vector<absl::Status> defects = FindDefects(configured, trust);
+  if (defects.size() < 2) return defects.empty() ? absl::OkStatus() : defects.front();
+  std::string text;
+  for (const absl::Status& one : defects)
+    absl::StrAppend(&text, text.empty() ? "" : "; ", one.message());
+  return CodedError(defects.front().code(), ErrorCode(defects.front()), text);
+}
+
 // The configured text, unless the cluster record has replaced a CA.
 std::string TrustedPem(const TrustStore& trust, const std::string& configured) {
   const ClusterRecord& record = trust.record();
@@ -56,13 +68,16 @@ std::string TrustedPem(const TrustStore& trust, const std::string& configured) {
 
 absl::StatusOr<LoadedTls> LoadInitialTls(const NodeOptions& options) {
   const TlsMaterial& tls = options.tls;
-  SOTTO_ASSIGN_OR_RETURN(CredentialsRef credentials,
+  SOTTO_ASSIGN_OR_RETURN(const CredentialsRef configured,
                          Credentials::FromPem(tls.cert_pem, tls.key_pem));
   SOTTO_ASSIGN_OR_RETURN(
       TrustStoreRef trust,
       TrustStore::Create(tls.ca_pem, tls.crl_pem, options.cluster, kFirstTrustGeneration,
                          options.shared_cache ? options.shared_cache->issuers() : nullptr,
-                         tls.evicted));
+                         tls.evicted, tls.members));
+  SOTTO_RETURN_IF_ERROR(CheckNoDefects(*configured, *trust));
+  SOTTO_ASSIGN_OR_RETURN(CredentialsRef credentials,
+                         NodeCredentials(configured, *trust, options.name));
   return MakeLoadedTls(std::move(credentials), std::move(trust), options.name, kAnyTime);
 }
 
@@ -115,15 +130,23 @@ absl::Status TrustManager::ReloadTls(const TlsMaterial& material) {
 
 absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& material) const {
   // Each change of the record comes here. Parsing and testing the same key again would delay locks.
-  CredentialsRef credentials = tls_->credentials();
-  if (material.cert_pem != material_.cert_pem || material.key_pem != material_.key_pem) {
-    SOTTO_ASSIGN_OR_RETURN(credentials, Credentials::FromPem(material.cert_pem, material.key_pem));
+  const bool has_new_pair =
+      material.cert_pem != material_.cert_pem || material.key_pem != material_.key_pem;
+  CredentialsRef configured;
+  if (has_new_pair || material.ca_pem != material_.ca_pem) {
+    SOTTO_ASSIGN_OR_RETURN(configured, Credentials::FromPem(material.cert_pem, material.key_pem));
   }
   SOTTO_ASSIGN_OR_RETURN(
       TrustStoreRef trust,
       TrustStore::Create(material.ca_pem, material.crl_pem, context_.cluster(), generation_ + 1,
-                         store_->issuers(),
-                         absl::StrCat(store_->record().Text(), material.evicted)));
+                         store_->issuers(), absl::StrCat(store_->record().Text(), material.evicted),
+                         material.members));
+  // The next start will not remember any intermediate, so the files must work by themselves.
+  if (configured) SOTTO_RETURN_IF_ERROR(CheckNoDefects(*configured, *trust));
+  CredentialsRef credentials = tls_->credentials();
+  if (has_new_pair) {
+    SOTTO_ASSIGN_OR_RETURN(credentials, NodeCredentials(configured, *trust, context_.name()));
+  }
   // A certificate that is valid now may be replaced only by another one that is valid now.
   const Certificate& current = signer_.certificate();
   const bool must_be_valid =
@@ -138,6 +161,7 @@ void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
   const bool is_renewed =
       loaded.credentials->certificate()->sha256() != signer_.certificate().sha256();
   const bool has_new_record = loaded.trust->record().Digest() != store_->record().Digest();
+  const bool has_same_trust = loaded.trust->fingerprint() == store_->fingerprint();
   ++generation_;
   signer_.SetCredentials(loaded.credentials);
   store_ = loaded.trust;
@@ -161,7 +185,7 @@ void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
                             {{"peer", refused.name}, {"error", Describe(refused.why)}});
   }
   signer_.CacheCertificate();
-  CloseUntrustedStreams();
+  CloseUntrustedStreams(has_same_trust);
   protocol.HandleUntrusted(SteadyNow(), untrusted);
   UpdateGroupRules();
   if (is_renewed) protocol.Reannounce(SteadyNow(), signer_.advertised());
@@ -287,12 +311,15 @@ void TrustManager::CloseStreams() {
   }
 }
 
-void TrustManager::CloseUntrustedStreams() {
+void TrustManager::CloseUntrustedStreams(bool has_same_trust) {
   for (const auto& weak : streams_) {
     const auto stream = weak.lock();
     if (!stream) continue;
     // A handshake in progress would verify the peer against the previous trust store.
     const CertificateRef& peer = stream->peer().certificate;
+    // Verifying every vouched peer again would stall the node at each of its renewals.
+    const bool is_verified = peer && stream->peer().verdict.ok() && has_same_trust;
+    if (is_verified && IsVouched(*peer) && IsValidAt(*peer, UnixSeconds())) continue;
     if (!peer || !store_->Verify(*peer, {}, CertificateRole::kNode, UnixSeconds()).ok()) {
       stream->Close();
     }

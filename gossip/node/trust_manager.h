@@ -77,7 +77,7 @@ class TrustManager {
  private:
   absl::StatusOr<LoadedTls> LoadReplacement(const TlsMaterial& material) const;
   void Apply(const TlsMaterial& material, const LoadedTls& loaded);
-  void CloseUntrustedStreams();
+  void CloseUntrustedStreams(bool has_same_trust);
   void UpdateGroupRules();
   void OnRecordStored(const absl::Status& status);
   void ReportRecordStatus(bool has_changed);

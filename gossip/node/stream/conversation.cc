@@ -331,6 +331,7 @@ awaitable<absl::Status> Conversation::Open(std::chrono::seconds handshake_timeou
   }
   if (!status.ok()) co_return status;
   status = BeginSealed(theirs);
+  if (status.ok()) parts_->context.reporter().NoteConnected(peer_.name);
   if (status.ok() && released.ok()) parts_->context.Release(*released);
   if (status.ok() && !is_self()) status = co_await SendKeyHistory(theirs.history_digest);
   co_return status;
@@ -621,14 +622,17 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   if (channel->HaveSegmentsStalled() && !parts->context.stopped()) {
     co_return co_await Dial(parts, target, status);
   }
+  // A stranger can send an alert during the handshake. Only a proven member is named.
+  const bool is_proven = !channel->tls_description().empty();
   if (ErrorCode(*status) == codes::kTlsRefusedRevoked) {
-    // A stranger can send this alert during the handshake. Only a proven member is named.
-    const bool is_proven = !channel->tls_description().empty();
     parts->context.reporter().Refuse(
         *status, is_proven ? channel->peer().identity.name : AddressText(channel->remote()));
   } else if (IsRefusal(*status)) {
-    const bool is_member = ErrorCode(*status) == codes::kKeyMismatch;
-    parts->context.reporter().Refuse(*status, target.text, is_member ? talk->peer().name : "");
+    const std::string code = ErrorCode(*status);
+    const bool is_member =
+        is_proven && (code == codes::kKeyMismatch || code.starts_with(codes::kTlsRefused));
+    parts->context.reporter().Refuse(*status, target.text,
+                                     is_member ? channel->peer().identity.name : "");
   }
   co_return nullptr;
 }

@@ -52,6 +52,13 @@ TEST(CertificateFetcherTest, RequestsTwiceByDatagramAndThenOverAStream) {
   EXPECT_EQ(third.by_stream, missing);
 }
 
+TEST(CertificateFetcherTest, ALargeCertificateGetsAStreamAtOnce) {
+  const CertificateFetcher::Requests first = CertificateFetcher().Request(
+      FetchRound(0), "a", CertificateHashes(0, 1), {}, /*likely_large=*/true);
+  EXPECT_EQ(first.by_stream.size(), 1U);
+  EXPECT_EQ(first.by_datagram.size(), 1U);
+}
+
 TEST(CertificateFetcherTest, WaitsAsLongAsAProbe) {
   CertificateFetcher fetcher(CertificateFetcher::kRetryAfter * 6);
   const std::vector<Hash256> missing = CertificateHashes(0, 1);
