@@ -226,7 +226,7 @@ std::vector<MemberCertificate> AgentAdmin::MemberCertificates() {
       return ca->not_before_unix_s() == parsed->not_before_unix_s() &&
              ca->not_after_unix_s() == parsed->not_after_unix_s();
     };
-    out.back().reads_ca_key = !parts_.config.tls.ca_key.empty() &&
+    out.back().reads_ca_key = PolicyOf(parts_.config).signs_own_certificate &&
                               (member.is_self || std::ranges::any_of(authorities, has_same_dates));
   }
   parts_.issuers->MarkIssuers(&out);
@@ -303,7 +303,7 @@ AgentStatus AgentAdmin::Status() const {
   out.unix_ms = parts_.env->UnixMs();
   out.now = Instant::FromNanos(now_ns);
   if (parts_.leases) out.locks = parts_.leases->Statistics();
-  out.is_replica = IsReplica(parts_.config);
+  out.policy = PolicyOf(parts_.config);
   out.is_first_node = parts_.is_first_node;
   const KeyReport report = parts_.keys->Report();
   out.store = SummarizeStore(parts_.database->display_url(), report, out.unix_ms);

@@ -20,6 +20,7 @@ struct AgentConfig {
     std::string name;       // sottod's default: the host's name
     std::vector<Tag> tags;  // sorted by key
     std::string state_dir;
+    bool replica = false;  // see docs/replicas.md. Only sottod and Server take it.
   };
   struct Gossip {
     std::vector<std::string> bind;       // "host:port"; the port is always present
@@ -63,6 +64,8 @@ struct AgentConfig {
     std::string crl;
     // Makes the node a replica (docs/replicas.md). Only sottod and Server take it.
     std::string ca_key = {};
+    // A pattern, not a path: which other certificates are members (docs/company-certificates.md).
+    std::string members = {};
   };
 
   Node node;

@@ -168,7 +168,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.join = std::move(contacts.join);
   options.hints = std::move(contacts.hints);
   // A replica dials only running nodes, and must find them soon after a network repair.
-  options.backs_off_hints = !IsReplica(config);
+  options.backs_off_hints = PolicyOf(config).peers_return;
   options.expected_members = parts.roster().Awaited();
   options.tags = config.node.tags;
   options.protocol = config.gossip.protocol;
@@ -221,7 +221,7 @@ CertContext CertContextOf(AgentParts& parts) {
           parts.env,
           std::bind_front(&Scheduler::Wake, &parts.runner),
           [&parts] { return parts.eviction_guard->is_evicted(); },
-          IsReplica(parts.config)};
+          PolicyOf(parts.config).keeps_state};
 }
 
 void MakeCertificateServices(AgentParts& parts) {
@@ -283,7 +283,7 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
     const std::chrono::milliseconds interval(config.discovery.interval.millis());
     parts.discovery = std::make_unique<DiscoveryKeeper>(
         DiscoveryKeeper::Options{config.node.cluster, config.node.name, interval, parts.log,
-                                 IsReplica(config)},
+                                 !PolicyOf(config).peers_return},
         parts.database, node);
   }
   MakeCertificateServices(parts);
@@ -408,6 +408,8 @@ absl::Status AgentParts::Start(const AgentHost& host,
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
                            [this] { return eviction_guard->is_evicted(); }});
   runner.Add(stale.get(), StaleProber::kPause);
+  tls_watch = std::make_unique<TlsWatch>(env, tls.get());
+  runner.Add(tls_watch.get());
   MakeDiagnostics(*this);
   ticker = std::make_unique<Ticker>(timers, kTickInterval, [this] {
     callbacks.Tick();

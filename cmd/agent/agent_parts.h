@@ -23,6 +23,7 @@
 #include "cmd/agent/certs/ca_keeper.h"
 #include "cmd/agent/certs/issuer_service.h"
 #include "cmd/agent/certs/tls_identity.h"
+#include "cmd/agent/certs/tls_watch.h"
 #include "cmd/agent/diagnostics/disk_check.h"
 #include "cmd/agent/diagnostics/failing_services.h"
 #include "cmd/agent/diagnostics/finding_reporter.h"
@@ -150,6 +151,7 @@ struct AgentParts {
   std::unique_ptr<MemberRuleOption> member_rule;  // null outside `sotto run`
   std::unique_ptr<EphemeralReaper> reaper;
   std::unique_ptr<StaleProber> stale;
+  std::unique_ptr<TlsWatch> tls_watch;
   std::unique_ptr<DiskCheck> disk;
   std::shared_ptr<FailingServices> failing_services = std::make_shared<FailingServices>();
   std::unique_ptr<FindingReporter> findings;

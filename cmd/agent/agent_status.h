@@ -16,6 +16,7 @@
 #include "cmd/agent/health_note.h"
 #include "cmd/agent/keys/unmet.h"
 #include "cmd/agent/lease/lock_statistics.h"
+#include "cmd/agent/settings.h"
 #include "crypto/keyring.h"
 #include "gossip/node.h"
 
@@ -65,7 +66,7 @@ struct AgentStatus {
   std::vector<std::string> failed_voters;
   std::set<std::string> ephemeral;  // filled only while a voter has failed
   std::set<KeyId> former_keys;
-  bool is_replica = false;
+  NodePolicy policy{};
 };
 
 // Whether the members have a key that this node lacks while it cannot read their shared database.

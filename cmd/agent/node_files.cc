@@ -50,6 +50,7 @@ absl::StatusOr<TlsMaterial> ReadTls(const NodeFiles& files) {
   tls.cert_file = files.cert;
   tls.key_file = files.key;
   tls.crl_file = files.crl;
+  tls.members = files.members;
   return tls;
 }
 
@@ -125,7 +126,10 @@ absl::Status LoadNodeFiles(const NodeFiles& files, NodeOptions* options) {
   SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
   SOTTO_ASSIGN_OR_RETURN(TlsMaterial tls, ReadTls(files));
   const absl::StatusOr<CertificateIdentity> identity = IdentityOf(tls);
-  if (!identity.ok()) return WithContext(identity.status(), absl::StrCat("cert: ", files.cert));
+  const bool is_named =
+      !files.members.empty() && !options->cluster.empty() && !options->name.empty();
+  if (!identity.ok() && !is_named)
+    return WithContext(identity.status(), absl::StrCat("cert: ", files.cert));
   const std::string cluster = options->cluster.empty() ? identity->cluster : options->cluster;
   const std::string name = options->name.empty() ? identity->name : options->name;
 

@@ -30,6 +30,9 @@ struct NodeFiles {
   // rotation.interval (0: never) and rotation.retire_after.
   std::chrono::milliseconds rotation_interval = std::chrono::hours(24 * 30);
   std::chrono::milliseconds retire_after = std::chrono::hours(24);
+  // As sottod's sync.tls.members. If the certificate has no sotto URI, also set `cluster` and
+  // `name` in the options.
+  std::string members{};
 
   // As `sotto config init` and the README lay out one node's folder: pki/ca.crt, pki/node.crt,
   // pki/node.key, state/sotto.db, state/.

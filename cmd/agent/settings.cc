@@ -7,10 +7,20 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/member_pattern.h"
 #include "store/sql/store_url.h"
 #include "store/tables/local_server.h"
 
 namespace sotto {
+
+NodePolicy PolicyOf(const AgentConfig& config) {
+  const bool has_ca_key = !config.tls.ca_key.empty();
+  return {.keeps_state = !IsReplica(config),
+          .peers_return = !IsReplica(config),
+          .signs_own_certificate = has_ca_key,
+          .shares_identity = IsSharedIdentity(config.tls.members),
+          .ca_guide = has_ca_key ? kReplicaCaGuide : ""};
+}
 
 std::optional<uid_t> ServiceOwner(const AgentConfig& config) {
   struct stat info {};

@@ -17,10 +17,26 @@
 
 namespace sotto {
 
-// Whether the node signs its own certificate, and expects its peers to be replaced at each deploy.
-inline bool IsReplica(const AgentConfig& config) { return !config.tls.ca_key.empty(); }
+// A replica is one of several identical processes that are replaced at each deploy. Outside the
+// configuration code, ask PolicyOf instead.
+inline bool IsReplica(const AgentConfig& config) {
+  return config.node.replica || !config.tls.ca_key.empty();
+}
 // Replicas have no issuer, so this page replaces the advice to run `ca rotate` or `invite`.
 inline constexpr char kReplicaCaGuide[] = "docs/replicas.md#replace-the-ca";
+
+// How node.replica and [sync.tls] change a node's behaviour.
+struct NodePolicy {
+  // False: the state directory may vanish, so the node is no issuer, and has no backup or rejoin.
+  bool keeps_state = true;
+  // False: a peer that is down was replaced, so only the database says whom to dial.
+  bool peers_return = true;
+  bool signs_own_certificate = false;  // at each start, with sync.tls.ca_key
+  // Any member can take any name, and so a voter's place. The cluster therefore has no voters.
+  bool shares_identity = false;
+  const char* ca_guide = "";  // the page to follow if no command can replace the CA
+};
+NodePolicy PolicyOf(const AgentConfig& config);
 
 // When running as root, returns the state directory's owner, who may also own secret files. Returns
 // nullopt for other users, or if the directory is missing.

@@ -373,9 +373,12 @@ constexpr CodeInfo kKeysPages[] = {
      "uses this one, delete the cluster's rows from ClusterKeys, ClusterMembers, ClusterMoves and "
      "Systems, then run the command again."},
     {"STORE_OTHER_CLUSTER", "The database holds the rows of another cluster.",
-     "store.url names the wrong database, or another cluster's dump was loaded into it. A running "
+     "store.url names the wrong database, or another cluster's dump was loaded into it, or "
+     "sync.tls.ca now has only a new CA. A running "
      "node keeps its keys, but cannot change them or restart.",
-     "Correct store.url, or restore this cluster's own dump. If the database is a copy that the "
+     "If the CA or the intermediate CA was replaced, list both the old and the new one in "
+     "sync.tls.ca. Otherwise, correct store.url, or restore this cluster's own dump. If the "
+     "database is a copy that the "
      "other cluster does not use, run `sotto store take-over` on one host. If this host should be "
      "a member of the other cluster, rejoin it. An identical replica needs that cluster's CA: "
      "docs/replicas.md."},

@@ -54,24 +54,25 @@ constexpr CodeInfo kTrustPages[] = {
      "TOKEN` on the expired host. Without an issuer, run `sotto certs issue NAME --renew --dir "
      "DIR`, install both files, and run `systemctl reload sottod`."},
     {"CERT_EXPIRES_SOON",
-     "A certificate expires within 60 days, or is short-lived and in the last third of its "
-     "lifetime.",
+     "A certificate expires within 60 days, or is short-lived and near the end of its lifetime.",
      "Automatic renewal needs an issuer, which is a member with the CA private key. The cluster "
      "has no issuer, or none has been reachable since the renewal was due.",
      "Start an issuer, or run `sotto issuer add --recovery FILE` on one member. With a CA "
      "directory, use `sotto issuer add --ca-dir DIR`. To renew "
      "manually, run `sotto certs issue NAME --renew --dir DIR`, install both files, and reload "
-     "sottod. For a CA certificate, see docs/ca-replacement.md."},
+     "sottod. For a company certificate, check the tool that renews it. For a CA certificate, see "
+     "docs/ca-replacement.md."},
     {"CERT_HOLDS_KEY", "A certificate file also contains a private key.",
      "The certificate and key were saved in one file. Certificate files are often copied or "
      "readable by other users.",
      "Remove the private key from the file, or run `chmod 0600 FILE`. Never distribute the CA "
      "private key with ca.crt."},
     {"CERT_KEY_KIND", "The certificate's key type is not supported.",
-     "Node certificates need an EC P-256 or Ed25519 key. So does a CA that signs an eviction or a "
-     "CA rotation. RSA and other curves are not supported.",
-     "For a node, issue a new certificate with `sotto certs issue NAME`. For an RSA CA, revoke the "
-     "certificate instead of evicting, or change the CA manually. See docs/certificates.md."},
+     "A node needs an RSA, EC P-256, EC P-384 or Ed25519 key. A CA that signs an eviction or a CA "
+     "rotation needs EC P-256 or Ed25519.",
+     "For a node, request a new certificate from your CA, or run `sotto certs issue NAME`. For an "
+     "RSA CA, revoke the certificate instead of evicting, or change the CA manually. See "
+     "docs/certificates.md."},
     {"CERT_KEY_MISMATCH", "The private key does not match the certificate.",
      "sync.tls.cert and sync.tls.key were not issued together.",
      "Install a matching certificate and key, or issue a new pair with `sotto certs issue NAME`."},
@@ -82,17 +83,23 @@ constexpr CodeInfo kTrustPages[] = {
      "The peer is a port scanner, a browser, or a node without sync.tls.cert.",
      "No action is needed unless the address belongs to one of your nodes. If it does, issue that "
      "node a certificate with `sotto certs issue NAME`."},
+    {"CERT_NOT_ACCEPTED", "A member does not accept this node's company certificate.",
+     "That member runs a release up to 0.7.0, or has another sync.tls.members or sync.tls.ca. It "
+     "may still list this node as alive, but misses its events, messages and state.",
+     "Upgrade that member, and set the same sync.tls.members there: docs/company-certificates.md."},
     {"CERT_NOT_YET_VALID", "A certificate is not valid yet.",
      "A host's clock is behind, for example after a boot without a clock battery. The node keeps "
      "running and connects once the clock is correct.",
      "Check the clocks with `timedatectl` on both nodes."},
     {"CERT_NO_IDENTITY", "The certificate does not identify a node.",
-     "It must have exactly one URI subject alternative name of the form "
-     "sotto://CLUSTER/node/NAME. Common names and DNS names are ignored.",
-     "Issue a new certificate with `sotto certs issue NAME`."},
+     "It needs exactly one URI of the form sotto://CLUSTER/node/NAME, or a DNS name or URI that "
+     "matches sync.tls.members. Common names and wildcards are ignored.",
+     "For a company CA, set sync.tls.members to the value that `sotto config check` suggests: "
+     "docs/company-certificates.md. Otherwise, issue a new certificate with `sotto certs issue "
+     "NAME`."},
     {"CERT_NO_USAGE", "The certificate has no extended key usage.",
      "It was created with another tool and lacks serverAuth and clientAuth.",
-     "Issue a new certificate with `sotto certs issue NAME`."},
+     "Request both usages from your CA, or issue a new certificate with `sotto certs issue NAME`."},
     {"CERT_OTHER_CLUSTER", "The certificate belongs to another cluster.",
      "Certificate files from two clusters were mixed up.",
      "Check it with `sotto certs show FILE`. Issue a certificate from this cluster's CA with "
@@ -128,7 +135,8 @@ constexpr CodeInfo kTrustPages[] = {
     {"CERT_WRONG_USAGE", "The certificate's key usage does not allow this use.",
      "The certificate lacks serverAuth or clientAuth, or a CA certificate is being used as a node "
      "certificate.",
-     "Issue a node certificate with `sotto certs issue NAME`."},
+     "Request both usages from your CA, or issue a node certificate with `sotto certs issue "
+     "NAME`."},
     {"CLUSTER_MISMATCH", "The peer belongs to another cluster.",
      "gossip.join probably contains the address of a node in another cluster.",
      "Compare node.cluster on both nodes with `sotto config show --origin`."},

@@ -29,7 +29,7 @@ constexpr CodeInfo kWebPages[] = {
      "The secret must be 32 random bytes in base64.",
      "Delete the file so that sotto-web generates a new secret, or create one with `openssl rand "
      "-base64 32`."},
-    {"WEB_TLS_INVALID", "sotto-web cannot use its TLS certificate.",
+    {"WEB_TLS_INVALID", "sotto-web or http.bind cannot use its TLS certificate.",
      "The certificate or key file is not valid PEM, or the key does not match the certificate.",
      "Check that `openssl x509 -noout -pubkey -in CERTIFICATE` and `openssl pkey -pubout -in KEY` "
      "print the same public key."},

@@ -11,7 +11,9 @@
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/member_pattern.h"
 #include "crypto/pki/validity.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/secret_source.h"
 
@@ -51,17 +53,36 @@ class CertificateChecker {
         std::move(fix));
   }
   std::string Reissue() const {
-    if (IsReplica(config_))
+    if (PolicyOf(config_).signs_own_certificate)
       return "Check that " + config_.tls.ca + " was created for the cluster " +
              config_.node.cluster + " (node.cluster).";
+    if (HasOutsideCa()) return "Get a certificate as docs/company-certificates.md describes.";
     return absl::StrCat("sotto certs issue ", config_.node.name, " --renew --dir DIR");
+  }
+  bool HasOutsideCa() const {
+    const auto is_outside = [](const CertificateRef& ca) { return IsOutside(*ca); };
+    return !config_.tls.members.empty() ||
+           (trust_ && std::ranges::all_of(trust_->authorities(), is_outside));
+  }
+  std::string IdentityFix(const Certificate& certificate) const {
+    // A sotto URI would override the pattern.
+    const std::vector<std::string> names = AlternativeNamesOf(certificate);
+    const MemberPattern pattern =
+        HasSottoUri(names) ? MemberPattern() : SuggestPattern(names, config_.node.name);
+    if (pattern.empty()) return Reissue();
+    return absl::StrCat("On every node, set sync.tls.members = \"", pattern.Text(), "\"",
+                        pattern.is_shared()
+                            ? " and node.replica = true. For a certificate of this node alone, "
+                              "make node.name a part of its name instead."
+                            : "");
   }
 
   void CheckTrust() {
-    if (!texts_.ca) return;
-    absl::StatusOr<TrustStoreRef> made =
-        TrustStore::Create(*texts_.ca, texts_.crl ? RevocationText(*texts_.crl) : "",
-                           config_.node.cluster, /*generation=*/1);
+    // The loader has reported an invalid pattern.
+    if (!texts_.ca || !MemberPattern::Parse(config_.tls.members).ok()) return;
+    absl::StatusOr<TrustStoreRef> made = TrustStore::Create(
+        *texts_.ca, texts_.crl ? RevocationText(*texts_.crl) : "", config_.node.cluster,
+        /*generation=*/1, nullptr, "", config_.tls.members);
     if (made.ok()) {
       trust_ = *std::move(made);
       return;
@@ -79,31 +100,43 @@ class CertificateChecker {
       return AddStatus(is_key ? kKey : kCert, pair.status(), Reissue());
     }
     if (trust_ == nullptr) return;
-    // Dates end no start: they are judged below.
-    const absl::StatusOr<CertificateIdentity> identity =
-        trust_->Verify(*(*pair)->certificate(), (*pair)->chain(), CertificateRole::kNode, kAnyTime);
-    if (!identity.ok()) {
-      const std::string code = ErrorCode(identity.status());
-      return Add(FindingLevel::kError, kCert, code,
-                 absl::StrCat(identity.status().message(),
-                              code == codes::kCertUntrusted ? "; " + HeldText(**pair) : ""),
-                 Reissue());
-    }
-    if (identity->name != config_.node.name) {
-      Add(FindingLevel::kError, kCert, codes::kCertWrongName,
-          absl::StrCat(config_.tls.cert, " was issued for node \"", identity->name,
-                       "\", but node.name is \"", config_.node.name, "\""),
-          Reissue());
-    }
+    if (!CheckCertificate(*pair)) return;
     for (const ValidityFinding& found :
          JudgeValidity(ValidityItemsOf(**pair, *trust_), config_.node.name, now_,
-                       IsReplica(config_) ? kReplicaCaGuide : "")) {
+                       PolicyOf(config_).ca_guide)) {
       const std::string_view key = found.kind == ValidityKind::kNode        ? kCert
                                    : found.kind == ValidityKind::kAuthority ? kCa
                                                                             : kCrl;
       Add(found.level == ValidityLevel::kNote ? FindingLevel::kNote : FindingLevel::kWarning, key,
           found.code, found.text, found.fix);
     }
+  }
+
+  // Reports all defects except the dates. Returns whether members would accept the certificate.
+  bool CheckCertificate(const CredentialsRef& pair) {
+    const Certificate& certificate = *pair->certificate();
+    std::vector<absl::Status> defects = FindDefects(*pair, *trust_);
+    if (defects.empty()) {
+      const absl::Status made = NodeCredentials(pair, *trust_, config_.node.name).status();
+      if (!made.ok()) defects.push_back(made);
+    }
+    for (const absl::Status& defect : defects) {
+      const std::string code = ErrorCode(defect);
+      Add(FindingLevel::kError, kCert, code,
+          absl::StrCat(defect.message(),
+                       code == codes::kCertUntrusted ? "; " + HeldText(*pair) : ""),
+          code == codes::kCertNoIdentity ? IdentityFix(certificate) : Reissue());
+    }
+    const auto identity = MemberIdentityOf(certificate, *trust_, config_.node.name);
+    if (identity.ok() && identity->name != config_.node.name) {
+      Add(FindingLevel::kError, kCert, codes::kCertWrongName,
+          absl::StrCat(config_.tls.cert, " was issued for node \"", identity->name,
+                       "\", but node.name is \"", config_.node.name, "\""),
+          HasOutsideCa() ? absl::StrCat("Set node.name = \"", identity->name,
+                                        "\", or get a certificate for this node.")
+                         : Reissue());
+    }
+    return defects.empty();
   }
 
   // Whom the file of authorities has instead.

@@ -25,6 +25,7 @@
 #include "cmd/config/check_places.h"
 #include "cmd/config/service_user.h"
 #include "cmd/config/services/service_findings.h"
+#include "cmd/http/web_tls.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -106,6 +107,7 @@ class Checker {
  private:
   void CheckFiles() {
     CheckTls();
+    CheckHttpTls();
     ReadState();
     AddAll(CheckPlaces(config_, options_.open_store ? ServiceOwner(config_) : std::nullopt));
     CheckHandlers();
@@ -214,7 +216,7 @@ class Checker {
 
   void CheckTls() {
     TlsTexts texts{ReadFile("sync.tls.ca", config_.tls.ca, false)};
-    if (!IsReplica(config_) || options_.is_start) {
+    if (!PolicyOf(config_).signs_own_certificate || options_.is_start) {
       texts.cert = ReadFile("sync.tls.cert", config_.tls.cert, false);
       texts.key = ReadFile("sync.tls.key", config_.tls.key, true);
     } else if (texts.ca) {
@@ -234,6 +236,14 @@ class Checker {
       Add(found.level, found.where, found.code, found.message, found.fix);
     }
     if (texts.key) WipeText(&*texts.key);
+  }
+
+  void CheckHttpTls() {
+    const Config::Http& http = config_.http;
+    if (http.bind.empty() || http.tls_cert.empty() || http.tls_key.empty()) return;
+    const absl::Status status =
+        MakeWebTls("file:" + http.tls_cert, "file:" + http.tls_key).status();
+    if (!status.ok()) AddStatus("http.tls.cert", status);
   }
 
   // What the node remembers of its former lives.

@@ -24,6 +24,7 @@
 #include "cmd/config/services/ip_network.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/config/settings.h"
+#include "crypto/pki/member_pattern.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/member.h"
@@ -187,6 +188,7 @@ class Loader {
     CheckTimers();
     CheckStore();
     CheckKek();
+    CheckMembers();
     CheckSocket();
     CheckHttp();
     CheckConsul();
@@ -496,6 +498,17 @@ class Loader {
     }
   }
 
+  void CheckMembers() {
+    const absl::StatusOr<MemberPattern> pattern = MemberPattern::Parse(config().tls.members);
+    if (!pattern.ok()) {
+      Error("sync.tls.members", codes::kConfigOutOfRange, std::string(pattern.status().message()));
+    } else if (pattern->is_shared() && !IsReplica(config())) {
+      Error("sync.tls.members", codes::kConfigContradiction,
+            "without {name}, any member can take any name, so every node must be a replica",
+            "Put {name} into the pattern, or set node.replica = true.");
+    }
+  }
+
   void CheckSocket() {
     const absl::Status status = CheckSocketPath(config().admin.socket);
     if (!status.ok()) {
@@ -519,6 +532,10 @@ class Loader {
     if (!bind.ok() && !http.bind.empty()) {
       Error("http.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
             "bind = \"7951\"");
+    }
+    if (http.tls_cert.empty() != http.tls_key.empty()) {
+      Error(http.tls_key.empty() ? "http.tls.cert" : "http.tls.key", codes::kConfigContradiction,
+            "HTTPS needs both http.tls.cert and http.tls.key");
     }
     for (const std::string& name : http.hosts) {
       const absl::Status status = CheckHttpHost(name);

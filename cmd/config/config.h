@@ -49,9 +49,10 @@ struct Config : AgentConfig {
     std::vector<std::string> app_triggers;  // in the syntax of a handler's `on`
   };
   struct Http {
-    std::string bind;                // "127.0.0.1:7951"; empty: off
-    std::vector<std::string> hosts;  // names beside this machine's own; see http_bind.h
-    bool service_discovery = false;  // serve /sd for Prometheus
+    std::string bind;                   // "127.0.0.1:7951"; empty: off
+    std::vector<std::string> hosts;     // names beside this machine's own; see http_bind.h
+    bool service_discovery = false;     // serve /sd for Prometheus
+    std::string tls_cert{}, tls_key{};  // paths; empty: plain HTTP
   };
   struct Dns {
     std::string bind;    // "127.0.0.1:7953"; empty: off

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/agent/settings.h"
 #include "gossip/base/error_codes.h"
 #include "store/files/state_files.h"
 
@@ -14,7 +15,7 @@ namespace sotto {
 namespace {
 
 constexpr std::string_view kCaKeySetting = "sync.tls.ca_key";
-constexpr char kReplicaOrigin[] = "default with sync.tls.ca_key";
+constexpr std::string_view kReplicaSetting = "node.replica";
 
 using GivenSettings = std::map<const KeySpec*, Setting>;
 
@@ -26,10 +27,13 @@ const Setting* FindGiven(const GivenSettings& given, std::string_view key) {
 }
 
 std::vector<Setting> ReplicaDefaults(const Config& config, const GivenSettings& given) {
+  const bool has_ca_key = PolicyOf(config).signs_own_certificate;
+  const std::string origin =
+      "default with " + std::string(has_ca_key ? kCaKeySetting : kReplicaSetting);
   std::vector<Setting> defaults;
   const auto add = [&](std::string_view key, Value value) {
     if (FindGiven(given, key) != nullptr) return;
-    defaults.push_back({FindKey(key), std::move(value), kReplicaOrigin, ""});
+    defaults.push_back({FindKey(key), std::move(value), origin, ""});
   };
   const auto given_or = [&](std::string_view key, Duration fallback) {
     const Setting* setting = FindGiven(given, key);
@@ -47,6 +51,9 @@ std::vector<Setting> ReplicaDefaults(const Config& config, const GivenSettings& 
   add("gossip.bind", std::vector<std::string>{"auto"});
   const std::filesystem::path directory = config.node.state_dir;
   add("admin.socket", (directory / "admin.sock").string());
+  if (PolicyOf(config).shares_identity) add("locks.granted_by", std::string("database"));
+  if (!has_ca_key) return defaults;
+  add(kReplicaSetting, true);
   add("sync.tls.cert", (directory / InfoOf(StateFile::kPki).name / "node.crt").string());
   add("sync.tls.key", (directory / InfoOf(StateFile::kPki).name / "node.key").string());
   return defaults;
@@ -62,35 +69,52 @@ std::vector<ConfigFinding> ReplicaErrors(const Config& config, const GivenSettin
                      is_given ? setting->origin : "configuration", problem, std::move(fix)));
   };
   for (const char* key : {"sync.tls.cert", "sync.tls.key"}) {
-    if (FindGiven(given, key) == nullptr) continue;
+    if (!PolicyOf(config).signs_own_certificate || FindGiven(given, key) == nullptr) continue;
     add(key, "a node with sync.tls.ca_key creates its own certificate and key",
         "Remove one of the two settings.");
   }
+  if (!config.node.replica && FindGiven(given, kReplicaSetting) != nullptr) {
+    add(kReplicaSetting, "a node with sync.tls.ca_key is always a replica", "Remove this setting.");
+  }
+  const Setting* granted_by = FindGiven(given, "locks.granted_by");
+  if (PolicyOf(config).shares_identity && granted_by != nullptr &&
+      granted_by->value != Value(std::string("database"))) {
+    add("locks.granted_by",
+        "members that share one identity cannot vote, because each can take a voter's name",
+        "Remove this setting, so that the database grants the locks.");
+  }
   if (FindGiven(given, "node.state_dir") == nullptr) {
     add("node.state_dir",
-        "a node with sync.tls.ca_key needs its own directory, because the default is that of the "
-        "host's sottod",
+        "a replica needs its own directory, because the default is that of the host's sottod",
         "Name a scratch directory, such as SOTTO_NODE__STATE_DIR=/tmp/sotto.");
   }
   if (config.store.url.starts_with("sqlite:")) {
-    add("store.url", "nodes with sync.tls.ca_key need one database server instead of SQLite files",
+    add("store.url", "replicas need one database server instead of SQLite files",
         "Set store.url to a PostgreSQL or MySQL database.");
   } else if (!config.discovery.enabled) {
-    add("discovery.enabled", "nodes with sync.tls.ca_key find each other through the database",
+    add("discovery.enabled", "replicas find each other through the database",
         "Remove this setting.");
   }
   return errors;
 }
 
+// The text that the variables or overrides give to `key`.
+std::string TextOutsideFiles(const ConfigSources& sources, std::string_view key) {
+  const auto variable = sources.env.find(EnvironmentName(key));
+  std::string text = variable == sources.env.end() ? "" : variable->second;
+  for (const auto& [overridden, value] : sources.overrides) {
+    if (overridden == key) text = value;
+  }
+  return text;
+}
+
 }  // namespace
 
 bool IsReplicaWithoutFile(const ConfigSources& sources) {
-  const auto variable = sources.env.find(EnvironmentName(kCaKeySetting));
-  bool has_ca_key = variable != sources.env.end() && !variable->second.empty();
-  for (const auto& [key, text] : sources.overrides) {
-    if (key == kCaKeySetting) has_ca_key = !text.empty();
-  }
-  return has_ca_key && sources.path.empty();
+  const absl::StatusOr<Value> replica =
+      ParseValue(*FindKey(kReplicaSetting), TextOutsideFiles(sources, kReplicaSetting));
+  const bool has_ca_key = !TextOutsideFiles(sources, kCaKeySetting).empty();
+  return sources.path.empty() && (has_ca_key || (replica.ok() && *replica == Value(true)));
 }
 
 Settings ReplicaSettings(const Config& config, const GivenSettings& given) {

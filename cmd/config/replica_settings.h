@@ -1,4 +1,4 @@
-// The defaults and rules that apply when sync.tls.ca_key makes a node a replica.
+// The defaults and rules that apply when node.replica or sync.tls.ca_key makes a node a replica.
 //
 // Threads: pure functions.
 #ifndef SOTTO_CMD_CONFIG_REPLICA_SETTINGS_H_
@@ -11,7 +11,7 @@
 
 namespace sotto {
 
-// Whether the variables or overrides set sync.tls.ca_key, and no file is named. The default file
+// Whether the variables or overrides set one of the two, and no file is named. The default file
 // is then not read, because it belongs to the host's own sottod.
 bool IsReplicaWithoutFile(const ConfigSources& sources);
 

@@ -176,6 +176,10 @@ constexpr KeySpec kSchema[] = {
         "node.state_dir", kPath, "",
         "directory for this node's persistent state; default: /var/lib/sotto for root, otherwise "
         "$XDG_STATE_HOME/sotto"),
+    Key<&Config::node, &Node::replica>(
+        "node.replica", kBool, "false",
+        "this node is one of several identical replicas that each deploy replaces; changes other "
+        "defaults (docs/replicas.md)"),
 
     Key<&Config::gossip, &Gossip::bind>(
         "gossip.bind", kTextList, "",
@@ -367,7 +371,11 @@ constexpr KeySpec kSchema[] = {
         "sync.tls.ca_key", kPath, "",
         "file or env:NAME with the CA's private key, for identical replicas that sign their own "
         "certificates; "
-        "replaces cert and key, and changes other defaults (docs/replicas.md); default: none"),
+        "replaces cert and key, and implies node.replica; default: none"),
+    Reloadable(Key<&Config::tls, &Tls::members>(
+        "sync.tls.members", kText, "",
+        "which certificates without a sotto URI are members, such as dns:{name}.shop.corp.example "
+        "(docs/company-certificates.md); default: none")),
 
     Key<&Config::admin, &Admin::socket>(
         "admin.socket", kPath, "",
@@ -396,7 +404,7 @@ constexpr KeySpec kSchema[] = {
 
     Key<&Config::http, &Http::bind>(
         "http.bind", kText, "",
-        "address of the unencrypted, unauthenticated HTTP listener for /metrics, /livez and "
+        "address of the unauthenticated HTTP listener for /metrics, /livez and "
         "/readyz: IP:PORT, or a port alone for loopback; [::] serves IPv6 and IPv4; default: "
         "disabled"),
     Key<&Config::http, &Http::hosts>(
@@ -406,6 +414,12 @@ constexpr KeySpec kSchema[] = {
     Key<&Config::http, &Http::service_discovery>(
         "http.service_discovery", kBool, "false",
         "list the services at /sd for Prometheus; anyone who can reach http.bind can read them"),
+    Key<&Config::http, &Http::tls_cert>(
+        "http.tls.cert", kPath, "",
+        "file with a certificate chain (PEM) that puts http.bind behind TLS; default: none"),
+    Key<&Config::http, &Http::tls_key>(
+        "http.tls.key", kPath, "",
+        "file with the private key (PEM) for http.tls.cert; must have mode 0600"),
 
     Key<&Config::dns, &Dns::bind>(
         "dns.bind", kText, "",

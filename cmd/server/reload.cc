@@ -6,9 +6,11 @@
 #include <string_view>
 #include <utility>
 
+#include "cmd/agent/settings.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/services/service_findings.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -19,6 +21,7 @@ constexpr std::string_view kLevel = "log.level";
 constexpr std::string_view kTags = "node.tags";
 constexpr std::string_view kHandlers = "handler";
 constexpr std::string_view kServices = "service";
+constexpr std::string_view kMembers = "sync.tls.members";
 constexpr std::string_view kKek = "encryption.kek";
 constexpr std::string_view kKekActive = "encryption.kek_active";
 constexpr std::string_view kAcceptPlain = "encryption.accept_plain_update";
@@ -40,7 +43,7 @@ std::set<std::string> ChangedKeys(const ConfigResult& before, const ConfigResult
 
 bool IsApplied(std::string_view key) {
   return key == kLevel || key == kTags || key == kHandlers || key == kKek || key == kKekActive ||
-         key == kAcceptPlain || key == kServices ||
+         key == kAcceptPlain || key == kServices || key == kMembers ||
          std::any_of(std::begin(kTlsParts), std::end(kTlsParts),
                      [&](const TlsPart& part) { return part.key == key; });
 }
@@ -112,6 +115,10 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kReloadFailed,
                       std::string(next.status().message()));
   }
+  if (PolicyOf(next.config).shares_identity != PolicyOf(started_.config).shares_identity) {
+    return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kReloadFailed,
+                        "sync.tls.members: a change to or from a shared identity needs a restart");
+  }
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(next.config));
   absl::StatusOr<KekRingRef> keks = target_->ReadKeks(next.config);
   if (!keks.ok()) return WithContext(keks.status(), kKek);
@@ -135,7 +142,7 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
   const bool handlers = note(kHandlers, changed.contains(std::string(kHandlers)));
   const bool services = changed.contains(std::string(kServices));
   if (services || !next.config.services.empty()) note(kServices, services);
-  bool tls = false;
+  bool tls = changed.contains(std::string(kMembers)) && note(kMembers, true);
   for (const TlsPart& part : kTlsParts) {
     // A renewed certificate lies under the old name: the bytes count, not the path.
     const bool differs = files.*part.text != files_.*part.text;

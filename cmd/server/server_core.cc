@@ -192,7 +192,10 @@ void ServerCore::StartApi() {
   hooks.on_left = [this] {
     if (options_.on_left) boost::asio::post(io_, options_.on_left);
   };
-  hooks.before_reload = [this] { sockets_.RestoreGroups(*log_); };
+  hooks.before_reload = [this] {
+    sockets_.RestoreGroups(*log_);
+    sockets_.RefreshTls(*log_, /*is_requested=*/true);
+  };
   hooks.is_embedded = host_.process == nullptr;
   hooks.on_reload = std::bind_front(&ProcessHooks::OnReload, &process_);
   hooks.add_notes = [this](std::vector<HealthNote>* notes) {
@@ -295,6 +298,7 @@ void ServerCore::WaitForTick() {
 void ServerCore::Tick() {
   log_->Tick();
   sockets_.RestoreGroups(*log_);
+  sockets_.RefreshTls(*log_, /*is_requested=*/false);
   output_.Flush();
   services_->Tick();
   const DaemonSnapshot snapshot = backend_->Snapshot();

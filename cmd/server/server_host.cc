@@ -32,7 +32,8 @@ absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
   if (options.config_file.empty() || error) {
     return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
                         "config_file: set it to the file that `sotto init` or `sotto join` wrote. "
-                        "Identical replicas set SOTTO_SYNC__TLS__CA_KEY instead: docs/replicas.md");
+                        "Identical replicas set SOTTO_SYNC__TLS__CA_KEY or SOTTO_NODE__REPLICA "
+                        "instead: docs/replicas.md");
   }
   sources.path = path.string();
   return sources;

@@ -49,6 +49,10 @@ absl::Status ServerSockets::Open() {
 absl::Status ServerSockets::OpenMonitor() {
   if (config_.http.bind.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const Endpoint endpoint, ParseHttpBind(config_.http.bind));
+  if (!config_.http.tls_cert.empty()) {
+    monitor_tls_ = std::make_unique<MonitorTls>(config_.http.tls_cert, config_.http.tls_key);
+    SOTTO_RETURN_IF_ERROR(WithContext(monitor_tls_->Load(), "http.tls"));
+  }
   const absl::StatusOr<int> listener = OpenDualStackListener(endpoint);
   if (!listener.ok()) return WithContext(listener.status(), "http.bind");
   monitor_listener_ = *listener;
@@ -102,6 +106,7 @@ std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBacke
   options.app_socket = std::move(app_);
   options.monitor_listener = std::exchange(monitor_listener_, -1);
   options.monitor_hosts = monitor_hosts_;
+  if (monitor_tls_) options.monitor_tls = [this] { return monitor_tls_->context(); };
   options.service_discovery = config_.http.service_discovery;
   return std::make_unique<AdminServer>(std::move(options), std::move(admin_), backend, events);
 }
@@ -115,6 +120,10 @@ void ServerSockets::AddNotes(std::vector<HealthNote>* notes) {
     if (access(path.c_str(), F_OK) == 0 || errno != ENOENT) continue;
     notes->push_back(findings::kSocketDeleted.WithCode(code).Note(path));
   }
+}
+
+void ServerSockets::RefreshTls(DaemonLog& log, bool is_requested) {
+  if (monitor_tls_) monitor_tls_->Refresh(log, is_requested);
 }
 
 void ServerSockets::RestoreGroups(DaemonLog& log) const {

@@ -16,6 +16,7 @@
 #include "cmd/config/config.h"
 #include "cmd/server/admin/admin_server.h"
 #include "cmd/server/log/log.h"
+#include "cmd/server/monitor_tls.h"
 
 namespace sotto {
 
@@ -40,6 +41,8 @@ class ServerSockets {
   void AddNotes(std::vector<HealthNote>* notes);
   // As RestoreGroup, for all sockets.
   void RestoreGroups(DaemonLog& log) const;
+  // As MonitorTls::Refresh.
+  void RefreshTls(DaemonLog& log, bool is_requested);
 
  private:
   absl::Status OpenMonitor();
@@ -53,6 +56,7 @@ class ServerSockets {
   int monitor_listener_ = -1;
 
   std::vector<std::string> monitor_hosts_;
+  std::unique_ptr<MonitorTls> monitor_tls_;  // null: plain HTTP
   std::vector<SocketGroup> groups_;
   std::vector<std::pair<std::string, const char*>> extra_sockets_;  // path and health code
   std::vector<HealthNote> start_notes_;

@@ -80,6 +80,15 @@ class Chart(unittest.TestCase):
             found = variables(render(image={"tag": tag})["StatefulSet"])
             self.assertEqual(found["SOTTO_HTTP__BIND"], bind)
 
+    def test_probes_use_https_with_a_certificate(self) -> None:
+        for settings, scheme in (({}, None), ({"http": {"tls": {"cert": "/tls.crt"}}}, "HTTPS")):
+            objects = render(settings=settings)
+            for kind in "StatefulSet", "Deployment":
+                container = objects[kind]["spec"]["template"]["spec"]["containers"][0]
+                for probe in "startupProbe", "livenessProbe", "readinessProbe":
+                    request = container[probe]["httpGet"]
+                    self.assertEqual((request["port"], request.get("scheme")), ("metrics", scheme))
+
     def test_settings_that_no_variable_can_express_are_refused(self) -> None:
         for settings in ({"node.tags": {"a": "b,c=d"}}, {"service": [{"name": "web"}]},
                          {"handler": {"run": "x"}}):

@@ -21,7 +21,7 @@ CLOCKS_NOT = ("tests/gossip/protocol",)
 SLEEPS = ("tools/bench/", "cmd/", "store/", "tests/cmd/agent/certs/issuer_rounds", "tests/e2e/",
           "tests/examples/", "tests/support/wait.h")
 # OpenSSL's headers, beside crypto/*.cc and *_internal.h: what speaks TLS, hashes, or measures.
-OPENSSL = ("cmd/openssl_config.cc", "cmd/web/web_tls.cc", "gossip/network/stream_channel.cc",
+OPENSSL = ("cmd/openssl_config.cc", "cmd/http/web_tls.cc", "gossip/network/stream_channel.cc",
            "cmd/server/services/check_tls.cc",
            "tests/", "tools/bench/allocations.cc", "tools/bench/openssl_gcm.cc",
            "gossip/network/pipelined_channel.cc", "tools/bench/bus_load/sockets.cc",

@@ -276,7 +276,7 @@ CaStatus CaKeeper::Status() {
 }
 
 absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
-  if (context_.is_replica) return ReplicaIsNoIssuer();
+  if (!context_.keeps_state) return ReplicaIsNoIssuer();
   const MutexLock work(work_mutex_);
   const TrustStoreRef trust = env_.Trust();
   if (!is_compromised) SOTTO_RETURN_IF_ERROR(rotator_.CheckBegin(Hosts()));

@@ -12,6 +12,7 @@
 #include "cmd/agent/certs/staged_ca.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -52,6 +53,12 @@ std::string AnswerOf(const absl::StatusOr<std::string>& result) {
 
 absl::Status CheckMayBecomeIssuer(const ClusterRecord& record, const std::string& name,
                                   const Certificate& certificate) {
+  if (IsOfVouchedMember(certificate)) {
+    return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
+                        name +
+                            " cannot become an issuer, because it has a company certificate. "
+                            "Choose a host with a certificate from sotto");
+  }
   if (!IsLimitedHost(record, certificate)) return absl::OkStatus();
   return AdvisedError(absl::StatusCode::kPermissionDenied, codes::kNotPermitted,
                       absl::StrCat(name, " cannot become an issuer, because its group \"",
@@ -201,7 +208,7 @@ absl::StatusOr<std::string> CaKeyExchange::Confirmation(const std::string& ca) {
 }
 
 absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
-  if (context_.is_replica) return ReplicaIsNoIssuer();
+  if (!context_.keeps_state) return ReplicaIsNoIssuer();
   if (is_removing_) return Pending("it is deleting its CA key");
   if (!ca.empty() && HeldCa() == ca) return Confirmation(ca);
   SOTTO_RETURN_IF_ERROR(

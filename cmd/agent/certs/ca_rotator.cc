@@ -13,6 +13,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
@@ -86,6 +87,11 @@ absl::Status CaRotator::CheckBegin(const CaHosts& hosts) const {
   std::vector<std::string> earlier;
   for (const auto& [name, host] : hosts) {
     if (host.is_earlier_release) earlier.push_back(name);
+    if (host.is_live && host.certificate && IsVouched(*host.certificate)) {
+      return RotationRefused(name +
+                             " has a company certificate, which no issuer can renew. Change the CA "
+                             "manually: docs/certificates.md");
+    }
   }
   if (earlier.empty()) return absl::OkStatus();
   return RotationRefused(absl::StrCat(

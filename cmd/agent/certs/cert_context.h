@@ -27,7 +27,7 @@ struct CertContext {
   AgentEnv* env = nullptr;
   std::function<void(Reconciler*)> wake;  // Scheduler::Wake
   std::function<bool()> is_evicted;
-  bool is_replica = false;
+  bool keeps_state = true;  // as in NodePolicy
 };
 
 }  // namespace sotto

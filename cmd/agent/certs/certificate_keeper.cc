@@ -11,6 +11,7 @@
 #include "cmd/agent/certs/renewed_pair.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -69,8 +70,10 @@ void CertificateKeeper::SetConfigured(std::string fingerprint) {
   configured_ = std::move(fingerprint);
 }
 
-void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::string& key_pem) {
+void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::string& key_pem,
+                                 const std::optional<std::string>& configured) {
   const MutexLock lock(mutex_);
+  if (configured) configured_ = *configured;
   if (certificate_pem == in_use_.certificate_pem) return;
   Replace(&in_use_, {certificate_pem, key_pem});
   Replace(&unwritten_, {});
@@ -147,6 +150,7 @@ void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
 
 std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
   if (!succeeds && !NeedsRenewal(used, unix_s_())) return {};
+  if (IsOfVouchedMember(used)) return {};
   const MutexLock lock(mutex_);
   if (!succeeds && std::abs(unix_s_() - refused_unix_s_) < kPauseAfterRefusalS) return {};
   if (!request_.empty()) return request_;

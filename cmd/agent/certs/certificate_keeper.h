@@ -28,10 +28,12 @@ class CertificateKeeper final : public CertificateCourier {
                     std::function<int64_t()> unix_s = UnixSeconds);
   ~CertificateKeeper() override;
 
-  // Pass the result of UseRenewedPair, at the start and after each reload.
+  // Pass the result of UseRenewedPair.
   void SetConfigured(std::string fingerprint);
-  // The pair that the node uses now; call it after SetConfigured. The next four need it.
-  void SetInUse(const std::string& certificate_pem, const std::string& key_pem);
+  // The pair that the node uses now. The next four need it. A reload must pass `configured` here.
+  // If Repair ran between two calls, it would take the new pair for a renewal and store it.
+  void SetInUse(const std::string& certificate_pem, const std::string& key_pem,
+                const std::optional<std::string>& configured = std::nullopt);
   CredentialsRef InUse() const;
   bool UsesRenewed() const;
   // Rewrites a damaged, missing or unwritten renewed.pem, and makes the node use the pair that a

@@ -2,6 +2,7 @@
 
 #include <span>
 
+#include "crypto/pki/vouching.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -22,10 +23,12 @@ absl::StatusOr<std::vector<CertificateRef>> LeafAndChainOf(const TlsFiles& files
 
 }  // namespace
 
-CertificateSummary Summarize(std::string_view use, const Certificate& certificate) {
+CertificateSummary Summarize(std::string_view use, const Certificate& presented) {
+  const CertificateRef company = CompanyCertificateOf(presented);
+  const Certificate& certificate = company ? *company : presented;
   CertificateSummary out;
   out.use = std::string(use);
-  const auto identity = certificate.Identity();
+  const auto identity = presented.Identity();
   // The name that counts is the one in the URI; an authority has none.
   out.subject = identity.ok() ? ToUri(*identity) : certificate.SubjectText();
   out.issuer = certificate.IssuerText();
@@ -35,6 +38,8 @@ CertificateSummary Summarize(std::string_view use, const Certificate& certificat
   out.not_after_unix_s = certificate.not_after_unix_s();
   out.sha256 = certificate.sha256();
   out.issued_unix_s = IssuedAt(certificate);
+  out.is_outside = IsOutside(certificate);
+  out.vouches = use == "node" && NeedsVouching(certificate);
   return out;
 }
 
@@ -48,7 +53,8 @@ ValidityItem ToValidityItem(const CertificateSummary& summary) {
           summary.not_before_unix_s,
           summary.not_after_unix_s,
           summary.counts,
-          summary.issued_unix_s};
+          summary.issued_unix_s,
+          summary.is_outside};
 }
 
 absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsFiles& files,

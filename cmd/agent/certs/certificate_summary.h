@@ -25,8 +25,11 @@ struct CertificateSummary {
   Hash256 sha256;
   bool counts = true;  // false for a list of an authority that is not known here
   int64_t issued_unix_s = 0;
+  bool is_outside = false;  // see IsOutside
+  bool vouches = false;     // it is a node's company certificate (crypto/pki/vouching.h)
 };
 
+// For a vouched certificate, it describes the company certificate inside.
 CertificateSummary Summarize(std::string_view use, const Certificate& certificate);
 ValidityItem ToValidityItem(const CertificateSummary& summary);
 

@@ -17,6 +17,7 @@
 #include "cmd/agent/certs/renewal_rules.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/limited_groups.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -206,6 +207,11 @@ absl::StatusOr<CertificateRef> Issuer::Sign(const CertificateIdentity& member,
 absl::StatusOr<CertificateRef> Issuer::Renew(const CertificateIdentity& member,
                                              const Certificate& present, std::string_view request,
                                              int64_t now_unix_s) const {
+  // The company CA decides how long such a member stays.
+  if (IsOfVouchedMember(present)) {
+    return CodedError(absl::StatusCode::kPermissionDenied, codes::kRenewalRefused,
+                      member.name + " has a company certificate, which only its own CA can renew");
+  }
   GroupMark mark = GroupMarkOf(present);
   if (!mark.group.empty() && !mark.is_limited) {
     SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> authorities,

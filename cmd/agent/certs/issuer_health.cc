@@ -9,6 +9,7 @@
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
+#include "crypto/pki/vouching.h"
 
 namespace sotto {
 namespace {
@@ -73,6 +74,7 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
 // A certificate that expires with its CA cannot be renewed; the CA's own warning covers that.
 bool IsOverdue(const Certificate& certificate, const IssuerFacts& facts) {
   if (facts.now_unix_s < RenewalDueAt(certificate) + kIssuerPatienceS) return false;
+  if (IsOfVouchedMember(certificate)) return false;
   const CertificateRef signer = SignerOf(certificate, facts.trust->authorities());
   return signer == nullptr || certificate.not_after_unix_s() < signer->not_after_unix_s();
 }

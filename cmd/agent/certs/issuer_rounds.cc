@@ -12,6 +12,7 @@
 #include "crypto/pki/eviction.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"
@@ -122,7 +123,7 @@ std::vector<IssuerRounds::Renewal> IssuerRounds::Plan(const Certificate& ca,
   std::vector<Renewal> due;
   for (const MemberInfo& member : view->members) {
     const CertificateRef& used = certificates[member.name];
-    if (!IsLiving(member.state) || used == nullptr) continue;
+    if (!IsLiving(member.state) || used == nullptr || IsVouched(*used)) continue;
     const auto answer = requests.find(member.name);
     const bool is_silent = answer == requests.end();
     const bool asks = !is_silent && !answer->second.empty();

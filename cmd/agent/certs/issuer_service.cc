@@ -15,6 +15,7 @@
 #include "cmd/agent/findings/host.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
@@ -215,7 +216,7 @@ absl::Status IssuerService::RenewOwn(const Issuer& issuer) {
   const CertificateRef present = keeper_.InUse()->certificate();
   const int64_t now = env_.UnixS();
   if (IsValidAt(*present, now) || !ShouldRenew(authority, *present, now) ||
-      issuer.IsRevoked(*present, context_.cluster)) {
+      IsOfVouchedMember(*present) || issuer.IsRevoked(*present, context_.cluster)) {
     return absl::OkStatus();
   }
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,

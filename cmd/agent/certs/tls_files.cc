@@ -21,6 +21,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
@@ -65,6 +66,14 @@ absl::StatusOr<std::string> ReadPublicFile(std::string_view key, const std::stri
   return key == "sync.tls.crl" ? ReadRevocationFile(path) : ReadPemSource(path);
 }
 
+std::string StampTlsFiles(const AgentConfig::Tls& tls) {
+  std::string stamp;
+  for (const std::string* source : {&tls.ca, &tls.cert, &tls.key, &tls.crl}) {
+    stamp += (IsVariableSource(*source) ? "" : FileStamp(*source)) + ";";
+  }
+  return stamp;
+}
+
 absl::StatusOr<TlsFiles> ReadTlsFiles(const AgentConfig& config, std::optional<uid_t> also_owner) {
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadConfiguredTlsFiles(config, also_owner));
   PemPair pair{std::move(files.cert_pem), std::move(files.key_pem)};
@@ -82,6 +91,8 @@ absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
     return WithContext(WithDetail(error, ErrorDetail::kTlsSetting, setting), setting);
   };
   TlsFiles files;
+  files.members = config.tls.members;
+  files.stamp = StampTlsFiles(config.tls);
   struct Source {
     std::string_view key;
     const std::string& path;
@@ -114,6 +125,7 @@ bool HoldsPrivateKey(const std::string& text) {
 TlsMaterial ToMaterial(const TlsFiles& files) {
   TlsMaterial material{files.ca_pem, files.cert_pem, files.key_pem, files.crl_pem};
   material.evicted = files.evicted;
+  material.members = files.members;
   return material;
 }
 
@@ -123,7 +135,8 @@ absl::Status PrepareIdentity(const AgentConfig& config) {
     // One variable may hold both a certificate and its key.
     if (key != config.tls.ca && key != config.tls.cert) EraseVariableSource(key);
   }
-  if (IsReplica(config)) return StoreReplicaCertificate(config, UnixMillis() / 1000);
+  if (PolicyOf(config).signs_own_certificate)
+    return StoreReplicaCertificate(config, UnixMillis() / 1000);
   const std::string& state_dir = config.node.state_dir;
   if (StateDirectory(state_dir).Has(StateFile::kRejoinUnfinished)) {
     return CodedError(absl::StatusCode::kFailedPrecondition, codes::kRejoinUnfinished,

@@ -22,7 +22,11 @@ struct TlsFiles {
   std::string ca_pem, cert_pem, key_pem, crl_pem;
   std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
   std::string evicted;     // the cluster record, with evictions, CAs and issuers: evicted_file.h
+  std::string members{};   // sync.tls.members
+  std::string stamp{};     // StampTlsFiles, from before the files were read
 };
+// A text that changes whenever the file of ca, cert, key or crl does, or a link to it.
+std::string StampTlsFiles(const AgentConfig::Tls& tls);
 // The first error, with the setting's name in it. `also_owner` as in FileRules.
 absl::StatusOr<TlsFiles> ReadConfiguredTlsFiles(const AgentConfig& config,
                                                 std::optional<uid_t> also_owner = std::nullopt);

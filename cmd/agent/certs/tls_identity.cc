@@ -1,5 +1,6 @@
 #include "cmd/agent/certs/tls_identity.h"
 
+#include <tuple>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -16,8 +17,7 @@ TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
                                                   std::move(unix_s))),
       config_(std::move(config)),
       files_(std::move(files)) {
-  keeper_->SetConfigured(files_.configured);
-  keeper_->SetInUse(files_.cert_pem, files_.key_pem);
+  keeper_->SetInUse(files_.cert_pem, files_.key_pem, files_.configured);
 }
 
 TlsIdentity::~TlsIdentity() { WipeText(&files_.key_pem); }
@@ -36,6 +36,26 @@ absl::Status TlsIdentity::Reload() {
   SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
   const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
   return Apply(files);
+}
+
+std::string TlsIdentity::ChangedStamp() {
+  const MutexLock change(change_mutex_);
+  const std::string stamp = StampTlsFiles(config_.tls);
+  return stamp == files_.stamp ? "" : stamp;
+}
+
+absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
+  const MutexLock change(change_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
+  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  if (files.stamp != stamp || StampTlsFiles(config_.tls) != stamp) return false;
+  const auto content = [](const TlsFiles& of) {
+    return std::tie(of.ca_pem, of.cert_pem, of.key_pem, of.crl_pem, of.configured);
+  };
+  const bool differs = content(files) != content(files_);
+  if (differs) SOTTO_RETURN_IF_ERROR(Apply(files));
+  files_.stamp = stamp;
+  return differs;
 }
 
 void TlsIdentity::Reconfigure(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {
@@ -63,9 +83,7 @@ absl::Status TlsIdentity::Apply(const TlsFiles& files) {
   WipeText(&current.key_pem);
   SOTTO_RETURN_IF_ERROR(certificates.status());
   SOTTO_RETURN_IF_ERROR(env_->ReloadTls(ToMaterial(files)));
-  // In this order, a concurrent repair cannot store the former pair in place of the new one.
-  keeper_->SetInUse(files.cert_pem, files.key_pem);
-  keeper_->SetConfigured(files.configured);
+  keeper_->SetInUse(files.cert_pem, files.key_pem, files.configured);
   WipeText(&files_.key_pem);
   files_ = files;
   const MutexLock lock(mutex_);

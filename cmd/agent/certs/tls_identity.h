@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -37,6 +38,10 @@ class TlsIdentity {
 
   // Reads the files again and makes the node use them. Codes of ReadTlsFiles and Node::ReloadTls.
   absl::Status Reload();
+  // The files' stamp, if they have changed since they were last applied. Otherwise it is empty.
+  std::string ChangedStamp();
+  // Like Reload, if the files still have this stamp. Returns whether the node uses other bytes now.
+  absl::StatusOr<bool> ReloadChanged(const std::string& stamp);
   // Never blocks.
   std::vector<CertificateSummary> Summaries() const;
 

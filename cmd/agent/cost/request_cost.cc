@@ -152,7 +152,7 @@ std::vector<HealthNote> CostOf(const AgentParts& parts, const PlannedChange& cha
       list = survey.value_or(lease::Result()).list;
     }
     add(CostOfVoterList(list.Names(), change.voters));
-    if (IsReplica(parts.config)) warnings.push_back(findings::kVotersOnReplica.Note());
+    if (!PolicyOf(parts.config).keeps_state) warnings.push_back(findings::kVotersOnReplica.Note());
   }
   if (!change.group.empty() && !change.allow.empty()) {
     add(CostOfGroupRule(parts, change.group, change.allow));

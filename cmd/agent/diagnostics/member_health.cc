@@ -4,6 +4,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -232,7 +233,7 @@ void AddStore(const AgentStatus& s, Notes& notes) {
 void AddCertificates(const AgentStatus& s, Notes& notes) {
   std::vector<ValidityItem> items;
   for (const CertificateSummary& one : s.certificates) items.push_back(ToValidityItem(one));
-  const char* ca_guide = s.is_replica ? kReplicaCaGuide : "";
+  const char* ca_guide = s.policy.ca_guide;
   for (const ValidityFinding& found : JudgeValidity(items, s.node, s.unix_ms / 1000, ca_guide)) {
     const auto& finding = found.level == ValidityLevel::kBroken ? findings::kValidityEnded
                                                                 : findings::kValidityWarning;
@@ -241,11 +242,38 @@ void AddCertificates(const AgentStatus& s, Notes& notes) {
                           .Note(found.text, found.fix);
     if (found.kind == ValidityKind::kNode) {
       note.members = {s.node};
-    } else if (found.level == ValidityLevel::kBroken && !s.is_replica) {
+    } else if (found.level == ValidityLevel::kBroken && s.policy.keeps_state) {
       note.text += findings::RejoinAdvice(s.node);
     }
     notes.push_back(std::move(note));
   }
+}
+
+bool Vouches(const AgentStatus& s) {
+  return std::ranges::any_of(s.certificates, &CertificateSummary::vouches);
+}
+
+// A member that refuses a vouched certificate shows no problem itself. Its member list differs,
+// so this node keeps dialing it.
+void AddNotAccepted(const AgentStatus& s, Notes& notes) {
+  constexpr int64_t kRedialMs = 2 * 60 * 1000;
+  if (!Vouches(s)) return;
+  std::set<std::string> peers;
+  for (const Refusal& refusal : s.refusals) {
+    if (refusal.is_resolved || s.unix_ms - refusal.unix_ms > kRedialMs) continue;
+    const bool is_of_certificate =
+        refusal.code == codes::kTlsRefused || refusal.code == codes::kTlsRefusedUnknownCa;
+    if (is_of_certificate && !refusal.peer_name.empty()) peers.insert(refusal.peer_name);
+    // If the patterns exclude each other, this node ends the handshake first.
+    if (refusal.code == codes::kCertNoIdentity && IsAlone(*s.view)) peers.insert(refusal.peer);
+  }
+  for (const MemberInfo& member : s.view->members) {
+    if (member.state == MemberState::kLeft || member.state == MemberState::kForgotten)
+      peers.erase(member.name);
+  }
+  if (peers.empty()) return;
+  notes.push_back(
+      findings::kCertNotAccepted.NoteAbout({s.node}, NameList({peers.begin(), peers.end()})));
 }
 
 // A peer that gave up, or a line that broke, has not been refused. A frame in a stream that does
@@ -258,7 +286,7 @@ bool IsRefusalOfPeer(const std::string& code) {
 bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
   // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
   if (HasNote(notes, codes::kCaRejoinPending)) return false;
-  if (s.is_replica || NeedsDatabaseForKey(s)) return false;
+  if (!s.policy.keeps_state || Vouches(s) || NeedsDatabaseForKey(s)) return false;
   if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
   return std::ranges::any_of(s.refusals, [](const Refusal& refusal) {
     return refusal.code == codes::kKeyMismatch || refusal.code == codes::kCertUntrusted ||
@@ -376,6 +404,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddTopicPrefixes(*status.view, notes);
   AddStore(status, notes);
   AddCertificates(status, notes);
+  AddNotAccepted(status, notes);
   AddRefusals(status, notes);
   AddKeySplit(status, notes);
   AddViews(status, notes);

@@ -75,8 +75,12 @@ absl::Status CheckAgentOptions(const AgentOptions& options) {
       options.store.when_down != "refuse") {
     return BadOption("store.when_down", "must be \"cached\", \"cached-plain\" or \"refuse\"");
   }
-  if (IsReplica(options))
-    return BadOption("tls.ca_key", "works only with sotto::Server and sottod");
+  if (const NodePolicy policy = PolicyOf(options); !policy.keeps_state || policy.shares_identity) {
+    return BadOption(policy.signs_own_certificate ? "tls.ca_key"
+                     : policy.shares_identity     ? "tls.members without {name}"
+                                                  : "node.replica",
+                     "works only with sotto::Server and sottod");
+  }
   const bool has_own = HasOwnCertificates(options);
   if (has_own && !options.token.empty()) {
     return BadOption("token",
@@ -115,8 +119,10 @@ std::string PkiFile(const AgentConfig& config, const char* name) {
 AgentConfig WithEnrollment(AgentConfig config, const Enrollment& enrollment) {
   if (config.node.cluster.empty()) config.node.cluster = enrollment.cluster;
   if (config.node.name.empty()) config.node.name = enrollment.name;
+  const std::string members = config.tls.members;
   config.tls = {PkiFile(config, "ca.crt"), PkiFile(config, "node.crt"), PkiFile(config, "node.key"),
                 PkiFile(config, "ca.crl")};
+  config.tls.members = members;
   if (!FileExists(config.tls.crl)) config.tls.crl.clear();
   if (!enrollment.profile.empty()) config.gossip.profile = enrollment.profile;
   const Duration outage_tolerance = config.gossip.protocol.outage_tolerance;

@@ -113,6 +113,17 @@ inline constexpr FindingKind kCertExpiredKind = {.code = codes::kCertExpired,
                                                  .follows = kBadClock};
 inline constexpr auto kValidityEnded = Case<2>(kCertExpiredKind, "$0: $1").At(kRed);
 
+inline constexpr FindingKind kCertNotAcceptedKind = {
+    .code = codes::kCertNotAccepted,
+    .layer = "certificate",
+    .causes = kRejected | kCutOff,
+    .sentence = "some members do not accept the certificate of $0"};
+inline constexpr auto kCertNotAccepted =
+    Case<1>(kCertNotAcceptedKind,
+            "this node's company certificate is not accepted by $0, so its events, messages and "
+            "state do not arrive there. Upgrade releases up to 0.7.0, and use the same "
+            "sync.tls.members and sync.tls.ca on all nodes");
+
 inline constexpr FindingKind kCertExpiresSoonKind = {
     .code = codes::kCertExpiresSoon,
     .layer = "certificate",

@@ -55,6 +55,7 @@ constexpr FindingKind kAll[] = {
     kIssuerPendingKind,
     kCaFamily,
     kCertExpiredKind,
+    kCertNotAcceptedKind,
     kCertExpiresSoonKind,
     kRenewalOverdueKind,
     kRenewalFamily,

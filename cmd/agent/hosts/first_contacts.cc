@@ -35,7 +35,7 @@ void UseReachableAddress(const AgentConfig& config, const std::vector<KnownPeer>
 std::vector<std::string> TakeEphemeralPeers(const AgentConfig& config, std::set<std::string> gone,
                                             PeerBook* peers) {
   const std::vector<KnownPeer> book = peers->Peers();
-  if (IsReplica(config)) {
+  if (!PolicyOf(config).peers_return) {
     for (const KnownPeer& peer : book) gone.insert(peer.name);
   }
   std::vector<std::string> addresses = DropGonePeers(gone, peers);
@@ -129,7 +129,7 @@ FirstContacts ChooseFirstContacts(const AgentConfig& config, uint32_t boot_numbe
     const AgentConfig::Gossip& gossip = config.gossip;
     out.hints = FirstHints(database, config.node.cluster, config.node.name,
                            gossip.advertise.empty() ? gossip.bind : gossip.advertise,
-                           /*newest_first=*/IsReplica(config));
+                           /*newest_first=*/!PolicyOf(config).peers_return);
     if (!out.hints.empty()) {
       log({LogLevel::kInfo, "hints", {{"addresses", absl::StrJoin(out.hints, ",")}}});
     }

@@ -11,7 +11,7 @@ Roster::Options RosterOptionsOf(const AgentConfig& config, const std::vector<Kno
   const ProtocolOptions& protocol = config.gossip.protocol;
   Roster::Options options{
       config.node.state_dir, protocol.keep_dead.millis(), protocol.keep_left.millis(), {}, unix_ms};
-  if (IsReplica(config)) options.settles_alone_after = config.discovery.interval * 3;
+  if (!PolicyOf(config).peers_return) options.settles_alone_after = config.discovery.interval * 3;
   for (const KnownPeer& peer : peers) {
     options.peers[peer.name] = std::max<int64_t>(unix_ms() / 1'000 - peer.seen_unix_s, 0) * 1'000;
   }

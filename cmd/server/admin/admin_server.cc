@@ -187,7 +187,7 @@ class AdminServer::Impl final {
     Listen(options_.app_socket.get(), &applications_);
     Listen(options_.view_socket.get(), &viewers_);
     if (options_.monitor_listener >= 0) {
-      http_.Listen(options_.monitor_listener, kMonitorLimits, &monitor_);
+      http_.Listen(options_.monitor_listener, kMonitorLimits, &monitor_, options_.monitor_tls);
     }
     events_->SetListener([this] { http_.WakeStreams(); });
   }

@@ -32,6 +32,7 @@ class AdminServer {
     // For monitor_handler.h: a listening socket, taken over, or -1; and the names that lead there.
     int monitor_listener = -1;
     std::vector<std::string> monitor_hosts;
+    TlsContextSource monitor_tls;              // null: plain HTTP
     bool service_discovery = false;            // also serve /sd there
     RealValues real_values;                    // this node's, for the advice in an error
     std::shared_ptr<AdminSocket> view_socket;  // where one can only look; may be null

@@ -226,7 +226,7 @@ absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
                     "do", "Select the node with --dir DIR or --config FILE.");
   }
   SOTTO_ASSIGN_OR_RETURN(const LocalNode node, LoadNode(place));
-  if (IsReplica(node.loaded.config)) {
+  if (!PolicyOf(node.loaded.config).keeps_state) {
     return AdvisedError(
         absl::StatusCode::kFailedPrecondition, codes::kConfigContradiction,
         "a replica has nothing to restore. Back up the database and the CA instead");

@@ -141,8 +141,10 @@ absl::Status CheckContent(const Archive& archive, const Config& config,
   WipeText(&key);
   SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", own.status()));
   const absl::StatusOr<CertificateIdentity> identity = (*own)->certificate()->Identity();
-  SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
-  if (identity->cluster != config.node.cluster || identity->name != config.node.name) {
+  // The start compares a company certificate with sync.tls.members.
+  if (config.tls.members.empty()) SOTTO_RETURN_IF_ERROR(Judge("pki/node.crt", identity.status()));
+  if (identity.ok() &&
+      (identity->cluster != config.node.cluster || identity->name != config.node.name)) {
     return InvalidBackup("its certificate and its configuration are for different nodes");
   }
   SOTTO_RETURN_IF_ERROR(Judge("pki/ca.crt", Certificate::AllFromPem(ca).status()));

@@ -204,11 +204,12 @@ groups:
           summary: "Nodes in cluster {{ or $labels.exported_cluster $labels.cluster }} encrypt with {{ $value }} different keys"
           description: "A key rotation normally takes seconds. Run `sotto keys status` to find the nodes that use an old key."
 
-      # These two escalate the node's own warning. A healthy node with short lifetimes stays silent.
+      # These two escalate the node's own warning. Another warning does not raise them for short lifetimes.
       - alert: SottoCertificateEnds
         expr: >-
           sotto_cert_expiry_timestamp_seconds{cert!="crl"} - time() < 5 * 86400
           unless on (job, instance) sum by (job, instance) (sotto_health_findings{level=~"yellow|red"}) == 0
+          unless on (job, instance) (sotto_health_finding unless on (job, instance) sotto_health_finding{code=~"CERT_EXPIRE.*"})
         labels: {severity: critical}
         annotations:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
@@ -218,6 +219,7 @@ groups:
         expr: >-
           sotto_cert_expiry_timestamp_seconds{cert="crl"} - time() < 86400
           unless on (job, instance) sum by (job, instance) (sotto_health_findings{level=~"yellow|red"}) == 0
+          unless on (job, instance) (sotto_health_finding unless on (job, instance) sotto_health_finding{code=~"CRL_EXPIRE.*"})
         labels: {severity: warning}
         annotations:
           summary: "A certificate revocation list on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

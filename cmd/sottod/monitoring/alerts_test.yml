@@ -292,6 +292,22 @@ tests:
       - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
       - {eval_time: 5m, alertname: SottoRevocationListEnds, exp_alerts: []}
 
+  - name: only a certificate's own warning escalates
+    interval: 1m
+    input_series:
+      - {series: 'sotto_health_findings{job="sotto", instance="a", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_health_finding{job="sotto", instance="a", code="DISK_FULL", level="yellow"}', values: "1x10"}
+      - {series: 'sotto_health_finding{job="sotto", instance="a", code="CERT_EXPIRES_SOON", level="yellow"}', values: "_x7 1x3"}
+      - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="node"}', values: "86400x10"}
+      - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="crl"}', values: "86400x10"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
+      - {eval_time: 9m, alertname: SottoRevocationListEnds, exp_alerts: []}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="SottoCertificateEnds"})
+        eval_time: 9m
+        exp_samples: [{labels: "{}", value: 1}]
+
   - name: a dead voter raises no alert about locks
     interval: 1m
     input_series:

@@ -130,7 +130,7 @@ function certificatesCard() {
       {title: "Issued by", class: "wider wrap", sort: (row) => row.issuer,
         cell: (row) => row.issuer},
       {title: "Renews from", class: "wide", sort: (row) => row.renewal,
-        cell: (row) => date(row.renewal)},
+        cell: (row) => (row.renewal === row.not_after ? "by its CA" : date(row.renewal))},
       {title: "Expires", sort: (row) => row.not_after,
         cell: (row) => expiryDate(row.member, row.not_after)}]}));
 }

@@ -118,12 +118,15 @@ TEST_F(CheckConfigTest, JudgesTheCertificate) {
       {"another node's", pki_.Issue("gw-2"), "error CERT_WRONG_NAME sync.tls.cert"},
       {"another CA of the same name", TestPki("edge").Issue("gw-1"),
        "error CERT_UNTRUSTED sync.tls.cert"},
-      {"another cluster's", TestPki("other").Issue("gw-1"), "error CERT_UNTRUSTED sync.tls.cert"},
   };
   for (const auto& row : rows) {
     Put(row.pair);
     EXPECT_THAT(Check(), ElementsAre(row.finding)) << row.name;
   }
+  Put(TestPki("other").Issue("gw-2"));
+  EXPECT_THAT(Check(), ElementsAre("error CERT_UNTRUSTED sync.tls.cert",
+                                   "error CERT_OTHER_CLUSTER sync.tls.cert",
+                                   "error CERT_WRONG_NAME sync.tls.cert"));
   IssueRequest expired = pki_.Request("gw-1");
   expired.not_before_unix_s = pki_.now() - 1000;
   expired.not_after_unix_s = pki_.now() - 10;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "cmd/agent/certs/replica_certificate.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/config.h"
 #include "cmd/config/replica_settings.h"
@@ -76,11 +77,11 @@ TEST_F(ReplicaTest, DefaultTimersYieldToExplicitOnes) {
 }
 
 TEST_F(ReplicaTest, SettingsThatCannotWorkAreErrors) {
-  const Environment wrong = {{"SOTTO_SYNC__TLS__CERT", "node.crt"},
-                             {"SOTTO_SYNC__TLS__KEY", "node.key"},
-                             {"SOTTO_STORE__URL", "sqlite:/tmp/app.db"},
-                             {"SOTTO_DISCOVERY__ENABLED", "false"},
-                             {"SOTTO_NODE__STATE_DIR", ""}};
+  const Environment wrong = {
+      {"SOTTO_NODE__REPLICA", "false"},      {"SOTTO_SYNC__TLS__MEMBERS", "dns:*.svc"},
+      {"SOTTO_HTTP__TLS__CERT", "web.crt"},  {"SOTTO_SYNC__TLS__CERT", "node.crt"},
+      {"SOTTO_SYNC__TLS__KEY", "node.key"},  {"SOTTO_STORE__URL", "sqlite:/tmp/app.db"},
+      {"SOTTO_DISCOVERY__ENABLED", "false"}, {"SOTTO_NODE__STATE_DIR", ""}};
   for (const auto& variable : wrong) {
     const ConfigResult loaded = LoadWith({variable});
     EXPECT_FALSE(loaded.ok());
@@ -89,7 +90,32 @@ TEST_F(ReplicaTest, SettingsThatCannotWorkAreErrors) {
   }
 }
 
-TEST_F(ReplicaTest, OnlyTheCaKeyReplacesTheDefaultFile) {
+TEST_F(ReplicaTest, NodeReplicaNeedsNoCaKeyAndPermitsASharedIdentity) {
+  Environment env = {{"SOTTO_SYNC__TLS__CA_KEY", ""},
+                     {"SOTTO_SYNC__TLS__CERT", "/tls.crt"},
+                     {"SOTTO_SYNC__TLS__KEY", "/tls.key"},
+                     {"SOTTO_GOSSIP__BIND", "127.0.0.1"},
+                     {"SOTTO_SYNC__TLS__MEMBERS", "dns:shop.svc"}};
+  const ConfigResult host = LoadWith(env);
+  ASSERT_EQ(host.findings.size(), 1U);
+  EXPECT_EQ(host.findings[0].setting, "sync.tls.members");
+
+  env["SOTTO_NODE__REPLICA"] = "true";
+  const ConfigResult loaded = LoadWith(env);
+  SOTTO_ASSERT_OK(loaded.status());
+  EXPECT_EQ(loaded.config.gossip.protocol.keep_dead, Duration::Minutes(3));
+  EXPECT_EQ(loaded.OriginOf("discovery.interval"), "default with node.replica");
+  const NodePolicy policy = PolicyOf(loaded.config);
+  EXPECT_TRUE(policy.shares_identity);
+  EXPECT_FALSE(policy.signs_own_certificate || policy.keeps_state || policy.peers_return);
+  EXPECT_EQ(loaded.OriginOf("locks.granted_by"), "default with node.replica");
+  env["SOTTO_LOCKS__GRANTED_BY"] = "voters";
+  EXPECT_FALSE(LoadWith(env).ok());
+}
+
+TEST_F(ReplicaTest, OnlyAReplicaIgnoresTheDefaultFile) {
+  EXPECT_TRUE(IsReplicaWithoutFile({"", {{"SOTTO_NODE__REPLICA", "true"}}, {}}));
+  EXPECT_FALSE(IsReplicaWithoutFile({"", {{"SOTTO_NODE__REPLICA", "false"}}, {}}));
   const Environment env = {{"SOTTO_SYNC__TLS__CA_KEY", "ca.key"}};
   EXPECT_TRUE(IsReplicaWithoutFile({"", env, {}}));
   EXPECT_TRUE(IsReplicaWithoutFile({"", {}, {{"sync.tls.ca_key", "ca.key"}}}));

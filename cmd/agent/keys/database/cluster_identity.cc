@@ -78,7 +78,8 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
   std::string pem(ca_pem);
   if (pem.empty()) pem = ReadTlsFiles(config, ServiceOwner(config)).value_or(TlsFiles()).ca_pem;
   // A replica has no certificate before its first start.
-  if (pem.empty() && IsReplica(config)) pem = ReadPemSource(config.tls.ca).value_or("");
+  if (pem.empty() && PolicyOf(config).signs_own_certificate)
+    pem = ReadPemSource(config.tls.ca).value_or("");
   IdentityEvidence evidence;
   evidence.cas = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
   // A retired CA remains evidence, because the rows can be older than the rotation.

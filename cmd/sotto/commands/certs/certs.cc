@@ -53,9 +53,10 @@ json::object CertificateJson(const Found& found) {
   const bool is_node = identity.ok() && identity->role == CertificateRole::kNode;
   const int64_t now = NowUnixMs() / 1000;
   const int64_t valid_s = certificate.not_after_unix_s() - now;
-  const Expiry expiry = JudgeExpiry(
-      {.not_after_unix_s = certificate.not_after_unix_s(), .issued_unix_s = IssuedAt(certificate)},
-      now);
+  const Expiry expiry = JudgeExpiry({.not_after_unix_s = certificate.not_after_unix_s(),
+                                     .issued_unix_s = IssuedAt(certificate),
+                                     .is_outside = IsOutside(certificate)},
+                                    now);
   const char* state = found.revoked_unix_s                    ? "revoked"
                       : expiry == Expiry::kExpired            ? "expired"
                       : certificate.not_before_unix_s() > now ? "not yet valid"

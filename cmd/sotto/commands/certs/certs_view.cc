@@ -80,12 +80,18 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
   const auto ca_key = [](const api::MemberCertificate& row) {
     return row.reads_ca_key ? "replica" : row.ca_key;
   };
+  const auto is_renewed = [](const api::MemberCertificate& row) {
+    return row.renewal != row.not_after;
+  };
+  const auto renewal = [is_renewed](const api::MemberCertificate& row) {
+    return is_renewed(row) ? row.renewal.substr(0, 10) : "by its CA";
+  };
   ListView view;
   view.fields = {{"NODE", Cells(rows, marked_name), Cells(rows, &api::MemberCertificate::member)},
                  {"STATE", Cells(rows, &api::MemberCertificate::state)},
                  ValidField(rows),
                  DayField("UNTIL", Cells(rows, &api::Certificate::not_after)),
-                 DayField("RENEWAL", Cells(rows, &api::MemberCertificate::renewal)),
+                 {"RENEWAL", Cells(rows, renewal), Cells(rows, &api::MemberCertificate::renewal)},
                  {"ISSUER", Cells(rows, &api::Certificate::issuer)},
                  {.name = "KEY", .text = Cells(rows, &api::Certificate::key), .wide = true},
                  {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
@@ -96,6 +102,8 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
   if (std::ranges::any_of(rows, &api::MemberCertificate::reads_ca_key)) {
     view.footer.back() =
         "Every replica can read the CA key. It signs its own certificate, which nobody renews.";
+  } else if (!rows.empty() && std::ranges::none_of(rows, is_renewed)) {
+    view.footer.pop_back();
   }
   return view;
 }

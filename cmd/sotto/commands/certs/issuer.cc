@@ -6,8 +6,10 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/agent/certs/ca_key_exchange.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/replica_certificate.h"
+#include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/groups/stored_rules.h"
 #include "cmd/agent/settings.h"
 #include "cmd/api/client/api_client.h"
@@ -22,6 +24,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -112,8 +115,18 @@ absl::Status CheckForCluster(const Config& config, const Authority& authority) {
       "if this is a new CA, first add it to " + config.tls.ca + " on every host and reload them");
 }
 
+absl::Status CheckNotVouched(const Config& config) {
+  absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, ServiceOwner(config));
+  if (!files.ok()) return absl::OkStatus();
+  const auto pair = Credentials::FromPem(files->cert_pem, files->key_pem);
+  WipeText(&files->key_pem);
+  if (!pair.ok() || !NeedsVouching(*(*pair)->certificate())) return absl::OkStatus();
+  return CheckMayBecomeIssuer({}, config.node.name, *(*pair)->certificate());
+}
+
 absl::Status Install(Context& context, const Config& config, const IssuerFlags& flags) {
-  if (IsReplica(config)) return ReplicaIsNoIssuer();
+  if (!PolicyOf(config).keeps_state) return ReplicaIsNoIssuer();
+  SOTTO_RETURN_IF_ERROR(CheckNotVouched(config));
   SOTTO_RETURN_IF_ERROR(CheckHostUnlimited(config, ServiceOwner(config), "become an issuer"));
   Authority authority;
   SOTTO_RETURN_IF_ERROR(ReadAuthority(context, flags, &authority));

@@ -84,6 +84,20 @@ TEST_F(CertificateKeeperTest, RenewalIsDueAfterAThirdOfTheLifeAndSpreadOut) {
   for (const int quarter : quarters) EXPECT_GT(quarter, 0);
 }
 
+TEST_F(CertificateKeeperTest, AVouchedMemberRequestsNothing) {
+  const auto vouched =
+      pki_.Use(pki_.Make({}))->Vouch({"edge-prod", CertificateRole::kNode, "gw-1"});
+  EXPECT_EQ(keeper_->Request(*vouched.value()->certificate(), /*succeeds=*/true), "");
+}
+
+TEST_F(CertificateKeeperTest, AReloadedPairIsNotTakenForARenewal) {
+  const PemPair next = Issue(-1, 30);
+  keeper_->SetInUse(next.certificate_pem, next.key_pem, FingerprintOf(next));
+  keeper_->Repair();
+  EXPECT_FALSE(keeper_->UsesRenewed());
+  EXPECT_EQ(LastRecord(), "");
+}
+
 TEST_F(CertificateKeeperTest, RequestsRenewalOnceItIsDue) {
   EXPECT_EQ(keeper_->Request(*Read(Issue(-99, 201)), false), "") << "a day before the third";
   const std::string request = keeper_->Request(*Read(Issue(-126, 174)), false);

@@ -16,6 +16,7 @@
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/test_pki.h"
 
 namespace sotto {
 namespace {
@@ -50,6 +51,18 @@ class IssuerTest : public ::testing::Test {
   const TempDir state_;
   const std::string folder_ = AuthorityFolderIn(state_.path());
 };
+
+TEST_F(IssuerTest, NeverRenewsAVouchedMember) {
+  PutAuthority(-100, 5'000);
+  const TestPki pki;
+  const CertificateIdentity member{"edge", CertificateRole::kNode, "gw-1"};
+  const CredentialsRef company = pki.Use(pki.Make({.hosts = {"gw-1.example"}}));
+  const std::string request = *CreateCertificateRequest(*CreatePrivateKey(SigningKeyKind::kP256));
+  for (const CredentialsRef& present : {company, company->Vouch(member).value()}) {
+    EXPECT_THAT(Issuer::Open(state_.path())->Renew(member, *present->certificate(), request),
+                HasCode("RENEWAL_REFUSED"));
+  }
+}
 
 TEST_F(IssuerTest, SignsFromTheStartOfTheCaForEightHundredDaysFromNow) {
   PutAuthority(-100, 5'000);

@@ -62,23 +62,25 @@ securityContext: {{ toJson $root.Values.securityContext }}
 resources: {{ toJson (last .).resources }}
 {{- end }}
 
-{{/* Takes the path of the readiness probe. */}}
+{{/* Takes the root and the path of the readiness probe. */}}
 {{- define "sotto.portsAndProbes" -}}
+{{- $settings := include "sotto.flatten" (list "" (first .).Values.settings) | fromYaml -}}
+{{- $scheme := empty (get $settings "http.tls.cert") | ternary "" ", scheme: HTTPS" -}}
 ports:
   - {name: gossip-tcp, containerPort: 7950, protocol: TCP}
   - {name: gossip-udp, containerPort: 7950, protocol: UDP}
   - {name: metrics, containerPort: 7951}
 # A pod may wait for an issuer indefinitely, and a restart would not help it.
 startupProbe:
-  httpGet: {path: /livez, port: metrics}
+  httpGet: {path: /livez, port: metrics{{ $scheme }} }
   periodSeconds: 2
   failureThreshold: 1000000
 livenessProbe:
-  httpGet: {path: /livez, port: metrics}
+  httpGet: {path: /livez, port: metrics{{ $scheme }} }
   timeoutSeconds: 5
   failureThreshold: 6
 readinessProbe:
-  httpGet: {path: {{ . }}, port: metrics}
+  httpGet: {path: {{ last . }}, port: metrics{{ $scheme }} }
   periodSeconds: 3
   timeoutSeconds: 3
 {{- end }}

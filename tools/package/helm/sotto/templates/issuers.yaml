@@ -48,7 +48,7 @@ spec:
       {{- end }}
       containers:
         - {{ include "sotto.container" (list . .Values.issuers) | indent 10 | trim }}
-          {{- include "sotto.portsAndProbes" "/readyz/issuer" | nindent 10 }}
+          {{- include "sotto.portsAndProbes" (list $ "/readyz/issuer") | nindent 10 }}
           env:
             {{- include "sotto.env" (list . .Values.issuers) | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.issuers" . | quote }}}

@@ -20,7 +20,7 @@ spec:
       affinity: {{ toJson .Values.members.affinity }}
       containers:
         - {{ include "sotto.container" (list . .Values.members) | indent 10 | trim }}
-          {{- include "sotto.portsAndProbes" "/readyz" | nindent 10 }}
+          {{- include "sotto.portsAndProbes" (list $ "/readyz") | nindent 10 }}
           env:
             {{- include "sotto.env" (list . .Values.members) | nindent 12 }}
             - {name: SOTTO_ISSUERS, value: {{ include "sotto.service" . | quote }}}

@@ -1,6 +1,6 @@
-// Builds the TLS context of sotto-web from its certificate and key.
-#ifndef SOTTO_CMD_WEB_WEB_TLS_H_
-#define SOTTO_CMD_WEB_WEB_TLS_H_
+// Builds the TLS context of sotto-web and of http.bind from a certificate and key.
+#ifndef SOTTO_CMD_HTTP_WEB_TLS_H_
+#define SOTTO_CMD_HTTP_WEB_TLS_H_
 
 #include <memory>
 #include <string>
@@ -21,4 +21,4 @@ absl::StatusOr<std::shared_ptr<boost::asio::ssl::context>> MakeWebTls(
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_WEB_WEB_TLS_H_
+#endif  // SOTTO_CMD_HTTP_WEB_TLS_H_

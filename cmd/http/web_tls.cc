@@ -1,4 +1,4 @@
-#include "cmd/web/web_tls.h"
+#include "cmd/http/web_tls.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>

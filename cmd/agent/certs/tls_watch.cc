@@ -1,0 +1,29 @@
+#include "cmd/agent/certs/tls_watch.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "gossip/base/coded_error.h"
+
+namespace sotto {
+
+bool TlsWatch::Step() {
+  const std::string stamp = identity_.ChangedStamp();
+  // A file that is cut between two PEM blocks still parses, so the writer gets time to finish.
+  const bool is_settled = std::exchange(seen_, stamp) == stamp;
+  next_ = env_.Now() + (is_settled ? kInterval : Duration::Seconds(1));
+  if (stamp.empty() || !is_settled) return false;
+  const absl::StatusOr<bool> is_applied = identity_.ReloadChanged(stamp);
+  if (is_applied.value_or(false)) {
+    const int64_t left_s = env_.View()->certificate_not_after_unix_s - env_.UnixS();
+    env_.Log({LogLevel::kInfo, "tls_files_applied", {{"valid_s", absl::StrCat(left_s)}}});
+  } else if (!is_applied.ok() && std::exchange(refused_, stamp) != stamp) {
+    env_.Log({LogLevel::kWarn,
+              "tls_files_refused",
+              {{"code", ErrorCode(is_applied.status())},
+               {"message", std::string(is_applied.status().message())}}});
+  }
+  return false;
+}
+
+}  // namespace sotto

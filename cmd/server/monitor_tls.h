@@ -1,0 +1,42 @@
+// The TLS context of http.bind, which follows changes of its two files.
+//
+// Threads: safe. Errors: those of MakeWebTls. Unusable files leave the former context in use.
+#ifndef SOTTO_CMD_SERVER_MONITOR_TLS_H_
+#define SOTTO_CMD_SERVER_MONITOR_TLS_H_
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "cmd/http/web_tls.h"
+#include "cmd/server/log/log.h"
+#include "gossip/base/mutex.h"
+
+namespace sotto {
+
+class MonitorTls {
+ public:
+  MonitorTls(std::string cert_path, std::string key_path)
+      : cert_path_(std::move(cert_path)), key_path_(std::move(key_path)) {}
+
+  absl::Status Load();
+  // Loads changed files once two calls have found them equal, or at once if `is_requested`.
+  // It logs each unusable version once.
+  void Refresh(DaemonLog& log, bool is_requested);
+  std::shared_ptr<boost::asio::ssl::context> context() const;
+
+ private:
+  std::string Stamp() const;
+
+  const std::string cert_path_, key_path_;
+  mutable Mutex mutex_;  // never held during I/O
+  std::shared_ptr<boost::asio::ssl::context> context_ ABSL_GUARDED_BY(mutex_);
+  std::string loaded_ ABSL_GUARDED_BY(mutex_);  // these three are stamps
+  std::string seen_ ABSL_GUARDED_BY(mutex_);
+  std::string refused_ ABSL_GUARDED_BY(mutex_);
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CMD_SERVER_MONITOR_TLS_H_
