@@ -2,7 +2,7 @@
 
 all_parts=(default extended packaging lint packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases sites soak previous mutations)
+all_parts+=(databases sites soak renewal previous mutations)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -196,6 +196,14 @@ check_robustness() {
 check_soak() {
   build "build the programs" //cmd/sotto //cmd/sottod &&
     step "soak: five daemons for one hour" 7200 tests/soak/run.py
+}
+
+check_renewal() {
+  local trial=tests/embedding/renewal_trial.py minutes=${SOTTO_MINUTES:-30}
+  build "build the programs" //cmd/sotto //tests/robustness:embedder || return
+  step "state after a renewal among 16 nodes" 1800 $trial spread
+  step "five replicas renew for $minutes minutes" $((minutes * 60 + 600)) $trial endure \
+    --minutes "$minutes"
 }
 
 check_autoscaling() {

@@ -9,9 +9,11 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import unittest
 import urllib.parse
 
+from company_pki import CompanyPki
 from embedded_cluster import EXAMPLE
 from host_network import HostNetwork
 from local_cluster import BUILT, Cluster, Host, skip_without_root, temporary_directory
@@ -226,10 +228,27 @@ class ReplicasTest(unittest.TestCase):
         steps = ("old", "old", "new"), ("new", "old", "new"), ("new", "new")
         for pod, secret in enumerate(steps, 1):
             self.mount(*secret)
+            if pod != 2:  # the CAs have changed, and the running replica follows by itself
+                wait_for("the watch", lambda: "tls_files_applied" in self.pods.log(f"p{pod - 1}"))
             self.launch(pod)
             self.meet(pod - 1, pod)
             self.sotto(pod, "keys", "rotate", "--now", "--yes")
             self.pods.stop(f"p{pod - 1}")
+
+    def test_a_shared_identity_forms_a_cluster_without_voters(self):
+        pki = CompanyPki(str(self.root))
+        pki.issue("shop", names="DNS:shop.prod.svc")
+        subprocess.run(["chown", "-R", str(USER), pki.folder], check=True)
+        settings = {**pki.settings("shop"), "sync.tls.ca_key": "", "node.replica": "true",
+                    "sync.tls.members": "dns:shop.prod.svc"}
+        self.timers = {"SOTTO_" + key.replace(".", "__").upper(): value
+                       for key, value in settings.items()}
+        self.launch(0, 1)
+        self.meet(0, 1)
+        refused = self.attempt(0, "./sotto", "lock", "voters", "set", "p0")
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("database", refused.stderr)
+        self.sotto(1, "lock", "job", "--", "true")
 
     def test_another_ca_writes_nothing_until_it_takes_over(self):
         self.launch(0)

@@ -1,0 +1,169 @@
+"""Real daemons with certificates from a company's CA: vouching, the file watch and HTTPS."""
+
+import json
+import os
+import pathlib
+import shutil
+import ssl
+import unittest
+import urllib.request
+
+from company_pki import P256, P384, PATTERN, RSA, CompanyPki
+from local_cluster import Cluster, call_api, free_port, loopback_addresses, temporary_directory
+from waiting import wait_for
+
+
+class CompanyCertificatesTest(unittest.TestCase):
+    def setUp(self):
+        self.root = pathlib.Path(self.enterContext(temporary_directory()))
+        self.cluster = self.enterContext(Cluster(str(self.root), profile="local"))
+        self.pki = CompanyPki(str(self.root))
+
+    def create(self, *keys):
+        """The nodes n1 to nN, with these key types."""
+        self.cluster.place_all(loopback_addresses(len(keys)))
+        self.cluster.create_all()
+        for name, key in zip(self.cluster.names, keys):
+            self.pki.issue(name, key)
+            self.configure(name, {"sync.tls.members": PATTERN, **self.pki.settings(name)})
+
+    def configure(self, node, settings):
+        drop_ins = self.cluster.home(node) / "conf.d"
+        drop_ins.mkdir(exist_ok=True)
+        text = "".join(f"{key} = {json.dumps(value)}\n" for key, value in settings.items())
+        (drop_ins / f"{len(os.listdir(drop_ins))}.toml").write_text(text)
+
+    def start(self):
+        for name in self.cluster.names:
+            self.cluster.launch(name)
+        self.cluster.wait_for_members()
+
+    def warnings(self, node):
+        notes = call_api(self.cluster.socket_path(node), "status")["notes"]
+        return {note["code"]: note["text"] for note in notes if note["level"] != "note"}
+
+    def certificate(self, observer, member):
+        return next(row for row in self.cluster.data(observer, "certs") if row["member"] == member)
+
+    def await_serial(self, observer, member):
+        serial = self.pki.serial(member)
+        wait_for(f"{observer} has the new certificate of {member}",
+                 lambda: int(self.certificate(observer, member)["serial"], 16) == serial,
+                 details=self.cluster.log_tails)
+
+    def await_log(self, node, event):
+        wait_for(event, lambda: event in self.cluster.log(node), details=self.cluster.log_tails)
+
+    def add_sotto_ca(self, node):
+        """Makes the node trust both CAs."""
+        bundle = self.root / "both.crt"
+        bundle.write_text((self.root / "ca/ca.crt").read_text() +
+                          (self.pki.folder / "root.crt").read_text())
+        self.configure(node, {"sync.tls.ca": str(bundle)})
+
+    def use_sotto_certificate(self, node):
+        pki = self.cluster.home(node) / "pki"
+        self.configure(node, {"sync.tls.cert": f"{pki}/node.crt",
+                              "sync.tls.key": f"{pki}/node.key"})
+
+    def test_the_watch_applies_usable_files_and_nothing_else(self):
+        self.create(RSA, P384, P256)
+        self.start()
+        self.assertEqual(self.certificate("n2", "n1")["issuer"], "CN=CorpIssuing0")
+        self.assertEqual(self.certificate("n2", "n1")["key"], "RSA 2048")
+        self.assertNotIn("An issuer renews", self.cluster.run("n2", "certs", with_stderr=True))
+        kept = self.pki.serial("n2")
+        self.configure("n1", {"node.tags.edited": "yes"})
+        self.pki.issue("n2", chain=False)  # n2 remembers this intermediate
+        self.pki.replace_intermediate()
+        self.pki.issue("n1", RSA)
+        self.pki.issue("n3", start_s=22)
+        self.await_serial("n2", "n1")
+        self.await_serial("n1", "n3")
+        self.assertIn("CERT_NOT_YET_VALID", self.cluster.log("n3"))
+        self.assertNotIn("edited", self.cluster.run("n1", "tags"))
+        self.assertEqual(int(self.certificate("n2", "n2")["serial"], 16), kept)
+        self.assertEqual(self.cluster.log("n2").count("tls_files_refused"), 1)
+        for name in self.cluster.names:
+            self.assertEqual(self.warnings(name), {})
+            self.assertFalse((self.cluster.home(name) / "state/renewed.pem").exists())
+
+    def test_a_refused_certificate_gets_all_defects_and_a_pattern(self):
+        self.create(P256)
+        self.pki.issue("n1", "ec -pkeyopt ec_paramgen_curve:P-521", usage="serverAuth", chain=False)
+        self.configure("n1", {"sync.tls.members": ""})
+        text = self.cluster.execute(self.cluster.argv("n1")).stderr
+        for part in ("unknown CA", "clientAuth", "secp521r1", f'sync.tls.members = "{PATTERN}"'):
+            self.assertIn(part, text)
+        self.assertNotIn("--renew", text)
+
+    def test_a_node_warns_while_a_member_lacks_the_pattern(self):
+        self.create(P256, P256)
+        for name in self.cluster.names:
+            self.add_sotto_ca(name)
+            self.use_sotto_certificate(name)
+        self.configure("n2", {"sync.tls.members": ""})
+        self.start()
+        self.configure("n1", {key: value for key, value in self.pki.settings("n1").items()
+                              if key != "sync.tls.ca"})
+        self.cluster.run("n1", "reload")
+        text = wait_for("the warning", lambda: self.warnings("n1").get("CERT_NOT_ACCEPTED"))
+        self.assertIn("by n2,", text)
+        self.configure("n2", {"sync.tls.members": PATTERN})
+        self.cluster.run("n2", "reload")
+        wait_for("the warning ends", lambda: not self.warnings("n1"))
+
+    def test_an_issuer_leaves_a_vouched_member_alone(self):
+        self.create(P256, P256)
+        self.pki.issue("n2", start_s=-8 * 86_400)  # long due by an issuer's rule
+        self.use_sotto_certificate("n1")
+        for name in self.cluster.names:
+            self.add_sotto_ca(name)
+        self.start()
+        install = ("issuer", "add", "--ca-dir", f"{self.root}/ca")
+        self.cluster.run("n1", "--config", self.cluster.config("n1"), *install)
+        for node, words in (("n1", ("issuer", "add", "n2")), ("n1", ("ca", "rotate", "--yes")),
+                            ("n2", ("--config", self.cluster.config("n2"), *install))):
+            self.assertIn("has a company certificate", self.cluster.attempt(node, *words).stderr)
+        self.assertEqual(int(self.certificate("n1", "n2")["serial"], 16), self.pki.serial("n2"))
+        self.cluster.run("n1", "evict", "n2", "--yes")
+        self.cluster.wait_for_members("n1")
+
+    def test_the_watch_keeps_the_replacement_of_a_compromised_ca(self):
+        self.cluster.init("a")
+        self.cluster.run("a", "ca", "rotate", "--compromised", "--yes")
+        replaced = self.cluster.data("a", "certs")
+        ca = next(self.cluster.home("a").rglob("pki/ca.crt"))
+        ca.write_text(ca.read_text() + (self.pki.folder / "root.crt").read_text())
+        self.await_log("a", "tls_files_applied")
+        uses = [row["use"] for row in call_api(self.cluster.socket_path("a"), "certs")]
+        self.assertEqual(uses.count("ca"), 2)  # the new one and the company's, not the stolen one
+        self.assertEqual(self.cluster.data("a", "certs")[0]["serial"], replaced[0]["serial"])
+
+    def test_prometheus_scrapes_over_https_and_a_renewal_needs_no_reload(self):
+        self.create(P256)
+        port, query_port = free_port(), free_port()
+        self.pki.issue("web", RSA, names="IP:127.0.0.1")
+        ca, cert, key = self.pki.settings("web").values()
+        self.configure("n1", {"http.bind": str(port), "http.tls.cert": cert, "http.tls.key": key})
+        self.start()
+        (self.root / "prometheus.yml").write_text(json.dumps({"scrape_configs": [{
+            "job_name": "sotto", "scheme": "https", "scrape_interval": "1s",
+            "tls_config": {"ca_file": ca},
+            "static_configs": [{"targets": [f"127.0.0.1:{port}"]}]}]}))
+        self.cluster.spawn("prometheus", [
+            shutil.which("prometheus"), f"--config.file={self.root}/prometheus.yml",
+            f"--storage.tsdb.path={self.root}/tsdb",
+            f"--web.listen-address=127.0.0.1:{query_port}"])
+        self.pki.issue("web", names="IP:127.0.0.1")
+        served = lambda: ssl.get_server_certificate(("127.0.0.1", port))  # noqa: E731
+        wait_for("the new certificate", lambda: served() in pathlib.Path(cert).read_text())
+        pathlib.Path(key).write_text("damaged")
+        self.await_log("n1", "http_tls_refused")
+        self.assertIn(served(), pathlib.Path(cert).read_text())
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        url = f"http://127.0.0.1:{query_port}/api/v1/query?query=sotto_node_info"
+        wait_for("a scrape", lambda: json.load(direct.open(url))["data"]["result"],
+                 retry_on=(OSError,), details=self.cluster.log_tails)
+        with self.assertRaises(Exception):
+            direct.open(f"http://127.0.0.1:{port}/livez")
