@@ -106,9 +106,10 @@ constexpr CodeInfo kKeysPages[] = {
      "slow.",
      "Retry. If the error persists, test the connection from this host with psql or mariadb."},
     {"DB_TLS_FAILED", "The TLS handshake with the database server failed.",
-     "The client and server have no TLS version or cipher in common, or a proxy interferes.",
-     "Test the handshake with `openssl s_client -starttls postgres -connect HOST:PORT`. For "
-     "MySQL, use -starttls mysql."},
+     "The connection was lost during the handshake, the client and server have no TLS version or "
+     "cipher in common, or the server requires TLS and store.url disables it.",
+     "Retry. If the error persists, test the handshake with `openssl s_client -starttls postgres "
+     "-connect HOST:PORT`. For MySQL, use -starttls mysql."},
     {"DB_TLS_NOT_OFFERED", "The database server does not offer TLS, so sotto did not log in.",
      "TLS is disabled on the server. Without TLS, the cluster key would cross the network "
      "unencrypted.",
@@ -119,7 +120,8 @@ constexpr CodeInfo kKeysPages[] = {
      "The certificate is signed by a private CA or has expired, this host's clock is wrong, or "
      "another host is answering at that address.",
      "Check the clock. Add the server's CA certificate to store.url: sslrootcert=/path for "
-     "PostgreSQL, or ssl-ca=/path for MySQL."},
+     "PostgreSQL, or ssl-ca=/path for MySQL. Unlike psql, sotto also verifies the certificate with "
+     "sslmode=require."},
     {"DB_TLS_WRONG_NAME",
      "The database server's certificate does not match the host name in store.url.",
      "store.url uses an alias or IP address that the certificate does not list, or another host "

@@ -44,6 +44,7 @@ constexpr RetryRule kRetryRules[] = {
     {codes::kAdminSocketInUse, RetryWithin::kService},
     {codes::kDbFull, RetryWithin::kService},
     {codes::kDbReadOnly, RetryWithin::kService},      // a failover is in progress
+    {codes::kDbTlsFailed, RetryWithin::kService},     // the connection broke during the handshake
     {codes::kDbTlsUntrusted, RetryWithin::kService},  // the clock may not be set yet
     {codes::kDiskFull, RetryWithin::kService},
     {codes::kKeyRingFull, RetryWithin::kService},
