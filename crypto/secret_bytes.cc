@@ -14,13 +14,15 @@ namespace {
 // 64 KiB holds a thousand keys and fits under every usual RLIMIT_MEMLOCK.
 constexpr size_t kSecureHeapBytes = 64 * 1024;
 constexpr int kSecureHeapUnit = 64;
+// A few copies of a long login token would fill the heap. OpenSSL then fails to create keys.
+constexpr size_t kSecureBytesMax = 2048;
 
 // A full secure heap is no reason to fail: the bytes then lie in ordinary memory and are wiped all
 // the same, since OPENSSL_secure_clear_free tells the two apart.
 uint8_t* Allocate(size_t size) {
   if (size == 0) return nullptr;
   KeepOpenSslAtExit();
-  void* data = OPENSSL_secure_zalloc(size);
+  void* data = size <= kSecureBytesMax ? OPENSSL_secure_zalloc(size) : nullptr;
   if (data == nullptr) data = OPENSSL_zalloc(size);
   SOTTO_CHECK(data != nullptr);
   return static_cast<uint8_t*>(data);

@@ -1,8 +1,8 @@
 // Bytes that must not be copied, printed or left behind in memory: keys and what they are made of.
 //
-// Held in OpenSSL's secure heap where one is set up (InitSecureHeap), else in ordinary memory;
-// wiped on destruction either way. Move-only; no operator<<, no conversion to string. Threads: as a
-// plain value.
+// Up to 2 KiB are held in OpenSSL's secure heap where one is set up (InitSecureHeap), all else in
+// ordinary memory; wiped on destruction either way. Move-only; no operator<<, no conversion to
+// string. Threads: as a plain value.
 #ifndef SOTTO_CRYPTO_SECRET_BYTES_H_
 #define SOTTO_CRYPTO_SECRET_BYTES_H_
 

@@ -22,7 +22,8 @@
 
 namespace sotto {
 
-inline constexpr size_t kStorePasswordBytesMax = 1024;
+// The login tokens of managed databases have several kilobytes.
+inline constexpr size_t kStorePasswordBytesMax = 16'384;
 
 struct StoreOptions {
   // May make the file and the table: for `sotto config init`, `demo` and `store.create = true`. A

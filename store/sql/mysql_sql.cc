@@ -51,6 +51,10 @@ constexpr char kSession[] =
 constexpr char kResetWaitTimeout[] = "SET SESSION wait_timeout = DEFAULT";
 constexpr char kAuthPlugins[] =
     "mysql_native_password,client_ed25519,parsec,caching_sha2_password,sha256_password";
+// Managed servers ask for a login token with this plugin. It sends the password unchanged.
+constexpr char kClearTextPlugin[] = "mysql_clear_password";
+// CR_PLUGIN_NOT_ALLOWED.
+constexpr unsigned kPluginNotAllowed = 5010;
 
 struct ErrorRow {
   unsigned number;
@@ -138,7 +142,6 @@ constexpr ErrorRow kErrors[] = {
     {4031, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
     {4150, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
     {4151, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {5010, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
 };
 
 // The errno in "Can't connect to server on 'db' (111)"; 0 if there is none.
@@ -619,6 +622,11 @@ class MysqlDriver : public SqlDriver {
     return is_read_only ? internal::DbReadOnly(url_.display) : absl::OkStatus();
   }
 
+  // With TLS, libmariadb verifies the server before it sends any credentials.
+  std::string AllowedAuthPlugins() const {
+    return url_.tls ? absl::StrCat(kAuthPlugins, ",", kClearTextPlugin) : kAuthPlugins;
+  }
+
   void SetOptions(MYSQL* mysql) const {
     const my_bool tls = url_.tls ? 1 : 0;
     const unsigned off = 0;
@@ -628,7 +636,7 @@ class MysqlDriver : public SqlDriver {
     lib_.mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off);
     lib_.mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
     lib_.mysql_options(mysql, MYSQL_INIT_COMMAND, kSession);
-    lib_.mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH, kAuthPlugins);
+    lib_.mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH, AllowedAuthPlugins().c_str());
     // Connector/C 3.4 verifies by default, and then demands TLS.
     lib_.mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &tls);
     if (!url_.tls) return;
@@ -641,6 +649,14 @@ class MysqlDriver : public SqlDriver {
     const unsigned number = lib_.mysql_errno(mysql);
     if (number == 1045 && password_.empty()) {
       return internal::DbPasswordMissing(url_.display, url_.user);
+    }
+    // libmariadb's own message can have random bytes in place of the plugin's name.
+    if (number == kPluginNotAllowed) {
+      return DbError(
+          absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed, url_.display,
+          absl::StrCat("the server asks for an authentication plugin that sotto does not "
+                       "allow",
+                       url_.tls ? "" : "; a token login with mysql_clear_password needs TLS"));
     }
     const absl::Status status =
         FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);

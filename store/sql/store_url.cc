@@ -321,21 +321,24 @@ class ServerUrl {
 
   absl::Status SetTls() {
     const std::string mode = absl::AsciiStrToLower(mode_);
-    const bool is_off = mode == (is_mysql_ ? "disabled" : "disable");
-    const bool is_full = mode == (is_mysql_ ? "verify_identity" : "verify-full");
-    const std::string_view name = is_mysql_ ? "ssl-mode" : "sslmode";
-    const std::string_view full = is_mysql_ ? "VERIFY_IDENTITY" : "verify-full";
+    const auto is_mode = [&mode](std::string_view other) {
+      return mode == absl::AsciiStrToLower(std::string(other));
+    };
+    const auto [name, disabled, required, full] = TlsModeNamesOf(out_.dialect);
+    const bool is_off = is_mode(disabled);
+    // The consoles of managed databases print "require". sotto verifies the server all the same.
+    const bool is_full = is_mode(full) || is_mode(required);
     const bool has_host = !out_.hosts.empty();
     if (!mode.empty() && !is_off && !is_full) {
-      for (const std::string_view weak : {"allow", "prefer", "preferred", "require", "required",
-                                          "verify-ca", "verify_ca", "skip-verify"}) {
+      for (const std::string_view weak :
+           {"allow", "prefer", "preferred", "verify-ca", "verify_ca", "skip-verify"}) {
         if (mode != weak) continue;
         return Invalid(absl::StrCat(std::string(name), "=", mode_,
                                     " does not verify the server's identity; use ",
                                     std::string(full), ", which is the default"));
       }
-      return Invalid(absl::StrCat(std::string(name), " must be ", std::string(full), " or ",
-                                  is_mysql_ ? "DISABLED" : "disable"));
+      return Invalid(absl::StrCat(std::string(name), " must be ", std::string(full), ", ",
+                                  std::string(required), " or ", std::string(disabled)));
     }
     if (is_off && has_host && !IsAllOnLoopback()) {
       return Invalid(absl::StrCat(std::string(name), "=", mode_,

@@ -2,15 +2,15 @@
 //
 //   sqlite:/absolute/path, sqlite:relative/path
 //   postgres://user@host[:port][,host[:port]…]/database    (or postgresql://)
-//     ?sslmode=verify-full|disable  ?sslrootcert=/file  ?host=/folder/of/the/socket  ?port=N
+//     ?sslmode=verify-full|require|disable  ?sslrootcert=/file  ?host=/socket/directory  ?port=N
 //     ?target_session_attrs=…       ?connect_timeout=SECONDS
 //   mysql://user@host[:port][,host[:port]…]/database
-//     ?ssl-mode=VERIFY_IDENTITY|DISABLED  ?ssl-ca=/file  ?socket=/path
+//     ?ssl-mode=VERIFY_IDENTITY|REQUIRED|DISABLED  ?ssl-ca=/file  ?socket=/path
 //
 // and the other parameters of libpq and of Mattermost's DataSource (store_url_parameters.cc).
 // TLS with the server's certificate and name verified is the rule. Going without is accepted on
 // Unix sockets, and on loopback where it is asked for. A password never stands in a URL, nor in
-// any message of this file.
+// any message of this file. The modes `require` and `REQUIRED` verify the server too.
 #ifndef SOTTO_STORE_SQL_STORE_URL_H_
 #define SOTTO_STORE_SQL_STORE_URL_H_
 

@@ -1,9 +1,14 @@
 #include "store/sql/store_url_parameters.h"
 
 #include <span>
+#include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "gossip/base/edit_distance.h"
+#include "gossip/base/url_text.h"
 
 namespace sotto {
 namespace {
@@ -116,6 +121,30 @@ std::string NearUrlParameters(SqlDialect dialect, std::string_view name) {
     nearest = row.name;
   }
   return nearest.empty() ? all : absl::StrCat("did you mean \"", std::string(nearest), "\"?");
+}
+
+TlsModeNames TlsModeNamesOf(SqlDialect dialect) {
+  if (dialect == SqlDialect::kMysql) return {"ssl-mode", "DISABLED", "REQUIRED", "VERIFY_IDENTITY"};
+  return {"sslmode", "disable", "require", "verify-full"};
+}
+
+std::string WithVerifyingTlsMode(std::string_view url) {
+  const size_t mark = url.find('?');
+  if (mark == std::string_view::npos) return std::string(url);
+  const TlsModeNames modes =
+      TlsModeNamesOf(url.starts_with("mysql:") ? SqlDialect::kMysql : SqlDialect::kPostgres);
+  const std::string query(url.substr(mark + 1));
+  std::vector<std::string> parameters = absl::StrSplit(query, '&');
+  for (std::string& parameter : parameters) {
+    const size_t equals = parameter.find('=');
+    const std::string name = parameter.substr(0, equals);
+    if (equals == std::string::npos || (name != modes.parameter && name != "tls")) continue;
+    const std::string value = PercentDecode(parameter.substr(equals + 1)).value_or("");
+    if (absl::EqualsIgnoreCase(value, std::string(modes.required))) {
+      parameter = absl::StrCat(name, "=", std::string(modes.verifying));
+    }
+  }
+  return absl::StrCat(std::string(url.substr(0, mark + 1)), absl::StrJoin(parameters, "&"));
 }
 
 }  // namespace sotto

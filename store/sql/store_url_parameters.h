@@ -29,6 +29,16 @@ UrlParameter FindUrlParameter(SqlDialect dialect, std::string_view name);
 // For a name that is unknown: `did you mean "sslmode"?`, or those that have a meaning.
 std::string NearUrlParameters(SqlDialect dialect, std::string_view name);
 
+// The TLS modes of a dialect, as its own clients spell them. sotto ignores their case.
+struct TlsModeNames {
+  std::string_view parameter, disabled, required, verifying;
+};
+TlsModeNames TlsModeNamesOf(SqlDialect dialect);
+
+// Returns a valid `url` with sslmode=require or ssl-mode=REQUIRED replaced by the mode that
+// verifies the server. sotto treats both alike, but releases up to 0.7.0 accept only the second.
+std::string WithVerifyingTlsMode(std::string_view url);
+
 }  // namespace sotto
 
 #endif  // SOTTO_STORE_SQL_STORE_URL_PARAMETERS_H_

@@ -8,9 +8,11 @@ import shutil
 import subprocess
 import unittest
 
+import mysql_token_cases
 import postgres
 from find_program import find_program
 from local_cluster import Cluster, free_port, skip_without_root, temporary_directory
+from mysql_token_cases import create_certificate
 from waiting import Failure, wait_for
 
 # Upstream's Connector/C verifies the server by default, but conda-forge's build does not.
@@ -30,11 +32,6 @@ def run(*argv, stdin=""):
     done = subprocess.run(argv, input=stdin, text=True, capture_output=True, check=False)
     if done.returncode != 0:
         raise Failure(f"{argv[0]} exited with {done.returncode}:\n{done.stdout}{done.stderr}")
-
-
-def create_certificate(path):
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
-        "-subj", "/CN=localhost", "-keyout", f"{path}.key", "-out", f"{path}.crt")
 
 
 class ClientCase(unittest.TestCase):
@@ -93,6 +90,14 @@ class NewestLibpq(ClientCase):
     def test_a_wrong_ca_is_refused(self):
         address = self.server.url.partition("?")[0]
         self.assert_untrusted(f"{address}?sslrootcert={self.directory}/other.crt")
+        self.assert_untrusted(f"{address}?sslmode=require&sslrootcert={self.directory}/other.crt")
+        self.assert_untrusted(f"{address}?sslmode=require")
+
+    def test_a_token_login_with_sslmode_require(self):
+        server = self.enterContext(postgres.on_loopback())
+        server.use_token(16384)
+        self.password_file = server.store_flags()[-1]
+        self.assert_rotates(f"{server.url}&sslmode=require")
 
     def test_target_session_attrs_selects_the_server(self):
         cluster = self.new_cluster()
@@ -114,7 +119,7 @@ class OldestLibpq(NewestLibpq):
     PACKAGE = "libpq=13"
 
 
-class NewestConnector(ClientCase):
+class NewestConnector(ClientCase, mysql_token_cases.TokenLogins):
     @classmethod
     def setUpClass(cls):
         cls.install("mariadb-connector-c", "mariadb/libmariadb.so.3")

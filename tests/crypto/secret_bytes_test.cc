@@ -80,6 +80,9 @@ TEST(SecretBytesTest, TheSecureHeapIsUsedWipedAndMayRunFull) {
   }
   EXPECT_EQ(std::count(data + 16, data + 48, 0xa5), 0);
 
+  // A long login token must leave the heap to the keys.
+  EXPECT_EQ(CRYPTO_secure_allocated(SecretBytes(16 * size_t{1024}).view().data()), 0);
+
   std::vector<SecretBytes> many;
   for (int i = 0; i < 5000; ++i) many.emplace_back(std::span<const uint8_t>(pattern));
   EXPECT_EQ(CRYPTO_secure_allocated(many.front().view().data()), 1);

@@ -219,13 +219,16 @@ TEST(ServerConformance, AHostIsAdmittedOnlyIfItCanReadTheCurrentKey) {
   LocalKeyring agent({"edge", "gw-1"}, {});
   SOTTO_ASSERT_OK(agent.Look(table).status);
   AgentConfig config;
-  config.store.url = "postgres://db.invalid/app";  // only parsed
+  config.store.url = "postgres://db.invalid/app?sslmode=require";  // only parsed
   const Roster roster(Roster::Options{});
   const auto admit = [&] { return CollectJoinSecrets(config, agent, *base, roster).status(); };
   SOTTO_ASSERT_OK(table.Prepare({}, {.actor = "test"}));
   SOTTO_ASSERT_OK(table.Activate({}, {2, {}, 0, "test"}));
   SOTTO_EXPECT_OK(admit());  // the table may be ahead of the issuer
   SOTTO_ASSERT_OK(agent.Look(table).status);
+  // The new host may run a release that rejects "require".
+  EXPECT_EQ(CollectJoinSecrets(config, agent, *base, roster).value().store_url,
+            "postgres://db.invalid/app?sslmode=verify-full");
 
   agent.SetKeks(*KekRing::Create(*ParseKekText(*GenerateKeyText(32)), {}), /*accept_plain=*/true);
   EXPECT_THAT(Describe(admit()), testing::HasSubstr("sotto kek rekey"));

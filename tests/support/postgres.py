@@ -1,6 +1,7 @@
 """A private PostgreSQL server with TLS. Nodes use one role by default. It needs root."""
 
 import contextlib
+import hashlib
 import os
 import pathlib
 import secrets
@@ -85,6 +86,15 @@ class Postgres:
     def change_password(self) -> None:
         self.password = secrets.token_hex(8)
         self._sql(f"ALTER ROLE sotto PASSWORD '{self.password}'; {_DISCONNECT}")
+
+    def use_token(self, size: int) -> None:
+        """Sets a long password, and asks for it in clear text inside TLS, as cloud servers do."""
+        self.password = secrets.token_hex(size // 2)
+        digest = hashlib.md5(f"{self.password}sotto".encode(), usedforsecurity=False).hexdigest()
+        rules = self._data / "pg_hba.conf"
+        rules.write_text(rules.read_text().replace("scram-sha-256", "password"))
+        self._sql("SELECT pg_reload_conf();"
+                  f"ALTER ROLE sotto PASSWORD 'md5{digest}'; {_DISCONNECT}")
 
     def back_up(self) -> None:
         self._dump = self._run(f"{self._programs}/pg_dump", *self._login, "--create", "app")

@@ -513,7 +513,7 @@ TEST(LoadConfig, RefusesSourcesAndStoresThatCannotBe) {
       {"when_down", "[store]\nwhen_down='maybe'\n", "CONFIG_OUT_OF_RANGE", "cached, refuse"},
       {"a password in the URL", "[store]\nurl='postgres://u:pw@h/d'\n", "STORE_URL_INVALID",
        "store.password_file"},
-      {"weak TLS", "[store]\nurl='postgres://u@h/d?sslmode=require'\n", "STORE_URL_INVALID",
+      {"weak TLS", "[store]\nurl='postgres://u@h/d?sslmode=verify-ca'\n", "STORE_URL_INVALID",
        "verify-full"},
       {"a password itself", "[store]\nurl='postgres://u@h/d'\npassword='hunter2'\n",
        "SECRET_SOURCE_INVALID", "env:NAME"},

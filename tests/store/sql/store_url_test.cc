@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "store/sql/store_url_parameters.h"
 #include "tests/support/status_matchers.h"
 
 namespace sotto {
@@ -127,7 +128,8 @@ TEST(StoreUrl, RefusesWithAReason) {
       {"postgres://me@db/", "database name is missing"},
       {"postgres:///app", "host is missing"},
       {"mysql://me@/app", "socket=/path"},
-      {"postgres://me@db/app?sslmode=require", "verify-full"},
+      {"postgres://me@db/app?sslmode=required", "must be verify-full, require or disable"},
+      {"postgres://me@/app?host=/run&sslmode=require", "Unix socket"},
       {"postgres://me@db/app?sslmode=prefer", "verify-full"},
       {"postgres://me@db/app?sslmode=allow", "verify-full"},
       {"postgres://me@db/app?sslmode=verify-ca", "verify-full"},
@@ -135,7 +137,7 @@ TEST(StoreUrl, RefusesWithAReason) {
       {"postgres://me@db/app?sslmode=disable", "loopback"},
       {"postgres://me@10.0.0.1/app?sslmode=disable", "loopback"},
       {"postgres://me@localhost.evil/app?sslmode=disable", "loopback"},
-      {"mysql://me@db/app?ssl-mode=REQUIRED", "VERIFY_IDENTITY"},
+      {"mysql://me@db/app?ssl-mode=PREFERRED", "VERIFY_IDENTITY"},
       {"mysql://me@db/app?ssl-mode=VERIFY_CA", "VERIFY_IDENTITY"},
       {"mysql://me@db/app?ssl-mode=DISABLED", "loopback"},
   };
@@ -221,19 +223,43 @@ TEST(StoreUrl, TakesWhatMattermostAndLibpqHave) {
   EXPECT_FALSE(maria->tls);
 }
 
+TEST(StoreUrl, RequireMeansFullVerification) {
+  const struct {
+    const char* text;
+    const char* for_older_hosts;
+  } rows[] = {
+      {"postgres://me@db/app?sslmode=require", "postgres://me@db/app?sslmode=verify-full"},
+      {"postgresql://me@db/app?application_name=require&sslmode=R%65quire&sslrootcert=/a%20b",
+       "postgresql://me@db/app?application_name=require&sslmode=verify-full&sslrootcert=/a%20b"},
+      {"mysql://me@db/app?ssl-mode=REQUIRED", "mysql://me@db/app?ssl-mode=VERIFY_IDENTITY"},
+      {"mysql://me@localhost/app?tls=required", "mysql://me@localhost/app?tls=VERIFY_IDENTITY"},
+  };
+  for (const auto& row : rows) {
+    const auto url = ParseStoreUrl(row.text);
+    SOTTO_ASSERT_OK(url);
+    EXPECT_TRUE(url->tls) << row.text;
+    EXPECT_NE(url->ca_file, "") << row.text;
+    EXPECT_EQ(WithVerifyingTlsMode(row.text), row.for_older_hosts);
+  }
+  for (const char* text : {"postgres://me@db/app", "postgres://me@localhost/app?sslmode=disable",
+                           "mysql://me@db/app?tls=true&parseTime"}) {
+    EXPECT_EQ(WithVerifyingTlsMode(text), text);
+  }
+}
+
 TEST(StoreUrl, AdviceKeepsToTheSameDatabase) {
   const struct {
     const char* text;
     const char* fix;
   } rows[] = {
-      {"postgres://me@db/app?sslmode=require&sslrootcert=/ca",
+      {"postgres://me@db/app?sslmode=verify-ca&sslrootcert=/ca",
        "postgres://me@db/app?sslrootcert=/ca"},
       {"postgres://me@h1,h2/app?sslkey=/x&connect_timeout=3",
        "postgres://me@h1,h2/app?connect_timeout=3"},
       {"postgres://me@/app?sslmode=verify-full&host=/run", "postgres://me@/app?host=/run"},
       {"postgres://me@db:x/app", "postgres://user@host/database"},
       {"postgres://me@db", "postgres://user@host/database"},
-      {"mysql://me@db/app?ssl-mode=REQUIRED", "mysql://me@db/app"},
+      {"mysql://me@db/app?ssl-mode=PREFERRED", "mysql://me@db/app"},
       {"me:hunter2@tcp(db:3306)/app", "mysql://user@host/database"},
       {"host=db user=me password=hunter2", "postgres://user@host/database"},
       {"jdbc:postgresql://db/app", "postgres://user@host/database"},
