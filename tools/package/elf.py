@@ -1,4 +1,4 @@
-"""Reads what a program needs from the host, with readelf, and checks that it is portable."""
+"""Reads what a program needs from the host, and checks that it is portable and hardened."""
 
 import re
 
@@ -67,3 +67,27 @@ def check_portable(path: str, architecture: str) -> None:
         raise PrefixError("PACKAGE_NOT_PORTABLE", f"{path}: {'; '.join(found[:10])}",
                           "add a new library to tools/package/bundled.py, or replace a new glibc "
                           "function in tools/package/portable_runtime.cc")
+
+
+def hardening_problems(programs: list[str], archive: str) -> list[str]:
+    """The hardening flags that sotto's own code lacks. The files must not be stripped yet."""
+    found = []
+    for program in programs:
+        # GCC records its flags in each unit's debug information. Only sotto uses -std=c++20.
+        units = re.findall(r"DW_AT_producer.*(GNU .* -std=c\+\+20 .*)",
+                           _read(program, "--debug-dump=info", "--dwarf-depth=1"))
+        found += [f"{program} lacks {flag}"
+                  for flag in ("-fstack-protector-strong", "-fstack-clash-protection")
+                  if not units or any(flag not in unit.split() for unit in units)]
+    # From level 2 on, the fprintf in SOTTO_CHECK becomes __fprintf_chk. The programs import that
+    # at any level, for their bundled libraries. The archive holds the same objects without those.
+    if not re.search(r"\bUND __fprintf_chk$", _read(archive, "--syms"), re.M):
+        found.append(f"{archive} lacks -D_FORTIFY_SOURCE=2")
+    return found
+
+
+def check_hardened(programs: list[str], archive: str) -> None:
+    if found := hardening_problems(programs, archive):
+        raise PrefixError("PACKAGE_FAILED", "; ".join(found),
+                          "build with GCC and the flags of build:opt in .bazelrc, and check "
+                          "whether .user.bazelrc overrides them")

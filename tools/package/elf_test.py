@@ -1,4 +1,4 @@
-"""The portability check finds each fault that is planted in a small program."""
+"""The checks of portability and hardening find each fault that is planted in a small program."""
 
 import os
 import sys
@@ -8,6 +8,7 @@ import unittest
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from package import elf, machine  # noqa: E402
 
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 NATIVE = machine.native().architecture
 
 
@@ -47,6 +48,40 @@ class Portability(unittest.TestCase):
     def test_small_pages_on_arm64(self) -> None:
         self.assertIn("its segments are not aligned to pages of 65536 bytes",
                       problems(self.EMPTY, "-Wl,-z,max-page-size=4096", architecture="arm64"))
+
+
+class Hardening(unittest.TestCase):
+    @staticmethod
+    def lacks(*overrides: str) -> list[str]:
+        """Builds a program with the compiler flags of .bazelrc, followed by `overrides`."""
+        with open(f"{ROOT}/.bazelrc", encoding="utf-8") as file:
+            flags = [word.removeprefix("--copt=") for words in map(str.split, file)
+                     if words[:1] in (["build"], ["build:opt"])
+                     for word in words if word.startswith("--copt=")]
+        with tempfile.TemporaryDirectory() as work:
+            with open(f"{work}/main.cc", "w", encoding="ascii") as file:
+                file.write('#include "gossip/base/check.h"\n'
+                           "int main(int count, char**) { SOTTO_CHECK(count > 0); }\n")
+            machine.output("g++", "-std=c++20", f"-I{ROOT}", *flags, *overrides, "-c", "main.cc",
+                           cwd=work)
+            machine.output("g++", "main.o", cwd=work)
+            machine.output("ar", "rc", "lib.a", "main.o", cwd=work)
+            found = elf.hardening_problems([f"{work}/a.out"], f"{work}/lib.a")
+        return [problem.split()[-1] for problem in found]
+
+    def test_the_flags_of_the_release_pass(self) -> None:
+        self.assertEqual(self.lacks(), [])
+
+    def test_fortify_level_1(self) -> None:
+        self.assertEqual(self.lacks("-U_FORTIFY_SOURCE", "-D_FORTIFY_SOURCE=1"),
+                         ["-D_FORTIFY_SOURCE=2"])
+
+    def test_no_stack_clash_protection(self) -> None:
+        self.assertEqual(self.lacks("-fno-stack-clash-protection"), ["-fstack-clash-protection"])
+
+    def test_a_program_without_debug_information_does_not_pass(self) -> None:
+        self.assertEqual(self.lacks("-g0"),
+                         ["-fstack-protector-strong", "-fstack-clash-protection"])
 
 
 if __name__ == "__main__":
