@@ -42,6 +42,11 @@ void CoreDriver::Receive(std::string_view from, Packet packet, uint32_t life) {
   Settle();
 }
 
+void CoreDriver::AnswerByStream(const SendStreamPing& ping) {
+  core.HandleStreamReply(now, ping, {ping.to->subject, ping.to->alive->boot_id},
+                         core.MakeAck(ping.nonce), /*is_complete=*/true);
+}
+
 void CoreDriver::RunUntil(Instant at) {
   while (core.NextDeadline() <= at) {
     now = std::max(now, core.NextDeadline());

@@ -84,6 +84,8 @@ class CoreDriver {
               StatementKind kind = StatementKind::kSuspect) {
     Tell(by, FakeAccusation(kind, subject, incarnation, by));
   }
+  // The probed process answers `ping` over its stream. Its view equals the core's.
+  void AnswerByStream(const SendStreamPing& ping);
   // Fires timers, each at its deadline, until `at`.
   void RunUntil(Instant at);
   void RunFor(Duration d) { RunUntil(now + d); }

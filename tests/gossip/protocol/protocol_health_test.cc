@@ -195,7 +195,7 @@ TEST(Isolation, TheAnswerThatEndsItCounts) {
   ASSERT_TRUE(d.core.standing().isolated);
   const uint64_t answered = d.core.counters().probes_answered;
   const int score = d.core.standing().health_score;
-  d.core.HandleStreamAck(d.now, d.stream_pings.back().nonce);
+  d.AnswerByStream(d.stream_pings.back());
   EXPECT_EQ(d.core.counters().probes_answered, answered + 1);
   EXPECT_LT(d.core.standing().health_score, score);
 }
@@ -286,7 +286,7 @@ TEST_F(Mute, IsNotWhomOneAnswersByStream) {
   size_t answered = 0;
   HearFor(Duration::Minutes(2), [&] {
     for (; answered < d.stream_pings.size(); ++answered) {
-      d.core.HandleStreamAck(d.now, d.stream_pings[answered].nonce);
+      d.AnswerByStream(d.stream_pings[answered]);
       d.Settle();
     }
   });
@@ -302,7 +302,7 @@ TEST_F(Mute, NorIsItInAMinority) {
   while (d.now < end) {
     d.Receive("a", {{Ping{1}}, {}});
     for (; answered < d.stream_pings.size(); ++answered) {
-      d.core.HandleStreamAck(d.now, d.stream_pings[answered].nonce);
+      d.AnswerByStream(d.stream_pings[answered]);
       d.Settle();
     }
     d.RunFor(Duration::Millis(200));
@@ -485,7 +485,7 @@ class InboundTest : public ::testing::Test {
     while (d.now < end) {
       d.RunFor(Duration::Millis(100));
       for (const SendStreamPing& ping : std::exchange(d.stream_pings, {})) {
-        d.core.HandleStreamAck(d.now, ping.nonce);
+        d.AnswerByStream(ping);
         if (they_dial) d.core.HandleDialled(d.now);
       }
       d.Settle();

@@ -343,7 +343,7 @@ TEST(RefusedSends, OfDatagramsAloneHoldNoSuspicion) {
     for (; answered < d.stream_pings.size(); ++answered) {
       const SendStreamPing& ping = d.stream_pings[answered];
       if (ping.to->subject == "a") continue;
-      d.core.HandleStreamAck(d.now, ping.nonce);
+      d.AnswerByStream(ping);
       d.Settle();
     }
   }

@@ -66,7 +66,7 @@ TEST_F(ManySilent, ASlowSuccessorCausesAtMostOneLookAheadInFiveIntervals) {
     const uint64_t nonce = RunToPing(d_, ring_[0]);
     d_.RunFor(d_.options.probe_timeout * 9 / 5);
     pings += d_.SentMessages<Ping>(ring_[1]);
-    d_.core.HandleStreamAck(d_.now, nonce);
+    d_.AnswerByStream({d_.AliveOf(ring_[0], Inc(1)), nonce});
     d_.Settle();
   }
   EXPECT_EQ(pings, 1U);

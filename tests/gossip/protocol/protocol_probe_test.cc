@@ -89,7 +89,7 @@ TEST(Probe, AnAckByStreamOrRelaySavesTheRound) {
   d.Answer("b");
   uint64_t nonce = RunToPing(d, "a");
   d.RunFor(d.options.probe_timeout);
-  d.core.HandleStreamAck(d.now, nonce);
+  d.AnswerByStream({d.AliveOf("a", Inc(1)), nonce});
   d.RunFor(d.options.probe_interval - d.options.probe_timeout - kNanosecond);
   EXPECT_EQ(d.core.counters().probes_failed, 0u);
 

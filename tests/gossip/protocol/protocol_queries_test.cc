@@ -598,7 +598,7 @@ TEST(ProtocolQueries, ReachTellsHowEachMemberWasHeard) {
     me.RunFor(Duration::Seconds(1));
     // "b" is reached over streams alone, "c" not at all; neither dies, for it refutes in time.
     for (const SendStreamPing& ping : std::exchange(me.stream_pings, {})) {
-      if (ping.to->subject == "b") me.core.HandleStreamAck(me.now, ping.nonce);
+      if (ping.to->subject == "b") me.AnswerByStream(ping);
     }
     me.Settle();
     const auto next = static_cast<uint32_t>(second + 1);
