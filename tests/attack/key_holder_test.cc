@@ -1,5 +1,5 @@
-// A client that speaks the frame format and holds the cluster key, but no certificate: it opens no
-// recording, changes no state, mutes nobody, and nothing is ever sent to its address.
+// A client that speaks the frame format and holds the cluster key, but no certificate: it decrypts
+// no recorded datagram, changes no state, mutes nobody, and nothing is ever sent to its address.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -9,9 +9,13 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <map>
 #include <random>
+#include <span>
 
+#include "crypto/frame/frame_aead_internal.h"
 #include "crypto/frame/frame_codec.h"
+#include "crypto/frame/frame_header.h"
 #include "crypto/keyring.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate.h"
@@ -26,6 +30,10 @@ namespace sotto {
 namespace {
 
 using Bytes = std::vector<uint8_t>;
+
+std::span<const uint8_t> BytesOf(const RelayRecord& record) {
+  return {reinterpret_cast<const uint8_t*>(record.bytes.data()), record.bytes.size()};
+}
 
 sockaddr_in AddressOf(const std::string& text) {
   sockaddr_in address{};
@@ -162,6 +170,49 @@ class KeyHolder : public DaemonTest {
     out.codec = std::make_unique<FrameCodec>(
         out.identity, &ring_, [](const BootId&) -> const FramePeer* { return nullptr; });
     return out;
+  }
+
+  static bool IsHello(const RelayRecord& record) {
+    FrameHeader header;
+    return !record.stream && ReadFrameHeader(BytesOf(record), header) == DropReason::kNone &&
+           SpaceOf(header.sequence) == SequenceSpace::kHello;
+  }
+
+  // What each node announced in the recorded hellos, which need only the cluster key.
+  std::map<int, AliveClaims> ReadHellos(const std::vector<RelayRecord>& records) const {
+    std::map<int, AliveClaims> announced;
+    for (const RelayRecord& record : records) {
+      if (!IsHello(record)) continue;
+      FrameHeader header;
+      ReadFrameHeader(BytesOf(record), header);
+      const BootId receiver = BootOf(record.to);
+      internal::Subkey subkey;
+      internal::AeadContext cipher;
+      Bytes plaintext(record.bytes.size() - kFrameOverheadBytes);
+      WireHello hello;
+      UnverifiedStatement alive;
+      const bool is_read = internal::DeriveSubkey(*key_, {}, header, receiver, subkey).ok() &&
+                           cipher.Rekey(subkey) &&
+                           cipher.Open(subkey, header, receiver, BytesOf(record), plaintext) &&
+                           DecodeHello(plaintext, &hello) == DropReason::kNone &&
+                           ParseStatement(hello.alive, &alive) == DropReason::kNone;
+      if (is_read) announced[record.from] = *alive.statement.alive;
+    }
+    return announced;
+  }
+
+  // Opens a datagram with everything that its receiver has, except for the private X25519 key.
+  // All zeros is the key that a process would have if it drew none.
+  DropReason OpenAsReceiver(const RelayRecord& record, const AliveClaims& sender,
+                            const AliveClaims& receiver) const {
+    const FramePeer peer{sender.boot_id, sender.x25519_public};
+    FrameCodec codec(ProcessIdentity::CreateForTest(lab_->options().cluster, lab_->name(record.to),
+                                                    receiver.boot_nonce, Bytes(32))
+                         .value(),
+                     &ring_, [&peer](const BootId&) { return &peer; });
+    EXPECT_EQ(codec.self().boot_id().bytes, receiver.boot_id.bytes);
+    Bytes out(record.bytes.size());
+    return codec.Open(Instant(), BytesOf(record), out).drop;
   }
 
   // An Alive that says the attacker is `name`, signed with a certificate of another CA.
@@ -314,7 +365,7 @@ TEST_F(KeyHolder, GarbageOfEveryKindIsCounted) {
 }
 
 TEST_F(KeyHolder, RecordingsDoNotOpenAndDoNotPlayAgain) {
-  (void)lab_->relay()->TakeRecords();
+  const std::map<int, AliveClaims> announced = ReadHellos(lab_->relay()->TakeRecords());
   std::vector<RelayRecord> datagrams;
   ASSERT_TRUE(Eventually(
       [&] {
@@ -324,16 +375,16 @@ TEST_F(KeyHolder, RecordingsDoNotOpenAndDoNotPlayAgain) {
         return datagrams.size() >= 60;
       },
       Seconds(10)));
-  // With the key and every public number of the conversation, but no private half.
-  Attacker attacker = MakeAttacker("n3");
+  int tried = 0;
   for (const RelayRecord& record : datagrams) {
-    Bytes out(record.bytes.size());
-    const OpenedFrame opened = attacker.codec->Open(
-        Instant(), {reinterpret_cast<const uint8_t*>(record.bytes.data()), record.bytes.size()},
-        out);
-    EXPECT_NE(opened.drop, DropReason::kNone);
-    EXPECT_TRUE(opened.plaintext.empty());
+    if (!announced.contains(record.from) || !announced.contains(record.to)) continue;
+    if (IsHello(record)) continue;
+    // Any other reason would mean that the codec did not get as far as decrypting.
+    EXPECT_EQ(OpenAsReceiver(record, announced.at(record.from), announced.at(record.to)),
+              DropReason::kBadTag);
+    ++tried;
   }
+  EXPECT_GT(tried, 0);
   const int64_t replays = Dropped("replay_duplicate") + Dropped("replay_old");
   const int64_t tags = Dropped("bad_tag");
   for (const RelayRecord& record : datagrams) {

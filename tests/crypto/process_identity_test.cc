@@ -10,6 +10,14 @@
 namespace sotto {
 namespace {
 
+// With a known key pair, any holder of the cluster key could decrypt all datagrams.
+TEST(ProcessIdentityTest, EachIdentityHasItsOwnKeyPairAndBootId) {
+  const ProcessIdentityRef first = ProcessIdentity::Create("edge-prod", "gw-0").value();
+  const ProcessIdentityRef second = ProcessIdentity::Create("edge-prod", "gw-0").value();
+  EXPECT_NE(first->x25519_public(), second->x25519_public());
+  EXPECT_NE(first->boot_id().bytes, second->boot_id().bytes);
+}
+
 // The nodes of a process and its checks may use one identity from several threads.
 TEST(ProcessIdentityTest, KeyAgreementIsThreadSafe) {
   constexpr int kOthers = 4;

@@ -4,13 +4,17 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 
+#include <cstdlib>
+#include <fstream>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "gossip/base/coded_error.h"
 #include "tests/crypto/tls_fixture.h"
+#include "tests/support/in_child.h"
 #include "tests/support/status_matchers.h"
+#include "tests/support/temp_dir.h"
 #include "tests/support/test_pki.h"
 
 namespace sotto {
@@ -111,6 +115,22 @@ TEST_F(TlsContextTest, ClientOfAnotherAuthorityOfTheSameName) {
   SOTTO_EXPECT_OK(client.handshake);
   EXPECT_THAT(client.first_read, HasCode("TLS_REFUSED_UNKNOWN_CA"));
   EXPECT_THAT(ServedBy(bad), HasCode("CERT_UNTRUSTED"));
+}
+
+// The child tells OpenSSL that another CA is the system's root.
+TEST_F(TlsContextTest, TheSystemsRootsAreNotTrusted) {
+  const TestPki system_ca("edge-prod", kNow);
+  const TempDir directory;
+  std::ofstream(directory.File("roots.pem")) << system_ca.ca_pem();
+  EXPECT_TRUE(PassesInChild([&] {
+    setenv(X509_get_default_cert_file_env(), directory.File("roots.pem").c_str(), 1);
+    client_ = Node("gw-2");
+    server_ = Node("gw-1");
+    const PemPair outsider = system_ca.Issue("gw-3");
+    End client;
+    EXPECT_THAT(Against(outsider, &client), HasCode("CERT_UNTRUSTED"));
+    EXPECT_THAT(ServedBy(outsider), HasCode("CERT_UNTRUSTED"));
+  }));
 }
 
 TEST_F(TlsContextTest, SelfSigned) {

@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <gtest/gtest.h>
 #include <netinet/in.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -20,6 +21,7 @@
 
 #include "store/files/file_rules.h"
 #include "tests/cmd/api/api_schema.h"
+#include "tests/support/in_child.h"
 #include "tests/support/read_file.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
@@ -68,6 +70,7 @@ class Process {
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
 
+  pid_t pid() const { return pid_; }
   void Signal(int signal) const { kill(pid_, signal); }
 
   // -1 if it did not end in time, 128 + n if a signal ended it.
@@ -216,6 +219,27 @@ TEST_F(SottodTest, OneNodeAloneFromStartToEnd) {
   EXPECT_NE(access(socket_.c_str(), F_OK), 0);
   // The next life has a higher boot number.
   EXPECT_THAT(StartNode()->Output(), HasSubstr(" boot=2 "));
+}
+
+// A core dump would contain the keys.
+TEST_F(SottodTest, DisablesCoreDumps) {
+  WriteAll();
+  EXPECT_TRUE(PassesInChild([&] {
+    rlimit core{};
+    ASSERT_EQ(getrlimit(RLIMIT_CORE, &core), 0);
+    core.rlim_cur = core.rlim_max;
+    ASSERT_EQ(setrlimit(RLIMIT_CORE, &core), 0);
+    // The /proc files of a process that is not dumpable belong to root instead of its own group.
+    [[maybe_unused]] const bool has_own_group = getgid() != 0 || setgid(65534) == 0;
+    const auto node = StartNode();
+    const std::string limits = "/proc/" + std::to_string(node->pid()) + "/limits";
+    EXPECT_THAT(ReadFile(limits), testing::ContainsRegex("Max core file size +0 +0 "));
+#ifndef SOTTO_SANITIZER
+    struct stat info {};
+    ASSERT_EQ(stat(limits.c_str(), &info), 0);
+    EXPECT_FALSE(has_own_group && info.st_gid == getgid()) << "sottod is dumpable";
+#endif
+  }));
 }
 
 // A pipe that holds nothing more, and a service manager who hangs.
