@@ -22,7 +22,8 @@ namespace sotto {
 namespace {
 
 absl::StatusOr<ConfigSources> SourcesOf(const ServerOptions& options) {
-  ConfigSources sources{options.config_file, SottoEnvironment(), {}, NewNameSuffix()};
+  ConfigSources sources{options.config_file, SottoEnvironment(), {}};
+  sources.name_suffix = NewNameSuffix();
   for (const std::string& text : options.overrides) {
     SOTTO_RETURN_IF_ERROR(WithContext(ParseOverride(text, &sources), "overrides"));
   }
