@@ -16,6 +16,7 @@
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
+#include "store/files/typed_path.h"
 
 namespace sotto {
 namespace {
@@ -40,14 +41,20 @@ std::string PathOf(const std::string& source) {
 }
 
 absl::StatusOr<SecretBytes> ReadSecretPem(const std::string& source) {
-  if (!PathOf(source).empty()) return ReadSecretText(PathOf(source), SecretForm::kPem);
+  if (const std::string path = PathOf(source); !path.empty()) {
+    SOTTO_RETURN_IF_ERROR(CheckTypedPath(path));
+    return ReadSecretText(path, SecretForm::kPem);
+  }
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, ReadSecretSource(source, kSecretFileBytesMax));
   return MeantSecret(text.view(), SecretForm::kPem);
 }
 
 // Everybody may read a certificate file.
 absl::StatusOr<std::string> ReadPublicPem(const std::string& source) {
-  if (!PathOf(source).empty()) return ReadPemFile(PathOf(source));
+  if (const std::string path = PathOf(source); !path.empty()) {
+    SOTTO_RETURN_IF_ERROR(CheckTypedPath(path));
+    return ReadPemFile(path);
+  }
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes text, ReadSecretPem(source));
   return std::string(text.view().begin(), text.view().end());
 }

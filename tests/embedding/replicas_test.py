@@ -86,6 +86,18 @@ class ReplicasTest(unittest.TestCase):
                                  "SOTTO_SYNC__TLS__CA_KEY": f"{self.root}/ca.key", **self.timers,
                                  **self.variables})
 
+    def use_only_variables(self):
+        """Moves the secrets into variables, and returns the settings that name those."""
+        key, password = (self.root / "ca.key").read_text(), self.database.password
+        settings = {"SOTTO_SYNC__TLS__CA": "env:CA", "SOTTO_SYNC__TLS__CA_KEY": "env:CA_KEY",
+                    "SOTTO_STORE__URL": "env:DATABASE_URL", "SOTTO_STORE__PASSWORD": ""}
+        self.variables = {
+            **settings, "CA": (self.root / "ca.crt").read_text().replace("\n", "\\n"),
+            "CA_KEY": base64.b64encode(key.encode()).decode(),
+            "DATABASE_URL": self.database.url.replace("@", f":{urllib.parse.quote(password, '')}@")}
+        (self.root / "ca.key").unlink()
+        return settings
+
     def launch(self, *pods):
         for pod in pods:
             host = self.host(pod)
@@ -149,12 +161,7 @@ class ReplicasTest(unittest.TestCase):
 
     def test_variables_replace_every_secret_file(self):
         key, password = (self.root / "ca.key").read_text(), self.database.password
-        settings = {"SOTTO_SYNC__TLS__CA": "env:CA", "SOTTO_SYNC__TLS__CA_KEY": "env:CA_KEY",
-                    "SOTTO_STORE__URL": "env:DATABASE_URL", "SOTTO_STORE__PASSWORD": ""}
-        self.variables = {
-            **settings, "CA": (self.root / "ca.crt").read_text().replace("\n", "\\n"),
-            "CA_KEY": base64.b64encode(key.encode()).decode(),
-            "DATABASE_URL": self.database.url.replace("@", f":{urllib.parse.quote(password, '')}@")}
+        settings = self.use_only_variables()
         self.launch(0, 1)
         self.meet(0, 1)
         commands = "config check", "config show", "reload", "keys rotate", "status", "certs ls"
@@ -210,6 +217,7 @@ class ReplicasTest(unittest.TestCase):
                          lambda: self.ticks(other, pod)[-1:] in ([last], [None]))
 
         self.timers = {}
+        self.use_only_variables()
         keys = {self.key}
         for pod in range(3):
             start(pod, *range(pod))

@@ -161,6 +161,10 @@ TEST_F(VariableSourcesTest, APasswordIsHiddenAndAMistypedPathIsQuoted) {
       }
     }
   }
+  const Environment https = {{"SOTTO_HTTP__BIND", "127.0.0.1:0"},
+                             {"SOTTO_HTTP__TLS__CERT", "hunter2"},
+                             {"SOTTO_HTTP__TLS__KEY", "hunter2"}};
+  EXPECT_THAT(Output(LoadWith(https)), Not(HasSubstr("hunter2")));
   SOTTO_ASSERT_OK(AtomicWrite(dir_.File("PW"), "x", 0600));
   EXPECT_EQ(
       LoadWith({{"SOTTO_STORE__PASSWORD_FILE", "PW"}}, dir_.File("")).config.store.password_file,
