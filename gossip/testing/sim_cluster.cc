@@ -124,6 +124,11 @@ class SimCluster::Impl {
     Trial* const trial = Trial::Current();
     if (!trial) return;
     if (world_.failed()) trial->Fail("invariant", "sotto violated one of its own invariants");
+    for (uint32_t node = 0; node < world_.size(); ++node) {
+      if (CountExceptions(node) == 0) continue;
+      const std::string reason = log_->DescribeException();
+      trial->Fail(WithoutDigits(reason), reason);
+    }
     trial->timeline += log_->Timeline(/*is_short=*/true) + world_.Report();
     if (trial->log == log_.get()) trial->log = nullptr;
   }

@@ -154,10 +154,7 @@ class FaultRunner final : public Runner {
 
   bool CheckOk() {
     if (sim_.broken()) Fail("sotto violated one of its own invariants");
-    if (sim_.callback_exceptions() > 0) {
-      const std::string& text = log_.first_exception();
-      Fail("a callback threw an exception" + (text.empty() ? "" : ": " + text));
-    }
+    if (sim_.callback_exceptions() > 0) Fail(log_.DescribeException());
     if (const Trial* trial = Trial::Current(); trial && trial->failure_kind) has_failed_ = true;
     return !has_failed_;
   }

@@ -29,12 +29,11 @@ void SimLog::AddEvent(const std::string& heading, const std::string& item) {
   const std::string now = NowText();
   if (world_.now() >= open.until || line == events_.end() ||
       line->second.text.size() >= kEventLineFull) {
-    open = {next_line_, world_.now() + kEventLineSpan, now, {item}};
+    open = {next_line_, world_.now() + kEventLineSpan, {item}};
     return Add(events_, kEventLinesKept, "", heading + " " + item);
   }
   if (!open.items.insert(item).second) return;
-  line->second.text +=
-      ", " + item + (std::exchange(open.last_time, now) == now ? "" : " at " + now);
+  line->second.text += ", " + item + (now == line->second.time ? "" : " at " + now);
 }
 
 void SimLog::LabelFaults(std::optional<std::string> label, const std::function<void()>& action) {
@@ -61,6 +60,11 @@ std::string SimLog::RoutineLines() const {
     text += "  " + line.time + "  " + line.text + "\n";
   }
   return text;
+}
+
+std::string SimLog::DescribeException() const {
+  return "a callback threw an exception" +
+         (first_exception_.empty() ? "" : ": " + first_exception_);
 }
 
 std::string SimLog::NowText() const {

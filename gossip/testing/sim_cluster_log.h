@@ -55,6 +55,8 @@ class SimLog : public std::enable_shared_from_this<SimLog> {
     };
   }
   const std::string& first_exception() const { return first_exception_; }
+  // The reason for a failure after a callback has thrown.
+  std::string DescribeException() const;
 
  private:
   struct Line {
@@ -66,7 +68,6 @@ class SimLog : public std::enable_shared_from_this<SimLog> {
   struct OpenLine {
     uint64_t number = 0;
     Instant until = Instant::FromNanos(0);
-    std::string last_time;
     std::set<std::string> items;
   };
 

@@ -119,7 +119,9 @@ std::optional<TrialPlan> PlanFromEnvironment() {
   }
   static std::atomic<bool> is_announced{false};
   if (!is_announced.exchange(true)) {
-    std::fprintf(stderr, "SimCluster: SOTTO_SIM_SEED is set to %s, so no other seed runs.\n", text);
+    std::fprintf(
+        stderr, "SimCluster: SOTTO_SIM_SEED is set to %s, so no other seed runs.%s\n", text,
+        plan->faults ? " Its list of faults applies only in CheckSeeds and FindFailingSeed." : "");
   }
   return plan;
 }

@@ -160,6 +160,16 @@ TEST(ShrinkTest, AFailureAfterTheLastRunCounts) {
   EXPECT_THAT(find(throw_in_callback), HasSubstr("FAILED: a callback threw an exception: oops"));
 }
 
+TEST(ShrinkTest, AnExceptionInACallbackCountsWithoutChaos) {
+  const std::string report = FindFailingSeed(1, [](uint64_t seed) {
+    SimCluster sim(1, seed);
+    sim.StartAll();
+    sim.topics(0).WhenRoom("t", [] { throw std::runtime_error("oops"); });
+    sim.RunFor(1s);
+  });
+  EXPECT_THAT(report, HasSubstr("FAILED: a callback threw an exception: oops"));
+}
+
 TEST(ShrinkTest, AFailedAssertionIsReportedOnceWithItsSeed) {
   ::testing::TestPartResultArray results;
   {
