@@ -10,7 +10,6 @@
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/enroll/enrollment.h"
 #include "cmd/agent/findings/daemon.h"
-#include "cmd/agent/hosts/first_contacts.h"
 #include "cmd/agent/hosts/member_list.h"
 #include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
@@ -48,7 +47,6 @@ absl::StatusOr<std::unique_ptr<Agent>> Agent::Start(AgentOptions options) {
   SOTTO_RETURN_IF_ERROR(PrepareIdentity(options));
   const AgentConfig config = options;
   absl::StatusOr<std::unique_ptr<Agent>> agent = Start(std::move(options), AgentHost());
-  if (agent.ok()) AwaitFirstContacts(config, (*agent)->node());
   if (agent.ok() || !uses_tokens) return agent;
   return WithRepairAdvice(config, agent.status());
 }

@@ -8,12 +8,26 @@
 #include "cmd/server/log/stderr_sink.h"
 #include "cmd/server/server_core.h"
 #include "cmd/server/server_host.h"
+#include "cmd/server/stop_wait.h"
 #include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
+namespace {
+
+absl::StatusOr<std::unique_ptr<Server>> StartEmbedded(ServerOptions options) {
+  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
+  SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
+  const Config config = host.loaded.config;
+  auto server = Server::Start(std::move(options), std::move(host));
+  if (!server.ok()) return WithRealValues(server.status(), RealValuesOf(config));
+  AwaitFirstContacts(config, (*server)->agent().node());
+  return server;
+}
+
+}  // namespace
 
 LogSink StderrLog() { return StderrSink(); }
 
@@ -28,21 +42,20 @@ Server::~Server() {
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options) {
-  SOTTO_RETURN_IF_ERROR(CheckLinkedOpenSsl());
-  SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
-  const Config config = host.loaded.config;
-  auto server = Start(std::move(options), std::move(host));
-  if (!server.ok()) return WithRealValues(server.status(), RealValuesOf(config));
-  AwaitFirstContacts(config, (*server)->agent().node());
+  StopWait during_start;
+  if (options.handle_signals) during_start.CatchSignals();
+  auto server = StartEmbedded(std::move(options));
+  if (!server.ok()) {
+    during_start.ResendAtEnd();
+  } else if (during_start.IsStopRequested()) {
+    (*server)->core_->stop_wait().RequestStop();
+  }
   return server;
 }
 
 absl::StatusOr<std::unique_ptr<Server>> Server::Start(ServerOptions options, ServerHost host) {
   auto core = std::make_unique<ServerCore>(std::move(options), std::move(host));
-  if (const absl::Status status = core->Start(); !status.ok()) {
-    core->stop_wait().ResendAtEnd();
-    return status;
-  }
+  SOTTO_RETURN_IF_ERROR(core->Start());
   return std::unique_ptr<Server>(new Server(std::move(core)));
 }
 
@@ -73,6 +86,10 @@ absl::Status Server::WaitReady(std::chrono::milliseconds timeout) const {
     if (standing.leaving || standing.left || standing.name_conflict) return status;
     if (status.ok()) status = node.State()->CheckReady();
     if (status.ok()) return status;
+    if (core_->stop_wait().IsStopRequested()) {
+      return CodedError(absl::StatusCode::kCancelled, ErrorCode(status),
+                        "the program was told to stop before the node was ready");
+    }
     const auto waited = std::chrono::steady_clock::now() - start;
     if (std::chrono::floor<std::chrono::milliseconds>(waited) >= timeout) {
       return CodedError(absl::StatusCode::kDeadlineExceeded, ErrorCode(status),

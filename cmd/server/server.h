@@ -37,7 +37,7 @@ struct ServerHost;
 LogSink StderrLog();
 
 // An error as sottod prints it: the code and the message, then the cause and what to do.
-// It has up to three parts on separate lines, and no final line break. Empty for OK.
+// It has no final line break. Empty for OK.
 std::string DescribeWithAdvice(const absl::Status& status);
 
 // Most programs set only `config_file`. Callbacks must not throw.
@@ -65,7 +65,7 @@ struct ServerOptions {
   LogSink log{};
   // As in AgentOptions. `tags` and `services` start empty, and take the program's own.
   std::function<void(NodeOptions&)> configure_node{};
-  // Start installs the handlers of WaitForStop before the node joins, so that no signal is missed.
+  // Start installs the handlers of WaitForStop first, so that no signal is missed.
   // If Start fails, it restores the previous handlers, and sends a caught stop signal again.
   bool handle_signals = false;
 };
@@ -95,6 +95,7 @@ class Server {
   absl::Status Ready() const;
   // Waits until Ready() is OK and State()->ready() holds. DEADLINE_EXCEEDED with NODE_NOT_READY or
   // STATE_NOT_READY. A node that has left or lost its name gets the error of Ready() at once.
+  // CANCELLED: a stop signal was caught, as for WaitForStop.
   absl::Status WaitReady(std::chrono::milliseconds timeout) const;
 
   // Waits for SIGTERM, SIGINT or `sotto leave`, and calls Reload for SIGHUP. It returns false if

@@ -71,7 +71,7 @@ StopWait::~StopWait() {
   const MutexLock lock(users.mutex);
   if (--users.count > 0) return;
   for (const int signal : kCaughtSignals) RestoreSignal(signal);
-  if (resends_ && caught_signals.stops != earlier_stops_) kill(getpid(), caught_signals.last_stop);
+  if (resends_ && IsStopRequested()) kill(getpid(), caught_signals.last_stop);
 }
 
 void StopWait::CatchSignals() {
@@ -79,8 +79,8 @@ void StopWait::CatchSignals() {
     SignalUsers& users = signal_users.Get();
     const MutexLock lock(users.mutex);
     ++users.count;
-    is_catching_ = true;
     earlier_stops_ = caught_signals.stops;
+    is_catching_ = true;
     handled_reloads_ = caught_signals.reloads.load();
     caught_signals.owner = getpid();
     struct sigaction action {};
@@ -101,6 +101,10 @@ void StopWait::RequestStop() {
   WakeStopWaiters();
 }
 
+bool StopWait::IsStopRequested() const {
+  return is_stop_requested_ || (is_catching_ && caught_signals.stops != earlier_stops_);
+}
+
 bool StopWait::Wait(std::chrono::milliseconds timeout, const std::function<void()>& reload) {
   using std::chrono::milliseconds;
   CatchSignals();
@@ -114,7 +118,7 @@ bool StopWait::Wait(std::chrono::milliseconds timeout, const std::function<void(
   const auto start = std::chrono::steady_clock::now();
   while (true) {
     const uint32_t wakeups = caught_signals.wakeups;
-    if (is_stop_requested_ || caught_signals.stops != earlier_stops_) return true;
+    if (IsStopRequested()) return true;
     const uint32_t reloads = caught_signals.reloads;
     if (handled_reloads_.exchange(reloads) != reloads) reload();
     const auto waited = std::chrono::floor<milliseconds>(std::chrono::steady_clock::now() - start);

@@ -27,12 +27,13 @@ class StopWait {
   // Makes the destructor send a recorded stop signal again, so that a failed start cannot lose it.
   void ResendAtEnd() { resends_ = true; }
   void RequestStop();
+  bool IsStopRequested() const;
   // Calls CatchSignals, and returns whether a stop was requested. `reload` runs on this thread.
   bool Wait(std::chrono::milliseconds timeout, const std::function<void()>& reload);
 
  private:
   std::once_flag catch_once_;
-  bool is_catching_ = false;
+  std::atomic<bool> is_catching_{false};
   bool resends_ = false;
   uint32_t earlier_stops_ = 0;  // the process's count when CatchSignals was called
   std::atomic<uint32_t> handled_reloads_{0};

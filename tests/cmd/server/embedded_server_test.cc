@@ -337,6 +337,9 @@ TEST_F(EmbeddedServer, ReadyHasTheAnswerOfReadyz) {
   SOTTO_ASSERT_OK(Start());
   EXPECT_THAT(server_->Ready(), HasCode("NODE_NOT_READY"));
   EXPECT_TRUE(absl::IsDeadlineExceeded(server_->WaitReady(std::chrono::milliseconds(30))));
+  EXPECT_FALSE(server_->WaitForStop({}));
+  EXPECT_EQ(raise(SIGTERM), 0);
+  EXPECT_TRUE(absl::IsCancelled(server_->WaitReady(std::chrono::milliseconds::max())));
   options_.overrides = {};
   SOTTO_ASSERT_OK(Start());
   SOTTO_ASSERT_OK(server_->WaitReady(std::chrono::minutes(1)));
@@ -368,6 +371,16 @@ TEST_F(EmbeddedServer, WaitForStopSeesSignalsThatOtherThreadsReceived) {
   EXPECT_TRUE(server_->WaitForStop({}));
   server_.reset();
   EXPECT_EQ(std::signal(SIGTERM, SIG_DFL), SIG_DFL);
+}
+
+TEST_F(EmbeddedServer, ASignalWhileTheConfigurationLoadsIsKept) {
+  options_.handle_signals = true;
+  options_.log = [this](const LogRecord& record) {
+    if (record.event == "config_note" && calls_++ == 0) static_cast<void>(raise(SIGTERM));
+  };
+  SOTTO_ASSERT_OK(Start());
+  ASSERT_GT(calls_, 0) << "the loopback address causes a note";
+  EXPECT_TRUE(server_->WaitForStop({}));
 }
 
 TEST_F(EmbeddedServer, AFailedStartPassesAStopSignalToTheProgram) {

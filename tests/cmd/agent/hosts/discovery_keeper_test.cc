@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/hosts/first_contacts.h"
 #include "cmd/agent/paused_loop_internal.h"
 #include "gossip/base/clock.h"
 #include "gossip/node/contacts.h"
@@ -298,6 +299,11 @@ TEST_F(DiscoveryKeeperTest, FlushDeliversToAReplicaThatIsMetLate) {
   EXPECT_EQ(a->Knock(Address(*b)), KnockAnswer::kBegun);
   SOTTO_EXPECT_OK(flushed.get());
   EXPECT_TRUE(Eventually([&] { return received == 1; }));
+
+  b.reset();  // a node that has met a member does not wait for rows after that member has died
+  ASSERT_TRUE(Eventually([&] { return Alive(*a) == 1; }));
+  SOTTO_ASSERT_OK(a->topics().Publish("t", "2", {}));
+  SOTTO_EXPECT_OK(a->topics().Flush(seconds(20)));
 }
 
 TEST_F(DiscoveryKeeperTest, AReplicaReadsALargeTableOnlyWhileItMissesMembers) {
@@ -311,7 +317,7 @@ TEST_F(DiscoveryKeeperTest, AReplicaReadsALargeTableOnlyWhileItMissesMembers) {
     WriteRow("b", Address(*b), -4 * kDiscoveryStaleMs);
     return Alive(*a) == 2;
   }));
-  // Two refreshes enclose a look that began with company.
+  // Two refreshes enclose a read that began after the nodes met.
   for (int i = 0; i < 2; ++i) {
     const int64_t now_ms = UnixMillis();
     ASSERT_TRUE(Eventually([&] { return Rows().at(0).last_ping_ms > now_ms; }));
@@ -320,6 +326,19 @@ TEST_F(DiscoveryKeeperTest, AReplicaReadsALargeTableOnlyWhileItMissesMembers) {
   EXPECT_FALSE(Eventually([&] { return Alive(*c) > 1; }, milliseconds(1'000)));
   SOTTO_ASSERT_OK(b->Leave(seconds(20)));
   EXPECT_TRUE(Eventually([&] { return Alive(*c) > 1; }));
+}
+
+TEST_F(DiscoveryKeeperTest, AReplicaKnowsTheLeaderAfterItsFirstDials) {
+  auto a = Start(Options("a"));
+  ASSERT_TRUE(Eventually([&] { return a->View()->standing.announced; }));
+  AgentConfig config;
+  config.tls.ca_key = "ca.key";
+  NodeOptions options = Options("b");
+  options.hints = {Address(*a)};
+  const auto limit = steady_clock::now() + seconds(2);
+  auto b = Node::Start(std::move(options)).value();
+  AwaitFirstContacts(config, *b);
+  EXPECT_TRUE(b->View()->leader == "a" || steady_clock::now() >= limit);
 }
 
 }  // namespace
