@@ -227,7 +227,7 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
   SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
-  if (has_hints && IsReplica(config)) {
+  if (has_hints && !PolicyOf(config).peers_return) {
     // DiscoveryKeeper corrects this when it first reads the rows.
     parts.node->ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *
                                  UnmetReplicas::kRunningIntervals);

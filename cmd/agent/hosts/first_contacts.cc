@@ -123,7 +123,7 @@ std::unique_ptr<PeerBook> OpenPeers(const AgentConfig& config, const LogSink& lo
 
 // It polls, because a callback of the program can delay the node's subscriptions.
 void AwaitFirstContacts(const AgentConfig& config, const Node& node) {
-  if (!IsReplica(config)) return;
+  if (PolicyOf(config).peers_return) return;
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
   while (std::chrono::steady_clock::now() < deadline) {
     const Standing standing = node.View()->standing;
