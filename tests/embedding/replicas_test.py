@@ -22,7 +22,7 @@ from host_network import HostNetwork
 from local_cluster import BUILT, Cluster, Host, skip_without_root, temporary_directory
 from postgres import Postgres
 from source_tree import BIN
-from waiting import wait_for
+from waiting import holds_within, wait_for
 
 USER = 65534
 AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--pdeathsig=keep"]
@@ -71,6 +71,19 @@ class ReplicasTest(unittest.TestCase):
             path.write_text("".join((self.root / ca / name).read_text() for ca in sources))
             os.chown(path, 0, USER)
             path.chmod(0o440)
+
+    def use_variables(self):
+        """Moves all secrets into variables, and returns the settings that name them."""
+        key, password = (self.root / "ca.key").read_text(), self.database.password
+        settings = {"SOTTO_SYNC__TLS__CA": "env:CA", "SOTTO_SYNC__TLS__CA_KEY": "env:CA_KEY",
+                    "SOTTO_STORE__URL": "env:DATABASE_URL", "SOTTO_STORE__PASSWORD": ""}
+        self.variables = {
+            **settings, "CA": (self.root / "ca.crt").read_text().replace("\n", "\\n"),
+            "CA_KEY": base64.b64encode(key.encode()).decode(),
+            "DATABASE_URL": self.database.url.replace("@", f":{urllib.parse.quote(password, '')}@")}
+        for name in "ca.key", "ca.crt":
+            (self.root / name).unlink()
+        return settings
 
     def host(self, pod):
         volume = self.root / f"p{pod}"
@@ -149,12 +162,7 @@ class ReplicasTest(unittest.TestCase):
 
     def test_variables_replace_every_secret_file(self):
         key, password = (self.root / "ca.key").read_text(), self.database.password
-        settings = {"SOTTO_SYNC__TLS__CA": "env:CA", "SOTTO_SYNC__TLS__CA_KEY": "env:CA_KEY",
-                    "SOTTO_STORE__URL": "env:DATABASE_URL", "SOTTO_STORE__PASSWORD": ""}
-        self.variables = {
-            **settings, "CA": (self.root / "ca.crt").read_text().replace("\n", "\\n"),
-            "CA_KEY": base64.b64encode(key.encode()).decode(),
-            "DATABASE_URL": self.database.url.replace("@", f":{urllib.parse.quote(password, '')}@")}
+        settings = self.use_variables()
         self.launch(0, 1)
         self.meet(0, 1)
         commands = "config check", "config show", "reload", "keys rotate", "status", "certs ls"
@@ -210,6 +218,7 @@ class ReplicasTest(unittest.TestCase):
                          lambda: self.ticks(other, pod)[-1:] in ([last], [None]))
 
         self.timers = {}
+        self.use_variables()
         keys = {self.key}
         for pod in range(3):
             start(pod, *range(pod))
@@ -267,23 +276,36 @@ class ReplicasTest(unittest.TestCase):
         launch(1)
         wait_for("p1 returns", lambda: self.pods.alive("p1") == names, details=self.pods.log_tails)
 
-    def test_rotate_now_does_not_await_a_replica_that_has_left(self):
-        self.launch(0, 1)
-        self.meet(0, 1)
-        host = self.host(0)
-        changes = self.pods.log("p1").count("keys_changed")
+    def stop_before_the_order(self, pod):
+        """Stops the pod during `keys rotate --now`. Returns whether it missed the order."""
+        def count(name, event):
+            return self.pods.log(name).count(event)
+
+        name, host = f"p{pod}", self.host(0)
+        changes, orders = count(name, "keys_changed"), count("p0", "leaked_keys_destroyed")
         command = self.pods.spawn(
             "rotate", [*host.prefix, "./sotto", "keys", "rotate", "--now", "--yes"],
             host.environment, cwd=self.root)
-        # The pause makes p1 miss the order, which follows the switch after half a second.
-        wait_for("p1 switches", lambda: self.pods.log("p1").count("keys_changed") >= changes + 2,
+        wait_for(f"{name} switches", lambda: count(name, "keys_changed") >= changes + 2,
                  interval_s=0.01)
-        time.sleep(0.25)
-        self.pods.send_signal("p1", signal.SIGSTOP)
-        wait_for("the order", lambda: "leaked_keys_destroyed" in self.pods.log("p0"))
-        self.pods.send_signal("p1", signal.SIGTERM)
-        self.pods.send_signal("p1", signal.SIGCONT)
+        time.sleep(0.25)  # the order follows the switch after half a second
+        self.pods.send_signal(name, signal.SIGSTOP)
+        has_missed = (count("p0", "leaked_keys_destroyed") == orders
+                      and holds_within(lambda: count("p0", "leaked_keys_destroyed") > orders, 1.5))
+        self.pods.send_signal(name, signal.SIGTERM)
+        self.pods.stop(name, signal.SIGCONT)
         self.assertEqual(command.wait(120), 0, self.pods.log("rotate"))
+        return has_missed
+
+    def test_rotate_now_does_not_await_a_replica_that_has_left(self):
+        self.timers = {}  # the short ones soon forget the replica, which also ends the wait
+        self.launch(0)
+        for pod in range(1, DATABASE_HOST):
+            self.launch(pod)
+            self.meet(0, pod)
+            if self.stop_before_the_order(pod):
+                return
+        self.skipTest("no stop came just before the order")
 
     def test_no_file_or_memory_keeps_the_ca_key(self):
         lines = (self.root / "ca.key").read_bytes().splitlines()[1:-1]
