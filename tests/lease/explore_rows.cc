@@ -148,6 +148,7 @@ class RowWorld {
     while (violation_.empty() && !events_.empty() && events_.begin()->first < end) {
       auto event = events_.extract(events_.begin());
       now_ = event.key();
+      in_place_at_[database_.table.server.version] = now_;
       event.mapped()();
     }
   }
@@ -328,7 +329,7 @@ class RowWorld {
     After(rng_.Between(Ms(1), Ms(8'000)), [this] { Disturb(); });
     const int host = static_cast<int>(rng_.Below(kHosts));
     const Instant until = now_ + rng_.Between(Ms(0), Ms(rng_.Chance(1, 8) ? 70'000 : 12'000));
-    backups_.emplace_back(now_, database_.table);
+    backups_.push_back(database_.table);
     const uint64_t fault = rng_.Below(24);
     if (fault < 6) hosts_[host].paused_until = until;
     if (fault >= 6 && fault < 11) hosts_[host].cut_off_until = until;
@@ -343,10 +344,10 @@ class RowWorld {
     const uint64_t kind = restores_in_place_ ? 4 : rng_.Below(6);
     const size_t back =
         rng_.Below(kind < 3 ? std::min<size_t>(3, backups_.size()) : backups_.size());
-    const auto& [taken, backup] = backups_[backups_.size() - 1 - back];
+    const Table& backup = backups_[backups_.size() - 1 - back];
     if (kind == 4) {  // an old backup is loaded into the same table of the same server
-      const bool is_visible =
-          now_ - taken > Ms(46'000) && backup.server.version != database_.table.server.version;
+      // Nothing shows such a restore if the backup's server row was in place a moment ago.
+      const bool is_visible = now_ - in_place_at_[backup.server.version] > Ms(46'000);
       if (is_visible) database_.table = backup;
       Restart(host);
     } else if (kind == 5 && now_ > voters_stop_ + kTtlMax) {  // a new replica finds it empty
@@ -363,7 +364,8 @@ class RowWorld {
   Instant now_;
   std::multimap<Instant, std::function<void()>> events_;
   ModelDatabase database_;
-  std::vector<std::pair<Instant, Table>> backups_;
+  std::vector<Table> backups_;
+  std::map<uint64_t, Instant> in_place_at_;  // the last time, by the server row's version
   int64_t clock_step_ms_ = 0;
   bool has_rollbacks_ = false;
   bool restores_in_place_ = false;  // and has no other rollback

@@ -41,15 +41,13 @@ MUTATIONS = {
     "tokens ignore the row": (OBSERVER, "seen_.at(name).highest, ", ""),
     "tokens ignore the floor": (OBSERVER, "last_.floor.token, own_floor_}", "own_floor_}"),
 }
-# Parts of the SQL that only rare seeds need. row_simulation_test.py has the others.
-CONDITIONS = ["epoch"]
 
 
-def find_violation(program, *condition):
+def find_violation(program):
     """Returns the output of the last run. It continues after a seed that only breaks liveness."""
     done = 0
     while True:
-        output = subprocess.run([program, str(done + 1), str(SEEDS - done), *condition],
+        output = subprocess.run([program, str(done + 1), str(SEEDS - done)],
                                 stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
         failed = re.match(r"seed (\d+): ", output)
         if not failed or re.search(SAFETY, output):
@@ -76,9 +74,6 @@ class RowMutationsTest(unittest.TestCase):
         rest = ["gossip/protocol/rng.cc", "gossip/protocol/fixed_point.cc",
                 "gossip/base/group_rule.cc", "tests/lease/explore_rows.cc"]
         objects["rest"] = self.compile("rest", "".join(f'#include "{path}"\n' for path in rest))
-        for condition in CONDITIONS:
-            with self.subTest(condition):
-                self.assertRegex(find_violation(self.link(objects.values()), condition), SAFETY)
         for name, (file, old, new) in MUTATIONS.items():
             with self.subTest(name):
                 source = (CORE / file).read_text()

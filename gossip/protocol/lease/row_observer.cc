@@ -10,7 +10,7 @@ namespace {
 constexpr Duration kServerRowRefresh = Duration::Seconds(15);
 constexpr Duration kServerRowStale = Duration::Seconds(45);
 constexpr Duration kServerRowAbandoned = Duration::Minutes(5);
-constexpr Duration kGateGapMax = Duration::Seconds(15);  // between two checks of the members
+constexpr Duration kObservationGapMax = Duration::Seconds(15);  // between two reads
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
 constexpr size_t kAwaitedNamesShown = 8;
 
@@ -33,7 +33,10 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
   is_settled_ = is_open_ && snapshot.server.name == snapshot.epoch &&
                 IsServerRowWithin(kServerRowStale, snapshot);
   const bool is_other_server = !last_.epoch.empty() && snapshot.epoch != last_.epoch;
-  if (is_other_server || (!is_settled_ && (was_settled || snapshot.stamp != last_.stamp))) {
+  // During a long gap between two reads, the row may have been settled and restored again.
+  const bool may_have_changed = was_settled || snapshot.stamp != last_.stamp ||
+                                snapshot.now_ms - last_.now_ms > kObservationGapMax.millis();
+  if (is_other_server || (!is_settled_ && may_have_changed)) {
     doubt_since_ = now;
   }
   if (is_open_) {
@@ -41,7 +44,8 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
     awaited_.clear();
   } else if (snapshot.awaited) {
     // The wait counts from the first of an unbroken series of checks that found no such member.
-    const bool was_clear = gate_checked_ && awaited_.empty() && now - *gate_checked_ < kGateGapMax;
+    const bool was_clear =
+        gate_checked_ && awaited_.empty() && now - *gate_checked_ < kObservationGapMax;
     awaited_ = *snapshot.awaited;
     gate_checked_ = now;
     if (!was_clear || !awaited_.empty()) doubt_since_ = now;
@@ -139,8 +143,10 @@ std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
   const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
                           asked >= *doubt_since_ + kTtlMax;
   if (is_settled_ ? !IsServerRowWithin(kServerRowRefresh, last_) : may_settle) {
+    // A new row names no epoch. Another one may have come and gone since the last read.
+    const std::string epoch = is_open_ ? last_.epoch : "new";
     return Replace(last_.server,
-                   {.type = Row::Type::kServer, .name = last_.epoch, .acquired_ms = last_.now_ms});
+                   {.type = Row::Type::kServer, .name = epoch, .acquired_ms = last_.now_ms});
   }
   uint64_t oldest_kept = 0;
   uint64_t deletable = 0;
