@@ -49,7 +49,7 @@ class ChangeTest(unittest.TestCase):
             replicas.deploy(host, granted_by="", programs=programs, keep_state=True)
         replicas.wait_for_current()
         self.assertIn("LOCK_RESET_NEEDED", voters("set", *names).stderr)
-        # 0.7.0 neither reads the highest token nor deletes the row. Its floor is ahead of the clock.
+        # 0.7.0 neither reads the highest token nor deletes the row. This floor is in the future.
         floor = max(one.token for one in trial.holdings) + 10**9 if programs else 1
         done = voters("reset", *names, "--token-floor", str(floor))
         self.assertEqual(done.returncode, 0, done.stderr)

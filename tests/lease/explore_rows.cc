@@ -112,7 +112,7 @@ class RowWorld {
  public:
   RowWorld(uint64_t seed, const std::string& ignored) : rng_(seed) {
     database_.ignored = ignored;
-    // A rollback needs one TTL per name and a clock that does not go back. Other seeds have neither.
+    // A rollback needs one TTL per name and a clock that does not go back. Some seeds lack both.
     has_rollbacks_ = seed % 3 != 0;
     restores_in_place_ = seed % 5 == 0;
     for (const char* name : {"a", "b"}) ttls_[name] = RandomTtl();

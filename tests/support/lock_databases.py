@@ -259,7 +259,8 @@ class Replicas(Cluster):
         if name and self.exit_code(name) is None:
             self.stop(name)
         name = name if keep_state else f"r{len(self.names) + 1}"
-        self.place(name, Host(prefix=self.network.command(host, []), programs=programs, environment={
+        prefix = self.network.command(host, [])
+        self.place(name, Host(prefix=prefix, programs=programs, environment={
             "SOTTO_NODE__CLUSTER": "shop", "SOTTO_NODE__NAME": name,
             "SOTTO_NODE__STATE_DIR": f"{self.folder}/{name}",
             "SOTTO_GOSSIP__BIND": f"{self.network.ip(host)}:7950",

@@ -392,7 +392,7 @@ void AddLocks(const LockStatisticsByName& locks, const std::vector<api::VipStatu
               "New holders that this voter has seen, or this node has written to the database");
   for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, lock.acquisitions);
   out.Counter("sotto_lock_expiries_total", "Leases that ended without a release");
-  // Each voter counts an expiry, but only one node records it in a database. Alerts must know which.
+  // Each voter counts an expiry, but only one node records it in a database. Alerts use the label.
   for (const auto& [name, lock] : locks) {
     if (lock.is_from_database) out.Add({{"lock", name}, {"granted_by", "database"}}, lock.expiries);
     if (!lock.is_from_database) out.Add({{"lock", name}}, lock.expiries);

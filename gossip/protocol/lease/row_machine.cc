@@ -48,7 +48,7 @@ void RowMachine::Acquire(uint64_t operation, const std::string& name, Duration t
       Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, false, now_ + wait});
   // A client waits through many short calls, which must not add to the polls.
   if (session != nullptr && observer_.RowOf(name).holder != 0) {
-    session->due = std::min(next_poll_, session->give_up);
+    session->due = std::min({next_poll_, session->give_up, observer_.FreeFrom(name, ttl, false)});
   }
 }
 
