@@ -128,7 +128,7 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int
 }
 
 // Without its row, no rotation waits for this node. A database error does not fail the leave.
-// The result says whether the row is gone. A repeated leave tries again after a failure.
+// The result says whether the row is gone. A repeated leave joins a deletion that still runs.
 std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   const auto delete_row = [&parts] {
     const absl::Status status = parts.keys->DeleteOwnRow();

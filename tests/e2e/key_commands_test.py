@@ -9,7 +9,7 @@ import sqlite3
 import unittest
 
 from local_cluster import Cluster, Host, call_api, free_port, temporary_directory
-from waiting import holds_within, wait_for
+from waiting import Failure, holds_within, wait_for
 
 
 def fingerprint(key):
@@ -84,6 +84,8 @@ class KeyCommandsTest(unittest.TestCase):
             self.cluster.run("a", "keys", "rotate")
         self.import_and_rotate("a")  # removes the first key
         self.expect_obstacle("a", "KEY_RING_FULL")  # c needs the second
+        with self.assertRaisesRegex(Failure, "KEY_RING_FULL"):
+            self.import_and_rotate("a")
         plan = self.cluster.data("a", "keys", "rotate", "--dry-run", "--now")
         self.assertIsNone(plan["obstacle"])
         self.cluster.run("a", "forget", "--yes", "c")

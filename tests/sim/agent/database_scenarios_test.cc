@@ -688,6 +688,11 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
       EXPECT_EQ(
           ErrorCode(a.node->reconciler()->parts().repair.Restore(a.node->table(), "operator")),
           "STORE_EXPOSED");
+      for (const bool is_leaked : {false, true}) {
+        absl::Status dry_run;
+        a.node->Run([&] { dry_run = AgentOf(a).admin.keys().CheckRotation(is_leaked, {}); });
+        EXPECT_EQ(ErrorCode(dry_run), "STORE_EXPOSED");
+      }
       EvictOn(world, a, c);
       EvictOn(world, a, d, /*keeps_access=*/true);
       Wait(world, 90);

@@ -621,7 +621,8 @@ absl::Status RotationDriver::PlanForCommand(const ClusterRows& rows,
 
 absl::Status RotationDriver::Rehearse(KeyTable& table, bool replaces,
                                       const std::vector<std::string>& skip) {
-  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
+  SOTTO_ASSIGN_OR_RETURN(ClusterRows rows,
+                         parts_.orders.Attach(table, TableOrders::IfForeign::kSkip).Read());
   parts_.hosts.DropUncounted(&rows);
   KeyTable::PrepareParams params;
   if (replaces) SOTTO_RETURN_IF_ERROR(PlanForCommand(rows, skip, &params));

@@ -253,11 +253,12 @@ absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
   return stored;
 }
 
-// Whether removing one key makes room in a shared table, and no host needs that key.
-bool HasSpareKey(const ClusterRows& rows) {
+// The table refuses if a member's row still names that key.
+absl::Status RemoveOldestKey(KeyTable& table, const std::string& actor) {
+  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table.Read());
   const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
-  return CheckRoom(rows, kStoredKeysMax + 1).ok() && oldest != rows.keys.end() &&
-         NeededBy(rows, oldest->generation).empty();
+  if (oldest == rows.keys.end()) return CheckRoom(rows);
+  return table.Remove({oldest->generation, {}, actor});
 }
 
 // Stores the next key of a running cluster. The daemon passes it to the other members.
@@ -281,12 +282,15 @@ absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFi
   // The daemon keeps this file while a member has another database.
   const bool is_separate =
       config.ok() && StateDirectory(config->node.state_dir).Has(StateFile::kApart);
-  SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table.Read());
-  return table.Prepare(target.policy, {.key = key,
-                                       .actor = actor,
-                                       .is_separate = is_separate,
-                                       .makes_room = HasSpareKey(rows),
-                                       .provenance = provenance});
+  const KeyTable::PrepareParams params{
+      .key = key, .actor = actor, .is_separate = is_separate, .provenance = provenance};
+  absl::StatusOr<KeyTable::Prepared> prepared = table.Prepare(target.policy, params);
+  // Only the daemon knows whether a live member without a row needs the oldest key.
+  if (ErrorCode(prepared.status()) == codes::kKeyRingFull && DaemonWouldRotate(context, target) &&
+      RemoveOldestKey(table, actor).ok()) {
+    return table.Prepare(target.policy, params);
+  }
+  return prepared;
 }
 
 // The end of an import: nothing needs the file here any more.
