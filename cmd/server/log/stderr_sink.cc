@@ -13,7 +13,7 @@ struct StderrSink::Shared {
     if (fork.InChild()) NeverDestroy(std::move(log));
   }
 
-  const ForkGuard fork;
+  ForkGuard fork;
   std::unique_ptr<DaemonLog> log;
 };
 
