@@ -251,7 +251,7 @@ check_kubernetes() {
 check_embedding() {
   tests "the CLI operates embedded servers" 3600 --config=manual //tests/embedding:operation_test
   step "missing libraries, and libraries in another prefix" 900 tests/examples/system_libraries.py
-  step "examples from a git URL: Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
+  step "from a git URL: the README, Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
     tests/examples/from_git.py
   step "the example daemon with a team's own libraries: Bazel 7 and CMake" 7200 \
     tests/examples/own_libraries.py

@@ -1,12 +1,11 @@
-"""Follows the README of docs/examples/daemon, and the section on embedding in the main README."""
+"""Follows the README of docs/examples/daemon, and runs the main README's daemon on hosts."""
 
 import os
 import re
 import subprocess
-import textwrap
 import unittest
 
-from doc_commands import Command, Reader, commands_of
+from doc_commands import Reader, commands_of
 from local_cluster import temporary_directory
 from source_tree import BIN, ROOT
 from waiting import wait_for
@@ -35,26 +34,16 @@ class DaemonTest(unittest.TestCase):
                          retry_on=(AssertionError,))
             else:
                 reader.run(command)
-        return reader
 
     def test_three_nodes_on_one_machine(self):
         self.follow(f"{EXAMPLE}/README.md", EXAMPLE)
 
-    def test_the_cli_operates_the_readmes_program(self):
-        reader = self.follow("README.md", "tests/examples")
-        reader.run(Command("", "sotto --config ~/shop-b/sottod.toml leave --yes && wait $!"))
+    def test_the_readmes_daemon_on_two_hosts(self):
+        self.follow("README.md", "tests/examples")
 
-    def test_the_readmes_other_excerpts_are_from_the_example(self):
-        def without_layout(starlark):
-            return re.sub(r"\s|,(?=\s*\))", "", starlark)
-
-        program, test = blocks("README.md", "cpp")
+    def test_the_readmes_daemon_is_short(self):
+        program, = blocks("README.md", "cpp")
         self.assertLessEqual(len(program.splitlines()), 30)
-        test = test.replace("CheckSeeds(200,", "CheckSeeds(20,")  # CI runs the example many times
-        self.assertIn(textwrap.indent(test, "  "), (ROOT / EXAMPLE / "catalog_test.cc").read_text())
-        module, = blocks("README.md", "python")
-        self.assertIn(without_layout(module),
-                      without_layout((ROOT / EXAMPLE / "MODULE.bazel").read_text()))
 
     def test_a_cache_that_ignores_gaps_fails_with_a_seed_that_replays_it(self):
         def failure(**variables):

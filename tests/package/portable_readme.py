@@ -27,8 +27,8 @@ runuser -u postgres -- psql -c "CREATE ROLE sotto LOGIN PASSWORD 'secret'" \
 
 def _section(title: str) -> str:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    expect(f"the README has the section {title!r}", f"\n## {title}\n" in readme)
-    return readme.partition(f"\n## {title}\n")[2].partition("\n## ")[0]
+    expect(f"the README has the section {title!r}", f"\n### {title}\n" in readme)
+    return readme.partition(f"\n### {title}\n")[2].partition("\n##")[0]
 
 
 def _run_commands(section: str, hosts: list[Host]) -> None:
@@ -58,7 +58,8 @@ def _verified_key(hosts: list[Host], generation: int) -> str:
 
 def check_database_and_rotation(release: Release) -> None:
     setup, rotation = _section("Start on an existing database"), _section("Rotate the key")
-    update, = re.findall(r"UPDATE Systems .*;", rotation)
+    update, = re.findall(r'^psql -c "(UPDATE Systems .*)"$', rotation, re.M)
+    rotate, wait = re.findall(r"^sotto keys (?:rotate|status).*", rotation, re.M)
     with debian13_hosts(release, 2, "postgresql-17 ca-certificates") as hosts:
         server = hosts[0]
         server.run(_START_POSTGRES)
@@ -72,8 +73,8 @@ def check_database_and_rotation(release: Release) -> None:
             host.run(f"apt-get -y install {shared_path(release, 'sotto_*_amd64.deb')}")
         _run_commands(setup, hosts)
         expect("the cluster uses the existing key", _verified_key(hosts, 1) == old)
-        _sql(server, update.replace("…", new))
-        server.run("sotto keys status --wait")
+        _sql(server, update.replace("$(openssl rand -base64 32)", new))
+        server.run(wait)
         expect("the cluster uses the key of the UPDATE", _verified_key(hosts, 2) == new)
-        _run_commands(rotation, hosts)
+        server.run(rotate)
         expect("the cluster uses a generated key", _verified_key(hosts, 3) not in (old, new))

@@ -22,14 +22,10 @@ class Row(NamedTuple):
 
 _HEADLINES = [
     Row("Private memory of a daemon", "daemons", "anonymous", "MB"),
-    Row("Idle CPU of a daemon", "daemons", "idle_cpu_ms", "ms/s"),
     Row("The survivors detect 10 lost hosts of 16", "mass/ten_lost", "detected_s", "s"),
-    Row("Both halves of 32 hosts detect a partition", "mass/halves", "detected_s", "s"),
-    Row("Both sides detect that 2 of 32 hosts are split off", "mass/two", "detected_s", "s"),
     Row("All detect one lost host of {many_hosts}", "many/unplugged", "median_s", "s"),
     Row("Longest host freeze survived (higher is better)", "freeze", "survived_s", "s"),
     Row("Traffic per node for one user event", "daemons", "event_bytes", "B"),
-    Row("Traffic per node at 30% packet loss", "traffic/loss", "bytes", "B/s"),
 ]
 _DAEMONS = [Row(title, "daemons", field, unit) for title, field, unit in (
     ("Private memory", "anonymous", "MB"),
