@@ -241,6 +241,11 @@ class Checker {
   void CheckHttpTls() {
     const Config::Http& http = config_.http;
     if (http.bind.empty() || http.tls_cert.empty() || http.tls_key.empty()) return;
+    std::optional<std::string> key = ReadFile("http.tls.key", http.tls_key, true);
+    if (!key) return;
+    WipeText(&*key);
+    // MakeWebTls would refuse root a key that belongs to the service's user.
+    if (ServiceOwner(config_).value_or(0) != 0) return;
     const absl::Status status =
         MakeWebTls("file:" + http.tls_cert, "file:" + http.tls_key).status();
     if (!status.ok()) AddStatus("http.tls.cert", status);

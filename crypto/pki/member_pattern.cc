@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -67,7 +68,10 @@ absl::StatusOr<std::string> MemberPattern::NodeNameOf(std::span<const std::strin
     if (!name.ends_with(suffix_)) continue;
     name.remove_suffix(suffix_.size());
     // With a dot, the name could reach into another team's subdomain.
-    if (IsValidMemberName(name) && name.find('.') == std::string_view::npos) found.emplace(name);
+    if (!IsValidMemberName(name) || name.find('.') != std::string_view::npos) continue;
+    // A CA ignores the case of a DNS name, so an evicted host could return in capitals.
+    const bool has_capital = std::ranges::any_of(name, absl::ascii_isupper);
+    if (!has_capital || !prefix_.starts_with("dns:")) found.emplace(name);
   }
   if (found.size() == 1) return *found.begin();
   if (found.empty()) {
@@ -92,10 +96,15 @@ MemberPattern SuggestPattern(std::span<const std::string> names, std::string_vie
     if (!is_word || (next != '\0' && next != '.' && next != '/')) continue;
     candidates.push_back(std::string(name).replace(at, node.size(), kNameField));
   }
-  // A longer pattern admits fewer certificates.
-  std::ranges::stable_sort(candidates, std::ranges::greater(), &std::string::size);
   candidates.insert(candidates.end(), names.begin(), names.end());
+  // A pattern with a name, and then a longer one, admits fewer certificates.
+  std::ranges::stable_sort(candidates, std::ranges::greater(), [](const std::string& text) {
+    return std::pair(text.find(kNameField) != std::string::npos, text.size());
+  });
   for (const std::string& text : candidates) {
+    // Any team of the company can get a certificate with such a name.
+    const bool is_one_label = text.starts_with("dns:") && text.find('.') == std::string::npos;
+    if (is_one_label || text.starts_with("dns:localhost")) continue;
     MemberPattern pattern = MemberPattern::Parse(text).value_or(MemberPattern());
     if (pattern.NodeNameOf(names, node).value_or("") == node) return pattern;
   }

@@ -289,6 +289,11 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
   }
   if (refusal->status.ok() && role == CertificateRole::kNode) {
     *refusal = CheckEviction(trust, identity->name, AdmittedMsOf(leaf));
+    if (voucher && !refusal->status.ok()) {
+      refusal->status = WithContext(
+          refusal->status,
+          "a company certificate needs a name that was never evicted, rejoined or reused");
+    }
   }
   if (!refusal->status.ok()) return refusal->status;
   if (signer == nullptr || voucher || sk_X509_num(chain.get()) != 2) return identity;

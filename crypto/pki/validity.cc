@@ -23,6 +23,7 @@ constexpr int64_t kCertificateAlarmS = 60 * kDayS;
 constexpr int64_t kLifeMaxS = kMemberValidS + 30 * kDayS;
 // Longer than a member's certificate is valid, so the warning precedes the first shortened one.
 constexpr int64_t kRootAlarmS = 3 * 365 * kDayS;
+constexpr int64_t kShortLifeS = 35 * kDayS;  // above the default maximum of Vault
 constexpr int64_t kListAlarmS = 14 * kDayS;
 
 std::string Day(int64_t unix_s) {
@@ -32,6 +33,7 @@ std::string Day(int64_t unix_s) {
 }
 
 std::string Left(int64_t seconds) {
+  if (seconds < 120) return absl::StrCat(seconds, " seconds");
   if (seconds < 3'600) return absl::StrCat(seconds / 60, " minutes");
   return seconds < 2 * kDayS ? absl::StrCat(seconds / 3'600, " hours")
                              : absl::StrCat(seconds / kDayS, " days");
@@ -42,7 +44,15 @@ int64_t LifetimeOf(const ValidityItem& item) {
 }
 
 bool IsShortAndOutside(const ValidityItem& item) {
-  return item.is_outside && LifetimeOf(item) < 3 * kCertificateAlarmS;
+  return item.is_outside && LifetimeOf(item) <= kShortLifeS;
+}
+
+// The warning starts when this part of the lifetime is left.
+int64_t WarningDivisor(const ValidityItem& item) {
+  if (item.kind == ValidityKind::kList) return 2;
+  if (IsShortAndOutside(item)) return 20;
+  // cert-manager renews when a third is left, and a manual renewal needs more than a few days.
+  return item.is_outside ? 6 : 3;
 }
 
 // CreateAuthority makes a root that is restricted to the URIs of one cluster.
@@ -225,7 +235,7 @@ Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s) {
   if (is_list && item.not_after_unix_s == 0) return Expiry::kOk;
   const int64_t left = item.not_after_unix_s - now_unix_s;
   if (left <= 0) return Expiry::kExpired;
-  const int64_t share_s = LifetimeOf(item) / (is_list ? 2 : IsShortAndOutside(item) ? 20 : 3);
+  const int64_t share_s = LifetimeOf(item) / WarningDivisor(item);
   const int64_t warning_s = std::min(is_list ? kListAlarmS : kCertificateAlarmS, share_s);
   return left < warning_s ? Expiry::kSoon : Expiry::kOk;
 }

@@ -143,6 +143,7 @@ TEST_F(VouchingTest, NamesMatchByteForByte) {
     EXPECT_EQ(Verdict(Vouch(Company({.hosts = {host}}))), "CERT_NO_IDENTITY") << host;
   }
   EXPECT_EQ(Verdict(Vouch(Company({.hosts = {"a.b.shop.example"}}), "a.b")), "CERT_NO_IDENTITY");
+  EXPECT_EQ(Verdict(Vouch(Company({.hosts = {"GW-1.shop.example"}}), "GW-1")), "CERT_NO_IDENTITY");
   EXPECT_EQ(Verdict(Vouch(Company({.uris = {"gw-1.shop.example"}}))), "CERT_NO_IDENTITY");
   EXPECT_EQ(Verdict(Vouch(Company({.hosts = {"gw-1.shop.example", "gw-2.shop.example"}}))),
             "CERT_NO_IDENTITY");
@@ -265,6 +266,11 @@ TEST_F(VouchingTest, AVerdictIsKeptOnlyUnderTheSamePattern) {
       VerifyMember(*trust, Vouch(Company())->certificate(), pki_.now(), 0).value().certificate;
   EXPECT_EQ(TrustChange(*trust, *same, pki_.now()).QuickVerdict(*kept, "gw-1"), absl::OkStatus());
   EXPECT_EQ(TrustChange(*trust, *other, pki_.now()).QuickVerdict(*kept, "gw-1"), std::nullopt);
+  const std::string list = CreateRevocationList(root_, {"01"}, pki_.now(), 60).value();
+  const std::string line = SignEviction(*pki_.Use(root_), "edge-prod", "gw-1", 1'000).value();
+  for (const TrustStoreRef& next : {Trust(kPattern, list), Trust(kPattern, "", line)}) {
+    EXPECT_EQ(TrustChange(*trust, *next, pki_.now()).QuickVerdict(*kept, "gw-1"), std::nullopt);
+  }
   EXPECT_EQ(TrustChange(*trust, *same, kept->not_after_unix_s()).QuickVerdict(*kept, "gw-1"),
             std::nullopt);
 }
@@ -306,7 +312,9 @@ TEST(MemberPatternTest, SuggestsAPatternThatMatches) {
   EXPECT_EQ(suggested({"dns:p1", "dns:shop.svc", "dns:p1.shop.svc"}), "dns:{name}.shop.svc");
   EXPECT_EQ(suggested({"uri:spiffe://corp/shop/p1"}), "uri:spiffe://corp/shop/{name}");
   EXPECT_EQ(suggested({"dns:*.svc", "dns:shop1.svc"}), "dns:shop1.svc");
-  EXPECT_EQ(suggested({"dns:*.svc"}), "");
+  EXPECT_EQ(suggested({"dns:shop", "dns:shop.prod", "dns:shop.prod.svc"}), "dns:shop.prod.svc");
+  EXPECT_EQ(suggested({"dns:localhost.localdomain", "dns:p1", "dns:shop.svc"}), "dns:shop.svc");
+  EXPECT_EQ(suggested({"dns:*.svc", "dns:shop"}), "");
 }
 
 }  // namespace

@@ -46,16 +46,29 @@ std::string TlsIdentity::ChangedStamp() {
 
 absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   const MutexLock change(change_mutex_);
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
-  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
-  if (files.stamp != stamp || StampTlsFiles(config_.tls) != stamp) return false;
+  absl::StatusOr<TlsFiles> files = ReadTlsFiles(config_);
+  const absl::Cleanup wipe = [&files] {
+    if (files.ok()) WipeText(&files->key_pem);
+  };
+  if (StampTlsFiles(config_.tls) != stamp) return false;
   const auto content = [](const TlsFiles& of) {
     return std::tie(of.ca_pem, of.cert_pem, of.key_pem, of.crl_pem, of.configured);
   };
-  const bool differs = content(files) != content(files_);
-  if (differs) SOTTO_RETURN_IF_ERROR(Apply(files));
-  files_.stamp = stamp;
-  return differs;
+  const bool differs = !files.ok() || content(*files) != content(files_);
+  absl::Status status = files.ok() && differs ? Apply(*files) : files.status();
+  if (status.ok()) {
+    files_.stamp = stamp;
+    return differs;
+  }
+  // An unusable certificate must not hold up a revocation.
+  if (config_.tls.crl.empty()) return status;
+  const absl::StatusOr<std::string> list = ReadPublicFile("sync.tls.crl", config_.tls.crl);
+  if (!list.ok() || *list == files_.crl_pem || StampTlsFiles(config_.tls) != stamp) return status;
+  TlsFiles with_list = files_;
+  with_list.crl_pem = RevocationText(*list);
+  Apply(with_list).IgnoreError();
+  WipeText(&with_list.key_pem);
+  return status;
 }
 
 void TlsIdentity::Reconfigure(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {

@@ -5,7 +5,9 @@
 #ifndef SOTTO_CMD_AGENT_CERTS_TLS_WATCH_H_
 #define SOTTO_CMD_AGENT_CERTS_TLS_WATCH_H_
 
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/certs/tls_identity.h"
@@ -17,14 +19,17 @@ class TlsWatch final : public Reconciler {
  public:
   static constexpr Duration kInterval = Duration::Seconds(8);
 
-  TlsWatch(AgentEnv* env, TlsIdentity* identity) : env_(*env), identity_(*identity) {}
+  TlsWatch(AgentEnv* env, TlsIdentity* identity, std::function<bool()> is_evicted)
+      : env_(*env), identity_(*identity), is_evicted_(std::move(is_evicted)) {}
 
-  bool IsDue() override { return env_.Now() >= next_; }
+  // A new certificate would end the node's own eviction, which only an operator may do.
+  bool IsDue() override { return env_.Now() >= next_ && !is_evicted_(); }
   bool Step() override;
 
  private:
   AgentEnv& env_;
   TlsIdentity& identity_;
+  const std::function<bool()> is_evicted_;
   Instant next_ = env_.Now() + kInterval;
   std::string seen_;     // the changed stamp at the last step
   std::string refused_;  // the stamp of the files that were last logged as unusable

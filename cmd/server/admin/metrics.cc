@@ -13,6 +13,7 @@
 
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/server/admin/health.h"
+#include "crypto/pki/validity.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
 
@@ -448,6 +449,13 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
   AddKeys(snapshot, out);
   AddSyncs(snapshot.stats, out);
   AddCertificateMetrics(snapshot.certificates, out);
+  out.Gauge("sotto_cert_expires_soon",
+            "1 if the node certificate is in its warning period or has expired, otherwise 0");
+  for (const CertificateSummary& one : snapshot.certificates) {
+    if (one.use != "node") continue;
+    out.Add({{"cert", "node"}},
+            JudgeExpiry(ToValidityItem(one), snapshot.unix_ms / 1000) != Expiry::kOk);
+  }
   AddHost(snapshot, out);
   AddLocks(snapshot.locks, snapshot.vips, out);
   AddStateAndServices(snapshot, out);

@@ -210,6 +210,7 @@ groups:
           sotto_cert_expiry_timestamp_seconds{cert!="crl"} - time() < 5 * 86400
           unless on (job, instance) sum by (job, instance) (sotto_health_findings{level=~"yellow|red"}) == 0
           unless on (job, instance) (sotto_health_finding unless on (job, instance) sotto_health_finding{code=~"CERT_EXPIRE.*"})
+          unless on (job, instance, cert) sotto_cert_expires_soon == 0
         labels: {severity: critical}
         annotations:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"

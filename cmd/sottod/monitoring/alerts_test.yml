@@ -315,10 +315,12 @@ tests:
       - {series: 'sotto_health_findings{job="sotto", instance="a", level="yellow"}', values: "1x10"}
       - {series: 'sotto_health_finding{job="sotto", instance="a", code="DISK_FULL", level="yellow"}', values: "1x10"}
       - {series: 'sotto_health_finding{job="sotto", instance="a", code="CERT_EXPIRES_SOON", level="yellow"}', values: "_x7 1x3"}
+      - {series: 'sotto_cert_expires_soon{job="sotto", instance="a", cert="node"}', values: "_x7 0 0 1 1"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="node"}', values: "86400x10"}
       - {series: 'sotto_cert_expiry_timestamp_seconds{job="sotto", instance="a", cert="crl"}', values: "86400x10"}
     alert_rule_test:
       - {eval_time: 5m, alertname: SottoCertificateEnds, exp_alerts: []}
+      - {eval_time: 8m, alertname: SottoCertificateEnds, exp_alerts: []}  # the warning is the CA's
       - {eval_time: 9m, alertname: SottoRevocationListEnds, exp_alerts: []}
     promql_expr_test:
       - expr: count(ALERTS{alertname="SottoCertificateEnds"})

@@ -115,6 +115,8 @@ TEST_F(AgentStart, NamesTheBadOptionBeforeItUsesTheToken) {
       {[](AgentOptions& o) { o.store.poll = Duration(); }, "OPTIONS_INVALID", "store.poll"},
       {[](AgentOptions& o) { o.store.when_down = "x"; }, "OPTIONS_INVALID", "store.when_down"},
       {[](AgentOptions& o) { o.rotation.frames_max = -1; }, "OPTIONS_INVALID", "rotation"},
+      {[](AgentOptions& o) { o.tls.members = "dns:shop.svc"; }, "OPTIONS_INVALID", "tls.members"},
+      {[](AgentOptions& o) { o.node.replica = true; }, "OPTIONS_INVALID", "node.replica"},
       {[](AgentOptions& o) { o.tls.cert = "node.crt"; }, "OPTIONS_INVALID", "token"},
       {[](AgentOptions& o) { o.tls.ca = "missing.crt"; }, "FILE_MISSING", "tls.ca"},
       {[](AgentOptions& o) { std::swap(o.tls.ca, o.token); }, "OPTIONS_INVALID", "tls"},
