@@ -109,7 +109,8 @@ constexpr CodeInfo kKeysPages[] = {
      "The connection was lost during the handshake, the client and server have no TLS version or "
      "cipher in common, or the server requires TLS and store.url disables it.",
      "Retry. If the error persists, test the handshake with `openssl s_client -starttls postgres "
-     "-connect HOST:PORT`. For MySQL, use -starttls mysql."},
+     "-connect HOST:PORT`. For MySQL, use -starttls mysql. If the server requires TLS, remove "
+     "ssl-mode=DISABLED from store.url."},
     {"DB_TLS_NOT_OFFERED", "The database server does not offer TLS, so sotto did not log in.",
      "TLS is disabled on the server. Without TLS, the cluster key would cross the network "
      "unencrypted.",

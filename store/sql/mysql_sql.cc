@@ -584,7 +584,7 @@ class MysqlDriver : public SqlDriver {
                                                              HandshakeDeadline& handshake) const {
     const SqlTime& deadline = handshake.get();
     MysqlHandle handle(lib_);
-    SetOptions(handle.get());
+    SetOptions(handle.get(), place);
     std::string password(password_.view().begin(), password_.view().end());
     MYSQL* connected = nullptr;
     const bool in_time = handle.Drive(
@@ -606,7 +606,7 @@ class MysqlDriver : public SqlDriver {
     if (!in_time || LeftUntil(deadline) == milliseconds(0)) {
       return internal::DbTimeout(url_.display, "connecting");
     }
-    if (connected == nullptr) return ConnectError(handle.get());
+    if (connected == nullptr) return ConnectError(handle.get(), place);
     // libmariadb leaves the socket of a TLS session as it was before the handshake, blocking; its
     // next read would then wait in the kernel, where no deadline reaches it.
     const my_socket fd = lib_.mysql_get_socket(handle.get());
@@ -622,12 +622,15 @@ class MysqlDriver : public SqlDriver {
     return is_read_only ? internal::DbReadOnly(url_.display) : absl::OkStatus();
   }
 
-  // With TLS, libmariadb verifies the server before it sends any credentials.
-  std::string AllowedAuthPlugins() const {
-    return url_.tls ? absl::StrCat(kAuthPlugins, ",", kClearTextPlugin) : kAuthPlugins;
+  // With TLS, libmariadb verifies the server before it sends any credentials. Version 3.4 skips
+  // the check of the name for these two addresses.
+  bool VerifiesInFull(const ServerPlace& place) const {
+    return url_.tls && place.host != "127.0.0.1" && place.host != "::1";
   }
 
-  void SetOptions(MYSQL* mysql) const {
+  void SetOptions(MYSQL* mysql, const ServerPlace& place) const {
+    const std::string plugins =
+        VerifiesInFull(place) ? absl::StrCat(kAuthPlugins, ",", kClearTextPlugin) : kAuthPlugins;
     const my_bool tls = url_.tls ? 1 : 0;
     const unsigned off = 0;
     const unsigned protocol = url_.hosts.empty() ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
@@ -636,7 +639,7 @@ class MysqlDriver : public SqlDriver {
     lib_.mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off);
     lib_.mysql_options(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
     lib_.mysql_options(mysql, MYSQL_INIT_COMMAND, kSession);
-    lib_.mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH, AllowedAuthPlugins().c_str());
+    lib_.mysql_options(mysql, MARIADB_OPT_RESTRICTED_AUTH, plugins.c_str());
     // Connector/C 3.4 verifies by default, and then demands TLS.
     lib_.mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &tls);
     if (!url_.tls) return;
@@ -645,7 +648,7 @@ class MysqlDriver : public SqlDriver {
     lib_.mysql_options(mysql, MARIADB_OPT_TLS_VERSION, "TLSv1.2,TLSv1.3");
   }
 
-  absl::Status ConnectError(MYSQL* mysql) const {
+  absl::Status ConnectError(MYSQL* mysql, const ServerPlace& place) const {
     const unsigned number = lib_.mysql_errno(mysql);
     if (number == 1045 && password_.empty()) {
       return internal::DbPasswordMissing(url_.display, url_.user);
@@ -656,7 +659,9 @@ class MysqlDriver : public SqlDriver {
           absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed, url_.display,
           absl::StrCat("the server asks for an authentication plugin that sotto does not "
                        "allow",
-                       url_.tls ? "" : "; a token login with mysql_clear_password needs TLS"));
+                       VerifiesInFull(place) ? ""
+                                             : "; a token login with mysql_clear_password needs "
+                                               "TLS, and a host other than 127.0.0.1 or ::1"));
     }
     const absl::Status status =
         FromNumber(number, url_.display, FirstLine(lib_.mysql_error(mysql)), false);

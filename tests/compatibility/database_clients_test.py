@@ -120,9 +120,11 @@ class OldestLibpq(NewestLibpq):
 
 
 class NewestConnector(ClientCase, mysql_token_cases.TokenLogins):
+    PACKAGE = "mariadb-connector-c"
+
     @classmethod
     def setUpClass(cls):
-        cls.install("mariadb-connector-c", "mariadb/libmariadb.so.3")
+        cls.install(cls.PACKAGE, "mariadb/libmariadb.so.3")
         # The stub makes the wrapper depend on the real library's path, as both have the same name.
         link = ("gcc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-x", "c", "-")
         run(*link, f"-Wl,-soname,{cls.library}", "-o", cls.directory / "stub.so")
@@ -160,3 +162,7 @@ class NewestConnector(ClientCase, mysql_token_cases.TokenLogins):
         url = f"mysql://sotto@localhost:{self.port}/app?ssl-ca={self.directory}"
         self.assert_untrusted(f"{url}/other.crt", MARIADB_TLS_DISABLE_PEER_VERIFICATION="1")
         self.assert_rotates(f"{url}/server.crt")
+
+
+class OldestConnector(NewestConnector):
+    PACKAGE = "mariadb-connector-c=3.3.5"

@@ -9,9 +9,9 @@ import login_mock
 from local_cluster import Cluster, temporary_directory
 
 
-def create_certificate(path: pathlib.Path) -> None:
+def create_certificate(path: pathlib.Path, name: str = "localhost") -> None:
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                    "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
+                    "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                     "-keyout", f"{path}.key", "-out", f"{path}.crt"],
                    check=True, capture_output=True)
 
@@ -24,13 +24,13 @@ class TokenLogins(unittest.TestCase):
 
     def log_in(self, parameters: str, certificate: str | None = "right",
                plugin: bytes = b"mysql_native_password",
-               host: str = "localhost") -> tuple[str, bool]:
+               host: str = "localhost", name: str = "localhost") -> tuple[str, bool]:
         """Returns sotto's error, and whether the server got the token."""
         cluster = self.new_cluster()
         folder, token = pathlib.Path(cluster.folder), secrets.token_hex(8192)
         folder.mkdir(0o700, exist_ok=True)
-        for name in "right", "other":
-            create_certificate(folder / name)
+        for file in "right", "other":
+            create_certificate(folder / file, name)
         (folder / "token").touch(0o600)
         (folder / "token").write_text(token + "\n")
         server = login_mock.MysqlTokenLogin(certificate and f"{folder}/{certificate}", plugin)
@@ -62,7 +62,11 @@ class TokenLogins(unittest.TestCase):
                     self.assertFalse(has_token)
 
     def test_a_server_with_the_wrong_name_gets_no_token(self) -> None:
-        # MariaDB Connector/C 3.4 does not check the name on a connection to 127.0.0.1.
-        error, has_token = self.log_in("ssl-mode=REQUIRED&ssl-ca={}", host="127.0.0.2")
-        self.assertIn("DB_TLS_WRONG_NAME", error)
+        for host in "localhost", "127.0.0.2":
+            error, has_token = self.log_in("ssl-mode=REQUIRED&ssl-ca={}", host=host, name="db.test")
+            self.assertIn("DB_TLS_WRONG_NAME", error)
+            self.assertFalse(has_token)
+        # MariaDB Connector/C 3.4 does not check the name on a connection to this address.
+        error, has_token = self.log_in("ssl-mode=REQUIRED&ssl-ca={}", host="127.0.0.1")
+        self.assertRegex(error, "DB_TLS_WRONG_NAME|mysql_clear_password")
         self.assertFalse(has_token)
