@@ -46,7 +46,7 @@ bool IsBase64Key(std::string_view text) {
          !StartExists(text, text);
 }
 
-// "/run/x", "../x", "kek", "secrets/db", "sql.pass" and "CA.pem" do. "hunter2" and "/a8QxZ3" do not.
+// "/run/x", "../x", "kek", "sql.pass" and "CA.pem" do. "hunter2" and "/a8QxZ3" do not.
 bool LooksLikePath(std::string_view text) {
   constexpr size_t kSecretBytesMin = 6;
   if (text.size() < kSecretBytesMin) return true;
