@@ -25,6 +25,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
+#include "store/files/typed_path.h"
 
 extern char** environ;
 
@@ -191,6 +192,11 @@ int main(int argc, char** argv) {
   app.set_version_flag("--version", absl::StrCat("sotto-web ", sotto::BuildVersion()),
                        "Print the version and exit");
   app.footer(sotto::kHelpFooter);
+  app.failure_message([=](const CLI::App* parser, const CLI::Error& error) {
+    const std::string text = CLI::FailureMessage::simple(parser, error);
+    const std::string shown = sotto::UsageWithoutSecrets(text, {argv, argv + argc});
+    return shown == text ? text : shown + "\n";
+  });
   CLI11_PARSE(app, argc, argv);
   return server != 0 ? sotto::RunReload(server) : sotto::Run(config);
 }
