@@ -68,7 +68,6 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
   parts.database = options.database;
-  parts.identity = options.identity;
   parts.host_roster = std::make_unique<Roster>(RosterOptionsOf(config, start.peers, start.unix_ms));
   parts.keys = std::make_shared<KeyReconciler>(std::move(options), parts.env, &parts.roster(),
                                                &parts.key_scheduler);
@@ -178,9 +177,12 @@ absl::Status MakeLeases(AgentParts& parts) {
   if (UsesDatabaseLocks(config)) {
     // A second handle, because even a new connection of the first would wait for its transactions.
     SOTTO_ASSIGN_OR_RETURN(auto own, OpenDatabase(config.store.url, StoreOptionsOf(config)));
+    // The key thread's owner check holds a mutex during its statements.
+    const auto check_owner = [&config](SqlTransaction& transaction) {
+      return ClusterIdentity(config, ReadIdentityEvidence(config)).Check(transaction);
+    };
     lease_options.rows =
-        std::make_shared<LeaseRows>(std::move(own), config.node.cluster,
-                                    std::bind_front(&ClusterIdentity::Check, parts.identity));
+        std::make_shared<LeaseRows>(std::move(own), config.node.cluster, check_owner);
   }
   parts.leases = std::make_unique<LeaseService>(std::move(lease_options));
   return absl::OkStatus();

@@ -55,7 +55,6 @@
 namespace sotto {
 
 class Cluster;
-class ClusterIdentity;
 class PausedLoop;
 class StaleProber;
 class Ticker;
@@ -125,7 +124,6 @@ struct AgentParts {
   std::unique_ptr<PeerBook> peers;  // `hosts` takes it
   std::unique_ptr<Roster> host_roster;
   std::shared_ptr<Database> database;
-  std::shared_ptr<ClusterIdentity> identity;  // the owner check of `database`
   KekLoader kek_loader;
   std::shared_ptr<KeyReconciler> keys;
   std::unique_ptr<TlsIdentity> tls;

@@ -86,9 +86,10 @@ absl::Status LeaseStatusOf(const lease::Result& result, const std::string& name)
   using Kind = absl::StatusCode;
   const std::string problems = DescribeVoterProblems(result.voters);
   if (result.is_from_database && result.outcome == Outcome::kNoMajority) {
-    return CodedError(Kind::kUnavailable, codes::kLockNoMajority,
-                      "the database grants no lock: " +
-                          (result.problem.empty() ? "it accepts no renewal" : result.problem));
+    return CodedError(
+        Kind::kUnavailable, codes::kLockNoMajority,
+        "locks from the database are unavailable: " +
+            (result.problem.empty() ? "the renewal was not accepted" : result.problem));
   }
   if (result.is_evicted && result.outcome == Outcome::kNoMajority) {
     return CodedError(Kind::kUnavailable, codes::kLockNoMajority,

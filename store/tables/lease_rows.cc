@@ -297,8 +297,9 @@ absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
   SOTTO_RETURN_IF_ERROR(owner_);
   const absl::StatusOr<SqlResult> result =
       Run(SqlMode::kWrite, LeaseWrite(database_->dialect(), cluster_, write));
-  // The server has rolled it back in favour of a rival's statement.
-  if (ErrorCode(result.status()) == codes::kDbConflict) return false;
+  // The server has rolled it back in favour of a rival's statement. A release must be repeated.
+  const bool is_release = write.condition == lease::RowWrite::Condition::kHolder;
+  if (!is_release && ErrorCode(result.status()) == codes::kDbConflict) return false;
   SOTTO_RETURN_IF_ERROR(result.status());
   return result->changed > 0;
 }
@@ -334,14 +335,17 @@ absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view c
       .status();
 }
 
+// The clock covers the tokens that a rollback has lost, and those of the next minute.
 absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
                                                   std::string_view cluster) {
   SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
-      transaction.Run("SELECT COUNT(CASE WHEN Id = 'server' THEN 1 END), MAX(Generation) FROM "
-                      "ClusterKeyHistory WHERE ClusterName = ? AND At = -3",
-                      {cluster}));
+      transaction.Run(LeaseStatement(
+          transaction.dialect(), cluster,
+          "SELECT COUNT(CASE WHEN Id = 'server' THEN 1 END), MAX(GREATEST(Generation, $NOW + "
+          "60000)) FROM ClusterKeyHistory WHERE $ROWS",
+          {})));
   const int64_t *servers = result.Number(0, 0), *token = result.Number(0, 1);
   return LockRowsSummary{
       servers != nullptr && *servers > 0,

@@ -68,7 +68,7 @@ absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view c
 
 struct LockRowsSummary {
   bool has_server_row = false;
-  uint64_t highest_token = 0;
+  uint64_t highest_token = 0;  // an upper bound; 0 without any row
 };
 absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
                                                   std::string_view cluster);

@@ -266,7 +266,7 @@ class SurfacesTest(unittest.TestCase):
         self.addCleanup(self.replicas.relays[0].disconnect)
         listing = self.sotto(0, "lock", "ls")
         self.assertEqual(listing.returncode, 3)
-        self.assertIn("The database grants no lock", listing.stderr)
+        self.assertIn("Locks are unavailable", listing.stderr)
         wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in self.sotto(0, "status").stdout)
         self.assertEqual(self.sotto(0, "wait", "--ready", "--timeout", "5s").returncode, 0)
 

@@ -26,8 +26,7 @@ inline constexpr FindingKind kLockNoMajorityKind = {
     .layer = "locks",
     .causes = kNoLocks,
     .follows = kCutOff,
-    .sentence =
-        "$0 cannot acquire a lock, because neither the voters nor the database can grant one",
+    .sentence = "$0 cannot acquire a lock",
     .remedy = "Repair what grants the locks. To see its state",
     .command = "sotto lock voters"};
 inline constexpr auto kLockNoMajority =
@@ -37,7 +36,7 @@ inline constexpr auto kVotersNotReached = Case<0>(
     kLockNoMajorityKind,
     "this node cannot acquire a lock, because it has not reached a majority of the voters yet");
 inline constexpr auto kLockDatabaseFails =
-    Case<1>(kLockNoMajorityKind, "the database grants this node no lock: $0");
+    Case<1>(kLockNoMajorityKind, "this node cannot acquire a lock from the database: $0");
 
 inline constexpr FindingKind kLockVoterDownKind = {
     .code = codes::kLockVoterDown,

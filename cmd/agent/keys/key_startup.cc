@@ -255,6 +255,16 @@ absl::Status RenumberAfterMove(const KeyStartup& start, FirstKeys* keys) {
   return start.state->BumpWithKeys(generation, removed).status();
 }
 
+// A cluster whose key this node has just created has no voters, so database locks need no gate.
+// An adopted key does not prove that. After a failure, the gate creates the row.
+void SkipLockGate(const AgentConfig& config, Database& database) {
+  if (!UsesDatabaseLocks(config) || !IsServerStore(config)) return;
+  const auto add = [&config](SqlTransaction& transaction) {
+    return AddLockServerRow(transaction, config.node.cluster);
+  };
+  database.Transact(SqlMode::kLocked, add).IgnoreError();
+}
+
 absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys, KeyTable& table) {
   const absl::Status recorded = keys.identity->Record(*keys.database);
   if (ErrorCode(recorded) == codes::kStoreOtherCluster) return recorded;
@@ -262,24 +272,13 @@ absl::Status BeginCluster(const KeyStartup& start, const FirstKeys& keys, KeyTab
   const KeyMember node{start.config.node.name, {}, {}, "", table.Now()};
   SOTTO_ASSIGN_OR_RETURN(const bool is_stored, ClaimKeyRow(*keys.database, key, keys.policy, node));
   if (!is_stored) return absl::OkStatus();
+  SkipLockGate(start.config, *keys.database);
   SOTTO_ASSIGN_OR_RETURN(const KeyRows rows, table.ReadWith({}));
   start.log(
       {LogLevel::kInfo,
        "key_created",
        {{"key", ToString(key->id())}, {"row", rows.row}, {"store", keys.database->display_url()}}});
   return absl::OkStatus();
-}
-
-// No voter can exist before the first key, so database locks need no gate. An imported key proves
-// that only on a node that knows of no member. After a failure, the gate creates the row.
-void SkipLockGate(const KeyStartup& start, const FirstKeys& keys, bool is_key_created) {
-  const AgentConfig& config = start.config;
-  if (!UsesDatabaseLocks(config) || !IsServerStore(config) || !start.peers.empty()) return;
-  if (!is_key_created && !config.gossip.join.empty()) return;
-  const auto add = [&config](SqlTransaction& transaction) {
-    return AddLockServerRow(transaction, config.node.cluster);
-  };
-  keys.database->Transact(SqlMode::kLocked, add).IgnoreError();
 }
 
 absl::Status AdoptFirstKey(const KeyStartup& start, const FirstKeys& keys, KeyTable& table) {
@@ -289,7 +288,7 @@ absl::Status AdoptFirstKey(const KeyStartup& start, const FirstKeys& keys, KeyTa
   if (policy.may_create) SOTTO_RETURN_IF_ERROR(BeginCluster(start, keys, table));
   const absl::StatusOr<StoredKey> key = KeyOfSystems(start, keys);
   absl::Status status = key.ok() ? table.Adopt(policy, node) : key.status();
-  if (status.ok() && policy.may_create) SkipLockGate(start, keys, key->created);
+  if (status.ok() && key->created) SkipLockGate(start.config, *keys.database);
   // A cluster that never started must not keep the next one from the shared row.
   if (!status.ok() && policy.may_create) table.ForgetMember(node).IgnoreError();
   return status;

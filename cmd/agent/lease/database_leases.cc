@@ -32,7 +32,9 @@ std::vector<std::string> AwaitedByLockGate(const NodeView& view, const Roster& r
   names.insert(census.dead.begin(), census.dead.end());
   for (const std::string& name : roster.Awaited()) names.insert(name);
   std::erase_if(names, [&](const std::string& name) {
-    return census.left.contains(name) || census.gone.contains(name) || roster.IsEvicted(name);
+    // A replica counts as gone once gossip calls it dead, but its row shows that it may still run.
+    const bool is_gone = census.gone.contains(name) && !rows.contains(name);
+    return is_gone || census.left.contains(name) || roster.IsEvicted(name);
   });
   for (const MemberInfo& member : view.members) {
     const bool is_living = IsLiving(member.state);
@@ -138,7 +140,7 @@ LeaseEngine::Output DatabaseLeases::Run() {
   if (output.request && !thread_.Post([this, request = *output.request, is_evicted = is_evicted_] {
         Deliver(Execute(request, is_evicted));
       })) {
-    Deliver({.error = "the system grants no thread"});
+    Deliver({.error = "could not start a thread"});
   }
   for (lease::Result& result : output.results) result.is_from_database = true;
   // The driver's thread would end at a wake-up of "never".

@@ -102,7 +102,7 @@ int RunLock(Context& context, const LockFlags& flags) {
 // Why no lock can be acquired. Empty if one can.
 std::string StateMessage(const api::LeaseOverview& overview) {
   const std::string& state = overview.state;
-  if (!overview.problem.empty()) return "The database grants no lock: " + overview.problem + ".";
+  if (!overview.problem.empty()) return "Locks are unavailable: " + overview.problem + ".";
   if (state == "no_voters") return "No voters are named. See `sotto explain LOCK_NO_VOTERS`.";
   if (state == "needs_reset") return "Locks are stopped. See `sotto explain LOCK_RESET_NEEDED`.";
   if (state == "ok") return "";

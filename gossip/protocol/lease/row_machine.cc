@@ -194,7 +194,14 @@ void RowMachine::OnReply(RowReply reply) {
     const auto found = sessions_.find(id);
     return found == sessions_.end() || LoseIfLate(found->second);
   });
-  is_failing_ = !reply.error.empty() && (!error_.empty() || now_ - done.sent >= kQuickRowFailure);
+  const bool is_write = std::holds_alternative<RowWrite>(done.request);
+  if (is_write) {
+    failed_writes_ = reply.error.empty() ? 0 : std::min(failed_writes_ + 1, 2);
+    write_error_ = reply.error;
+    write_failed_at_ = now_;
+  }
+  is_failing_ = !reply.error.empty() && (!error_.empty() || (is_write && failed_writes_ == 2) ||
+                                         now_ - done.sent >= kQuickRowFailure);
   error_ = std::move(reply.error);
   if (!error_.empty()) return OnFailure(done);
   if (const auto* read = std::get_if<RowRead>(&done.request)) {
@@ -228,7 +235,7 @@ void RowMachine::OnFailure(const OpenRequest& failed) {
   listings_.insert(listings_.end(), failed.listings.begin(), failed.listings.end());
   for (auto& [id, session] : sessions_) {
     if (session.is_done) continue;
-    // Nobody will use this grant, so this host may replace its row at once.
+    // Nobody will use this grant, so this host may free its row at once.
     if (session.goal == Goal::kAcquire && std::exchange(session.write, std::nullopt)) {
       released_[session.grant.holder] = now_ + kTtlMax;
     }
@@ -261,6 +268,12 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
                    .held_by = row.holder != 0 ? row.member : "",
                    .wait = std::max(free - now_, Duration())},
                   std::min(free, next_poll_));
+  }
+  // A host whose replies keep getting lost must give the others a turn, so it first frees its row.
+  if (released_.contains(row.holder)) {
+    upkeep_.push_back(observer_.Replace(row, row));
+    upkeep_.back().row.holder = 0;
+    return Refuse(session, {.outcome = Outcome::kUnconfirmed, .held_by = self_}, next_poll_);
   }
   grant.holder = rng_.Next() | 1;
   grant.token = observer_.NextToken(grant.name);
@@ -329,7 +342,8 @@ void RowMachine::OnWritten(Session& session, const Row& row, Instant sent) {
   grant.deadline = sent + RowLeaseValidity(grant.ttl);
   if (now_ >= grant.deadline) {
     released_[row.holder] = now_ + kTtlMax;
-    return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = "its reply came too late"},
+    return Refuse(session,
+                  {.outcome = Outcome::kNoMajority, .problem = "the database answered too late"},
                   now_);
   }
   session.goal = Goal::kRenew;
@@ -340,7 +354,10 @@ void RowMachine::OnWritten(Session& session, const Row& row, Instant sent) {
 }
 
 std::string RowMachine::Problem() const {
-  return is_failing_ ? error_ : observer_.DescribeGate(now_);
+  if (is_failing_) return error_;
+  const bool has_write_error =
+      failed_writes_ == 2 && now_ - write_failed_at_ < kRowScanInterval * 2;
+  return has_write_error ? write_error_ : observer_.DescribeGate(now_);
 }
 
 bool RowMachine::is_releasing() const {

@@ -115,6 +115,10 @@ class RowMachine {
   std::map<uint64_t, Instant> released_;
   std::string error_;  // of the last request
   bool is_failing_ = false;
+  // Writes can fail while reads work, as on a full disk.
+  int failed_writes_ = 0;  // in a row
+  std::string write_error_;
+  Instant write_failed_at_;
   Output output_;
 };
 

@@ -14,7 +14,7 @@ constexpr Duration kObservationGapMax = Duration::Seconds(15);  // between two r
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
 constexpr size_t kAwaitedNamesShown = 8;
 
-// The row has the time of the read behind it, so a write that arrives late is not fresh.
+// The row stores the time of the preceding read, so a write that arrives late is not fresh.
 // The clock may have stepped in either direction.
 bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
   const int64_t age_ms = snapshot.now_ms - snapshot.server.acquired_ms;
@@ -83,10 +83,10 @@ std::string RowObserver::DescribeGate(Instant now) const {
   if (is_open_ || !doubt_since_) return "";
   if (awaited_.empty()) {
     const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
-    return "it waits about " + std::to_string(left_s) + " s for any earlier lease to expire";
+    return "this node waits about " + std::to_string(left_s) + " s for any earlier lease to expire";
   }
   std::string text =
-      "it waits for these members to leave, or to run on this database with "
+      "this node waits for these members to leave, or to run on this database with "
       "locks.granted_by = \"database\": ";
   for (size_t i = 0; i < std::min(awaited_.size(), kAwaitedNamesShown); ++i) {
     text += (i == 0 ? "" : ", ") + awaited_[i];
