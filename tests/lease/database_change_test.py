@@ -7,6 +7,7 @@ SOTTO_RELEASED_0_7 names a directory with that release's programs. Otherwise it 
 import concurrent.futures
 import os
 import sys
+import time
 import unittest
 
 for directory in ("../support", "../e2e", "."):
@@ -25,10 +26,21 @@ class ChangeTest(unittest.TestCase):
     def to_database(self, replicas, trial, keep_state):
         """The last voter lease has the longest TTL."""
         trial.must_acquire([2], "long", 60)
+        former = set(replicas.current.values())
         for host in (0, 1):
             replicas.deploy(host, keep_state=keep_state)
-        wait_for("the gate names the last member", lambda: replicas.call(0, "leases").get(
-            "problem", "").endswith(f": {replicas.current[2]}"), details=replicas.log_tails)
+        first, last = replicas.current[0], replicas.current[2]
+        for name in former - set(replicas.current.values()):  # their rows would last for minutes
+            replicas.run(first, "forget", name, "--yes")
+        replicas.wait_for_current()
+        replicas.network.partition({0, 1}, {2})
+        replicas.network.apply()
+        wait_for("gossip gives the last voter up", lambda: any(
+            (one["name"], one["state"]) == (last, "dead") for one in replicas.call(0, "members")))
+        time.sleep(6)  # the roster learns of it at its next tick
+        self.assertRegex(replicas.call(0, "leases")["problem"], f": {last}$")
+        replicas.network.heal()
+        replicas.wait_for_current()
         self.assertEqual(replicas.server.sql(f"SELECT Id {SERVER_ROW}"), "")
         replicas.deploy(2, keep_state=keep_state)
         trial.must_acquire(HOSTS, "long", 60, seconds=200)

@@ -220,8 +220,9 @@ class SurfacesTest(unittest.TestCase):
 
     def test_every_node_shows_the_holder_and_the_database(self):
         self.hold(0, "shown", "3s")
+        wait_for("locks work", lambda: self.replicas.call(1, "leases")["state"] == "ok")
         overview = self.replicas.call(1, "leases")
-        self.assertEqual((overview["state"], overview["granted_by"]), ("ok", "database"))
+        self.assertEqual(overview["granted_by"], "database")
         held, = [one for one in overview["leases"] if one["name"] == "shown"]
         self.assertEqual((held["member"], held["confirmed"]), (self.replicas.current[0], True))
         self.assertGreater(held["token"], 1 << 32)
@@ -269,6 +270,13 @@ class SurfacesTest(unittest.TestCase):
         self.assertIn("Locks are unavailable", listing.stderr)
         wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in self.sotto(0, "status").stdout)
         self.assertEqual(self.sotto(0, "wait", "--ready", "--timeout", "5s").returncode, 0)
+
+    def test_a_failing_write_ends_the_request_with_its_reason(self):
+        sql = self.replicas.server.sql
+        sql("REVOKE INSERT ON ClusterKeyHistory FROM sotto")
+        self.addCleanup(sql, "GRANT INSERT ON ClusterKeyHistory TO sotto")
+        done = self.sotto(1, "lock", "denied", "--ttl", "2s", "--no-wait", "--", "true")
+        self.assertRegex(done.stderr, "LOCK_NO_MAJORITY.*DB_PERMISSION")
 
     def test_old_free_rows_are_deleted_and_leave_a_floor(self):
         self.assertEqual(self.sotto(0, "lock", "old", "--ttl", "2s", "--", "true").returncode, 0)

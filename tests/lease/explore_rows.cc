@@ -25,6 +25,7 @@ namespace {
 constexpr int kHosts = 4;
 constexpr Duration kFaultyTime = Duration::Seconds(600);
 constexpr Duration kQuietTime = Duration::Seconds(200);
+constexpr int kRequestsMax = kHosts * 3 * 800;  // three a second for each host
 constexpr int64_t kClockStartMs = 1'800'000'000'000;
 constexpr int64_t kDayMs = kFreeRowLifetime.millis();
 
@@ -88,7 +89,7 @@ struct ModelDatabase {
   std::string ignored;
   Table table;
   uint64_t epoch = 1;
-  Instant down_until;
+  Instant down_until, full_until;
 };
 
 struct Client {
@@ -283,6 +284,7 @@ class RowWorld {
 
   // A request can arrive long after its sender has given up, and a reply can be lost.
   void Send(int host, const RowRequest& request) {
+    if (++requests_ > kRequestsMax) violation_ = "too many statements";
     const auto is_answered = std::make_shared<bool>(false);
     const uint64_t boot = hosts_[host].boot;
     const auto answer = [=, this](Duration delay, const RowReply& reply) {
@@ -314,6 +316,7 @@ class RowWorld {
 
   RowReply Execute(const RowRequest& request) {
     if (const auto* write = std::get_if<RowWrite>(&request)) {
+      if (now_ < database_.full_until) return {.error = "the disk is full"};
       return {.is_applied = database_.Write(*write, DatabaseMs())};
     }
     const RowRead& read = std::get<RowRead>(request);
@@ -335,6 +338,7 @@ class RowWorld {
     if (fault >= 6 && fault < 11) hosts_[host].cut_off_until = until;
     if (fault >= 11 && fault < 16) Restart(host);
     if (fault == 16) database_.down_until = until;
+    if (fault == 19) database_.full_until = until;
     if (fault == 17) clock_step_ms_ += rng_.Chance(1, 2) ? 2 * kDayMs : 30'000;
     if (fault == 18 && !has_rollbacks_) clock_step_ms_ -= rng_.Chance(1, 2) ? 3 * kDayMs : 30'000;
     if (fault > 20 && MayRollBack()) RollBack(host);
@@ -376,6 +380,7 @@ class RowWorld {
   uint64_t last_operation_ = 0;
   std::map<std::string, Holding> held_;
   int holdings_ = 0;
+  int requests_ = 0;
   std::string violation_;
 };
 

@@ -132,13 +132,17 @@ class Server:
         raise NotImplementedError
 
     def start(self) -> None:
-        self._processes.spawn(self.directory.name, [*_as_user(self.USER), *self.argv()],
-                              self._environment, cwd="/")
+        variables = ["=".join(item) for item in self._environment.items()]
+        self._processes.spawn(self.directory.name,
+                              [*_as_user(self.USER), "env", *variables, *self.argv()], cwd="/")
         wait_for("the database answers", lambda: self.sql("SELECT 1", ""), interval_s=0.2,
                  retry_on=(Failure,), details=lambda: self._processes.log(self.directory.name))
 
     def crash(self) -> None:
         self._processes.stop(self.directory.name, self.CRASH)
+        for name in ("faketime_shm", "sem.faketime_sem") if self._environment else ():
+            pid = self._processes.pid(self.directory.name)
+            pathlib.Path(f"/dev/shm/{name}_{pid}").unlink(missing_ok=True)
 
 
 class PostgresServer(Server):
