@@ -88,6 +88,24 @@ class CompanyCertificatesTest(unittest.TestCase):
             self.assertEqual(self.warnings(name), {})
             self.assertFalse((self.cluster.home(name) / "state/renewed.pem").exists())
 
+    def test_a_revocation_applies_despite_an_unusable_certificate(self):
+        self.create(P256, P256)
+        revoked = self.root / "ca.crl"
+        revoked.write_text(self.pki.revocation_list())
+        self.configure("n1", {"sync.tls.crl": str(revoked)})
+        self.start()
+        self.pki.issue("n1", chain=False)
+        self.await_log("n1", "tls_files_refused")
+        revoked.write_text(self.pki.revocation_list("n2"))
+        self.cluster.wait_for_members("n1")
+
+    def test_a_reload_cannot_make_voters_share_an_identity(self):
+        self.create(P256)
+        self.start()
+        self.configure("n1", {"sync.tls.members": "dns:n1.shop.corp.example", "node.replica": True,
+                              "store.url": "postgres://sotto@127.0.0.1/app"})
+        self.assertIn("needs a restart", self.cluster.attempt("n1", "reload").stderr)
+
     def test_a_refused_certificate_gets_all_defects_and_a_pattern(self):
         self.create(P256)
         self.pki.issue("n1", "ec -pkeyopt ec_paramgen_curve:P-521", usage="serverAuth", chain=False)
@@ -130,14 +148,20 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.cluster.wait_for_members("n1")
 
     def test_the_watch_keeps_the_replacement_of_a_compromised_ca(self):
+        self.check_watch_after_rotation("--compromised")
+
+    def test_the_watch_keeps_a_planned_rotation_and_its_renewed_pair(self):
+        self.check_watch_after_rotation()
+
+    def check_watch_after_rotation(self, *flags):
         self.cluster.init("a")
-        self.cluster.run("a", "ca", "rotate", "--compromised", "--yes")
+        self.cluster.run("a", "ca", "rotate", "--yes", *flags)
         replaced = self.cluster.data("a", "certs")
         ca = next(self.cluster.home("a").rglob("pki/ca.crt"))
         ca.write_text(ca.read_text() + (self.pki.folder / "root.crt").read_text())
         self.await_log("a", "tls_files_applied")
         uses = [row["use"] for row in call_api(self.cluster.socket_path("a"), "certs")]
-        self.assertEqual(uses.count("ca"), 2)  # the new one and the company's, not the stolen one
+        self.assertEqual(uses.count("ca"), 2)  # the new one and the company's, not the old one
         self.assertEqual(self.cluster.data("a", "certs")[0]["serial"], replaced[0]["serial"])
 
     def test_prometheus_scrapes_over_https_and_a_renewal_needs_no_reload(self):

@@ -73,6 +73,15 @@ class CompanyPki:
             if not (volume / name).is_symlink():
                 (volume / name).symlink_to(f"..data/{name}")
 
+    def revocation_list(self, *nodes: str) -> str:
+        """Revokes the certificates in these volumes, and returns the issuing CA's list."""
+        as_ca = "ca -config ca.cnf -cert int.crt -keyfile int.key"
+        with self._lock:
+            for node in nodes:
+                self._openssl(f"{as_ca} -revoke {node}/tls.crt")
+            self._openssl(f"{as_ca} -gencrl -crldays 30 -out crl")
+            return (self.folder / "crl").read_text()
+
     def settings(self, node: str) -> dict[str, str]:
         return {f"sync.tls.{key}": f"{self.folder}/{node}/{name}"
                 for key, name in (("ca", "ca.crt"), ("cert", "tls.crt"), ("key", "tls.key"))}
