@@ -156,6 +156,7 @@ class CompanyCertificatesTest(unittest.TestCase):
     def check_watch_after_rotation(self, *flags):
         self.cluster.init("a")
         self.cluster.run("a", "ca", "rotate", "--yes", *flags)
+        self.await_log("a", '"trusted":"1"')  # the rotation's last step reads the files too
         replaced = self.cluster.data("a", "certs")
         ca = next(self.cluster.home("a").rglob("pki/ca.crt"))
         ca.write_text(ca.read_text() + (self.pki.folder / "root.crt").read_text())

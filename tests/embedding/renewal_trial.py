@@ -2,7 +2,7 @@
 """Renews the RSA certificates of embedded replicas on PostgreSQL. It needs root.
 
 `endure` runs five replicas through renewals without a signal, key rotations and a new intermediate.
-It fails after a death, a warning or a lost topic message.
+It fails after a death, a health warning or a lost topic message.
 `spread` measures how long a state change takes to reach 16 nodes after a renewal.
 """
 
@@ -123,11 +123,9 @@ def endure(programs: Programs, seconds: float, life_s: float) -> None:
         for rotation in rotations:
             rotation.result()
         traffic.check()
-        warnings = [line for name in cluster.names for line in cluster.log(name).splitlines()
-                    if "warn" in line.lower()[:40]]
-        print(f"{seconds:g} s: {renewals} renewals, {len(rotations)} key rotations, and "
-              f"{len(traffic.sent)} messages at each node. {len(warnings)} log warnings:",
-              *warnings[:10], sep="\n")
+        applied = sum(cluster.log(name).count("tls_files_applied") for name in cluster.names)
+        print(f"{seconds:g} s: {renewals} renewals ({applied} applied), {len(rotations)} key "
+              f"rotations, and {len(traffic.sent)} messages at each node")
 
 
 def spread(programs: Programs, rounds: int) -> None:
