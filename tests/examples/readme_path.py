@@ -84,8 +84,9 @@ class _Walk:
     def read(self, name: str) -> str:
         return (self.workspace / name).read_text("utf-8")
 
-    def members(self) -> dict[str, str]:
-        rows = json.loads(self.shell.paste("sotto members -o json"))["data"]
+    def members(self, node: str) -> dict[str, str]:
+        command = f"SOTTO_NODE__STATE_DIR={node} sotto members -o json"
+        rows = json.loads(self.shell.paste(command))["data"]
         return {row["name"]: row["state"] for row in rows}
 
     def build(self, limit_s: float) -> None:
@@ -106,10 +107,10 @@ class _Walk:
 
     def deploy(self) -> None:
         self.paste("stop()")
-        states = {f"r{n}": "left" if n <= 3 else "alive" for n in range(1, 7)}
-        # r6 may join too late to hear of the first replicas.
-        wait_for("the old replicas have left", lambda: self.members().items() <= states.items())
-        _expect("the new replicas are members", {"r4", "r5", "r6"} <= self.members().keys())
+        # r4 may have met the others only after the first ones had left.
+        states = {"r3": "left", "r4": "alive", "r5": "alive", "r6": "alive"}
+        wait_for(f"r4 sees {states}", lambda: states.items() <= self.members("r4").items(),
+                 details=lambda: self.members("r4"))
 
     def rotate(self) -> None:
         keys = [self.shell.paste(_KEY)]
