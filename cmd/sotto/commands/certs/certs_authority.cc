@@ -98,8 +98,8 @@ int RunCreateCa(Context& context, const CertsFlags& flags) {
       {{"cluster", flags.cluster}, {"certificate", stem + ".crt"}, {"key", stem + ".key"}});
   const int exit = PrintDone(context, envelope, "wrote " + stem + ".crt and " + stem + ".key");
   context.Note(
-      "Next, run `sotto certs issue NAME...`. Keep ca.key secret: anyone who has it can add "
-      "members.");
+      "Next, run `sotto certs issue NAME...` for hosts, or give both files to identical replicas. "
+      "Keep ca.key secret: anyone who has it can add members.");
   return exit;
 }
 
