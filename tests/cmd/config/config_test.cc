@@ -360,12 +360,12 @@ TEST(LoadConfig, TellsEveryErrorAtOnceWithItsPlace) {
           "\"1h30m\" or \"7d\", got \"3 lightyears\"",
           "f.toml:13:1: unknown setting \"log.cluster\"; did you mean \"node.cluster\"?",
           "f.toml:15:7: sync.tls is a string; expected a section: [sync.tls]",
-          "configuration: sync.tls.ca is required but not set: file with the cluster's CA "
-          "certificates (PEM)",
-          "configuration: sync.tls.cert is required but not set: file with this node's certificate "
-          "(PEM)",
-          "configuration: sync.tls.key is required but not set: file with this node's private key "
-          "(PEM); must have mode 0600"));
+          "configuration: sync.tls.ca is required but not set: file or env:NAME with the cluster's "
+          "CA certificates (PEM)",
+          "configuration: sync.tls.cert is required but not set: file or env:NAME with this node's "
+          "certificate (PEM)",
+          "configuration: sync.tls.key is required but not set: file with mode 0600, or env:NAME, "
+          "with this node's private key (PEM)"));
   EXPECT_FALSE(result.ok());
   EXPECT_THAT(result.status(), HasCode("CONFIG_INVALID"));
   EXPECT_THAT(std::string(result.status().message()), HasSubstr("f.toml:15:7"));
