@@ -162,7 +162,8 @@ TEST_F(CheckConfigTest, JudgesTheCertificate) {
 TEST_F(CheckConfigTest, NamesTheIssuerThatIsMissingAndThoseThatAreThere) {
   Put(TestPki("other").Issue("gw-1"));
   Check();
-  ASSERT_EQ(findings_.size(), 1u);
+  ASSERT_EQ(findings_.size(), 2u);
+  EXPECT_EQ(findings_[1].code, "CERT_OTHER_CLUSTER");
   const std::string wanted = (*Certificate::FromPem(TestPki("other").ca_pem()))->SubjectText();
   const std::string held = (*Certificate::FromPem(pki_.ca_pem()))->SubjectText();
   EXPECT_THAT(findings_[0].message, HasSubstr("issued by an unknown CA, " + wanted));
