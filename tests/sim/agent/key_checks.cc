@@ -105,6 +105,15 @@ bool MayLackKeyOf(const Host& host, const Host& other) {
          held_ms >= kFollowPatienceMs + kDeathAfterMs - 1'000;
 }
 
+// Whether `host` has the newer key of `other` and has not switched yet, while `other` lacks the
+// older key. The two cannot exchange frames until that switch.
+bool StillWaitsToFollow(const Host& host, const Host& other) {
+  const Keyring& ring = host.node->ring();
+  const ClusterKeyRef newer = ring.Find(other.node->sealing());
+  return newer != nullptr && newer->generation() > ring.sealing()->generation() &&
+         other.node->ring().Find(host.node->sealing()) == nullptr;
+}
+
 }  // namespace
 
 void CheckAfterStart(SimNode& node) {
@@ -210,10 +219,14 @@ void CheckDeath(const SimNode& node, const Host& member, int64_t heard_ms) {
   World& world = node.world();
   const Host& host = node.host();
   const auto cut = host.unreachable_ms.find(member.index);
-  if (cut != host.unreachable_ms.end() && cut->second >= heard_ms) return;
+  if (!member.node || (cut != host.unreachable_ms.end() && cut->second >= heard_ms)) return;
   for (const Host* end : {&host, &member}) {
     if (!end->is_honest() || end->may_be_locked_out || end->has_lost_state) return;
   }
+  const bool has_just_met = cut != host.unreachable_ms.end() &&
+                            world.now_ms - cut->second <= kFollowPatienceMs + kDeathAfterMs;
+  if (has_just_met && (StillWaitsToFollow(host, member) || StillWaitsToFollow(member, host)))
+    return world.Count("death_excused");
   if (HasAcceptedLiar(world) || MayLackKeyOf(host, member) || MayLackKeyOf(member, host))
     return world.Count("death_excused");
   world.Fail(absl::StrCat("liveness: ", host.name, " declares ", member.name,

@@ -27,7 +27,8 @@
 //   liveness  No node declares a member dead that it has reached since it last heard from it.
 //             Exempt: "lost state" or "lock-out" at either end; a disk or database fault at either
 //             end, for kGraceMs; an accepted liar; a member without TCP, once the node with the
-//             newer key has waited kFollowPatienceMs for it.
+//             newer key has waited kFollowPatienceMs for it; the same wait after two hosts have
+//             met, if the one with the newer key lacks the older key.
 //   agreement After healing, all hosts use one key and report nothing unmet. Exempt: "lock-out";
 //             "lost state" after a leak; a host that the liar cut off before its eviction;
 //             STATE_CORRUPT while the host is alone.
