@@ -205,8 +205,10 @@ constexpr CodeInfo kDaemonPages[] = {
     {"NAME_CONFLICT", "Another process is using this node's name.",
      "A configuration was copied to a second host, or a second daemon was started. One of the two "
      "processes stops gossiping.",
-     "Find the other process's address with `sotto members show NAME`. Stop one of the two, or "
-     "give it its own node.name and certificate."},
+     "Find the other process's address with `sotto members show NAME`. Stop the process that "
+     "reports this, or stop the other one and restart this one. If both must run, give each its "
+     "own "
+     "node.name and certificate."},
     {"NODE_UNRESPONSIVE", "The gossip thread of sottod is not responding.",
      "The host is overloaded, or sottod has a bug.",
      "Check the load with `uptime`. If it is normal, run `systemctl restart sottod` and report a "

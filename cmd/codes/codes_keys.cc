@@ -128,7 +128,8 @@ constexpr CodeInfo kKeysPages[] = {
      "store.url uses an alias or IP address that the certificate does not list, or another host "
      "is answering at that address.",
      "Use a name from the certificate. List the names with `openssl s_client -starttls postgres "
-     "-connect HOST:PORT | openssl x509 -noout -ext subjectAltName`."},
+     "-connect HOST:PORT | openssl x509 -noout -ext subjectAltName`. For MySQL, use `-starttls "
+     "mysql`."},
     {"DB_TOO_MANY_CLIENTS", "The database server has no free connections.",
      "The connection limit for the server or for this database user was reached.",
      "Increase max_connections on the server, or close idle sessions."},

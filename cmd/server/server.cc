@@ -8,6 +8,7 @@
 #include "cmd/server/log/stderr_sink.h"
 #include "cmd/server/server_core.h"
 #include "cmd/server/server_host.h"
+#include "cmd/server/start_checks.h"
 #include "cmd/server/stop_wait.h"
 #include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
@@ -32,7 +33,8 @@ absl::StatusOr<std::unique_ptr<Server>> StartEmbedded(ServerOptions options) {
 LogSink StderrLog() { return StderrSink(); }
 
 std::string DescribeWithAdvice(const absl::Status& status) {
-  return status.ok() ? "" : AdviceText(status);
+  return status.ok() || IsStatusOfFindings(status) ? std::string(status.message())
+                                                   : AdviceText(status);
 }
 
 Server::Server(std::unique_ptr<ServerCore> core) : core_(std::move(core)) {}

@@ -31,6 +31,11 @@ std::string JoinEndpoints(const std::vector<Endpoint>& endpoints) {
   });
 }
 
+void LogUnflushedTopics(const absl::Status& flushed, DaemonLog& log) {
+  if (!absl::IsDeadlineExceeded(flushed)) return;
+  log.Write({LogLevel::kWarn, "topics_not_flushed", {{"message", std::string(flushed.message())}}});
+}
+
 }  // namespace
 
 ServerCore::ServerCore(ServerOptions options, ServerHost host)
@@ -262,7 +267,7 @@ absl::Status ServerCore::Leave(std::chrono::milliseconds timeout) {
   if (agent_->node().View()->standing.left) return absl::OkStatus();
   log_->Write({LogLevel::kInfo, "leaving", {{"node", config_.node.name}}});
   backend_->state()->vips->AwaitHandover(/*for_restart=*/false);
-  FlushTopics(kLeaveFlushTimeout).IgnoreError();
+  LogUnflushedTopics(FlushTopics(kLeaveFlushTimeout), *log_);
   absl::Status status = agent_->Leave(timeout);
   if (!status.ok()) {
     log_->Write({LogLevel::kWarn, "leave_unheard", {{"message", std::string(status.message())}}});
@@ -276,10 +281,7 @@ bool ServerCore::CanRestartAtOnce() {
 
 absl::Status ServerCore::PrepareRestart(std::chrono::milliseconds timeout) {
   absl::Status status = FlushTopics(timeout);
-  if (absl::IsDeadlineExceeded(status)) {
-    log_->Write(
-        {LogLevel::kWarn, "topics_not_flushed", {{"message", std::string(status.message())}}});
-  }
+  LogUnflushedTopics(status, *log_);
   backend_->state()->vips->AwaitHandover(/*for_restart=*/true);
   agent_->admin().PrepareRestart();
   log_->Write({LogLevel::kInfo, "ending_for_restart", {{"node", config_.node.name}}});

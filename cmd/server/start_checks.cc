@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/findings/network.h"
 #include "cmd/config/check_config.h"
@@ -16,6 +17,8 @@
 
 namespace sotto {
 namespace {
+
+constexpr char kFindingsPayload[] = "sotto/findings";
 
 std::string Plural(size_t count, std::string_view word) {
   return absl::StrCat(count, " ", std::string(word), count == 1 ? "" : "s");
@@ -51,7 +54,14 @@ absl::Status StatusOfFindings(const std::vector<ConfigFinding>& findings) {
   if (exit == kStartReady) return absl::OkStatus();
   const absl::StatusCode kind = exit == kStartTryAgain ? absl::StatusCode::kUnavailable
                                                        : absl::StatusCode::kFailedPrecondition;
-  return AdvisedError(kind, WorstFirst(findings).front().code, FindingsText(findings));
+  absl::Status status =
+      AdvisedError(kind, WorstFirst(findings).front().code, FindingsText(findings));
+  status.SetPayload(kFindingsPayload, absl::Cord("1"));
+  return status;
+}
+
+bool IsStatusOfFindings(const absl::Status& status) {
+  return status.GetPayload(kFindingsPayload).has_value();
 }
 
 absl::StatusOr<std::shared_ptr<DaemonLog>> OpenServerLog(const Config& config,

@@ -26,6 +26,8 @@ std::string FindingsText(const std::vector<ConfigFinding>& findings);
 // OK without errors. Otherwise FindingsText with the code of the first error. The status is
 // UNAVAILABLE if a later start can succeed, and FAILED_PRECONDITION if not.
 absl::Status StatusOfFindings(const std::vector<ConfigFinding>& findings);
+// Whether the status is from StatusOfFindings, so that its message is a complete report.
+bool IsStatusOfFindings(const absl::Status& status);
 
 // Completes `options` from the [log] settings, opens the log, and writes `findings` to it.
 absl::StatusOr<std::shared_ptr<DaemonLog>> OpenServerLog(const Config& config,

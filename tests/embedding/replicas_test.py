@@ -179,6 +179,22 @@ class ReplicasTest(unittest.TestCase):
         self.assertIn("DATABASE_URL is not set", self.sotto(0, "config", "check"))
         self.assertEqual(self.attempt(2, "./sottod").returncode, os.EX_CONFIG)
 
+    def test_the_readmes_daemon_prints_a_bad_setting_as_sottod_does(self):
+        shutil.copy(README_DAEMON, self.root)
+        self.variables = {"SOTTO_STORE__URL": "postgres:/db"}
+        self.assertEqual(self.attempt(0, "./app").stderr, self.attempt(0, "./sottod").stderr)
+
+    def test_a_leave_warns_about_messages_that_reached_nobody(self):
+        self.network.cut_one_way(0, 1)
+        self.network.cut_one_way(1, 0)
+        self.network.apply()
+        self.launch(0)
+        self.meet(0)
+        self.launch_readme_daemon(1)
+        wait_for("p1 publishes", lambda: any(self.ticks(1, 1)), details=self.pods.log_tails)
+        self.assertEqual(self.pods.stop("p1"), 0)
+        self.assertIn("topics_not_flushed", self.pods.log("p1"))
+
     def test_no_option_quotes_a_key(self):
         key = (self.root / "ca.key").read_text()
         for secret in key, base64.b64encode(key.encode()).decode(), self.key:
