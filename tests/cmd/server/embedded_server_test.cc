@@ -340,7 +340,7 @@ TEST_F(EmbeddedServer, ReadyHasTheAnswerOfReadyz) {
   EXPECT_FALSE(server_->WaitForStop({}));
   EXPECT_EQ(raise(SIGTERM), 0);
   EXPECT_TRUE(absl::IsCancelled(server_->WaitReady(std::chrono::milliseconds::max())));
-  options_.overrides = {};
+  options_.overrides = {"gossip.join="};
   SOTTO_ASSERT_OK(Start());
   SOTTO_ASSERT_OK(server_->WaitReady(std::chrono::minutes(1)));
   EXPECT_TRUE(node().State()->ready());
