@@ -68,11 +68,12 @@ def killed_with_children(system: System, holder: Span) -> Iterator[None]:
 def frozen_holder(system: System, holder: Span) -> Iterator[None]:
     """The contender, its children and the command freeze. They are killed afterwards."""
     parent = system.contenders[holder.host].pid
-    processes = {parent, *children_of(parent), holder.pid}
+    # The command comes last, because a watchdog that still runs would resume it.
+    processes = [parent, *children_of(parent), holder.pid]
     for pid in processes:
         os.kill(pid, signal.SIGSTOP)
     yield
-    for pid in processes:
+    for pid in reversed(processes):  # the kernel would resume an orphaned command
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
 
