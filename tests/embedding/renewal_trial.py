@@ -68,13 +68,19 @@ class Traffic:
         self.sent: list[bytes] = []
         for name in cluster.names:
             threading.Thread(target=self._receive, args=(name,), daemon=True).start()
-        wait_for("all subscriptions are ready", lambda: all(self._items.values()))
+        wait_for("all subscriptions are ready",
+                 lambda: all(b"ready" in items for items in self._items.values()))
+        for name, items in self._items.items():
+            # A member that is slow to confirm the subscription causes a gap before "ready".
+            if len(items) > 1:
+                print(f"before the first message, {name} got {items}", flush=True)
+            items.clear()
 
     def _receive(self, name: str) -> None:
         with contextlib.suppress(Exception):  # check() finds the missing messages
             for item in self._clients[name].subscribe("trial"):
-                self._items[name].append(
-                    item.payload if item.kind == "message" else item.kind.encode())
+                notice = f"{item.kind} {item.sender} {item.reason}".strip().encode()
+                self._items[name].append(item.payload if item.kind == "message" else notice)
 
     def publish(self) -> None:
         for client in self._clients.values():
@@ -82,10 +88,10 @@ class Traffic:
             client.publish("trial", self.sent[-1])
 
     def check(self) -> None:
-        for name, items in self._items.items():
-            wait_for(f"{name} gets each message once, and no gap",
-                     lambda: sorted(items[1:]) == sorted(self.sent),
-                     details=lambda: sorted(set(items[1:]) ^ set(self.sent))[:20])
+        wait_for("each node gets each message once, and no gap",
+                 lambda: all(sorted(items) == sorted(self.sent) for items in self._items.values()),
+                 details=lambda: {name: (len(items), sorted(set(items) ^ set(self.sent))[-20:])
+                                  for name, items in self._items.items()})
 
 
 def check_health(cluster: Cluster) -> None:
