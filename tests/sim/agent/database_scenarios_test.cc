@@ -688,11 +688,13 @@ TEST(RestoredLogins, TheClusterWorksWithoutTheDatabaseUntilEveryRemovalIsConfirm
       EXPECT_EQ(
           ErrorCode(a.node->reconciler()->parts().repair.Restore(a.node->table(), "operator")),
           "STORE_EXPOSED");
-      for (const bool is_leaked : {false, true}) {
-        absl::Status dry_run;
-        a.node->Run([&] { dry_run = AgentOf(a).admin.keys().CheckRotation(is_leaked, {}); });
-        EXPECT_EQ(ErrorCode(dry_run), "STORE_EXPOSED");
-      }
+      a.node->Run([&] {
+        auto& keys = AgentOf(a).admin.keys();
+        EXPECT_EQ(ErrorCode(keys.CheckRotation(/*is_leaked=*/true, {})), "STORE_EXPOSED");
+        const absl::Status refusal = keys.PrepareKey({}).status();
+        EXPECT_FALSE(refusal.ok());
+        EXPECT_EQ(ErrorCode(keys.CheckRotation(/*is_leaked=*/false, {})), ErrorCode(refusal));
+      });
       EvictOn(world, a, c);
       EvictOn(world, a, d, /*keeps_access=*/true);
       Wait(world, 90);
