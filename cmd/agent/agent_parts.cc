@@ -441,8 +441,11 @@ absl::Status AgentParts::Start(const AgentHost& host,
       StaleProber::Options{config.node.state_dir, never_stale, config.gossip.protocol.show_dead,
                            [this] { return eviction_guard->is_evicted(); }});
   runner.Add(stale.get(), StaleProber::kPause);
-  tls_watch =
-      std::make_unique<TlsWatch>(env, tls.get(), [this] { return eviction_guard->is_evicted(); });
+  // A cluster without a record has never had an issuer. Only a revocation list can reject a node
+  // there, and a new certificate is the remedy.
+  tls_watch = std::make_unique<TlsWatch>(env, tls.get(), [this] {
+    return eviction_guard->is_evicted() && !env->Trust()->record().Text().empty();
+  });
   runner.Add(tls_watch.get());
   MakeDiagnostics(*this);
   ticker = std::make_unique<Ticker>(timers, kTickInterval, [this] {

@@ -52,7 +52,8 @@ constexpr CodeInfo kTrustPages[] = {
      "members reject it until it has a valid certificate.",
      "Check the clocks on both nodes. Then run `sotto invite NAME` on an issuer and `sotto join "
      "TOKEN` on the expired host. Without an issuer, run `sotto certs issue NAME --renew --dir "
-     "DIR`, install both files, and run `systemctl reload sottod`."},
+     "DIR`, install both files, and run `systemctl reload sottod`. For a company certificate, get "
+     "a new one from its CA."},
     {"CERT_EXPIRES_SOON",
      "A certificate expires within 60 days, or is short-lived and near the end of its lifetime.",
      "Automatic renewal needs an issuer, which is a member with the CA private key. The cluster "
@@ -75,7 +76,8 @@ constexpr CodeInfo kTrustPages[] = {
      "docs/certificates.md."},
     {"CERT_KEY_MISMATCH", "The private key does not match the certificate.",
      "sync.tls.cert and sync.tls.key were not issued together.",
-     "Install a matching certificate and key, or issue a new pair with `sotto certs issue NAME`."},
+     "Install a matching certificate and key, or issue a new pair with `sotto certs issue NAME`. "
+     "For a company certificate, get a new one from its CA."},
     {"CERT_MAKE_FAILED", "OpenSSL could not create a certificate.",
      "This indicates a problem with the OpenSSL installation or a bug in sotto.",
      "Report a bug, and include the error and the output of `sotto version`."},
@@ -107,7 +109,8 @@ constexpr CodeInfo kTrustPages[] = {
     {"CERT_REVOKED", "The certificate has been revoked.",
      "It is in the revocation list (sync.tls.crl), or the member was evicted with `sotto evict`.",
      "To readmit the host, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on the "
-     "host. Without an issuer, use `sotto certs issue NAME --renew --dir DIR`."},
+     "host. Without an issuer, use `sotto certs issue NAME --renew --dir DIR`. For a company "
+     "certificate, get a new one from its CA."},
     {"CERT_UNREADABLE", "The certificate cannot be parsed.",
      "The file is not PEM or is corrupt, or the certificate is larger than 4096 bytes.",
      "Copy the file again, or issue a new certificate with `sotto certs issue NAME --renew --dir "
@@ -117,7 +120,7 @@ constexpr CodeInfo kTrustPages[] = {
      "intermediate CA certificate is missing.",
      "Compare `sha256sum ca.crt` on both nodes. Append any intermediate certificates to "
      "sync.tls.cert or ca.crt. Otherwise, issue a new certificate with `sotto certs issue NAME "
-     "--renew --dir DIR`."},
+     "--renew --dir DIR`. For a company certificate, get a new one from its CA."},
     {"CERT_VALIDITY_INVALID", "The requested validity period of the certificate is invalid.",
      "The certificate would expire before it becomes valid, or after its CA expires.",
      "Check the CA's expiry date with `sotto certs ls`, and choose a period that fits."},
@@ -258,7 +261,8 @@ constexpr CodeInfo kTrustPages[] = {
     {"TLS_REFUSED_EXPIRED", "The peer rejected this node's certificate as expired.",
      "The certificate has expired, or the peer's clock is wrong.",
      "Check the clocks with `timedatectl` on both nodes. If the certificate has expired, run "
-     "`sotto invite NAME` on an issuer and `sotto join TOKEN` on this host."},
+     "`sotto invite NAME` on an issuer and `sotto join TOKEN` on this host. For a company "
+     "certificate, get a new one from its CA."},
     {"TLS_REFUSED_NO_CERT", "The peer reports that this node presented no certificate.",
      "This node has not loaded the certificate in sync.tls.cert.", "Run `sotto config check`."},
     {"TLS_REFUSED_REVOKED", "The peer rejected this node's certificate as revoked.",

@@ -99,6 +99,18 @@ class CompanyCertificatesTest(unittest.TestCase):
         revoked.write_text(self.pki.revocation_list("n2"))
         self.cluster.wait_for_members("n1")
 
+    def test_a_node_with_a_revoked_certificate_loads_its_renewal(self):
+        self.create(P256, P256)
+        revoked = self.root / "ca.crl"
+        revoked.write_text(self.pki.revocation_list())
+        self.configure("n1", {"sync.tls.crl": str(revoked)})
+        self.start()
+        revoked.write_text(self.pki.revocation_list("n2"))
+        self.await_log("n2", "node_evicted")
+        self.pki.issue("n2")
+        self.await_log("n2", "node_accepted_again")
+        self.cluster.wait_for_members()
+
     def test_a_reload_cannot_make_voters_share_an_identity(self):
         self.create(P256)
         self.start()
@@ -183,9 +195,12 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.pki.issue("web", names="IP:127.0.0.1")
         served = lambda: ssl.get_server_certificate(("127.0.0.1", port))  # noqa: E731
         wait_for("the new certificate", lambda: served() in pathlib.Path(cert).read_text())
-        pathlib.Path(key).write_text("damaged")
-        self.await_log("n1", "http_tls_refused")
-        self.assertIn(served(), pathlib.Path(cert).read_text())
+        valid = served()
+        self.pki.issue("web", names="IP:127.0.0.1", start_s=-600, valid_s=-60)
+        self.await_log("n1", "CERT_EXPIRED")
+        pathlib.Path(cert).write_text("damaged")
+        self.await_log("n1", "WEB_TLS_INVALID")
+        self.assertEqual(served(), valid)
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         url = f"http://127.0.0.1:{query_port}/api/v1/query?query=sotto_node_info"
         wait_for("a scrape", lambda: json.load(direct.open(url))["data"]["result"],
