@@ -224,7 +224,7 @@ TEST_F(SottodTest, OneNodeAloneFromStartToEnd) {
 // A core dump would contain the keys.
 TEST_F(SottodTest, DisablesCoreDumps) {
   WriteAll();
-  EXPECT_TRUE(PassesInChild([&] {
+  const auto check = [&] {
     rlimit core{};
     ASSERT_EQ(getrlimit(RLIMIT_CORE, &core), 0);
     core.rlim_cur = core.rlim_max;
@@ -239,7 +239,8 @@ TEST_F(SottodTest, DisablesCoreDumps) {
     ASSERT_EQ(stat(limits.c_str(), &info), 0);
     EXPECT_FALSE(has_own_group && info.st_gid == getgid()) << "sottod is dumpable";
 #endif
-  }));
+  };
+  EXPECT_TRUE(PassesInChild(check));
 }
 
 // A pipe that holds nothing more, and a service manager who hangs.
