@@ -185,6 +185,7 @@ class ReplicasTest(unittest.TestCase):
         self.assertEqual(self.attempt(0, "./app").stderr, self.attempt(0, "./sottod").stderr)
 
     def test_a_leave_warns_about_messages_that_reached_nobody(self):
+        self.timers = {}
         self.network.cut_one_way(0, 1)
         self.network.cut_one_way(1, 0)
         self.network.apply()
