@@ -19,10 +19,11 @@ namespace {
 
 using lease::Row;
 
-constexpr std::chrono::seconds kLeaseStatementTime{2};
 constexpr size_t kLeaseRowsPerRead = 8'192;
 constexpr char kFreeAction[] = "free";
 constexpr char kHeldAction[] = "held ";
+
+SqlTime LeaseDeadline() { return SqlTime::clock::now() + std::chrono::seconds(2); }
 
 // The parts of the statements that differ between the servers.
 struct LeaseDialect {
@@ -58,12 +59,13 @@ constexpr LeaseDialect kMysqlLeases{
     ""};
 
 // Expands the words with a $, and fills in the values. The cluster's name is the value of $CLUSTER.
+// $ALLOWED takes the expected identity note as a value. A missing note reads as an empty text.
 // MySQL lets a write read its own table only through a derived table with an aggregate.
 SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::string text,
                             const std::vector<SqlParam>& values) {
   const LeaseDialect& words = dialect == SqlDialect::kMysql ? kMysqlLeases : kPostgresLeases;
   absl::StrReplaceAll(
-      {{"$ALLOWED", "$WRITABLE AND NOT $MOVED$DURABLE"},
+      {{"$ALLOWED", "$WRITABLE AND NOT $MOVED AND $IDENTITY = ?$DURABLE"},
        {"$STAMP",
         "CONCAT($EPOCH, (SELECT v FROM (SELECT CONCAT('/', COALESCE(MAX(CASE WHEN Id = 'server' "
         "THEN KeyId END), ''), '/', COALESCE(MAX(CASE WHEN Id = 'floor' THEN KeyId END), '')) AS v "
@@ -74,6 +76,9 @@ SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::s
       &text);
   absl::StrReplaceAll(
       {{"$MOVED", "EXISTS (SELECT 1 FROM ClusterMoves WHERE ClusterName = $CLUSTER)"},
+       {"$IDENTITY",
+        "(SELECT note FROM (SELECT COALESCE(MAX(Detail), '') AS note FROM ClusterKeyHistory WHERE "
+        "ClusterName = $CLUSTER AND At = -2 AND Id = 'identity') AS i)"},
        {"$ROWS", "ClusterName = $CLUSTER AND At = -3"},
        {"$NOW", words.now_ms},
        {"$EPOCH", words.epoch},
@@ -107,7 +112,7 @@ std::string ActionOfHolder(uint64_t holder) {
 }
 
 SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster,
-                        const lease::RowWrite& write) {
+                        std::string_view identity, const lease::RowWrite& write) {
   using Condition = lease::RowWrite::Condition;
   const Row& row = write.row;
   const std::string id = row.type == Row::Type::kServer  ? "server"
@@ -118,7 +123,7 @@ SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster,
   const std::string detail =
       absl::StrCat(" ", row.acquired_ms, " ", row.ttl.millis(), " ", row.name);
   const auto token = static_cast<int64_t>(row.token);
-  std::vector<SqlParam> values = {row.member, action, token, version, detail, id};
+  std::vector<SqlParam> values = {row.member, action, token, version, detail, id, identity};
   const auto with = [&](std::string text, const std::vector<SqlParam>& more) {
     values.insert(values.end(), more.begin(), more.end());
     return LeaseStatement(dialect, cluster, std::move(text), values);
@@ -136,7 +141,7 @@ SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster,
     return LeaseStatement(dialect, cluster,
                           "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id NOT IN ('server', "
                           "'floor') AND Action = ? AND Generation <= ? AND $ALLOWED AND $STAMP = ?",
-                          {action, token, write.stamp});
+                          {action, token, identity, write.stamp});
   }
   if (write.expected != 0) {
     return with(update + "KeyId = ? AND $STAMP = ?",
@@ -166,24 +171,21 @@ enum LeaseColumn : uint8_t {
 };
 
 SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease::RowRead& read) {
-  std::string wanted = "Id IN ('server', 'floor'";
-  for (const std::string& name : read.names) absl::StrAppend(&wanted, ", '", LockRowId(name), "'");
-  wanted += ")";
-  if (read.is_scan) {
-    absl::StrAppend(&wanted, " OR Action <> '", kFreeAction, "' OR Generation < h.now_ms - ",
-                    lease::kFreeRowLifetime.millis());
-  }
-  // A row that was asked for must never be cut off, because it would look free.
-  const std::string first = wanted.substr(0, wanted.find(')') + 1);
+  std::string is_named = "Id IN ('server', 'floor'";
+  for (const std::string& name : read.names) is_named += ", '" + LockRowId(name) + "'";
+  is_named += ")";
+  const std::string or_scanned = absl::StrCat(
+      " OR Action <> 'free' OR Generation < h.now_ms - ", lease::kFreeRowLifetime.millis());
+  // The named rows come first, because one that LIMIT cuts off would look free.
   return LeaseStatement(
       dialect, cluster,
       absl::StrCat(
           "SELECT h.*, Id, Actor, Action, Generation, KeyId, Detail FROM (SELECT CASE WHEN "
           "$WRITABLE THEN 1 ELSE 0 END AS is_writable, CASE WHEN $MOVED THEN 1 ELSE 0 END AS "
-          "is_moved, $NOW AS now_ms, $EPOCH AS epoch_text, $STAMP AS stamp, (SELECT Detail FROM "
-          "ClusterKeyHistory WHERE ClusterName = $CLUSTER AND At = -2 AND Id = 'identity') AS "
+          "is_moved, $NOW AS now_ms, $EPOCH AS epoch_text, $STAMP AS stamp, $IDENTITY AS "
           "owner_note) AS h LEFT JOIN ClusterKeyHistory ON $ROWS AND (",
-          wanted, ") ORDER BY ", first, " DESC, Action DESC LIMIT ", kLeaseRowsPerRead),
+          is_named, read.is_scan ? or_scanned : "", ") ORDER BY ", is_named,
+          " DESC, Action DESC LIMIT ", kLeaseRowsPerRead),
       {});
 }
 
@@ -236,9 +238,9 @@ absl::StatusOr<lease::RowSnapshot> ParseLeaseRows(const SqlResult& result,
       snapshot.locks[row->name] = *row;
     } else if (!is_lock || std::ranges::count(read.names, id, LockRowId) > 0) {
       return internal::DbError(absl::StatusCode::kDataLoss, codes::kDbCorrupt, where,
-                               "a lock's row is damaged. Stop its holder, and delete the row with "
-                               "At = -3 and Id = '" +
-                                   id + "' from ClusterKeyHistory");
+                               "a lock row in ClusterKeyHistory is damaged. Stop the jobs that use "
+                               "locks, and delete this cluster's row with At = -3 and Id = '" +
+                                   id + "'");
     }
   }
   return snapshot;
@@ -246,35 +248,24 @@ absl::StatusOr<lease::RowSnapshot> ParseLeaseRows(const SqlResult& result,
 
 }  // namespace
 
-// A statement that has timed out may still wait on the server. Its successors therefore carry the
-// server's own time limits, so that a locked table does not collect connections.
+// A statement that has timed out may still wait on the server. The next ones therefore set time
+// limits on the server, so that connections do not pile up behind a locked table.
 absl::StatusOr<SqlResult> LeaseRows::Run(SqlMode mode, const SqlStatement& statement) {
-  const auto deadline = [] { return std::chrono::steady_clock::now() + kLeaseStatementTime; };
   if (connection_ == nullptr) {
-    SOTTO_ASSIGN_OR_RETURN(connection_, database_->Connect(deadline()));
+    SOTTO_ASSIGN_OR_RETURN(connection_, database_->Connect(LeaseDeadline()));
   }
   absl::StatusOr<SqlResult> result;
   if (has_timed_out_ && connection_->CanBatch()) {
-    SqlReply reply = connection_->RunBatch({mode, {statement}, /*commits=*/true}, deadline());
-    if (reply.status.ok()) result = std::move(reply.results.front());
-    if (!reply.status.ok()) result = reply.status;
+    SqlReply reply = connection_->RunBatch({mode, {statement}, /*commits=*/true}, LeaseDeadline());
+    result = reply.status.ok() ? absl::StatusOr<SqlResult>(std::move(reply.results.front()))
+                               : reply.status;
   } else {
-    result = connection_->Run(statement.sql(), statement.params(), deadline());
+    result = connection_->Run(statement.sql(), statement.params(), LeaseDeadline());
   }
   has_timed_out_ =
       !result.ok() && (has_timed_out_ || ErrorCode(result.status()) == codes::kDbTimeout);
   if (!result.ok()) Disconnect();
   return result;
-}
-
-absl::Status LeaseRows::CheckOwner(const std::string& identity) {
-  if (!check_owner_ || (identity_ == identity && owner_.ok())) return absl::OkStatus();
-  SqlTransaction statements(*connection_, database_->display_url(),
-                            std::chrono::steady_clock::now() + kLeaseStatementTime, false);
-  absl::Status status = check_owner_(statements);
-  if (status.ok()) identity_ = identity;
-  if (status.ok() || ErrorCode(status) == codes::kStoreOtherCluster) owner_ = status;
-  return status;
 }
 
 absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
@@ -289,19 +280,28 @@ absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
     return internal::DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, where,
                              "`sotto store copy` has moved the cluster, or is still running");
   }
-  SOTTO_RETURN_IF_ERROR(CheckOwner(LeaseText(result, 0, kIdentityColumn)));
+  if (std::string identity = LeaseText(result, 0, kIdentityColumn); identity != identity_) {
+    identity_.reset();
+    SqlTransaction statements(*connection_, where, LeaseDeadline(), false);
+    SOTTO_RETURN_IF_ERROR(check_owner_(statements));
+    identity_ = std::move(identity);
+  }
   return ParseLeaseRows(result, read, where);
 }
 
 absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
-  SOTTO_RETURN_IF_ERROR(owner_);
+  if (!identity_) SOTTO_RETURN_IF_ERROR(Read({}).status());
+  const std::string identity = *identity_;
   const absl::StatusOr<SqlResult> result =
-      Run(SqlMode::kWrite, LeaseWrite(database_->dialect(), cluster_, write));
+      Run(SqlMode::kWrite, LeaseWrite(database_->dialect(), cluster_, identity, write));
   // The server has rolled it back in favour of a rival's statement. A release must be repeated.
   const bool is_release = write.condition == lease::RowWrite::Condition::kHolder;
   if (!is_release && ErrorCode(result.status()) == codes::kDbConflict) return false;
   SOTTO_RETURN_IF_ERROR(result.status());
-  return result->changed > 0;
+  if (result->changed > 0 || !is_release) return result->changed > 0;
+  // The caller takes this release as done and does not read, so look for a changed note here.
+  SOTTO_RETURN_IF_ERROR(Read({}).status());
+  return identity_ == identity ? false : Write(write);
 }
 
 absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {
@@ -335,7 +335,8 @@ absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view c
       .status();
 }
 
-// The clock covers the tokens that a rollback has lost, and those of the next minute.
+// Tokens follow the clock. So the clock bounds those that a rollback has lost, and those that the
+// database grants before the reset finishes.
 absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
                                                   std::string_view cluster) {
   SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());

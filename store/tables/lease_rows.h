@@ -11,8 +11,8 @@
 //   KeyId       the version
 //   Detail      "WRITTEN_MS ACQUIRED_MS TTL_MS NAME". It is text, because the server adds the time.
 //
-// Threads: one at a time. Blocking: each statement takes up to 2 s. Errors: those of sql.h, and
-// DB_READ_ONLY also for a database that the cluster has left.
+// Threads: one at a time. Blocking: each statement takes up to 2 s. Errors: those of sql.h and
+// of the owner check. A database that the cluster has left gives DB_READ_ONLY.
 #ifndef SOTTO_STORE_TABLES_LEASE_ROWS_H_
 #define SOTTO_STORE_TABLES_LEASE_ROWS_H_
 
@@ -33,8 +33,7 @@ namespace sotto {
 
 class LeaseRows {
  public:
-  // `database` is on a server. `check_owner` may be null; it runs when the cluster's identity in
-  // the database has changed.
+  // `database` is on a server. A read runs `check_owner` when it finds a new identity note.
   LeaseRows(std::shared_ptr<Database> database, std::string cluster, Database::Body check_owner)
       : database_(std::move(database)),
         cluster_(std::move(cluster)),
@@ -42,7 +41,8 @@ class LeaseRows {
 
   // It leaves `awaited` and `may_have_voters` to the caller.
   absl::StatusOr<lease::RowSnapshot> Read(const lease::RowRead& read);
-  // Returns whether the condition held.
+  // Returns whether the condition held, and the identity note is still the one that passed the
+  // check. If none has passed, it reads first.
   absl::StatusOr<bool> Write(const lease::RowWrite& write);
   // The names in ClusterMembers.
   absl::StatusOr<std::set<std::string>> ReadMembers();
@@ -50,15 +50,13 @@ class LeaseRows {
 
  private:
   absl::StatusOr<SqlResult> Run(SqlMode mode, const SqlStatement& statement);
-  absl::Status CheckOwner(const std::string& identity);
 
   const std::shared_ptr<Database> database_;
   const std::string cluster_;
   const Database::Body check_owner_;
   std::unique_ptr<SqlConnection> connection_;
   bool has_timed_out_ = false;
-  std::optional<std::string> identity_;  // the last one that passed the check
-  absl::Status owner_;
+  std::optional<std::string> identity_;  // the note of the last check, unless that failed
 };
 
 // For a cluster that has just got its first key: lets the database grant locks without the gate.

@@ -2,11 +2,13 @@
 #include <gtest/gtest.h>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "gossip/base/coded_error.h"
+#include "gossip/protocol/lease/row_machine.h"
 #include "store/schema.h"
 #include "store/tables/lease_rows.h"
 #include "tests/store/store_under_test.h"
@@ -25,7 +27,50 @@ class LeaseRowsConformance : public testing::Test {
     base_ = OpenBase(name);
     ASSERT_TRUE(CreateTables().ok());
     session_ = StoreUnderTest::Get().Session(name);
+    Restart();
+  }
+
+  void Restart() {
     rows_ = std::make_unique<LeaseRows>(base_, "edge", [this](SqlTransaction&) { return owner_; });
+  }
+
+  // An empty text deletes the note.
+  void SetIdentity(const std::string& note) {
+    session_->Run("DELETE FROM ClusterKeyHistory WHERE At = -2");
+    if (note.empty()) return;
+    session_->Run(
+        "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Detail) "
+        "VALUES ('edge', -2, 'identity', 'note', '" +
+        note + "')");
+  }
+
+  // Runs a renewal or a release of Job(5, 10) through the state machine.
+  lease::Outcome Call(void (lease::RowMachine::*operation)(uint64_t, const lease::Grant&),
+                      const std::function<void()>& after_error = [] {}) {
+    lease::Grant grant{.name = "job", .ttl = Duration::Seconds(3)};
+    grant.holder = 5;
+    grant.token = 10;
+    grant.deadline = Instant() + grant.ttl;
+    lease::RowMachine machine("gw-1", 0, ++version_);
+    (machine.*operation)(1, grant);
+    while (true) {
+      const lease::RowMachine::Output output = machine.Run();
+      if (!output.results.empty()) return output.results.front().outcome;
+      lease::RowReply reply;
+      absl::Status status;
+      if (const auto* write = std::get_if<lease::RowWrite>(&output.request.value())) {
+        const auto is_applied = rows_->Write(*write);
+        status = is_applied.status();
+        reply.is_applied = is_applied.value_or(false);
+      } else {
+        const auto snapshot = rows_->Read(std::get<lease::RowRead>(*output.request));
+        status = snapshot.status();
+        reply.snapshot = snapshot.value_or(lease::RowSnapshot());
+      }
+      reply.error = std::string(status.message());
+      if (!status.ok()) after_error();
+      machine.OnReply(reply);
+    }
   }
 
   absl::Status CreateTables() {
@@ -110,11 +155,86 @@ TEST_F(LeaseRowsConformance, AMovedOrForeignDatabaseGrantsNothing) {
   EXPECT_FALSE(Write(Condition::kUnchanged, Job(5, 10), 0, stamp));
   session_->Run("DELETE FROM ClusterMoves");
   owner_ = CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster, "other");
-  session_->Run(
-      "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Detail) "
-      "VALUES ('edge', -2, 'identity', 'note', 'other')");
+  SetIdentity("other");
   EXPECT_EQ(rows_->Read({}).status(), owner_);
   EXPECT_EQ(rows_->Write({Condition::kUnchanged, Job(5, 10), 0, stamp}).status(), owner_);
+}
+
+TEST_F(LeaseRowsConformance, NoWriteChangesTheRowsOfAnotherIdentity) {
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kServer}));
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  const uint64_t version = version_;
+  lease::Row idle = Job(0, 7), absent = Job(6, 11);
+  idle.name = "idle";
+  absent.name = "absent";
+  ASSERT_TRUE(Write(Condition::kUnchanged, idle));
+  const std::string stamp = Read().stamp;
+  for (const auto& [own, other] : {std::pair{"own", "OWN"}, {"own", ""}, {"", "other"}}) {
+    SCOPED_TRACE(std::string(own) + " -> " + other);
+    owner_ = absl::OkStatus();
+    SetIdentity(own);
+    ASSERT_EQ(Read().locks["job"].version, version);
+    owner_ = CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster, "other");
+    SetIdentity(other);
+    EXPECT_FALSE(Write(Condition::kRenewal, Job(5, 10), 0, stamp));
+    EXPECT_FALSE(Write(Condition::kUnchanged, Job(6, 11), version, stamp));
+    EXPECT_FALSE(Write(Condition::kUnchanged, absent, 0, stamp));
+    EXPECT_FALSE(Write(Condition::kPurge, {.token = 7}, 0, stamp));
+    EXPECT_EQ(rows_->Write({Condition::kHolder, Job(0, 10), 5}).status(), owner_);
+    Restart();
+    EXPECT_EQ(rows_->Write({Condition::kRenewal, Job(5, 10)}).status(), owner_);
+  }
+}
+
+TEST_F(LeaseRowsConformance, AHolderKeepsItsLockWhenTheNewIdentityPassesTheCheck) {
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kServer}));
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  for (const char* note : {"own", "own with a new CA", "", "own"}) {
+    SetIdentity(note);
+    EXPECT_EQ(Call(&lease::RowMachine::Renew), lease::Outcome::kOk) << note;
+  }
+  Restart();
+  EXPECT_EQ(Call(&lease::RowMachine::Renew), lease::Outcome::kOk);
+  SetIdentity("own with a new CA");
+  EXPECT_EQ(Call(&lease::RowMachine::Release), lease::Outcome::kOk);
+  EXPECT_EQ(Read().locks["job"].holder, 0u);
+}
+
+TEST_F(LeaseRowsConformance, AReleaseThatTheServerRollsBackIsRepeated) {
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  const bool is_mysql = base_->dialect() == SqlDialect::kMysql;
+  if (!is_mysql) {
+    session_->Run(
+        "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS "
+        "'BEGIN RAISE serialization_failure; END'");
+  }
+  session_->Run(
+      std::string("CREATE TRIGGER rival BEFORE UPDATE ON ClusterKeyHistory FOR EACH ROW ") +
+      (is_mysql ? "SIGNAL SQLSTATE '40001' SET MYSQL_ERRNO = 1213" : "EXECUTE FUNCTION fail()"));
+  EXPECT_FALSE(Write(Condition::kUnchanged, Job(6, 11), version_));
+  const auto end_conflict = [&] {
+    session_->Run(is_mysql ? "DROP TRIGGER rival" : "DROP FUNCTION fail CASCADE");
+  };
+  EXPECT_EQ(Call(&lease::RowMachine::Release, end_conflict), lease::Outcome::kOk);
+  EXPECT_EQ(Read().locks["job"].holder, 0u);
+}
+
+TEST_F(LeaseRowsConformance, TheFloorOfAResetCoversTheTokensThatARestoreHasLost) {
+  const auto highest_token = [this] {
+    absl::StatusOr<LockRowsSummary> rows;
+    const auto read = [&](SqlTransaction& sql) {
+      rows = SummarizeLockRows(sql, "edge");
+      return rows.status();
+    };
+    EXPECT_TRUE(base_->Transact(SqlMode::kRead, read).ok());
+    return rows.value_or(LockRowsSummary()).highest_token;
+  };
+  EXPECT_EQ(highest_token(), 0u);
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  const auto now_ms = static_cast<uint64_t>(Read().now_ms);
+  EXPECT_GE(highest_token(), now_ms + 60'000);
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(6, 2 * now_ms), version_));
+  EXPECT_EQ(highest_token(), 2 * now_ms);
 }
 
 TEST_F(LeaseRowsConformance, ADamagedRowNeverLooksFree) {

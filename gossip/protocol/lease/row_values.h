@@ -42,7 +42,8 @@ struct RowRead {
   bool checks_members = false;  // fill in RowSnapshot::awaited
 };
 
-// One conditional statement. It applies only on a writable server that the cluster has not left.
+// One conditional statement. It applies only on a writable server, to this cluster's rows, and
+// while the cluster has not moved to another database.
 struct RowWrite {
   enum class Condition : uint8_t {
     kUnchanged,  // the row still has the version `expected`, and the database still has `stamp`
