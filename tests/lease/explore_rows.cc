@@ -1,5 +1,6 @@
 // Runs lease::RowMachine on several hosts against a model of the database, under seeded faults.
-// It checks that a lock has one holder, that tokens rise, and that locks work after the faults.
+// It checks that a lock has one holder, that tokens rise, that no lease is lost before its
+// deadline, and that locks work after the faults.
 //
 //   explore_rows FIRST_SEED SEEDS [CONDITION]
 //
@@ -195,6 +196,10 @@ class RowWorld {
     }
     last = {grant.holder, grant.token, Global(host, grant.deadline)};
   }
+  void OnLoss(const Grant& grant) {
+    const Holding& last = held_[grant.name];
+    if (last.holder == grant.holder && last.end > now_ + Ms(1)) violation_ = "a lock is lost early";
+  }
   void OnStop(const Grant& grant) {
     Holding& last = held_[grant.name];
     if (last.holder == grant.holder) last.end = std::min(last.end, now_);
@@ -270,6 +275,7 @@ class RowWorld {
 
   // A client that hears of a loss still works until its deadline, which is the worst case.
   void OnResult(int host, Client& client, const Result& result) {
+    if (result.outcome == Outcome::kLost && client.grant) OnLoss(*client.grant);
     if (result.outcome == Outcome::kOk) {
       client.grant = result.grant;
       OnGrant(host, result.grant);

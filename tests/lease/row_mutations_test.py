@@ -19,7 +19,13 @@ MACHINE, OBSERVER = "row_machine.cc", "row_observer.cc"
 
 # The file, a text that occurs once in it, and the replacement.
 MUTATIONS = {
+    # Rule 1. row_simulation_test.py removes each condition from the model of the database.
+    "a grant overwrites any lower token": (MACHINE, "observer_.Replace(row, RenewalOf(grant).row)",
+                                           "row.version != 0 ? RenewalOf(grant) : "
+                                           "observer_.Replace(row, RenewalOf(grant).row)"),
+    # Rule 2
     "versions repeat": (MACHINE, "write.row.version = rng_.Next() | 1", "write.row.version = 1"),
+    # Rule 3
     "the deadline starts at the reply": (MACHINE, "sent + RowLeaseValidity",
                                          "now_ + RowLeaseValidity"),
     "no margin for drift": (MACHINE, "ttl * 98 / 100", "ttl"),
@@ -31,26 +37,38 @@ MUTATIONS = {
     "the database's clock decides": (OBSERVER, "seen.row.holder != 0 && !is_released",
                                      "seen.row.holder != 0 && !is_released && "
                                      "!IsOverdue(seen.row)"),
+    # Rule 4
     "no wait after a rollback": (OBSERVER, "if (doubt_since_) from =", "if (false) from ="),
     "the server row has no epoch": (OBSERVER, "snapshot.server.name == snapshot.epoch", "true"),
     "an old server row counts": (OBSERVER, "IsServerRowWithin(kServerRowStale, snapshot)", "true"),
     "a new server row is trusted": (OBSERVER, "snapshot.stamp != last_.stamp", "false"),
     "the server row settles at once": (OBSERVER, "*doubt_since_ + kTtlMax;", "*doubt_since_;"),
-    "the gate ignores the members": (OBSERVER, "awaited_ = *snapshot.awaited;", ""),
+    # Rule 5
+    "a refused renewal counts": (MACHINE, "reply.is_applied || session.goal == Goal::kRelease",
+                                 "reply.is_applied || session.goal != Goal::kAcquire"),
+    "a holder gives up after a rollback": (MACHINE, " && row.token >= grant.token", ""),
+    # Rule 6
     "tokens ignore the clock": (OBSERVER, "std::max<int64_t>(last_.now_ms, 0)", "0"),
     "tokens ignore the row": (OBSERVER, "seen_.at(name).highest, ", ""),
     "tokens ignore the floor": (OBSERVER, "last_.floor.token, own_floor_}", "own_floor_}"),
+    # Rule 7
+    "a scan frees live leases": (MACHINE, "if (scan.sent < ", "if (false && scan.sent < "),
+    "a purge leaves no floor": (OBSERVER, "std::max(deletable, own_floor_)", "own_floor_"),
+    # The gate
+    "the gate ignores the members": (OBSERVER, "awaited_ = *snapshot.awaited;", ""),
 }
+# Every other mutation must break safety.
+SYMPTOMS = {"a holder gives up after a rollback": "lost early"}
 
 
-def find_violation(program):
-    """Returns the output of the last run. It continues after a seed that only breaks liveness."""
+def find_violation(program, symptom):
+    """Returns the output of the last run. It continues after a seed with another symptom."""
     done = 0
     while True:
         output = subprocess.run([program, str(done + 1), str(SEEDS - done)],
                                 stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
         failed = re.match(r"seed (\d+): ", output)
-        if not failed or re.search(SAFETY, output):
+        if not failed or re.search(symptom, output):
             return output
         done = int(failed[1])
 
@@ -80,9 +98,10 @@ class RowMutationsTest(unittest.TestCase):
                 self.assertEqual(source.count(old), 1)
                 mutant = self.compile("mutant", source.replace(old, new))
                 kept = [path for other, path in objects.items() if other != file]
-                output = find_violation(self.link([*kept, mutant]))
+                symptom = SYMPTOMS.get(name, SAFETY)
+                output = find_violation(self.link([*kept, mutant]), symptom)
                 print(f"{name}: {output}", flush=True)
-                self.assertRegex(output, SAFETY)
+                self.assertRegex(output, symptom)
 
 
 if __name__ == "__main__":
