@@ -177,7 +177,7 @@ absl::Status MakeLeases(AgentParts& parts) {
   if (UsesDatabaseLocks(config)) {
     // A second handle, because even a new connection of the first would wait for its transactions.
     SOTTO_ASSIGN_OR_RETURN(auto own, OpenDatabase(config.store.url, StoreOptionsOf(config)));
-    // The key thread's owner check holds a mutex during its statements.
+    // A separate ClusterIdentity, because the key thread's one holds its mutex during statements.
     const auto check_owner = [&config](SqlTransaction& transaction) {
       return ClusterIdentity(config, ReadIdentityEvidence(config)).Check(transaction);
     };
@@ -423,7 +423,7 @@ void AgentParts::Tick() {
 absl::Status AgentParts::Start(const AgentHost& host,
                                const std::function<void(NodeOptions&)>& configure_node,
                                EventFeed::Consumers consumers) {
-  // A join token can supply the store, so the options' own check is too early for this one.
+  // CheckAgentOptions cannot check this, because a join token can supply the store later.
   if (UsesDatabaseLocks(config) && !IsServerStore(config)) {
     return CodedError(absl::StatusCode::kInvalidArgument, codes::kOptionsInvalid,
                       "locks.granted_by = \"database\" needs PostgreSQL or MySQL in store.url, "

@@ -193,9 +193,9 @@ absl::Status LeaseDriver::CheckMayHold(std::string_view name) const {
 }
 
 absl::Status LeaseDriver::CheckHasVoters(std::string_view feature) const {
-  if (!is_database_) return absl::OkStatus();
+  if (!health().is_database) return absl::OkStatus();
   return InvalidLock(std::string(feature) +
-                     " needs lock voters, but the database grants this node's locks "
+                     " is not supported, because the database grants this node's locks "
                      "(locks.granted_by). See docs/locks.md");
 }
 
@@ -281,7 +281,6 @@ LeaseDriver::LeaseDriver(Host host, std::string key, std::unique_ptr<LeaseEngine
     : host_(std::move(host)),
       handle_key_(std::move(key)),
       engine_(std::move(engine)),
-      is_database_(engine_->health().is_database),
       health_(engine_->health()) {}
 
 LeaseDriver::~LeaseDriver() = default;
@@ -314,7 +313,7 @@ void LeaseDriver::OnStored(bool ok) {
   Enqueue([this, ok] { engine_->OnStored(ok); });
 }
 
-// A standing request returns no error, so the log must say that it will wait for ever.
+// Leases::Request returns no error while it waits for voters, so a warning in the log explains it.
 absl::Status LeaseDriver::AdviseOnVoters(const std::string& name, absl::Status status) {
   if (ErrorCode(status) != codes::kLockNoVoters) {
     no_voters_since_ = Instant::Never();
@@ -367,6 +366,7 @@ void LeaseDriver::Stop() {
   const auto dropped = std::exchange(inputs_, {});
   lock.unlock();
   operations_.clear();
+  engine_->Stop();
 }
 
 LeaseDriver::Health LeaseDriver::health() const {

@@ -57,13 +57,12 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
     std::function<void(const std::string& action)> report_change;
     // Gets each voter change first, on any thread, and calls one of the two functions. May be null.
     std::function<void(VoterChange, Done, BeginChange)> guard_change{};
-    // Called once if requests keep meeting LOCK_NO_VOTERS. May be null.
+    // Called once if requests keep failing with LOCK_NO_VOTERS. May be null.
     std::function<void(const std::string& lock, const absl::Status&)> warn{};
     std::string no_voters_advice{};  // replaces the general advice for that code
   };
 
-  // With voters.
-  LeaseDriver(const Host& host, const lease::StoredState& state);
+  LeaseDriver(const Host& host, const lease::StoredState& state);  // with the voters' engine
   LeaseDriver(Host host, std::string key, std::unique_ptr<LeaseEngine> engine);
   ~LeaseDriver() override;
 
@@ -113,7 +112,6 @@ class LeaseDriver final : public Leases, public std::enable_shared_from_this<Lea
   const Host host_;
   const std::string handle_key_;
   const std::unique_ptr<LeaseEngine> engine_;
-  const bool is_database_;
   // Only Step uses the engine and these three.
   std::map<uint64_t, Operation> operations_;
   Instant no_voters_since_ = Instant::Never();

@@ -1,6 +1,6 @@
 // What LeaseDriver needs from whoever grants the leases: the voters, or a database.
 //
-// Threads: the driver calls it from Step only. Each Step is Begin, any operations, and Run.
+// Threads: the driver calls it from Step and Stop only. Each Step is Begin, any operations, and Run.
 // Errors: outcomes in the results. Each operation is as in lease::Holder, Monitor or ListChanger.
 #ifndef SOTTO_GOSSIP_LEASE_LEASE_ENGINE_H_
 #define SOTTO_GOSSIP_LEASE_LEASE_ENGINE_H_
@@ -29,9 +29,9 @@ class LeaseEngine {
     std::optional<lease::Usage> usage{};
     // The database, as this node last read it.
     bool is_database = false;
-    std::string problem{};  // why it grants no lock
+    std::string problem{};  // why this node cannot get a lock from it
     std::vector<lease::HeldLease> held{};
-    bool is_releasing = false;  // a release needs further steps
+    bool is_releasing = false;  // a release has not finished
   };
   struct Output {
     std::vector<lease::Result> results;
@@ -52,6 +52,7 @@ class LeaseEngine {
   virtual void ListLeases(uint64_t operation) = 0;
   virtual Output Run() = 0;
   virtual Health health() = 0;
+  virtual void Stop() {}  // waits for the engine's own thread, if it has one
 
   // Only voters need these. With a database, the driver refuses a change of the voters.
   virtual void ChangeVoters(uint64_t /*operation*/, const VoterChange& /*change*/) {}

@@ -111,8 +111,8 @@ std::string ActionOfHolder(uint64_t holder) {
   return holder == 0 ? kFreeAction : kHeldAction + SixteenHexDigits(holder);
 }
 
-SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster,
-                        std::string_view identity, const lease::RowWrite& write) {
+SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster, std::string_view identity,
+                        const lease::RowWrite& write) {
   using Condition = lease::RowWrite::Condition;
   const Row& row = write.row;
   const std::string id = row.type == Row::Type::kServer  ? "server"
@@ -174,8 +174,8 @@ SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease
   std::string is_named = "Id IN ('server', 'floor'";
   for (const std::string& name : read.names) is_named += ", '" + LockRowId(name) + "'";
   is_named += ")";
-  const std::string or_scanned = absl::StrCat(
-      " OR Action <> 'free' OR Generation < h.now_ms - ", lease::kFreeRowLifetime.millis());
+  const std::string or_scanned = absl::StrCat(" OR Action <> 'free' OR Generation < h.now_ms - ",
+                                              lease::kFreeRowLifetime.millis());
   // The named rows come first, because one that LIMIT cuts off would look free.
   return LeaseStatement(
       dialect, cluster,

@@ -194,6 +194,38 @@ class ContentionTest(unittest.TestCase):
                     self.assertEqual(run.result(), [])
 
 
+class SingleReplicaTest(unittest.TestCase):
+    def setUp(self):
+        self.replicas = self.enterContext(replicas_on(PostgresServer, 1))
+        self.sql = self.replicas.server.sql
+        self.name = self.replicas.deploy(0)
+
+    def test_an_adopted_key_does_not_skip_the_gate(self):
+        server_row = "SELECT Id FROM ClusterKeyHistory WHERE At = -3 AND Id = 'server'"
+        self.assertEqual(self.sql(server_row), "server\n")
+        self.replicas.stop(self.name)
+        self.sql("".join(f"DELETE FROM {table};" for table in TABLES if table != "Systems"))
+        name = self.replicas.deploy(0)
+        self.assertEqual(self.sql(server_row), "")
+        self.assertIn("until all earlier leases", self.replicas.call(0, "leases")["problem"])
+        status = wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in (
+            text := self.replicas.attempt(name, "status").stdout) and text)
+        self.assertNotIn("Repair", status)
+
+    def test_locks_do_not_wait_for_the_owner_check_of_the_key_thread(self):
+        relay = self.replicas.relays[0]
+        # The key thread rewrites a missing note. It holds its mutex during this first request.
+        relay.drop_next = rb"SERIALIZABLE(?!.*ClusterKeys).*identity"
+        note = self.sql("DELETE FROM ClusterKeyHistory WHERE Id = 'identity' RETURNING Detail")
+        wait_for("the key thread hangs", lambda: relay.is_client_waiting)
+        # The lock thread checks the owner when it finds the note missing, and when it returns.
+        self.assertEqual(self.replicas.call(0, "leases")["state"], "ok")
+        self.sql("INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Detail) "
+                 f"VALUES ('shop', -2, 'identity', 'note', '{note.strip()}')")
+        self.assertEqual(self.replicas.call(0, "leases")["state"], "ok")
+        self.assertTrue(relay.is_client_waiting)
+
+
 class SurfacesTest(unittest.TestCase):
     """Three replicas on PostgreSQL."""
 
@@ -270,6 +302,17 @@ class SurfacesTest(unittest.TestCase):
         self.assertIn("Locks are unavailable", listing.stderr)
         wait_for("a finding", lambda: "LOCK_NO_MAJORITY" in self.sotto(0, "status").stdout)
         self.assertEqual(self.sotto(0, "wait", "--ready", "--timeout", "5s").returncode, 0)
+
+    def test_a_release_names_the_database_if_it_hangs(self):
+        holder = self.hold(1, "hanging", "5s")
+        self.replicas.relays[1].mode = "stall"
+        self.addCleanup(wait_for, "locks work",
+                        lambda: self.replicas.call(1, "leases")["state"] == "ok")
+        self.addCleanup(self.replicas.relays[1].disconnect)
+        holder.terminate()
+        holder.wait(60)
+        self.assertRegex(self.replicas.log(f"cli-{self.replicas.current[1]}"),
+                         "The release was not confirmed.*the database")
 
     def test_a_failing_write_ends_the_request_with_its_reason(self):
         sql = self.replicas.server.sql

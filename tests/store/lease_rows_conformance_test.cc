@@ -45,8 +45,9 @@ class LeaseRowsConformance : public testing::Test {
   }
 
   // Runs a renewal or a release of Job(5, 10) through the state machine.
-  lease::Outcome Call(void (lease::RowMachine::*operation)(uint64_t, const lease::Grant&),
-                      const std::function<void()>& after_error = [] {}) {
+  lease::Outcome Call(
+      void (lease::RowMachine::*operation)(uint64_t, const lease::Grant&),
+      const std::function<void()>& after_error = [] {}) {
     lease::Grant grant{.name = "job", .ttl = Duration::Seconds(3)};
     grant.holder = 5;
     grant.token = 10;

@@ -13,6 +13,7 @@ import contextlib
 import glob
 import os
 import pathlib
+import re
 import select
 import shutil
 import signal
@@ -50,6 +51,8 @@ class Relay:
         directory.mkdir()
         self.directory, self.target = directory, target
         self.mode = "pass"  # or "refuse", "stall" (delivers later), "lose replies" (to writes)
+        self.drop_next = b""  # a pattern; the next request that matches never gets an answer
+        self.is_client_waiting = False  # for the answer to that request
         self._open: set[socket.socket] = set()
         self._listener = socket.socket(socket.AF_UNIX)
         self._listener.bind(str(directory / SOCKET))
@@ -78,6 +81,11 @@ class Relay:
             data = source.recv(1 << 16)
             while self.mode == "stall":
                 time.sleep(0.02)
+            if source is client and self.drop_next and re.search(self.drop_next, data):
+                self.drop_next, self.is_client_waiting = b"", True
+                select.select([client], [], [])
+                self.is_client_waiting = False
+                return
             request = data if source is client else request
             is_write = b"UPDATE" in request or b"INSERT" in request
             if not data or (source is server and is_write and self.mode == "lose replies"):

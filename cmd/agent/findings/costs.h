@@ -29,8 +29,8 @@ inline constexpr auto kLocksNotChecked =
             "`sotto lock voters`.");
 inline constexpr auto kLockDatabaseNotChecked = Case<1>(
     kStateNotReadyKind,
-    "the database did not answer, so it may still grant locks: $0. If this cluster has used "
-    "locks.granted_by = \"database\", run `sotto lock voters reset` when it is back.");
+    "a database request failed, so the database may still grant locks: $0. If this cluster has "
+    "used locks.granted_by = \"database\", repair that and run `sotto lock voters reset`.");
 inline constexpr auto kRuleNotChecked =
     Case<2>(kStateNotReadyKind,
             "the new rule of group $0 was not checked, because this node has not fetched the "

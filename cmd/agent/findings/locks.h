@@ -27,7 +27,7 @@ inline constexpr FindingKind kLockNoMajorityKind = {
     .causes = kNoLocks,
     .follows = kCutOff,
     .sentence = "$0 cannot acquire a lock",
-    .remedy = "Repair what grants the locks. To see its state",
+    .remedy = "To see which voters have failed, or why the database grants no lock",
     .command = "sotto lock voters"};
 inline constexpr auto kLockNoMajority =
     Case<1>(kLockNoMajorityKind,
@@ -36,7 +36,7 @@ inline constexpr auto kVotersNotReached = Case<0>(
     kLockNoMajorityKind,
     "this node cannot acquire a lock, because it has not reached a majority of the voters yet");
 inline constexpr auto kLockDatabaseFails =
-    Case<1>(kLockNoMajorityKind, "this node cannot acquire a lock from the database: $0");
+    Case<1>(kLockNoMajorityKind, "locks from the database are unavailable: $0");
 
 inline constexpr FindingKind kLockVoterDownKind = {
     .code = codes::kLockVoterDown,

@@ -1,13 +1,19 @@
 #include "cmd/agent/lease/database_leases.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "cmd/agent/hosts/roster.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/worker_pool.h"
 #include "gossip/node.h"
+#include "gossip/protocol/lease/row_machine.h"
+#include "store/tables/lease_rows.h"
 
 namespace sotto {
 namespace {
@@ -48,111 +54,142 @@ std::vector<std::string> AwaitedByLockGate(const NodeView& view, const Roster& r
   return {names.begin(), names.end()};
 }
 
-lease::RowReply FailedRowReply(const absl::Status& status) {
-  return {.error = std::string(status.message()) + " (" + ErrorCode(status) + ")"};
-}
+class DatabaseLeases final : public LeaseEngine {
+ public:
+  DatabaseLeases(const LeaseDriver::Host& host, const lease::StoredState& state,
+                 const Roster* roster, std::shared_ptr<LeaseRows> rows)
+      : host_(host),
+        roster_(roster),
+        rows_(std::move(rows)),
+        machine_(host.name, HighestVoterToken(state), host.seed),
+        voter_state_(state),
+        had_list_(state.list.exists()) {}
+
+  void Begin(Instant now, std::optional<GroupRule> own_rule, bool is_evicted) override {
+    machine_.At(now).set_own_rule(std::move(own_rule));
+    is_evicted_ = is_evicted;
+  }
+  void Acquire(uint64_t operation, const lease::Grant& wanted, Duration wait, uint32_t) override {
+    machine_.Acquire(operation, wanted.name, wanted.ttl, wait);
+  }
+  void AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl) override {
+    machine_.AcquireAndRenew(operation, name, ttl);
+  }
+  void Renew(uint64_t operation, const lease::Grant& grant) override {
+    machine_.Renew(operation, grant);
+  }
+  void Release(uint64_t operation, const lease::Grant& grant) override {
+    machine_.Release(operation, grant);
+  }
+  void Drop(uint64_t operation) override { machine_.Drop(operation); }
+  void ListLeases(uint64_t operation) override { machine_.ListLeases(operation); }
+
+  Output Run() override {
+    std::optional<lease::RowReply> reply = ExchangeReply(std::nullopt);
+    // The clock is read after the reply was taken, so no wait starts before its row was written.
+    machine_.At(host_.now());
+    if (reply) {
+      reply->snapshot.may_have_voters |= had_list_;
+      machine_.OnReply(*std::move(reply));
+      EraseVoterList();
+    }
+    lease::RowMachine::Output output = machine_.Run();
+    if (output.request) Start(*output.request);
+    for (lease::Result& result : output.results) result.is_from_database = true;
+    // The driver's thread would exit if it had no next wake-up.
+    const Instant wake = std::min(output.wake, host_.now() + Duration::Seconds(5));
+    return {std::move(output.results), std::move(output.changes), wake};
+  }
+
+  Health health() override {
+    Health out{.is_database = true, .problem = machine_.Problem()};
+    if (out.problem.empty()) out.held = machine_.observer().HeldLeases();
+    out.is_releasing = machine_.is_releasing();
+    return out;
+  }
+
+  void Stop() override {
+    thread_.Join();
+    rows_->Disconnect();
+  }
+
+ private:
+  // A node that later runs without the setting then demands a reset, and never votes under its list.
+  void EraseVoterList() {
+    const lease::RowObserver& observer = machine_.observer();
+    const auto& awaited = observer.last().awaited;
+    if (observer.is_open()) had_list_ = false;
+    if (!voter_state_ || (!observer.is_open() && (!awaited || !awaited->empty()))) return;
+    const lease::StoredState old = *std::exchange(voter_state_, std::nullopt);
+    host_.store({.floor = HighestVoterToken(old),
+                 .min_generation = std::max(old.min_generation, old.list.rank.generation),
+                 .had_voters = true,
+                 .handle_key = old.handle_key});
+  }
+
+  void Start(const lease::RowRequest& request) {
+    if (is_evicted_) {
+      rows_->Disconnect();  // no statement is running
+      return Deliver({.error = "this node was evicted"});
+    }
+    const bool is_posted = thread_.Post([this, request] {
+      lease::RowReply reply;
+      const absl::Status status = Execute(request, reply);
+      if (!status.ok())
+        reply.error = std::string(status.message()) + " (" + ErrorCode(status) + ")";
+      Deliver(std::move(reply));
+    });
+    if (!is_posted) Deliver({.error = "could not start a thread"});
+  }
+
+  // Runs on `thread_`.
+  absl::Status Execute(const lease::RowRequest& request, lease::RowReply& reply) {
+    if (const auto* write = std::get_if<lease::RowWrite>(&request)) {
+      SOTTO_ASSIGN_OR_RETURN(reply.is_applied, rows_->Write(*write));
+      return absl::OkStatus();
+    }
+    const lease::RowRead& read = std::get<lease::RowRead>(request);
+    SOTTO_ASSIGN_OR_RETURN(reply.snapshot, rows_->Read(read));
+    const std::shared_ptr<const NodeView> view = host_.view();
+    reply.snapshot.may_have_voters = std::ranges::any_of(view->members, [](const auto& one) {
+      return IsLiving(one.state) && !HasDatabaseLocks(one);
+    });
+    if (!read.checks_members) return absl::OkStatus();
+    SOTTO_ASSIGN_OR_RETURN(const std::set<std::string> members, rows_->ReadMembers());
+    reply.snapshot.awaited = AwaitedByLockGate(*view, *roster_, members);
+    return absl::OkStatus();
+  }
+
+  void Deliver(lease::RowReply reply) {
+    ExchangeReply(std::move(reply));
+    host_.wake();
+  }
+
+  std::optional<lease::RowReply> ExchangeReply(std::optional<lease::RowReply> reply) {
+    const MutexLock lock(mutex_);
+    return std::exchange(reply_, std::move(reply));
+  }
+
+  const LeaseDriver::Host host_;
+  const Roster* const roster_;
+  const std::shared_ptr<LeaseRows> rows_;
+  lease::RowMachine machine_;
+  std::optional<lease::StoredState> voter_state_;  // until it is erased
+  bool had_list_;  // until this node has seen the database grant locks
+  bool is_evicted_ = false;
+
+  Mutex mutex_;
+  std::optional<lease::RowReply> reply_ ABSL_GUARDED_BY(mutex_);
+  WorkerPool thread_{"sotto-lease-sql", 1};
+};
 
 }  // namespace
 
-DatabaseLeases::DatabaseLeases(Options options)
-    : options_(std::move(options)),
-      machine_(options_.host.name, HighestVoterToken(options_.state), options_.host.seed),
-      had_list_(options_.state.list.exists()) {}
-
-void DatabaseLeases::Stop() {
-  thread_.Join();
-  options_.rows->Disconnect();
-}
-
-// ---- the database's thread ----------------------------------------------------------------------
-
-absl::StatusOr<lease::RowSnapshot> DatabaseLeases::Read(const lease::RowRead& read) {
-  SOTTO_ASSIGN_OR_RETURN(lease::RowSnapshot snapshot, options_.rows->Read(read));
-  const std::shared_ptr<const NodeView> view = options_.host.view();
-  snapshot.may_have_voters = std::ranges::any_of(view->members, [](const MemberInfo& member) {
-    return IsLiving(member.state) && !HasDatabaseLocks(member);
-  });
-  if (!read.checks_members) return snapshot;
-  SOTTO_ASSIGN_OR_RETURN(const std::set<std::string> rows, options_.rows->ReadMembers());
-  snapshot.awaited = AwaitedByLockGate(*view, *options_.roster, rows);
-  return snapshot;
-}
-
-lease::RowReply DatabaseLeases::Execute(const lease::RowRequest& request, bool is_evicted) {
-  if (is_evicted) {
-    options_.rows->Disconnect();
-    return {.error = "this node was evicted"};
-  }
-  if (const auto* write = std::get_if<lease::RowWrite>(&request)) {
-    const absl::StatusOr<bool> is_applied = options_.rows->Write(*write);
-    if (is_applied.ok()) return {.is_applied = *is_applied};
-    return FailedRowReply(is_applied.status());
-  }
-  absl::StatusOr<lease::RowSnapshot> snapshot = Read(std::get<lease::RowRead>(request));
-  if (snapshot.ok()) return {.snapshot = *std::move(snapshot)};
-  return FailedRowReply(snapshot.status());
-}
-
-void DatabaseLeases::Deliver(lease::RowReply reply) {
-  {
-    const MutexLock lock(mutex_);
-    reply_ = std::move(reply);
-  }
-  options_.host.wake();
-}
-
-// ---- the driver's thread ------------------------------------------------------------------------
-
-void DatabaseLeases::Begin(Instant now, std::optional<GroupRule> own_rule, bool is_evicted) {
-  machine_.At(now).set_own_rule(std::move(own_rule));
-  is_evicted_ = is_evicted;
-}
-
-// A node that later runs without the setting then demands a reset, and never votes under this list.
-void DatabaseLeases::EraseVoterList() {
-  const lease::RowObserver& observer = machine_.observer();
-  const auto& awaited = observer.last().awaited;
-  if (observer.is_open()) had_list_ = false;
-  if (!observer.is_open() && (!awaited || !awaited->empty())) return;
-  if (std::exchange(has_erased_list_, true)) return;
-  const lease::StoredState& old = options_.state;
-  options_.host.store({.floor = HighestVoterToken(old),
-                       .min_generation = std::max(old.min_generation, old.list.rank.generation),
-                       .had_voters = true,
-                       .handle_key = old.handle_key});
-}
-
-std::optional<lease::RowReply> DatabaseLeases::TakeReply() {
-  const MutexLock lock(mutex_);
-  return std::exchange(reply_, std::nullopt);
-}
-
-LeaseEngine::Output DatabaseLeases::Run() {
-  std::optional<lease::RowReply> reply = TakeReply();
-  // The clock is read after the reply was taken, so no wait starts before its row was written.
-  machine_.At(options_.host.now());
-  if (reply) {
-    reply->snapshot.may_have_voters |= had_list_;
-    machine_.OnReply(*std::move(reply));
-    EraseVoterList();
-  }
-  lease::RowMachine::Output output = machine_.Run();
-  if (output.request && !thread_.Post([this, request = *output.request, is_evicted = is_evicted_] {
-        Deliver(Execute(request, is_evicted));
-      })) {
-    Deliver({.error = "could not start a thread"});
-  }
-  for (lease::Result& result : output.results) result.is_from_database = true;
-  // The driver's thread would end at a wake-up of "never".
-  const Instant wake = std::min(output.wake, options_.host.now() + Duration::Seconds(5));
-  return {std::move(output.results), std::move(output.changes), wake};
-}
-
-LeaseEngine::Health DatabaseLeases::health() {
-  Health out{.is_database = true, .problem = machine_.Problem()};
-  if (out.problem.empty()) out.held = machine_.observer().HeldLeases();
-  out.is_releasing = machine_.is_releasing();
-  return out;
+std::unique_ptr<LeaseEngine> MakeDatabaseEngine(const LeaseDriver::Host& host,
+                                                const lease::StoredState& state,
+                                                const Roster* roster,
+                                                std::shared_ptr<LeaseRows> rows) {
+  return std::make_unique<DatabaseLeases>(host, state, roster, std::move(rows));
 }
 
 }  // namespace sotto

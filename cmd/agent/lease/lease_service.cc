@@ -126,9 +126,7 @@ LeaseService::~LeaseService() { Stop(); }
 void LeaseService::MakeDriver(LeaseDriver::Host host, lease::StoredState state) {
   if (options_.rows != nullptr) {
     host.store = std::bind_front(&LeaseService::PostWrite, this);
-    auto engine = std::make_unique<DatabaseLeases>(
-        DatabaseLeases::Options{host, state, options_.roster, options_.rows});
-    database_engine_ = engine.get();
+    auto engine = MakeDatabaseEngine(host, state, options_.roster, options_.rows);
     driver_ = std::make_shared<LeaseDriver>(host, std::move(state.handle_key), std::move(engine));
     return;
   }
@@ -246,7 +244,6 @@ void LeaseService::Stop() {
   }
   thread_.Join();
   driver_->Stop();
-  if (database_engine_ != nullptr) database_engine_->Stop();
   if (change_guard_ != nullptr) change_guard_->Stop();
   disk_.Join();
 }
@@ -280,13 +277,13 @@ LockStatisticsByName LeaseService::Statistics() const {
   const std::lock_guard lock(statistics_mutex_);
   LockStatisticsByName recent = statistics_;
   // A node counts only its own writes to the database, but it reads every holder.
-  for (const lease::HeldLease& held : health.held) recent.try_emplace(held.name);
-  for (auto& [name, entry] : recent) {
-    if (!health.is_database) break;
-    const auto held = std::ranges::find(health.held, name, &lease::HeldLease::name);
-    entry.is_from_database = true;
-    entry.holder = held == health.held.end() ? "" : held->member;
-    if (held != health.held.end()) entry.changed_unix_ms = held->acquired_unix_ms;
+  if (health.is_database) {
+    for (auto& [name, entry] : recent) entry.holder.clear();
+    for (const lease::HeldLease& held : health.held) {
+      recent[held.name].holder = held.member;
+      recent[held.name].changed_unix_ms = held.acquired_unix_ms;
+    }
+    for (auto& [name, entry] : recent) entry.is_from_database = true;
   }
   std::erase_if(recent, [oldest = UnixMillis() - Duration::Hours(24).millis()](const auto& entry) {
     return entry.second.holder.empty() && entry.second.changed_unix_ms < oldest;

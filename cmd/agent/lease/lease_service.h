@@ -28,7 +28,6 @@
 namespace sotto {
 
 class Database;
-class DatabaseLeases;
 class LeaseRows;
 class Node;
 class Roster;
@@ -97,7 +96,6 @@ class LeaseService {
   bool has_marker_ = false;
   bool is_disk_failing_ = false;
   std::shared_ptr<LeaseDriver> driver_;
-  DatabaseLeases* database_engine_ = nullptr;  // the driver owns it
   std::unique_ptr<VoterChangeGuard> change_guard_;
 
   mutable std::mutex statistics_mutex_;

@@ -19,7 +19,7 @@ void VoterChangeGuard::Guard(VoterChange change, LeaseDriver::Done done,
 std::string VoterChangeGuard::Transact(SqlMode mode, const Database::Body& body) {
   const absl::Status status =
       database_->Transact(mode, body, std::chrono::steady_clock::now() + std::chrono::seconds(2));
-  // A database without the table, or a role that may not read it, has never granted a lock.
+  // A cluster that lacks the table or the right to read it cannot have used database locks.
   const std::string code = ErrorCode(status);
   const bool has_no_rows = code == codes::kDbTableMissing || code == codes::kDbPermission;
   if (status.ok() || (mode == SqlMode::kRead && has_no_rows)) return "";
@@ -46,7 +46,7 @@ void VoterChangeGuard::CheckAndBegin(VoterChange change, const LeaseDriver::Done
     change.reset_token_floor =
         std::max(*change.reset_token_floor, std::min(rows.highest_token, lease::kTokenFloorMax));
   }
-  // The row goes only after the reset, so a reset that fails leaves the database's locks working.
+  // The row is deleted after the reset, so a failed reset leaves the database's locks working.
   begin(std::move(change), [this, done, warning, has_row = rows.has_server_row](
                                const absl::Status& status, lease::Result result) {
     result.problem = warning;

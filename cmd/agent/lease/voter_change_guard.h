@@ -1,4 +1,4 @@
-// Keeps a node with voters from naming them while its database may grant locks (decision 0072).
+// Prevents naming voters while the database may grant locks (decision 0072).
 //
 // `voters set` is refused while the server row exists. `voters reset` raises its floor above the
 // database's tokens, and deletes that row. An unreachable database only gives a warning.
@@ -29,7 +29,7 @@ class VoterChangeGuard {
  private:
   void CheckAndBegin(VoterChange change, const LeaseDriver::Done& done,
                      const LeaseDriver::BeginChange& begin);
-  // Returns the warning, or nothing.
+  // Logs a failure and returns its message. Empty on success.
   std::string Transact(SqlMode mode, const Database::Body& body);
 
   const std::shared_ptr<Database> database_;

@@ -31,6 +31,12 @@ constexpr Duration kUnconfirmedHolderPause = Duration::Millis(500);
 
 double InSeconds(Duration time) { return static_cast<double>(time.millis()) / 1000; }
 
+// sottod answers a renewal or a release only after the voters or the database have answered.
+std::string DescribeLeaseFailure(const absl::Status& status) {
+  if (ErrorCode(status) != codes::kDaemonTimeout) return std::string(status.message());
+  return "sottod, the voters or the database did not answer";
+}
+
 bool IsWorthWaiting(const std::string& code, const LockCandidate::Terms& terms) {
   if (code == codes::kDaemonUnreachable) {
     return terms.outlasts_errors || (terms.wait > Duration() && terms.wait != Duration::Max());
@@ -132,7 +138,8 @@ LockCandidate::Acquisition LockCandidate::Acquire(const Terms& terms) {
     if (code == codes::kDaemonUnreachable) client_ = context_.Client().value_or(client_);
     notifier_.Enter(is_held ? "standby" : "fault");
     if (terms.on_refusal) terms.on_refusal(status);
-    // The database shows no live holder. A new daemon would otherwise never take an abandoned lock.
+    // The database shows no live holder, so keep asking past the deadline. A new daemon must watch
+    // the row for one TTL, and --no-wait would otherwise never get an abandoned lock.
     const bool is_unconfirmed = is_held && absl::IsUnavailable(status);
     if (is_unconfirmed && BootNow() >= give_up && BootNow() < give_up + kUnconfirmedHolderTime) {
       if (const int signal = signals_.Take(kUnconfirmedHolderPause)) return {.signal = signal};
@@ -266,8 +273,8 @@ void LockCandidate::Release() {
   SetTimeout(kCallTimeout);
   const absl::Status status = client_.Call(api::kPostLeaseRelease, {lease_.handle}).status();
   if (status.ok()) return;
-  context_.Note(absl::StrCat("The lock was not released, and expires within its TTL: ",
-                             std::string(status.message())));
+  context_.Note("The release was not confirmed, but the lock expires within its TTL: " +
+                DescribeLeaseFailure(status));
 }
 
 // If only the voters' replies were lost, each failed renewal has extended the voters' grants.
@@ -282,9 +289,7 @@ bool LockCandidate::is_lost() const { return ErrorCode(renewal_) == codes::kLock
 
 std::string LockCandidate::DescribeLoss() const {
   return absl::StrCat("lock ", flags_.name, " was not renewed in time", renewal_.ok() ? "" : ": ",
-                      ErrorCode(renewal_) == codes::kDaemonTimeout
-                          ? "sottod, the voters or the database did not answer"
-                          : renewal_.message());
+                      DescribeLeaseFailure(renewal_));
 }
 
 }  // namespace sotto::cli

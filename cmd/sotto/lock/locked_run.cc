@@ -182,7 +182,7 @@ class LockHolder {
   CaughtSignals& signals_ = candidate_.signals();
   std::string yield_reason_;
   bool was_told_to_end_ = false;
-  bool has_stopped_ = false;  // the command, after LOCK_LOST
+  bool has_stopped_ = false;  // the command was stopped after LOCK_LOST
 };
 
 }  // namespace

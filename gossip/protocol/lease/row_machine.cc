@@ -18,13 +18,8 @@ constexpr Duration kQuickRowFailure = Duration::Seconds(1);
 constexpr int kRowMissesMax = 4;
 constexpr size_t kRowsFreedPerScan = 64;
 
-// A clock that is 1 % slow counts this before a clock that is 1 % fast has counted the TTL.
+// This much passes on a clock that is 1 % slow before the TTL passes on one that is 1 % fast.
 Duration RowLeaseValidity(Duration ttl) { return ttl * 98 / 100; }
-
-GrantInfo GrantInfoOf(const Row& row, int64_t now_ms) {
-  const int64_t age_s = std::clamp<int64_t>((now_ms - row.acquired_ms) / 1000, 0, INT32_MAX);
-  return {row.name, row.member, row.token, row.ttl, {}, Duration::Seconds(age_s)};
-}
 
 }  // namespace
 
@@ -46,7 +41,7 @@ RowMachine::Session* RowMachine::Add(Session session) {
 void RowMachine::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait) {
   Session* session =
       Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, false, now_ + wait});
-  // A client waits through many short calls, which must not add to the polls.
+  // A waiting client makes many short calls. They share the polls, and cause no extra reads.
   if (session != nullptr && observer_.RowOf(name).holder != 0) {
     session->due = std::min({next_poll_, session->give_up, observer_.FreeFrom(name, ttl, false)});
   }
@@ -58,7 +53,7 @@ void RowMachine::AcquireAndRenew(uint64_t operation, const std::string& name, Du
 
 void RowMachine::Renew(uint64_t operation, const Grant& grant) {
   Session* session = Add({operation, Goal::kRenew, grant, false, now_, {}, RenewalOf(grant)});
-  // Voters have granted it, so no row protects it.
+  // A lease that voters have granted has no row, so it counts as lost.
   if (session != nullptr && grant.rank.generation != 0) session->grant.deadline = Instant();
 }
 
@@ -74,11 +69,11 @@ void RowMachine::Drop(uint64_t operation) {
                                        [](const auto& entry) { return entry.second.operation; });
   if (found == sessions_.end()) return;
   const Session session = std::move(sessions_.extract(found).mapped());
-  // A grant that is still on its way counts too.
+  // A grant whose write has no reply yet must be released too.
   if (session.goal == Goal::kRenew || session.write) Release(operation, session.grant);
 }
 
-// A handle has no other place for the time of the acquisition than its rank.
+// The rank stores the time of the acquisition, because a handle has no field for it.
 RowWrite RowMachine::RenewalOf(const Grant& grant) const {
   return {Condition::kRenewal,
           {Row::Type::kLock, 0, grant.name, grant.holder, self_, grant.token, grant.ttl,
@@ -96,6 +91,10 @@ void RowMachine::Refuse(Session& session, Result result, Instant retry) {
   session.misses = 0;
   if (session.auto_renews) return Report(session, std::move(result), false);
   session.refusal = std::move(result);
+}
+
+bool RowMachine::IsForbidden(const Session& session) const {
+  return own_rule_ && !own_rule_->Allows(Permission::kLock, session.grant.name);
 }
 
 bool RowMachine::LoseIfLate(Session& session) {
@@ -122,8 +121,7 @@ void RowMachine::OnTime() {
   for (auto& [id, session] : sessions_) {
     if (session.is_done) continue;
     LoseIfLate(session);
-    if (own_rule_ && session.goal != Goal::kRelease && session.due <= now_ &&
-        !own_rule_->Allows(Permission::kLock, session.grant.name)) {
+    if (session.goal != Goal::kRelease && session.due <= now_ && IsForbidden(session)) {
       Refuse(session, {.outcome = Outcome::kNoMajority}, now_ + kRowScanRetry);
     }
     if (!session.is_done && session.refusal && now_ >= session.give_up) {
@@ -161,9 +159,7 @@ std::optional<RowRequest> RowMachine::NextRequest() {
   if (!is_read_due) return std::nullopt;
   std::vector<uint64_t> readers;
   for (const auto& [id, session] : sessions_) {
-    if (session.write || (own_rule_ && !own_rule_->Allows(Permission::kLock, session.grant.name))) {
-      continue;
-    }
+    if (session.write || IsForbidden(session)) continue;
     readers.push_back(id);
     read.names.push_back(session.grant.name);
   }
@@ -249,19 +245,14 @@ void RowMachine::OnFailure(const OpenRequest& failed) {
   }
 }
 
-bool RowMachine::IsFree(const Row& row, Duration ttl, Instant asked) const {
-  return asked >= observer_.FreeFrom(row.name, ttl, released_.contains(row.holder));
-}
-
 void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   if (!observer_.is_open()) {
     return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
   }
   Grant& grant = session.grant;
   const Row row = observer_.RowOf(grant.name);
-  if (!IsFree(row, grant.ttl, asked)) {
-    const bool is_released = released_.contains(row.holder);
-    const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released);
+  const bool is_released = released_.contains(row.holder);
+  if (const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released); asked < free) {
     const bool has_holder = row.holder != 0 && !is_released && !observer_.IsOverdue(row);
     return Refuse(session,
                   {.outcome = has_holder ? Outcome::kHeld : Outcome::kUnconfirmed,
@@ -270,9 +261,8 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
                   std::min(free, next_poll_));
   }
   // A host whose replies keep getting lost must give the others a turn, so it first frees its row.
-  if (released_.contains(row.holder)) {
-    upkeep_.push_back(observer_.Replace(row, row));
-    upkeep_.back().row.holder = 0;
+  if (is_released) {
+    upkeep_.push_back(observer_.Free(row));
     return Refuse(session, {.outcome = Outcome::kUnconfirmed, .held_by = self_}, next_poll_);
   }
   grant.holder = rng_.Next() | 1;
@@ -304,10 +294,10 @@ void RowMachine::OnScan(const OpenRequest& scan) {
         {.operation = operation, .leases = observer_.HeldLeases(), .problem = Problem()});
   }
   for (const auto& [name, row] : observer_.last().locks) {
-    if (row.holder == 0 || !IsFree(row, row.ttl, scan.sent)) continue;
+    if (row.holder == 0) continue;
+    if (scan.sent < observer_.FreeFrom(name, row.ttl, released_.contains(row.holder))) continue;
     if (upkeep_.size() == kRowsFreedPerScan) break;
-    upkeep_.push_back(observer_.Replace(row, row));
-    upkeep_.back().row.holder = 0;
+    upkeep_.push_back(observer_.Free(row));
   }
   // It goes last, because it can change the stamp that the other writes expect.
   if (std::optional<RowWrite> write = observer_.Upkeep(scan.sent)) upkeep_.push_back(*write);
@@ -319,15 +309,14 @@ void RowMachine::NoteWritten(const RowWrite& write) {
   if (row.type == Row::Type::kServer && !observer_.is_open()) next_scan_ = now_;
   if (row.type != Row::Type::kLock || write.condition == Condition::kPurge) return;
   const Row old = observer_.RowOf(row.name);
-  const int64_t now_ms = observer_.last().now_ms;
   if (write.condition == Condition::kHolder) {
-    output_.changes.push_back({Type::kReleased, GrantInfoOf(row, now_ms)});
+    output_.changes.push_back({Type::kReleased, observer_.InfoOf(row)});
   } else if (write.condition == Condition::kUnchanged) {
     if (old.holder != 0) {
       const Type end = released_.contains(old.holder) ? Type::kReleased : Type::kExpired;
-      output_.changes.push_back({end, GrantInfoOf(old, now_ms)});
+      output_.changes.push_back({end, observer_.InfoOf(old)});
     }
-    if (row.holder != 0) output_.changes.push_back({Type::kAcquired, GrantInfoOf(row, now_ms)});
+    if (row.holder != 0) output_.changes.push_back({Type::kAcquired, observer_.InfoOf(row)});
   }
   observer_.OnRow(row, now_);
   for (auto& [id, session] : sessions_) {

@@ -4,7 +4,7 @@
 //   RowMachine::Output output = machine.Run();   // run the request, and call again at `wake`
 //
 // One request is open at a time. Renewals go first, and one read serves all waiters. As with
-// voters, a Grant has all that a renewal needs.
+// voters, a Grant contains everything that a renewal needs.
 // Threads: none. Errors: outcomes in the results.
 #ifndef SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_MACHINE_H_
 #define SOTTO_GOSSIP_PROTOCOL_LEASE_ROW_MACHINE_H_
@@ -41,7 +41,7 @@ class RowMachine {
 
   // Sets the time for the next inputs. It must not go back.
   RowMachine& At(Instant now);
-  // These five are as in Holder.
+  // These five work like the methods of Holder.
   void Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait);
   void AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl);
   void Renew(uint64_t operation, const Grant& grant);
@@ -70,7 +70,7 @@ class RowMachine {
     Instant due{};                    // of the next statement
     std::optional<RowWrite> write{};  // unset: the next statement is a read
     std::optional<Result> refusal{};  // from the last read; it is the result at `give_up`
-    int misses = 0;                   // writes in a row whose condition did not hold
+    int misses = 0;                   // consecutive writes whose condition did not hold
     bool is_done = false;
   };
   struct OpenRequest {
@@ -81,7 +81,7 @@ class RowMachine {
   };
 
   Session* Add(Session session);
-  bool IsFree(const Row& row, Duration ttl, Instant asked) const;
+  bool IsForbidden(const Session& session) const;
   RowWrite RenewalOf(const Grant& grant) const;
   void Report(Session& session, Result result, bool is_last);
   void Refuse(Session& session, Result result, Instant retry);
@@ -113,10 +113,10 @@ class RowMachine {
   Instant next_scan_;
   // The holder IDs that this host has given up, until their leases would have expired.
   std::map<uint64_t, Instant> released_;
-  std::string error_;  // of the last request
-  bool is_failing_ = false;
+  std::string error_;        // of the last request
+  bool is_failing_ = false;  // that error was slow or repeated, so callers get it
   // Writes can fail while reads work, as on a full disk.
-  int failed_writes_ = 0;  // in a row
+  int failed_writes_ = 0;  // consecutive ones, up to 2
   std::string write_error_;
   Instant write_failed_at_;
   Output output_;

@@ -6,7 +6,7 @@
 namespace sotto::lease {
 namespace {
 
-// Running nodes keep the server row fresh, so an old one has come from a backup or outlived them.
+// Running nodes refresh the server row. An old one comes from a backup, or no node was running.
 constexpr Duration kServerRowRefresh = Duration::Seconds(15);
 constexpr Duration kServerRowStale = Duration::Seconds(45);
 constexpr Duration kServerRowAbandoned = Duration::Minutes(5);
@@ -43,7 +43,7 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
     gate_checked_.reset();
     awaited_.clear();
   } else if (snapshot.awaited) {
-    // The wait counts from the first of an unbroken series of checks that found no such member.
+    // The wait starts again unless this check and a recent previous one found no awaited member.
     const bool was_clear =
         gate_checked_ && awaited_.empty() && now - *gate_checked_ < kObservationGapMax;
     awaited_ = *snapshot.awaited;
@@ -83,10 +83,11 @@ std::string RowObserver::DescribeGate(Instant now) const {
   if (is_open_ || !doubt_since_) return "";
   if (awaited_.empty()) {
     const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
-    return "this node waits about " + std::to_string(left_s) + " s for any earlier lease to expire";
+    return "this node is waiting about " + std::to_string(left_s) +
+           " s more, until all earlier leases have expired. No action is needed";
   }
   std::string text =
-      "this node waits for these members to leave, or to run on this database with "
+      "this node is waiting for these members to leave, or to run on this database with "
       "locks.granted_by = \"database\": ";
   for (size_t i = 0; i < std::min(awaited_.size(), kAwaitedNamesShown); ++i) {
     text += (i == 0 ? "" : ", ") + awaited_[i];
@@ -118,19 +119,20 @@ bool RowObserver::IsOverdue(const Row& row) const {
   return row.written_ms != 0 && last_.now_ms - row.written_ms > row.ttl.millis();
 }
 
-std::vector<HeldLease> RowObserver::HeldLeases() const {
+GrantInfo RowObserver::InfoOf(const Row& row) const {
   const auto elapsed = [this](int64_t since_ms) {
     constexpr int64_t kLongestMs = Duration::Hours(1'000'000).millis();
     return Duration::Millis(std::clamp<int64_t>(last_.now_ms - since_ms, 0, kLongestMs));
   };
+  const Duration remaining = std::max(row.ttl - elapsed(row.written_ms), Duration());
+  return {row.name, row.member, row.token, row.ttl, remaining, elapsed(row.acquired_ms)};
+}
+
+std::vector<HeldLease> RowObserver::HeldLeases() const {
   std::vector<HeldLease> leases;
   for (const auto& [name, seen] : seen_) {
     const Row& row = seen.row;
-    if (row.holder == 0) continue;
-    const Duration remaining = std::max(row.ttl - elapsed(row.written_ms), Duration());
-    leases.push_back({{name, row.member, row.token, row.ttl, remaining, elapsed(row.acquired_ms)},
-                      IsOverdue(row) ? 0u : 1u,
-                      row.acquired_ms});
+    if (row.holder != 0) leases.push_back({InfoOf(row), IsOverdue(row) ? 0u : 1u, row.acquired_ms});
   }
   return leases;
 }
@@ -139,22 +141,24 @@ RowWrite RowObserver::Replace(const Row& old, Row row) const {
   return {RowWrite::Condition::kUnchanged, std::move(row), old.version, last_.stamp};
 }
 
+RowWrite RowObserver::Free(Row row) const {
+  row.holder = 0;
+  return Replace(row, row);
+}
+
 std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
   const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
                           asked >= *doubt_since_ + kTtlMax;
   if (is_settled_ ? !IsServerRowWithin(kServerRowRefresh, last_) : may_settle) {
-    // A new row names no epoch. Another one may have come and gone since the last read.
+    // A new row names no epoch, because a restore may have removed one that this node never saw.
     const std::string epoch = is_open_ ? last_.epoch : "new";
     return Replace(last_.server,
                    {.type = Row::Type::kServer, .name = epoch, .acquired_ms = last_.now_ms});
   }
-  uint64_t oldest_kept = 0;
   uint64_t deletable = 0;
-  if (last_.now_ms > kFreeRowLifetime.millis()) {
-    oldest_kept = static_cast<uint64_t>(last_.now_ms - kFreeRowLifetime.millis());
-  }
   for (const auto& [name, row] : last_.locks) {
-    if (row.holder == 0 && row.token < oldest_kept) deletable = std::max(deletable, row.token);
+    const bool is_old = std::cmp_less(row.token, last_.now_ms - kFreeRowLifetime.millis());
+    if (row.holder == 0 && is_old) deletable = std::max(deletable, row.token);
   }
   if (const uint64_t floor = std::max(deletable, own_floor_); floor > last_.floor.token) {
     return Replace(last_.floor, {.type = Row::Type::kFloor, .token = floor});

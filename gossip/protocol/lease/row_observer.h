@@ -34,16 +34,18 @@ class RowObserver {
   const RowSnapshot& last() const { return last_; }
 
   Row RowOf(const std::string& name) const;
-  // From when on no lease can be valid, if the lock's row stays as it is. `ttl` is the caller's.
+  // The time by which all leases have expired, if the row does not change. `ttl` is the caller's.
   // `is_released`: this node knows that the row's holder has stopped.
   Instant FreeFrom(const std::string& name, Duration ttl, bool is_released) const;
   uint64_t NextToken(const std::string& name) const;
-  // By the database's clock, which makes this a hint.
+  // Only a hint, because it uses the database's clock.
   bool IsOverdue(const Row& row) const;
+  GrantInfo InfoOf(const Row& row) const;
   std::vector<HeldLease> HeldLeases() const;
 
   // Replaces a row of the last read, unless the database has changed since.
   RowWrite Replace(const Row& old, Row row) const;
+  RowWrite Free(Row row) const;
   // The write that the server row, the floor or old free rows need. Call it after a scan.
   std::optional<RowWrite> Upkeep(Instant asked) const;
 
