@@ -1,6 +1,6 @@
 // What LeaseDriver needs from whoever grants the leases: the voters, or a database.
 //
-// Threads: the driver calls it from Step and Stop only. Each Step is Begin, any operations, and Run.
+// Threads: only the driver's Step and Stop call it. Each Step is Begin, any operations, and Run.
 // Errors: outcomes in the results. Each operation is as in lease::Holder, Monitor or ListChanger.
 #ifndef SOTTO_GOSSIP_LEASE_LEASE_ENGINE_H_
 #define SOTTO_GOSSIP_LEASE_LEASE_ENGINE_H_

@@ -114,7 +114,7 @@ class DatabaseLeases final : public LeaseEngine {
   }
 
  private:
-  // A node that later runs without the setting then demands a reset, and never votes under its list.
+  // If this node later runs without the setting, it demands a reset and does not vote.
   void EraseVoterList() {
     const lease::RowObserver& observer = machine_.observer();
     const auto& awaited = observer.last().awaited;
