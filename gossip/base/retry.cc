@@ -11,6 +11,7 @@ namespace {
 
 // Another status kind would change the CLI's exit code.
 constexpr char kDiskFullPayload[] = "sotto/disk-full";
+constexpr char kTemporaryPayload[] = "sotto/temporary";
 
 struct RetryRule {
   std::string_view code;
@@ -44,7 +45,6 @@ constexpr RetryRule kRetryRules[] = {
     {codes::kAdminSocketInUse, RetryWithin::kService},
     {codes::kDbFull, RetryWithin::kService},
     {codes::kDbReadOnly, RetryWithin::kService},      // a failover is in progress
-    {codes::kDbTlsFailed, RetryWithin::kService},     // the connection broke during the handshake
     {codes::kDbTlsUntrusted, RetryWithin::kService},  // the clock may not be set yet
     {codes::kDiskFull, RetryWithin::kService},
     {codes::kKeyRingFull, RetryWithin::kService},
@@ -69,12 +69,19 @@ bool IsRetryable(const absl::Status& status, RetryWithin patience) {
       absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) || absl::IsAborted(status);
   const bool is_full =
       absl::IsResourceExhausted(status) || status.GetPayload(kDiskFullPayload).has_value();
-  return (has_temporary_kind && patience >= RetryWithin::kCommand) ||
+  const bool is_marked = status.GetPayload(kTemporaryPayload).has_value();
+  return (is_marked && patience >= RetryWithin::kService) ||
+         (has_temporary_kind && patience >= RetryWithin::kCommand) ||
          HasRetryRule(ErrorCode(status), is_full, patience);
 }
 
 bool IsRetryable(std::string_view code, RetryWithin patience) {
   return HasRetryRule(code, /*is_full=*/false, patience);
+}
+
+absl::Status MarkTemporary(absl::Status status) {
+  status.SetPayload(kTemporaryPayload, absl::Cord("1"));
+  return status;
 }
 
 absl::Status WriteFailure(int error, std::string_view code, std::string_view message) {

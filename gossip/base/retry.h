@@ -22,6 +22,9 @@ bool IsRetryable(const absl::Status& status, RetryWithin patience);
 // For a finding, which has only a code.
 bool IsRetryable(std::string_view code, RetryWithin patience);
 
+// Makes `status` count as kService, although its code also has causes that need an operator.
+absl::Status MarkTemporary(absl::Status status);
+
 // PERMISSION_DENIED with `code`. If the errno `error` means a full disk, IsRetryable can tell.
 absl::Status WriteFailure(int error, std::string_view code, std::string_view message);
 

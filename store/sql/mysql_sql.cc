@@ -25,6 +25,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/sql/libmariadb.h"
@@ -189,7 +190,9 @@ absl::Status FromTls(const std::string& where, const std::string& text) {
       return DbError(absl::StatusCode::kUnauthenticated, row.code, where, text);
     }
   }
-  return DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, where, text);
+  // libmariadb has no separate error number for a connection that is lost in the handshake.
+  return MarkTemporary(
+      DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, where, text));
 }
 
 // `text` is libmariadb's or the server's. Statements hold values, and so may a message about one

@@ -49,7 +49,7 @@ constexpr Row kRows[] = {
     {"DB_READ_ONLY", Kind::kFailedPrecondition, 75},
     {"DB_REFUSED", Kind::kUnavailable, 75},
     {"DB_TIMEOUT", Kind::kDeadlineExceeded, 75},
-    {"DB_TLS_FAILED", Kind::kUnauthenticated, 75},
+    {"DB_TLS_FAILED", Kind::kUnauthenticated, 78},
     {"DB_TOO_MANY_CLIENTS", Kind::kUnavailable, 75},
     {"DB_UNAVAILABLE", Kind::kUnavailable, 75},
     {"DB_CORRUPT", Kind::kDataLoss, 78},
@@ -110,6 +110,12 @@ TEST(StartExit, AFullDiskIsRetriedWhicheverWriteFails) {
     EXPECT_EQ(ExitCodeOf(WriteFailure(EDQUOT, code, "")), 75) << code;
     EXPECT_EQ(ExitCodeOf(WriteFailure(EACCES, code, "")), 78) << code;
   }
+}
+
+TEST(StartExit, OnlyAServiceRetriesAnErrorThatIsMarkedTemporary) {
+  const absl::Status cut = MarkTemporary(CodedError(Kind::kUnauthenticated, "DB_TLS_FAILED", ""));
+  EXPECT_EQ(ExitCodeOf(WithContext(cut, "start")), 75);
+  EXPECT_FALSE(IsRetryable(cut, RetryWithin::kCommand));
 }
 
 TEST(StartExit, CallersWithLessTimeRetryFewerErrors) {

@@ -69,6 +69,13 @@ def cut_mysql_handshake(connection: socket.socket) -> None:
     connection.recv(65536)
 
 
+def require_mysql_tls(connection: socket.socket) -> None:
+    """Rejects a login without TLS with error 3159, as require_secure_transport does."""
+    _greet(connection, True, b"mysql_native_password")
+    number, _ = _read_packet(connection)
+    _write_packet(connection, number + 1, b"\xff\x57\x0c#HY000The mock requires TLS")
+
+
 class MysqlTokenLogin:
     """Asks for the password in clear text, as a managed MySQL server does, and then rejects it."""
 
