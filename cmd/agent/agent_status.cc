@@ -28,12 +28,13 @@ const Refusal* FindKeyRefusal(const AgentStatus& status, const std::set<KeyId>& 
 }  // namespace
 
 bool LacksPeerKey(const NodeView& view, const Refusal& refusal) {
-  return refusal.code == codes::kKeyMismatch &&
+  return refusal.code == codes::kKeyMismatch && !refusal.is_resolved &&
          (!refusal.peer_key || std::ranges::count(view.keys, *refusal.peer_key) == 0);
 }
 
 bool DiffersFromPeerKey(const NodeView& view, const Refusal& refusal) {
-  return refusal.code == codes::kKeyMismatch && refusal.peer_key != view.sealing_key;
+  return refusal.code == codes::kKeyMismatch && !refusal.is_resolved &&
+         refusal.peer_key != view.sealing_key;
 }
 
 bool NeedsDatabaseForKey(const AgentStatus& status) {

@@ -17,6 +17,8 @@ absl::Status KeyExchange::SetKeys(const std::vector<ClusterKeyRef>& keys, KeyId 
   Keyring next;
   for (const ClusterKeyRef& key : keys) SOTTO_RETURN_IF_ERROR(next.Install(key));
   SOTTO_RETURN_IF_ERROR(next.Use(sealing));
+  if (const ClusterKeyRef& before = cipher_.keyring().sealing())
+    context_.reporter().NoteKeySwitch(*before, next);
   cipher_.ReplaceKeyring(std::move(next));
   views_.Publish();
   return absl::OkStatus();

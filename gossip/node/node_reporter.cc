@@ -34,7 +34,22 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer, std::str
 }
 
 void NodeReporter::NoteConnected(const std::string& peer_name) {
-  for (Refusal& refusal : refusals_) refusal.is_resolved |= refusal.peer_name == peer_name;
+  for (Refusal& refusal : refusals_) {
+    // A key mismatch on an incoming connection has the proven name in `peer`.
+    const bool is_incoming = refusal.code == codes::kKeyMismatch && refusal.peer == peer_name;
+    refusal.is_resolved |= refusal.peer_name == peer_name || is_incoming;
+  }
+}
+
+void NodeReporter::NoteKeySwitch(const ClusterKey& before, const Keyring& ring) {
+  const ClusterKey& active = *ring.sealing();
+  for (Refusal& refusal : refusals_) {
+    const ClusterKeyRef key = refusal.peer_key ? ring.Find(*refusal.peer_key) : nullptr;
+    if (key == nullptr) continue;
+    const bool is_passed =
+        before.generation() < key->generation() && key->generation() < active.generation();
+    refusal.is_resolved |= key->id() == active.id() || is_passed;
+  }
 }
 
 NodeStats NodeReporter::Snapshot() const {

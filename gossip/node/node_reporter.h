@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "crypto/keyring.h"
 #include "gossip/base/log.h"
 #include "gossip/node.h"
 
@@ -33,6 +34,9 @@ class NodeReporter {
   void Refuse(const absl::Status& status, std::string peer, std::string peer_name = "");
   // Marks the recent refusals with this peer name as resolved.
   void NoteConnected(const std::string& peer_name);
+  // Marks a key mismatch as resolved once this node has switched to the peer's key, or past it.
+  // `before` is the former active key.
+  void NoteKeySwitch(const ClusterKey& before, const Keyring& ring);
 
   // The counters that the parts increment.
   NodeStats& stats() { return stats_; }

@@ -346,7 +346,7 @@ bool UsesFormerKey(const AgentStatus& status, const std::string& member) {
   std::optional<KeyId> latest;
   for (const Refusal& refusal : status.refusals) {
     if (refusal.code == codes::kKeyMismatch && RefusedMemberOf(refusal) == member)
-      latest = refusal.peer_key;
+      latest = refusal.is_resolved ? std::nullopt : refusal.peer_key;
   }
   return latest && status.former_keys.contains(*latest);
 }

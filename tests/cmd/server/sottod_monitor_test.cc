@@ -282,6 +282,13 @@ TEST(Health, ARefusalStopsCountingOnceTheNodeHasThePeersKey) {
   view->sealing_key = peers_key;
   EXPECT_THAT(findings_text(),
               testing::Not(testing::AnyOf(HasSubstr("KEY_SPLIT"), HasSubstr("sotto join"))));
+  // A later rotation removes that key.
+  snapshot.refusals[0].is_resolved = true;
+  view->keys.pop_back();
+  view->sealing_key = ParseKeyId("2345-6789").value();
+  EXPECT_FALSE(FindLockout(snapshot).has_value());
+  EXPECT_THAT(findings_text(),
+              testing::Not(testing::AnyOf(HasSubstr("KEY_SPLIT"), HasSubstr("sotto join"))));
 }
 
 TEST(Health, ReportsTwoLiveMembersWithOneAddress) {

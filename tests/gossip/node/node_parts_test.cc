@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "gossip/base/error_details.h"
 #include "gossip/node/certificate_fetcher.h"
 #include "gossip/node/contacts.h"
 #include "gossip/node/decryption_history.h"
@@ -360,6 +361,31 @@ TEST_F(KeyExchangeTest, SwitchesOnlyToANewerKeyThatItHas) {
   EXPECT_EQ(cipher_->keyring().sealing()->id(), Id(2));
   keys_->ConsiderSealing(Id(3));
   EXPECT_EQ(cipher_->keyring().sealing()->id(), Id(3));
+}
+
+TEST_F(KeyExchangeTest, AMismatchStaysResolvedOnceTheNodeHasReachedThePeersKey) {
+  NodeReporter& reporter = context_->reporter();
+  const absl::Status mismatch = CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH", "");
+  for (const char* const peer : {"1", "3", "4", "6"}) {
+    const KeyId key = Id(static_cast<uint8_t>(peer[0] - '0'));
+    reporter.Refuse(WithDetail(mismatch, ErrorDetail::kPeerKey, ToString(key)), peer);
+  }
+  const auto resolved = [&reporter] {
+    std::string peers;
+    for (const Refusal& refusal : reporter.Refusals())
+      peers += refusal.is_resolved ? refusal.peer : "";
+    return peers;
+  };
+  Preamble theirs;
+  theirs.offers = {"1", "3", "4", "5"};
+  keys_->TakeOffers("peer", theirs);
+  EXPECT_EQ(resolved(), "");
+  keys_->ConsiderSealing(Id(4));
+  EXPECT_EQ(resolved(), "34");
+  keys_->ConsiderSealing(Id(5));
+  EXPECT_EQ(resolved(), "34") << "peer 1 is still behind, and the node still lacks key 6";
+  reporter.NoteConnected("1");
+  EXPECT_EQ(resolved(), "134");
 }
 
 TEST_F(KeyExchangeTest, OffersOnlyMissingKeysAndNoneWithoutACourier) {
