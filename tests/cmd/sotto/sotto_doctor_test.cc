@@ -199,12 +199,15 @@ TEST_F(DoctorTest, WarnsOfAnMtuBlackHoleThatItCannotConfirm) {
 
 TEST(Doctor, FindsBlockedTcpInEitherDirection) {
   // An empty `inbound` stands for a member that cannot ping back.
-  const auto ports = [](const std::string& inbound, const std::string& outbound) {
+  const auto ports = [](const std::string& inbound, const std::string& outbound,
+                        const std::string& valid_s = "35869") {
     const TempDir dir;
     FakeDaemon daemon(dir.File("s"));
     daemon.Answer("GET /v1/members", kMembersJson);
     daemon.Answer("GET /v1/reach?timeout_s=3.000000",
                   R"({"schema":"sotto.reach/1","data":{"members":["gw-1","gw-2"],"findings":[]}})");
+    daemon.Answer("GET /v1/certs/members",
+                  absl::StrReplaceAll(std::string(kMemberCertsJson), {{"35869", valid_s}}));
     const std::string ping = R"({"schema":"sotto.ping/1","data":{"udp_s":0.001,"tcp_s":)";
     if (!inbound.empty()) {
       daemon.Answer("GET /v1/ping/gw-2?timeout_s=3.000000&reverse=1", ping + inbound + "}}");
@@ -228,6 +231,10 @@ TEST(Doctor, FindsBlockedTcpInEitherDirection) {
   for (const char* const part : {"gw-2 -> gw-1", "gw-1 -> gw-2", "10.0.3.11", "10.0.3.12"}) {
     EXPECT_TRUE(Has(both.out, part)) << both.out;
   }
+  const RunResult expired = ports("null", "null", "-5");
+  EXPECT_EQ(expired.exit, 1);
+  EXPECT_TRUE(Has(expired.out, "the certificate of gw-2 has expired")) << expired.out;
+  EXPECT_FALSE(Has(expired.out, "firewall")) << expired.out;
 }
 
 TEST(Doctor, NamesSeveralBlockedTcpPaths) {

@@ -209,11 +209,11 @@ class Doctor {
       is_inbound_tested = inbound != TcpPing::kUnknown;
     }
     for (const api::Member& other : others) {
-      if (blocked.size() == kBlockedPathsMax) return TcpBlocked(blocked, /*stopped_early=*/true);
+      if (blocked.size() == kBlockedPathsMax) return ExplainTcp(blocked, /*stopped_early=*/true);
       const TcpPing outbound = PingTcp(other, /*reverse=*/false);
       if (outbound == TcpPing::kBlocked) blocked.push_back({&self, &other});
     }
-    if (!blocked.empty()) return TcpBlocked(blocked, /*stopped_early=*/false);
+    if (!blocked.empty()) return ExplainTcp(blocked, /*stopped_early=*/false);
     if (is_inbound_tested) return {Level::kOk, reach_text, {}};
     return {Level::kOk, reach_text + "; inbound TCP to this node was not tested",
             "On another member, run: sotto ping " + ShellQuote(self.name)};
@@ -231,6 +231,32 @@ class Doctor {
     // The member may be farther than this node knew.
     const bool had_time = PingTimeoutS(0, data.udp_s, kNewStreamTrips - 1) <= timeout_s;
     return data.udp_s && had_time ? TcpPing::kBlocked : TcpPing::kUnknown;
+  }
+
+  // A TCP ping needs a TLS handshake, so an expired certificate at either end also fails it.
+  Finding ExplainTcp(std::vector<TcpPath> paths, bool stopped_early) {
+    std::vector<std::string> expired;
+    if (const auto certificates = client_.Call(api::kGetMemberCerts); certificates.ok()) {
+      for (const api::MemberCertificate& one : certificates->data) {
+        const auto has_member = [&one](const TcpPath& path) {
+          return path.from->name == one.member || path.to->name == one.member;
+        };
+        if (one.valid_s <= 0 && std::ranges::any_of(paths, has_member))
+          expired.push_back(one.member);
+      }
+    }
+    std::erase_if(paths, [&expired](const TcpPath& path) {
+      return std::ranges::count(expired, path.from->name) +
+                 std::ranges::count(expired, path.to->name) >
+             0;
+    });
+    if (!paths.empty()) return TcpBlocked(paths, stopped_early);
+    return {Level::kFailure,
+            "TLS connections fail, because the " +
+                (expired.size() == 1 ? "certificate of " + expired[0] + " has"
+                                     : "certificates of " + JoinWords(expired) + " have") +
+                " expired",
+            "sotto explain CERT_EXPIRED"};
   }
 
   static Finding TcpBlocked(const std::vector<TcpPath>& paths, bool stopped_early) {

@@ -108,7 +108,8 @@ int JudgePing(Context& context, const PingFlags& flags, const Trips& udp, const 
     context.Note(udp.seconds.empty()
                      ? "note: only TCP pings were answered. Check whether a firewall blocks UDP."
                  : tcp.seconds.empty()
-                     ? "note: only UDP pings were answered. Check whether a firewall blocks TCP."
+                     ? "note: only UDP pings were answered. Check whether a firewall blocks TCP, "
+                       "or a certificate has expired."
                      : "note: some pings were not answered");
     return kExitPartial;
   }
