@@ -1,13 +1,14 @@
 """What managed databases do: URLs with sslmode=require, long login tokens, and cut handshakes."""
 
 import os
+import pathlib
 import unittest
 
 import login_mock
 import mysql_token_cases
 import postgres
 from local_cluster import Cluster, skip_without_root, temporary_directory
-from waiting import Failure
+from waiting import Failure, wait_for
 
 
 class MysqlTokenTest(mysql_token_cases.TokenLogins):
@@ -38,6 +39,45 @@ class PostgresTest(unittest.TestCase):
         self.cluster.join("b", self.cluster.invite("a"), *self.server.store_flags()[-2:])
         self.cluster.wait_for_members()
 
+    def test_only_a_left_host_with_its_own_database_blocks_the_end_of_a_leaked_key(self):
+        def rotate_now(*flags):
+            done = cluster.attempt("a", "keys", "rotate", "--now", "--yes", *flags)
+            return done.returncode, " ".join((done.stdout + done.stderr).split())
+
+        def leave():
+            cluster.wait_for_members()
+            cluster.attempt("a", "keys", "verify")  # a reads the rows
+            cluster.run("b", "leave", "--yes")
+            wait_for("b has exited", lambda: cluster.exit_code("b") == 0)
+            self.assertEqual(self.server.query("SELECT Name FROM ClusterMembers"), ["a"])
+
+        cluster = self.cluster
+        cluster.init("a", *self.server.store_flags())
+        cluster.join("b", cluster.invite("a"), start=False)
+        cluster.host("b").settings = {"store.url": self.server.url,
+                                      "store.password_file": self.server.store_flags()[-1]}
+        cluster.start("b")
+        leave()
+        self.assertIn("destroy all older keys", rotate_now("--dry-run")[1])
+        code, text = rotate_now()
+        self.assertEqual(code, 0, text)
+        self.assertIn("b has left", text)
+        cluster.start("b")
+        leave()
+
+        # The row that b had no longer counts once b has run with another database.
+        key, own = f"{cluster.folder}/key", f"sqlite:{cluster.home('b')}/own.db"
+        cluster.local("a", "--config", cluster.config("a"), "keys", "export", "--to", key)
+        pathlib.Path(cluster.home("b"), "own.db").touch(0o600)
+        cluster.local("b", "keys", "import", "--cluster", "edge", "--store", own, "--from", key)
+        cluster.host("b").settings = {"store.url": own}
+        cluster.start("b")
+        leave()
+        self.assertIn("would lock out b", rotate_now("--dry-run")[1])
+        code, text = rotate_now()
+        self.assertEqual(code, 5, text)
+        self.assertIn("would lock out b", text)
+
     def test_a_lost_connection_in_the_tls_handshake_is_an_outage(self):
         self.cluster.create("a", *self.server.store_flags())
         settings = self.cluster.host("a").settings
@@ -51,6 +91,13 @@ class PostgresTest(unittest.TestCase):
                 self.cluster.start("a")
                 self.assertIn("KEY_FROM_CACHE", self.cluster.attempt("a", "status").stdout)
                 self.cluster.stop("a")
+        with self.subTest("a server that requires TLS is no outage"), \
+                login_mock.serving(login_mock.require_mysql_tls) as port:
+            settings["store.url"] = f"mysql://sotto@localhost:{port}/app?ssl-mode=DISABLED"
+            for flags in ([], ["--check"]):
+                done = self.cluster.execute([*self.cluster.argv("a"), *flags])
+                self.assertIn("DB_TLS_FAILED", done.stderr)
+                self.assertEqual(done.returncode, os.EX_CONFIG)
 
     def test_without_a_key_cache_that_outage_is_retried(self):
         self.cluster.create("a", *self.server.store_flags())
