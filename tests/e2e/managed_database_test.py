@@ -1,7 +1,6 @@
 """What managed databases do: URLs with sslmode=require, long login tokens, and cut handshakes."""
 
 import os
-import pathlib
 import unittest
 
 import login_mock
@@ -44,39 +43,33 @@ class PostgresTest(unittest.TestCase):
             done = cluster.attempt("a", "keys", "rotate", "--now", "--yes", *flags)
             return done.returncode, " ".join((done.stdout + done.stderr).split())
 
-        def leave():
-            cluster.wait_for_members()
+        def join_and_leave(name, settings):
+            cluster.join(name, cluster.invite("a"), start=False)
+            cluster.host(name).settings = settings
+            cluster.start(name)
+            cluster.wait_for_members("a", name)
             cluster.attempt("a", "keys", "verify")  # a reads the rows
-            cluster.run("b", "leave", "--yes")
-            wait_for("b has exited", lambda: cluster.exit_code("b") == 0)
+            cluster.run(name, "leave", "--yes")
+            wait_for(f"{name} has exited", lambda: cluster.exit_code(name) == 0)
             self.assertEqual(self.server.query("SELECT Name FROM ClusterMembers"), ["a"])
 
-        cluster = self.cluster
-        cluster.init("a", *self.server.store_flags())
-        cluster.join("b", cluster.invite("a"), start=False)
-        cluster.host("b").settings = {"store.url": self.server.url,
-                                      "store.password_file": self.server.store_flags()[-1]}
-        cluster.start("b")
-        leave()
+        cluster, flags = self.cluster, self.server.store_flags()
+        cluster.init("a", *flags)
+        join_and_leave("b", {"store.url": self.server.url, "store.password_file": flags[-1]})
         self.assertIn("destroy all older keys", rotate_now("--dry-run")[1])
         code, text = rotate_now()
         self.assertEqual(code, 0, text)
         self.assertIn("b has left", text)
         cluster.start("b")
-        leave()
+        cluster.wait_for_members()
+        cluster.stop("b")
+        cluster.run("a", "forget", "--yes", "b")
 
-        # The row that b had no longer counts once b has run with another database.
-        key, own = f"{cluster.folder}/key", f"sqlite:{cluster.home('b')}/own.db"
-        cluster.local("a", "--config", cluster.config("a"), "keys", "export", "--to", key)
-        pathlib.Path(cluster.home("b"), "own.db").touch(0o600)
-        cluster.local("b", "keys", "import", "--cluster", "edge", "--store", own, "--from", key)
-        cluster.host("b").settings = {"store.url": own}
-        cluster.start("b")
-        leave()
-        self.assertIn("would lock out b", rotate_now("--dry-run")[1])
+        join_and_leave("c", {})  # a server on loopback is not passed on, so c uses SQLite
+        self.assertIn("would lock out c", rotate_now("--dry-run")[1])
         code, text = rotate_now()
         self.assertEqual(code, 5, text)
-        self.assertIn("would lock out b", text)
+        self.assertIn("would lock out c", text)
 
     def test_a_lost_connection_in_the_tls_handshake_is_an_outage(self):
         self.cluster.create("a", *self.server.store_flags())
