@@ -107,7 +107,8 @@ class StateFiles(unittest.TestCase):
         cluster.attempt(0, "ca", "rotate", "--compromised", "--yes", "--recovery", f"{home}/new")
         self.sample(0, "replaced-ca.pem", "ca-rejoin")
         self.start(0)
-        cluster.run(0, "leave", "--yes", "--yes-stop-locks")
+        # No member is left to confirm the leave.
+        self.assertEqual(cluster.attempt(0, "leave", "--yes", "--yes-stop-locks").returncode, 3)
         self.sample(0, "left")
 
     def restore(self, name):
