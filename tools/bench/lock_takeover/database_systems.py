@@ -39,8 +39,8 @@ class DatabaseLock(SottoLock):
         self.wait(lambda: False, seconds)
         log, elapsed = self.replicas.log("db1")[skipped:], time.monotonic() - began
         statements = re.findall(r"(?:execute <unnamed>|statement): (.*-3.*)", log)
-        polls = sum("'floor', '" in text for text in statements)
-        # A scan that names no lock and the refresh of the server row belong to neither.
+        # Each node scans the held rows and refreshes the server row, whether or not it has a lock.
+        polls = sum(text.startswith("SELECT") and "Action <>" not in text for text in statements)
         writes = sum(not text.startswith("SELECT") and "KeyId = $" not in text.split("WHERE", 1)[1]
                      for text in statements)
         return writes / elapsed, polls / elapsed / (len(HOSTS) - 1)
