@@ -25,7 +25,6 @@
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/findings/database.h"
 #include "cmd/agent/findings/network.h"
-#include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/settings.h"
@@ -149,15 +148,12 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
 }
 
 // Members do not acknowledge a leave, and ignore a node that has left. So the node checks just
-// before it leaves that a member hears it. Also true if there is no member to tell.
+// before it leaves that a member hears it. Also true if there is no live member to tell.
 bool ReachesMember(AgentParts& parts, std::chrono::milliseconds limit) {
   constexpr int64_t kAckWaitMs = 2'000;
   limit = std::min(limit, std::chrono::milliseconds(MemberWaitMs(*parts.env, kAckWaitMs, 5)));
   const std::shared_ptr<const NodeView> view = parts.env->View();
-  if (CountLive(*view) <= 1) {
-    UpdateRoster(*parts.env, *view, &parts.roster());
-    return !view->standing.isolated && parts.roster().Get().dead.empty();
-  }
+  if (CountLive(*view) <= 1) return true;
   const auto heard = std::make_shared<std::promise<void>>();
   const std::future<void> first_reply = heard->get_future();
   const auto on_reply = [heard, once = std::make_shared<std::once_flag>(),
@@ -175,7 +171,9 @@ bool ReachesMember(AgentParts& parts, std::chrono::milliseconds limit) {
   const auto nearest = std::ranges::min_element(view->members, {}, [](const MemberInfo& member) {
     return std::tuple(member.is_self, member.state != MemberState::kAlive, member.round_trip);
   });
-  return ask({nearest->name}, limit / 4) || ask({}, limit - limit / 4);
+  // The others may be leaving at the same time.
+  return ask({nearest->name}, limit / 4) || ask({}, limit - limit / 4) ||
+         CountLive(*parts.env->View()) <= 1;
 }
 
 }  // namespace

@@ -119,7 +119,7 @@ class KeyCommandsTest(unittest.TestCase):
         self.cluster.send_signal("b", signal.SIGCONT)
         wait_for("b is alone", lambda: {"self" if row["self"] else row["state"] for row in call_api(
             self.cluster.socket_path("b"), "members")} <= {"self", "dead", "left"})
-        self.assertEqual(leave("b"), (3, False))
+        self.assertEqual(leave("b"), (0, True))  # the last node has nobody to tell
 
     def test_a_leave_answers_in_time_and_deletes_its_row_afterwards(self):
         self.start("ab", shared=True)

@@ -107,8 +107,7 @@ class StateFiles(unittest.TestCase):
         cluster.attempt(0, "ca", "rotate", "--compromised", "--yes", "--recovery", f"{home}/new")
         self.sample(0, "replaced-ca.pem", "ca-rejoin")
         self.start(0)
-        # No member is left to confirm the leave.
-        self.assertEqual(cluster.attempt(0, "leave", "--yes", "--yes-stop-locks").returncode, 3)
+        cluster.run(0, "leave", "--yes", "--yes-stop-locks")
         self.sample(0, "left")
 
     def restore(self, name):
