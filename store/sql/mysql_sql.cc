@@ -25,7 +25,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/no_sigpipe.h"
-#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/sql/libmariadb.h"
@@ -190,9 +189,8 @@ absl::Status FromTls(const std::string& where, const std::string& text) {
       return DbError(absl::StatusCode::kUnauthenticated, row.code, where, text);
     }
   }
-  // libmariadb has no separate error number for a connection that is lost in the handshake.
-  return MarkTemporary(
-      DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, where, text));
+  return internal::MarkIfHandshakeBroke(
+      DbError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, where, text), text);
 }
 
 // `text` is libmariadb's or the server's. Statements hold values, and so may a message about one

@@ -12,7 +12,6 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/sql/libpq.h"
 #include "store/sql/server_list.h"
@@ -600,9 +599,12 @@ class PostgresDriver : public SqlDriver {
   }
 
   absl::Status Refused(PGconn* conn) const {
-    const absl::Status status = ConnectError(lib_.PQerrorMessage(conn), url_.display);
-    // libpq has no separate result for a connection that is lost in the handshake.
-    if (ErrorCode(status) == codes::kDbTlsFailed) return MarkTemporary(status);
+    const std::string text = lib_.PQerrorMessage(conn);
+    const absl::Status status = ConnectError(text, url_.display);
+    if (ErrorCode(status) == codes::kDbTlsFailed) {
+      const size_t after_host = std::min(text.find("SSL"), text.size());
+      return internal::MarkIfHandshakeBroke(status, text.substr(after_host));
+    }
     if (ErrorCode(status) != codes::kDbAuthFailed) return status;
     if (password_.empty() && lib_.PQconnectionUsedPassword(conn) != 0) {
       return internal::DbPasswordMissing(url_.display, url_.user);

@@ -7,12 +7,14 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "store/sql/sql.h"
 
 namespace sotto::internal {
@@ -36,6 +38,15 @@ inline absl::Status DbLost(std::string_view where, std::string_view why) {
 inline absl::Status DbReadOnly(std::string_view where) {
   return DbError(absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, where,
                  "the server is read-only");
+}
+
+// Marks a DB_TLS_FAILED as an outage, unless one side has refused the other's TLS parameters.
+// Neither client library has a code for that, but both pass on the TLS library's reason.
+inline absl::Status MarkIfHandshakeBroke(absl::Status failure, std::string_view reason) {
+  for (const char* refusal : {" alert ", "protocol", "cipher", "wrong version", "too small"}) {
+    if (reason.find(refusal) != reason.npos) return failure;
+  }
+  return MarkTemporary(std::move(failure));
 }
 
 inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {

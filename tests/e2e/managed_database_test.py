@@ -84,13 +84,18 @@ class PostgresTest(unittest.TestCase):
                 self.cluster.start("a")
                 self.assertIn("KEY_FROM_CACHE", self.cluster.attempt("a", "status").stdout)
                 self.cluster.stop("a")
-        with self.subTest("a server that requires TLS is no outage"), \
-                login_mock.serving(login_mock.require_mysql_tls) as port:
-            settings["store.url"] = f"mysql://sotto@localhost:{port}/app?ssl-mode=DISABLED"
-            for flags in ([], ["--check"]):
-                done = self.cluster.execute([*self.cluster.argv("a"), *flags])
-                self.assertIn("DB_TLS_FAILED", done.stderr)
-                self.assertEqual(done.returncode, os.EX_CONFIG)
+        refusing = login_mock.refusing_tls_version
+        for scheme, query, refuse in (
+                ("postgres", "", refusing(login_mock.cut_postgres_handshake)),
+                ("mysql", "", refusing(login_mock.cut_mysql_handshake)),
+                ("mysql", "?ssl-mode=DISABLED", login_mock.require_mysql_tls)):
+            with self.subTest("a refusal is no outage", url=scheme + query), \
+                    login_mock.serving(refuse) as port:
+                settings["store.url"] = f"{scheme}://sotto@localhost:{port}/app{query}"
+                for flags in ([], ["--check"]):
+                    done = self.cluster.execute([*self.cluster.argv("a"), *flags])
+                    self.assertIn("DB_TLS_FAILED", done.stderr)
+                    self.assertEqual(done.returncode, os.EX_CONFIG)
 
     def test_without_a_key_cache_that_outage_is_retried(self):
         self.cluster.create("a", *self.server.store_flags())

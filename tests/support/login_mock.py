@@ -69,6 +69,16 @@ def cut_mysql_handshake(connection: socket.socket) -> None:
     connection.recv(65536)
 
 
+def refusing_tls_version(cut: Callable[[socket.socket], None]) -> Callable[[socket.socket], None]:
+    """Like `cut`, but answers the client's first TLS message with the alert protocol_version."""
+    def serve(connection: socket.socket) -> None:
+        cut(connection)
+        connection.sendall(b"\x15\x03\x03\x00\x02\x02\x46")
+        connection.recv(1)
+
+    return serve
+
+
 def require_mysql_tls(connection: socket.socket) -> None:
     """Rejects a login without TLS with error 3159, as require_secure_transport does."""
     _greet(connection, True, b"mysql_native_password")
