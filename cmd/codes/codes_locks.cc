@@ -24,8 +24,8 @@ constexpr CodeInfo kLockPages[] = {
      "processes."},
     {"LOCK_HELD", "Another process holds the lock.",
      "The holder is running, or it has failed and its lease has not expired yet. After a change of "
-     "the voters, the new ones first wait for earlier leases to expire. With locks from the "
-     "database, nodes wait one TTL after its restart, failover or restore.",
+     "the voters, the new ones first wait for earlier leases to expire. Nodes also wait one TTL "
+     "after a restart, failover or restore of the database that grants the locks.",
      "Run `sotto lock ls` to see the holder. Try again later."},
     {"LOCK_INVALID", "The lock name, the TTL or the voter list is invalid.",
      "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
@@ -64,8 +64,7 @@ constexpr CodeInfo kLockPages[] = {
     {"LOCK_NO_VOTERS", "No lock voters have been named.",
      "Locks are not set up in this cluster, or the members that know the voters are unreachable.",
      "On a shared database, set locks.granted_by = \"database\" (docs/replicas.md). Otherwise, "
-     "name "
-     "1, 3 or 5 members, for example: sotto lock voters set gw-1 gw-2 gw-3"},
+     "name 1, 3 or 5 members, for example: sotto lock voters set gw-1 gw-2 gw-3"},
     {"LOCK_RESET_NEEDED", "No lock is granted until the voters are reset.",
      "Most or all voters have lost their state, a reset was interrupted, or two clusters with "
      "different voters were joined. A cluster that stops using locks from its database needs a "

@@ -59,13 +59,13 @@ constexpr LeaseDialect kMysqlLeases{
     ""};
 
 // Expands the words with a $, and fills in the values. The cluster's name is the value of $CLUSTER.
-// $ALLOWED takes the expected identity note as a value. A missing note reads as an empty text.
+// A missing identity note reads as an empty text.
 // MySQL lets a write read its own table only through a derived table with an aggregate.
 SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::string text,
                             const std::vector<SqlParam>& values) {
   const LeaseDialect& words = dialect == SqlDialect::kMysql ? kMysqlLeases : kPostgresLeases;
   absl::StrReplaceAll(
-      {{"$ALLOWED", "$WRITABLE AND NOT $MOVED AND $IDENTITY = ?$DURABLE"},
+      {{"$ALLOWED", "$WRITABLE AND NOT $MOVED$DURABLE"},
        {"$STAMP",
         "CONCAT($EPOCH, (SELECT v FROM (SELECT CONCAT('/', COALESCE(MAX(CASE WHEN Id = 'server' "
         "THEN KeyId END), ''), '/', COALESCE(MAX(CASE WHEN Id = 'floor' THEN KeyId END), '')) AS v "
@@ -111,8 +111,11 @@ std::string ActionOfHolder(uint64_t holder) {
   return holder == 0 ? kFreeAction : kHeldAction + SixteenHexDigits(holder);
 }
 
-SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster, std::string_view identity,
-                        const lease::RowWrite& write) {
+// Returns the statements to try in turn, until one applies. The holder's random ID proves whose row
+// it is, so only the other statements check the identity note. MySQL locks the rows that a write
+// reads, and an ordinary renewal must not wait for a key transaction that changes the note.
+std::vector<SqlStatement> LeaseWrites(SqlDialect dialect, std::string_view cluster,
+                                      std::string_view identity, const lease::RowWrite& write) {
   using Condition = lease::RowWrite::Condition;
   const Row& row = write.row;
   const std::string id = row.type == Row::Type::kServer  ? "server"
@@ -123,35 +126,39 @@ SqlStatement LeaseWrite(SqlDialect dialect, std::string_view cluster, std::strin
   const std::string detail =
       absl::StrCat(" ", row.acquired_ms, " ", row.ttl.millis(), " ", row.name);
   const auto token = static_cast<int64_t>(row.token);
-  std::vector<SqlParam> values = {row.member, action, token, version, detail, id, identity};
-  const auto with = [&](std::string text, const std::vector<SqlParam>& more) {
-    values.insert(values.end(), more.begin(), more.end());
-    return LeaseStatement(dialect, cluster, std::move(text), values);
+  const std::vector<SqlParam> values = {row.member, action, token, version, detail, id};
+  const auto with = [&](std::string text, std::vector<SqlParam> more) {
+    more.insert(more.begin(), values.begin(), values.end());
+    return LeaseStatement(dialect, cluster, std::move(text), more);
   };
   const std::string update =
       "UPDATE ClusterKeyHistory SET Actor = ?, Action = ?, Generation = ?, KeyId = ?, Detail = "
       "CONCAT($NOW, ?) WHERE $ROWS AND Id = ? AND $ALLOWED AND ";
   if (write.condition == Condition::kRenewal) {
-    return with(update + "(Action = ? OR Generation < ?) AND $OPEN", {action, token});
+    return {with(update + "Action = ? AND $OPEN", {action}),
+            with(update + "Generation < ? AND $OPEN AND $IDENTITY = ?", {token, identity})};
   }
   if (write.condition == Condition::kHolder) {
-    return with(update + "Action = ?", {ActionOfHolder(write.expected)});
+    return {with(update + "Action = ?", {ActionOfHolder(write.expected)})};
   }
+  const std::string is_unchanged = "$STAMP = ? AND $IDENTITY = ?";
   if (write.condition == Condition::kPurge) {
-    return LeaseStatement(dialect, cluster,
-                          "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id NOT IN ('server', "
-                          "'floor') AND Action = ? AND Generation <= ? AND $ALLOWED AND $STAMP = ?",
-                          {action, token, identity, write.stamp});
+    return {LeaseStatement(dialect, cluster,
+                           "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id NOT IN ('server', "
+                           "'floor') AND Action = ? AND Generation <= ? AND $ALLOWED AND " +
+                               is_unchanged,
+                           {action, token, write.stamp, identity})};
   }
   if (write.expected != 0) {
-    return with(update + "KeyId = ? AND $STAMP = ?",
-                {SixteenHexDigits(write.expected), write.stamp});
+    return {with(update + "KeyId = ? AND " + is_unchanged,
+                 {SixteenHexDigits(write.expected), write.stamp, identity})};
   }
-  return with(
+  return {with(
       "$INSERT INTO ClusterKeyHistory (Actor, Action, Generation, KeyId, Detail, Id, ClusterName, "
       "At) SELECT ?, ?, ?, ?, CONCAT($NOW, ?), ?, $CLUSTER, -3 FROM (SELECT 1 AS one) AS d WHERE "
-      "$ALLOWED AND $STAMP = ?$IF_ABSENT",
-      {write.stamp});
+      "$ALLOWED AND " +
+          is_unchanged + "$IF_ABSENT",
+      {write.stamp, identity})};
 }
 
 // The first six columns describe the server, and are the same in each row.
@@ -291,17 +298,15 @@ absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
 
 absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
   if (!identity_) SOTTO_RETURN_IF_ERROR(Read({}).status());
-  const std::string identity = *identity_;
-  const absl::StatusOr<SqlResult> result =
-      Run(SqlMode::kWrite, LeaseWrite(database_->dialect(), cluster_, identity, write));
-  // The server has rolled it back in favour of a rival's statement. A release must be repeated.
-  const bool is_release = write.condition == lease::RowWrite::Condition::kHolder;
-  if (!is_release && ErrorCode(result.status()) == codes::kDbConflict) return false;
-  SOTTO_RETURN_IF_ERROR(result.status());
-  if (result->changed > 0 || !is_release) return result->changed > 0;
-  // The caller takes this release as done and does not read, so look for a changed note here.
-  SOTTO_RETURN_IF_ERROR(Read({}).status());
-  return identity_ == identity ? false : Write(write);
+  for (const SqlStatement& one : LeaseWrites(database_->dialect(), cluster_, *identity_, write)) {
+    const absl::StatusOr<SqlResult> result = Run(SqlMode::kWrite, one);
+    // The server has rolled it back in favour of a rival's statement. A release must be repeated.
+    const bool is_release = write.condition == lease::RowWrite::Condition::kHolder;
+    if (!is_release && ErrorCode(result.status()) == codes::kDbConflict) return false;
+    SOTTO_RETURN_IF_ERROR(result.status());
+    if (result->changed > 0) return true;
+  }
+  return false;
 }
 
 absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {

@@ -177,10 +177,11 @@ TEST_F(LeaseRowsConformance, NoWriteChangesTheRowsOfAnotherIdentity) {
     ASSERT_EQ(Read().locks["job"].version, version);
     owner_ = CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster, "other");
     SetIdentity(other);
-    EXPECT_FALSE(Write(Condition::kRenewal, Job(5, 10), 0, stamp));
+    EXPECT_FALSE(Write(Condition::kRenewal, Job(6, 11), 0, stamp));
     EXPECT_FALSE(Write(Condition::kUnchanged, Job(6, 11), version, stamp));
     EXPECT_FALSE(Write(Condition::kUnchanged, absent, 0, stamp));
     EXPECT_FALSE(Write(Condition::kPurge, {.token = 7}, 0, stamp));
+    EXPECT_EQ(rows_->Read({}).status(), owner_);
     EXPECT_EQ(rows_->Write({Condition::kHolder, Job(0, 10), 5}).status(), owner_);
     Restart();
     EXPECT_EQ(rows_->Write({Condition::kRenewal, Job(5, 10)}).status(), owner_);
@@ -199,6 +200,19 @@ TEST_F(LeaseRowsConformance, AHolderKeepsItsLockWhenTheNewIdentityPassesTheCheck
   SetIdentity("own with a new CA");
   EXPECT_EQ(Call(&lease::RowMachine::Release), lease::Outcome::kOk);
   EXPECT_EQ(Read().locks["job"].holder, 0u);
+}
+
+TEST_F(LeaseRowsConformance, AHolderDoesNotWaitForATransactionThatChangesTheIdentity) {
+  SetIdentity("own");
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kServer}));
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  session_->Run("BEGIN");
+  session_->Run(
+      "UPDATE ClusterKeyHistory SET Detail = 'own with a new CA' "
+      "WHERE ClusterName = 'edge' AND At = -2 AND Id = 'identity'");
+  EXPECT_TRUE(Write(Condition::kRenewal, Job(5, 10)));
+  EXPECT_TRUE(Write(Condition::kHolder, Job(0, 10), 5));
+  session_->Run("COMMIT");
 }
 
 TEST_F(LeaseRowsConformance, AReleaseThatTheServerRollsBackIsRepeated) {

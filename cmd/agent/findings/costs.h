@@ -30,7 +30,8 @@ inline constexpr auto kLocksNotChecked =
 inline constexpr auto kLockDatabaseNotChecked = Case<1>(
     kStateNotReadyKind,
     "a database request failed, so the database may still grant locks: $0. If this cluster has "
-    "used locks.granted_by = \"database\", repair that and run `sotto lock voters reset`.");
+    "used locks.granted_by = \"database\", restore access to the database, and run "
+    "`sotto lock voters reset`.");
 inline constexpr auto kRuleNotChecked =
     Case<2>(kStateNotReadyKind,
             "the new rule of group $0 was not checked, because this node has not fetched the "

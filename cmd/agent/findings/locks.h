@@ -27,7 +27,7 @@ inline constexpr FindingKind kLockNoMajorityKind = {
     .causes = kNoLocks,
     .follows = kCutOff,
     .sentence = "$0 cannot acquire a lock",
-    .remedy = "To see which voters have failed, or why the database grants no lock",
+    .remedy = "If voters or the database have failed, repair them. To see the cause",
     .command = "sotto lock voters"};
 inline constexpr auto kLockNoMajority =
     Case<1>(kLockNoMajorityKind,

@@ -1,5 +1,5 @@
 // The lease engine that asks the database: lease::RowMachine with its own connection and thread.
-// A renewal therefore does not wait for this node's key thread.
+// A slow key transaction therefore does not delay a renewal.
 //
 // Threads: as lease_engine.h; the statements run on its own thread. Ownership: `roster` must live
 // until Stop. Errors: in the results and in Health::problem.

@@ -84,7 +84,8 @@ std::string RowObserver::DescribeGate(Instant now) const {
   if (awaited_.empty()) {
     const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
     return "this node is waiting about " + std::to_string(left_s) +
-           " s more, until all earlier leases have expired. No action is needed";
+           " s more, until all earlier leases have expired" +
+           (gate_checked_ ? ". No action is needed" : "");
   }
   std::string text =
       "this node is waiting for these members to leave, or to run on this database with "
