@@ -9,7 +9,6 @@
 #include <set>
 #include <stop_token>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -26,7 +25,6 @@
 #include "cmd/agent/findings/database.h"
 #include "cmd/agent/findings/network.h"
 #include "cmd/agent/keys/key_notes.h"
-#include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
@@ -147,35 +145,6 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   return deletion;
 }
 
-// Members do not acknowledge a leave, and ignore a node that has left. So the node checks just
-// before it leaves that a member hears it. Also true if there is no live member to tell.
-bool ReachesMember(AgentParts& parts, std::chrono::milliseconds limit) {
-  constexpr int64_t kAckWaitMs = 2'000;
-  limit = std::min(limit, std::chrono::milliseconds(MemberWaitMs(*parts.env, kAckWaitMs, 5)));
-  const std::shared_ptr<const NodeView> view = parts.env->View();
-  if (CountLive(*view) <= 1) return true;
-  const auto heard = std::make_shared<std::promise<void>>();
-  const std::future<void> first_reply = heard->get_future();
-  const auto on_reply = [heard, once = std::make_shared<std::once_flag>(),
-                         self = parts.config.node.name](const QueryReply& reply) {
-    if (reply.from != self) std::call_once(*once, [&heard] { heard->set_value(); });
-  };
-  const auto ask = [&](std::vector<std::string> names, std::chrono::milliseconds wait) {
-    QueryParams query = AgentQuery("", "");  // only the acks matter
-    query.filter.names = std::move(names);
-    query.timeout = limit;
-    return parts.env->StartQuery(query, on_reply, nullptr).ok() &&
-           first_reply.wait_for(wait) == std::future_status::ready;
-  };
-  // A query to one member is sent at once, and takes no room in the gossip that carries the leave.
-  const auto nearest = std::ranges::min_element(view->members, {}, [](const MemberInfo& member) {
-    return std::tuple(member.is_self, member.state != MemberState::kAlive, member.round_trip);
-  });
-  // The others may be leaving at the same time.
-  return ask({nearest->name}, limit / 4) || ask({}, limit - limit / 4) ||
-         CountLive(*parts.env->View()) <= 1;
-}
-
 }  // namespace
 
 bool AgentAdmin::PrepareReset() {
@@ -188,8 +157,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
   const bool is_reset_confirmed = is_reset && PrepareReset();
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + timeout;
-  const bool is_reached =
-      parts_.keys->probe().AnnounceLeave() || ReachesMember(parts_, timeout / 2);
+  parts_.keys->probe().AnnounceLeave();
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
@@ -214,7 +182,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
   const std::shared_future<bool> is_deleted = BeginRowDeletion(parts_);
   const Clock::time_point until = std::max(deadline, Clock::now() + timeout / 16);
   const bool is_known = is_reset || is_deleted.wait_until(until) == std::future_status::ready;
-  return LeaveOutcome{is_reached && !unheard, is_reset_confirmed, !is_known || !is_deleted.get()};
+  return LeaveOutcome{!unheard, is_reset_confirmed, !is_known || !is_deleted.get()};
 }
 
 void AgentAdmin::FinishLeave() {

@@ -3,10 +3,8 @@
 import base64
 import contextlib
 import hmac
-import json
 import os
 import pathlib
-import signal
 import sqlite3
 import unittest
 
@@ -90,9 +88,6 @@ class KeyCommandsTest(unittest.TestCase):
             self.import_and_rotate("a")
         plan = self.cluster.data("a", "keys", "rotate", "--dry-run", "--now")
         self.assertIsNone(plan["obstacle"])
-        # The daemon does not rely on a row in an SQLite file, which may be a copy.
-        self.assertRegex(self.cluster.run("a", "keys", "rotate", "--dry-run", "--now"),
-                         r"lock\s+out\s+b\s+and\s+c")
         self.cluster.run("a", "forget", "--yes", "c")
         self.expect_obstacle("a", None)
 
@@ -105,21 +100,6 @@ class KeyCommandsTest(unittest.TestCase):
             note["code"] == "LOCKED_OUT"
             for note in call_api(self.cluster.socket_path("b"), "status")["notes"]))
         self.expect_obstacle("b", "LOCKED_OUT")
-
-    def test_a_leave_is_heard_only_if_a_member_answers(self):
-        def leave(name):
-            done = self.cluster.attempt(name, "-o", "json", "leave", "--yes")
-            return done.returncode, json.loads(done.stdout)["data"]["heard"]
-
-        self.start("abcd")
-        self.cluster.send_signal("a", signal.SIGSTOP)
-        self.assertEqual(leave("d"), (0, True))
-        self.cluster.send_signal("b", signal.SIGSTOP)
-        self.assertEqual(leave("c"), (3, False))
-        self.cluster.send_signal("b", signal.SIGCONT)
-        wait_for("b is alone", lambda: {"self" if row["self"] else row["state"] for row in call_api(
-            self.cluster.socket_path("b"), "members")} <= {"self", "dead", "left"})
-        self.assertEqual(leave("b"), (0, True))  # the last node has nobody to tell
 
     def test_a_leave_answers_in_time_and_deletes_its_row_afterwards(self):
         self.start("ab", shared=True)

@@ -7,7 +7,7 @@ import login_mock
 import mysql_token_cases
 import postgres
 from local_cluster import Cluster, skip_without_root, temporary_directory
-from waiting import Failure, wait_for
+from waiting import Failure
 
 
 class MysqlTokenTest(mysql_token_cases.TokenLogins):
@@ -37,39 +37,6 @@ class PostgresTest(unittest.TestCase):
         # A join makes sottod create keys, which needs room in the locked heap.
         self.cluster.join("b", self.cluster.invite("a"), *self.server.store_flags()[-2:])
         self.cluster.wait_for_members()
-
-    def test_only_a_left_host_with_its_own_database_blocks_the_end_of_a_leaked_key(self):
-        def rotate_now(*flags):
-            done = cluster.attempt("a", "keys", "rotate", "--now", "--yes", *flags)
-            return done.returncode, " ".join((done.stdout + done.stderr).split())
-
-        def join_and_leave(name, settings):
-            cluster.join(name, cluster.invite("a"), start=False)
-            cluster.host(name).settings = settings
-            cluster.start(name)
-            cluster.wait_for_members("a", name)
-            cluster.attempt("a", "keys", "verify")  # a reads the rows
-            cluster.run(name, "leave", "--yes")
-            wait_for(f"{name} has exited", lambda: cluster.exit_code(name) == 0)
-            self.assertEqual(self.server.query("SELECT Name FROM ClusterMembers"), ["a"])
-
-        cluster, flags = self.cluster, self.server.store_flags()
-        cluster.init("a", *flags)
-        join_and_leave("b", {"store.url": self.server.url, "store.password_file": flags[-1]})
-        self.assertIn("destroy all older keys", rotate_now("--dry-run")[1])
-        code, text = rotate_now()
-        self.assertEqual(code, 0, text)
-        self.assertIn("b has left", text)
-        cluster.start("b")
-        cluster.wait_for_members()
-        cluster.stop("b")
-        cluster.run("a", "forget", "--yes", "b")
-
-        join_and_leave("c", {})  # a server on loopback is not passed on, so c uses SQLite
-        self.assertIn("would lock out c", rotate_now("--dry-run")[1])
-        code, text = rotate_now()
-        self.assertEqual(code, 5, text)
-        self.assertIn("would lock out c", text)
 
     def test_a_lost_connection_in_the_tls_handshake_is_an_outage(self):
         self.cluster.create("a", *self.server.store_flags())

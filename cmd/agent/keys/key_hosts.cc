@@ -9,14 +9,6 @@
 #include "cmd/agent/hosts/roster_inputs.h"
 
 namespace sotto {
-namespace {
-
-const MemberInfo* KeyHostIn(const NodeView& view, const std::string& name) {
-  const auto member = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
-  return member != view.members.end() && member->name == name ? &*member : nullptr;
-}
-
-}  // namespace
 
 bool KeyHosts::IsJoining() const {
   if (parts_.ledger.had_history()) return false;
@@ -38,34 +30,8 @@ absl::Status KeyHosts::Observe(const KeyRows& rows, Roster::Census* census) {
   absl::Status status = parts_.sharing.Note(*view, rows, now_ms, is_gone);
   const auto is_live = [&](const std::string& name) { return census->live.contains(name); };
   if (std::ranges::any_of(known_at_start_, is_live)) has_met_known_host_ = true;
-  RememberRows(rows, *view, *census);
   status.Update(parts_.roster.Save());
   return status;
-}
-
-void KeyHosts::RememberRows(const KeyRows& rows, const NodeView& view,
-                            const Roster::Census& census) {
-  const MutexLock lock(mutex_);
-  for (const KeyMember& row : rows.seen_members()) {
-    if (const MemberInfo* member = KeyHostIn(view, row.name))
-      boots_with_row_[row.name] = member->incarnation.boot_number();
-  }
-  NameCursor live(census.live);
-  std::erase_if(boots_with_row_, [&](const auto& host) {
-    return !live.Contains(host.first) && !census.Knows(host.first);
-  });
-}
-
-bool KeyHosts::SharesServer(const ClusterRows& rows, const std::string& name) const {
-  if (parts_.sharing.mode() != DatabaseMode::kShared) return false;
-  if (rows.FindMember(name) != nullptr) return true;
-  const std::shared_ptr<const NodeView> view = parts_.env.View();
-  const MemberInfo* member = KeyHostIn(*view, name);
-  if (member == nullptr || member->state != MemberState::kLeft) return false;
-  // A later process of the host may have used another database.
-  const MutexLock lock(mutex_);
-  const auto found = boots_with_row_.find(name);
-  return found != boots_with_row_.end() && found->second == member->incarnation.boot_number();
 }
 
 StoreSharing KeyHosts::Sharing(bool for_operator) const {

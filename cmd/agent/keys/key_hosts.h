@@ -5,8 +5,6 @@
 #define SOTTO_CMD_AGENT_KEYS_KEY_HOSTS_H_
 
 #include <atomic>
-#include <cstdint>
-#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -17,7 +15,6 @@
 #include "cmd/agent/keys/database/sharing_watch.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
-#include "gossip/base/mutex.h"
 
 namespace sotto {
 
@@ -46,23 +43,15 @@ class KeyHosts {
   std::set<std::string> Uncounted(const ClusterRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
   std::vector<std::string> Down(const ClusterRows& rows) const;
-  // Whether a host that is down reads the new key from this node's database server on its return.
-  // `sotto leave` deletes the host's row, so a row that this process has seen before also counts.
-  bool SharesServer(const ClusterRows& rows, const std::string& name) const;
   // Whether most known members are live.
   bool SeesMajority() const;
   // Whether a host from before this start has been live since.
   bool has_met_known_host() const { return has_met_known_host_; }
 
  private:
-  void RememberRows(const KeyRows& rows, const NodeView& view, const Roster::Census& census);
-
   const Parts parts_;
   const std::vector<std::string> known_at_start_ = parts_.roster.Down();
   std::atomic<bool> has_met_known_host_{false};
-  mutable Mutex mutex_;
-  // For each host that had a row, its boot number at that time.
-  std::map<std::string, uint32_t> boots_with_row_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace sotto

@@ -344,12 +344,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     if (!holder.answered) continue;
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
-  for (const std::string& name : parts_.hosts.Down(rows)) {
-    KeyHolderView& holder = holders[name];
-    if (holder.in_store || rows.keys.empty() || !parts_.hosts.SharesServer(rows, name)) continue;
-    // Its row is deleted, so the keys that it last reported no longer matter.
-    holder = {.state = holder.state, .in_store = true};
-  }
+  for (const std::string& name : parts_.hosts.Down(rows)) holders[name];
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
@@ -496,7 +491,6 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
   const KeyAnswers answers = parts_.survey.Answers();
   std::vector<std::string> needed;
   std::vector<std::string> known = parts_.hosts.Down(rows);
-  std::erase_if(known, [&](const auto& name) { return parts_.hosts.SharesServer(rows, name); });
   for (LivingMember& member : parts_.survey.Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
   for (const std::string& name : known) {

@@ -26,12 +26,7 @@ bool IsKnown(const KeyHolder& member) {
   return member.state != "left" && member.state != "forgotten";
 }
 
-bool HasDeletedRow(const KeyHolder& member) {
-  return member.in_store && !member.living && !member.held && !member.seen_s;
-}
-
 bool NeedsKey(const KeyHolder& member, uint64_t generation) {
-  if (HasDeletedRow(member)) return false;
   return member.state != "forgotten" && member.sealing.value_or(0) <= generation;
 }
 

@@ -26,8 +26,6 @@ using api::RetiringKey;
 
 // Whether it counts: whoever left or was forgotten does not.
 bool IsKnown(const KeyHolder& member);
-// Whether it shares the database, and has deleted its member row with `sotto leave`.
-bool HasDeletedRow(const KeyHolder& member);
 // Whether the daemon keeps `generation` for it: its record does not say that it seals with a newer
 // one.
 bool NeedsKey(const KeyHolder& member, uint64_t generation);

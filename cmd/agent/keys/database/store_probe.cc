@@ -136,14 +136,12 @@ bool StoreProbe::AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant 
   return false;
 }
 
-bool StoreProbe::AnnounceLeave() const {
-  if (parts_.sharing.is_file()) return false;
+void StoreProbe::AnnounceLeave() const {
+  if (parts_.sharing.is_file()) return;
   QueryParams query = AgentQuery(kLeavingTopic, "");
   query.timeout = std::chrono::milliseconds(MemberWaitMs(parts_.env, kLeaveNoticeMs, 2));
   query.acks = false;
-  // After a failure, the node still tries to delete the row itself.
-  const AgentEnv::Answers answers = parts_.env.Ask(query).value_or(AgentEnv::Answers());
-  return answers.size() > answers.count(parts_.settings.node);
+  parts_.env.Ask(query).IgnoreError();  // the node also tries to delete the row itself
 }
 
 void StoreProbe::NoteLeaving(const std::string& name) {

@@ -66,8 +66,8 @@ class StoreProbe {
   bool AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant deadline);
 
   // Asks the members to delete this node's row once it has left. Gossip alone does not tell
-  // `sotto leave` from a clean stop, which keeps the row. Returns whether another member answered.
-  bool AnnounceLeave() const;
+  // `sotto leave` from a clean stop, which keeps the row.
+  void AnnounceLeave() const;
   // Handles that request. It does not block.
   void NoteLeaving(const std::string& name);
 

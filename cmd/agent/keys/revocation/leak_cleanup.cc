@@ -91,7 +91,9 @@ std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
   };
   std::set<std::string> known = DownAnywhere(rows);
   // A host that shares the database server reads the new key there when it returns.
-  std::erase_if(known, [&](const auto& name) { return parts_.hosts.SharesServer(rows, name); });
+  if (parts_.sharing.mode() == DatabaseMode::kShared) {
+    std::erase_if(known, [&](const std::string& name) { return rows.FindMember(name) != nullptr; });
+  }
   for (LivingMember& member : parts_.survey.Living(rows)) known.insert(std::move(member.name));
   std::vector<std::string> names(known.begin(), known.end());
   const std::optional<std::set<std::string>> lock_out = parts_.ledger.LockOutConsent();
@@ -116,10 +118,12 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
   std::vector<std::string> down = parts_.hosts.Down(rows);
   // A member that has left and shares the database finds the order there if it returns.
-  const std::set<std::string> left = parts_.roster.Get().left;
-  std::erase_if(down, [&](const std::string& name) {
-    return left.contains(name) && parts_.hosts.SharesServer(rows, name);
-  });
+  if (parts_.sharing.mode() == DatabaseMode::kShared) {
+    const std::set<std::string> left = parts_.roster.Get().left;
+    std::erase_if(down, [&](const std::string& name) {
+      return left.contains(name) && rows.FindMember(name) != nullptr;
+    });
+  }
   {
     const MutexLock lock(mutex_);
     for (const std::string& name : down) {
@@ -231,7 +235,8 @@ void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& lea
   std::set<std::string> known = parts_.roster.Get().live;
   for (std::string& name : parts_.hosts.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.
-    if (!parts_.hosts.SharesServer(rows, name)) known.insert(std::move(name));
+    if (parts_.sharing.mode() != DatabaseMode::kShared || rows.FindMember(name) == nullptr)
+      known.insert(std::move(name));
   }
   std::set<KeyId> destroyed;
   {

@@ -48,7 +48,6 @@ std::vector<std::string> MembersWithOtherDatabase(const KeyStatus& status) {
 }
 
 std::string HolderNote(const KeyHolder& member, const KeyStatus& status, bool is_mixed) {
-  if (HasDeletedRow(member)) return "needs no old key";
   std::vector<std::string> notes;
   if (!member.trouble.empty()) notes.push_back(member.trouble);
   // A member's row is also missing while the database is down or lost.
