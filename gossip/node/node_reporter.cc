@@ -35,9 +35,8 @@ void NodeReporter::Refuse(const absl::Status& status, std::string peer, std::str
 
 void NodeReporter::NoteConnected(const std::string& peer_name) {
   for (Refusal& refusal : refusals_) {
-    // A key mismatch on an incoming connection has the proven name in `peer`.
-    const bool is_incoming = refusal.code == codes::kKeyMismatch && refusal.peer == peer_name;
-    refusal.is_resolved |= refusal.peer_name == peer_name || is_incoming;
+    // A connection also opens if a key was only offered, so it proves nothing about the keys.
+    refusal.is_resolved |= refusal.peer_name == peer_name && refusal.code != codes::kKeyMismatch;
   }
 }
 

@@ -32,7 +32,7 @@ class NodeReporter {
   void Log(LogLevel level, std::string event, LogFields fields) const;
   // Counts the refusal under its error code, and adds it to the recent ones.
   void Refuse(const absl::Status& status, std::string peer, std::string peer_name = "");
-  // Marks the recent refusals with this peer name as resolved.
+  // Marks the recent refusals with this peer name as resolved, except key mismatches.
   void NoteConnected(const std::string& peer_name);
   // Marks a key mismatch as resolved once this node has switched to the peer's key, or past it.
   // `before` is the former active key.

@@ -368,7 +368,7 @@ TEST_F(KeyExchangeTest, AMismatchStaysResolvedOnceTheNodeHasReachedThePeersKey) 
   const absl::Status mismatch = CodedError(absl::StatusCode::kUnauthenticated, "KEY_MISMATCH", "");
   for (const char* const peer : {"1", "3", "4", "6"}) {
     const KeyId key = Id(static_cast<uint8_t>(peer[0] - '0'));
-    reporter.Refuse(WithDetail(mismatch, ErrorDetail::kPeerKey, ToString(key)), peer);
+    reporter.Refuse(WithDetail(mismatch, ErrorDetail::kPeerKey, ToString(key)), peer, peer);
   }
   const auto resolved = [&reporter] {
     std::string peers;
@@ -384,8 +384,8 @@ TEST_F(KeyExchangeTest, AMismatchStaysResolvedOnceTheNodeHasReachedThePeersKey) 
   EXPECT_EQ(resolved(), "34");
   keys_->ConsiderSealing(Id(5));
   EXPECT_EQ(resolved(), "34") << "peer 1 is still behind, and the node still lacks key 6";
-  reporter.NoteConnected("1");
-  EXPECT_EQ(resolved(), "134");
+  reporter.NoteConnected("6");
+  EXPECT_EQ(resolved(), "34");
 }
 
 TEST_F(KeyExchangeTest, OffersOnlyMissingKeysAndNoneWithoutACourier) {
