@@ -28,6 +28,7 @@
 #include "cmd/http/web_tls.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
 #include "store/files/file_judge.h"
@@ -382,7 +383,8 @@ class Checker {
     if (status.ok()) status = sotto::CheckStore(**database, /*create=*/false);
     const std::string code = ErrorCode(status);
     // A server that is away for the moment makes no configuration wrong: the start tries again.
-    if (is_server && (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status))) {
+    const bool is_cut = code == codes::kDbTlsFailed && IsRetryable(status, RetryWithin::kService);
+    if (is_server && (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) || is_cut)) {
       Add(FindingLevel::kWarning, "store.url", code, std::string(status.message()),
           absl::StrCat("sotto explain ", code));
       return;

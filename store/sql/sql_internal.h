@@ -43,7 +43,8 @@ inline absl::Status DbReadOnly(std::string_view where) {
 // Marks a DB_TLS_FAILED as an outage, unless one side has refused the other's TLS parameters.
 // Neither client library has a code for that, but both pass on the TLS library's reason.
 inline absl::Status MarkIfHandshakeBroke(absl::Status failure, std::string_view reason) {
-  for (const char* refusal : {" alert ", "protocol", "cipher", "wrong version", "too small"}) {
+  for (const char* refusal : {"protocol", "wrong version", "cipher", "handshake failure",
+                              "insufficient security", "too small"}) {
     if (reason.find(refusal) != reason.npos) return failure;
   }
   return MarkTemporary(std::move(failure));

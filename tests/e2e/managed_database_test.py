@@ -48,6 +48,8 @@ class PostgresTest(unittest.TestCase):
                             ("mysql", login_mock.cut_mysql_handshake)):
             with self.subTest(scheme), login_mock.serving(cut) as port:
                 settings["store.url"] = f"{scheme}://sotto@localhost:{port}/app"
+                check = self.cluster.execute([*self.cluster.argv("a"), "--check"])
+                self.assertEqual(check.returncode, 0, check.stderr)
                 self.cluster.start("a")
                 self.assertIn("KEY_FROM_CACHE", self.cluster.attempt("a", "status").stdout)
                 self.cluster.stop("a")
