@@ -15,7 +15,7 @@ namespace {
 
 using Kind = UrlParameterKind;
 
-struct Row {
+struct UrlOption {
   std::string_view name;
   Kind kind;
   std::string_view why = {};
@@ -29,7 +29,7 @@ constexpr std::string_view kOfTheRole =
 constexpr std::string_view kNoRevocation =
     "sotto does not read revocation lists for the database's CA; remove this parameter";
 
-constexpr Row kOfPostgres[] = {
+constexpr UrlOption kOfPostgres[] = {
     {"connect_timeout", Kind::kKnown},
     {"dbname", Kind::kKnown},
     {"host", Kind::kKnown},
@@ -68,7 +68,7 @@ constexpr Row kOfPostgres[] = {
      "sotto sets its own timeout for each statement; remove this parameter"},
 };
 
-constexpr Row kOfMysql[] = {
+constexpr UrlOption kOfMysql[] = {
     {"connect_timeout", Kind::kKnown},
     {"socket", Kind::kKnown},
     {"ssl-ca", Kind::kKnown},
@@ -94,14 +94,14 @@ constexpr Row kOfMysql[] = {
     {"ssl-key", Kind::kRefused, kNoClientCertificate},
 };
 
-std::span<const Row> RowsOf(SqlDialect dialect) {
-  return dialect == SqlDialect::kMysql ? std::span<const Row>(kOfMysql) : kOfPostgres;
+std::span<const UrlOption> RowsOf(SqlDialect dialect) {
+  return dialect == SqlDialect::kMysql ? std::span<const UrlOption>(kOfMysql) : kOfPostgres;
 }
 
 }  // namespace
 
 UrlParameter FindUrlParameter(SqlDialect dialect, std::string_view name) {
-  for (const Row& row : RowsOf(dialect)) {
+  for (const UrlOption& row : RowsOf(dialect)) {
     if (row.name == name) return {row.kind, row.why};
   }
   return {};
@@ -111,7 +111,7 @@ std::string NearUrlParameters(SqlDialect dialect, std::string_view name) {
   std::string_view nearest;
   size_t least = 4;
   std::string all;
-  for (const Row& row : RowsOf(dialect)) {
+  for (const UrlOption& row : RowsOf(dialect)) {
     if (row.kind != Kind::kKnown) continue;
     absl::StrAppend(&all, all.empty() ? "the supported parameters are " : ", ",
                     std::string(row.name));

@@ -38,7 +38,9 @@ def _check_batch(paths: list[str], flags: list[str], cache: dict[str, lint_cache
         with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".cc") as joined:
             joined.writelines(lint_batches.isolated(path, _read(path)) for path in paths)
             joined.flush()
-            findings = _findings(joined.name, flags)
+            # A source may include a header from its own directory.
+            beside = sorted({f"-iquote{os.path.dirname(path)}" for path in paths})
+            findings = _findings(joined.name, [*flags, *beside])
     if not findings:
         for path in paths:
             cache[path].record_pass()
