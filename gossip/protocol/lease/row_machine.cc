@@ -309,11 +309,14 @@ void RowMachine::NoteWritten(const RowWrite& write) {
   if (row.type == Row::Type::kServer && !observer_.is_open()) next_scan_ = now_;
   if (row.type != Row::Type::kLock || write.condition == Condition::kPurge) return;
   const Row old = observer_.RowOf(row.name);
+  // A holder that has lost its lease in an outage frees the row afterwards.
+  const bool is_late = old.holder != 0 && now_ >= observer_.FreeFrom(old.name, old.ttl, false);
   if (write.condition == Condition::kHolder) {
-    output_.changes.push_back({Type::kReleased, observer_.InfoOf(row)});
+    output_.changes.push_back({is_late ? Type::kExpired : Type::kReleased, observer_.InfoOf(row)});
   } else if (write.condition == Condition::kUnchanged) {
     if (old.holder != 0) {
-      const Type end = released_.contains(old.holder) ? Type::kReleased : Type::kExpired;
+      const Type end =
+          released_.contains(old.holder) && !is_late ? Type::kReleased : Type::kExpired;
       output_.changes.push_back({end, observer_.InfoOf(old)});
     }
     if (row.holder != 0) output_.changes.push_back({Type::kAcquired, observer_.InfoOf(row)});
