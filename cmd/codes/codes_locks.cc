@@ -27,19 +27,19 @@ constexpr CodeInfo kLockPages[] = {
      "the voters, the new ones first wait for earlier leases to expire. Nodes also wait one TTL "
      "after a restart, failover or restore of the database that grants the locks.",
      "Run `sotto lock ls` to see the holder. Try again later."},
-    {"LOCK_INVALID", "The lock name, the TTL or the voter list is invalid.",
+    {"LOCK_INVALID", "The lock name, the TTL, an option or the voter list is invalid.",
      "A name has 1 to 64 letters, digits, dots, underscores or hyphens. It starts with a letter or "
      "a digit. A TTL is from 2 to 60 seconds. The voters must be 1, 3 or 5 different members that "
      "support locks. Locks from the database have no voters, priorities or virtual IP addresses.",
-     "Correct the name, the TTL or the list. If a member's version has no locks, upgrade it."},
+     "Correct the request. If a member's version has no locks, upgrade it."},
     {"LOCK_LIMIT", "There are too many locks or lock requests.",
      "A cluster holds at most 320 locks at a time, or 256 with voters older than 0.4.0. "
      "Applications and limited hosts together get 256. A node has at most 1024 open requests.",
      "Release locks that are not needed. `sotto lock ls` lists them. `sotto status` names the user "
      "that holds the most."},
     {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
-     "The holder could not reach its sottod, a majority of the voters or the database, or it was "
-     "frozen.",
+     "The holder could not reach its sottod, a majority of the voters or a writable database, or "
+     "it was frozen.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
      "if short outages should not stop the holder."},
     {"LOCK_MEMBER_UNREACHABLE", "A member did not take part in naming the lock voters.",
@@ -54,13 +54,13 @@ constexpr CodeInfo kLockPages[] = {
      "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
     {"LOCK_NO_MAJORITY",
      "No majority of the lock voters is available, or the database grants no lock.",
-     "Most voters are down, cut off from this node, or cannot write to their disks in time. Locks "
-     "need UDP "
-     "between this node and the voters. With locks.granted_by = \"database\", the database is "
+     "With voters, most of them are down, cut off from this node, or cannot write to their disks "
+     "in time. They need UDP to this node. With locks.granted_by = \"database\", the database is "
      "unreachable or read-only, or some members lack this setting. After a change to this setting, "
      "nodes also wait 60 s for earlier leases to expire.",
      "Run `sotto lock voters` to see the cause. Repair the voters or the database if they have "
-     "failed. If most voters are permanently lost, see `sotto lock voters reset --help`."},
+     "failed. If the cluster has voters and most are permanently lost, see `sotto lock voters "
+     "reset --help`."},
     {"LOCK_NO_VOTERS", "No lock voters have been named.",
      "Locks are not set up in this cluster, or the members that know the voters are unreachable.",
      "On a shared database, set locks.granted_by = \"database\" (docs/replicas.md). Otherwise, "
@@ -70,7 +70,8 @@ constexpr CodeInfo kLockPages[] = {
      "different voters were joined. A cluster that stops using locks from its database needs a "
      "reset too. A restored or rejoined node also reports this until it reaches "
      "a member that has the voter list.",
-     "Check that this node reaches its cluster. Then find the highest fencing token in use, and "
+     "If the other nodes set locks.granted_by = \"database\", set it on this node too. Otherwise, "
+     "check that this node reaches its cluster. Then find the highest fencing token in use, and "
      "see `sotto lock voters reset --help`."},
     {"LOCK_VOTERS_EPHEMERAL", "Most lock voters are ephemeral members, or would be after a change.",
      "Such members vanish at a scale-in. All locks then stop until the voters are reset.",
