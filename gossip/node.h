@@ -247,7 +247,9 @@ struct Refusal {
   std::optional<KeyId> peer_key = std::nullopt;  // for KEY_MISMATCH: the key that the peer uses
   // For KEY_MISMATCH and TLS_REFUSED_*: the name that the dialed peer has proven.
   std::string peer_name = {};
-  bool is_resolved = false;  // a connection with `peer_name` has succeeded since
+  // Since then, a connection with `peer_name` has succeeded. For KEY_MISMATCH: this node has
+  // switched to the peer's key, or past it.
+  bool is_resolved = false;
 };
 
 // First of all, and after a slow consumer lost `missed` items: everything as it is.

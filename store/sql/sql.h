@@ -119,7 +119,7 @@ class SqlStatement {
 struct SqlBatch {
   std::optional<SqlMode> begin = std::nullopt;  // first begin a transaction
   std::vector<SqlStatement> statements = {};
-  bool commits = false;  // only for a read
+  bool commits = false;  // for a read, or a single conditional write
 };
 
 struct SqlReply {
