@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cmd/sotto/help.h"
+#include "cmd/sotto/verb.h"
 
 namespace sotto::cli {
 namespace {
@@ -33,10 +34,6 @@ struct VerbInfo {
   bool members = false, codes = false, files = false, generations = false;
 };
 
-bool IsFile(const std::string& type) {
-  return type == "FILE" || type == "DIR" || type == "PATH" || type == "unix:PATH";
-}
-
 FlagInfo DescribeFlag(const CLI::Option& option) {
   FlagInfo flag;
   for (const std::string& name : option.get_snames()) flag.names.push_back("-" + name);
@@ -44,7 +41,7 @@ FlagInfo DescribeFlag(const CLI::Option& option) {
   flag.help = option.get_description();
   flag.has_value = option.get_items_expected_max() > 0;
   const std::string type = option.get_type_name();
-  flag.is_file = flag.has_value && IsFile(type);
+  flag.is_file = flag.has_value && IsFilePlaceholder(type);
   flag.is_member = flag.has_value && type == "MEMBER";
   // "table|wide|json": the only values; capitals stand for anything of a kind.
   const bool is_kind =
@@ -72,7 +69,7 @@ std::vector<VerbInfo> Walk(const CLI::App& root) {
       verb.members = verb.members || name == "MEMBER";
       verb.codes = verb.codes || name == "CODE";
       verb.generations = verb.generations || name == "GEN";
-      verb.files = verb.files || IsFile(name);
+      verb.files = verb.files || IsFilePlaceholder(name);
     }
     verb.flags.push_back({.names = {"--help"}, .help = "Show help for this command"});
     const auto subs = app.get_subcommands([](const CLI::App*) { return true; });

@@ -30,7 +30,7 @@ CLI::Validator Check(std::function<std::string(std::string&)> check) {
 
 // `type` is the option's placeholder in the help.
 void RefuseSecretAsPath(CLI::Option* option, const std::string& type) {
-  if (type != "FILE" && type != "DIR" && !type.ends_with("PATH")) return;
+  if (!IsFilePlaceholder(type)) return;
   option->check(Check([](std::string& text) {
     return LooksLikeSecret(text) ? std::string(kSecretInValue) + ". Give a path" : std::string();
   }));
@@ -53,6 +53,10 @@ std::string EnvironmentNameOf(const std::string& long_flag) {
     name += c == '-' ? '_' : (c >= 'a' && c <= 'z') ? static_cast<char>(c - 'a' + 'A') : c;
   }
   return name;
+}
+
+bool IsFilePlaceholder(const std::string& type) {
+  return type == "FILE" || type == "DIR" || type == "PATH" || type == "unix:PATH";
 }
 
 Verb Verb::Sub(const std::string& name, const std::string& summary) {

@@ -65,6 +65,9 @@ class Verb {
 // "--no-headers" as "SOTTO_NO_HEADERS".
 std::string EnvironmentNameOf(const std::string& long_flag);
 
+// Whether a placeholder in the help, such as "DIR", stands for a path in the file system.
+bool IsFilePlaceholder(const std::string& type);
+
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_VERB_H_

@@ -95,6 +95,11 @@ class ThreeHosts(DiscoveryCase):
         self.assertEqual({name: client.failures for name, client in clients.items()},
                          dict.fromkeys(clients, []))
 
+    def test_the_path_of_a_check_may_look_like_a_secret(self):
+        path = "/?target=redis://user:word@127.0.0.1"
+        self.cluster.run(0, "services", "add", "web", str(self.webs[0].port), "--http", path)
+        self.cluster.wait_for_addresses("web", [0])
+
     def test_an_undrain_answers_with_the_result_of_a_new_check(self):
         cluster, port = self.cluster, self.webs[0].port
         cluster.run(0, "services", "add", "web", str(port), "--http", "/", "--interval", "1h",
