@@ -8,7 +8,6 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -84,12 +83,12 @@ bool MustHidePath(const std::string& path) {
 absl::Status CheckTypedPath(const std::string& path) {
   if (!MustHidePath(path)) return absl::OkStatus();
   if (TypedPart(path).starts_with("env:")) {
-    return AdvisedError(absl::StatusCode::kNotFound, codes::kFileMissing,
-                        "env:NAME does not work here. Give the path of a file");
+    return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                      "env:NAME does not work here. Give the path of a file");
   }
-  return AdvisedError(absl::StatusCode::kNotFound, codes::kFileMissing,
-                      "no such file. The name is not shown, because it may be the secret itself. "
-                      "Give the path of a file that contains the secret");
+  return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
+                    "no such file. The name is not shown, because it may be the secret itself. "
+                    "Give the path of a file that contains the secret");
 }
 
 std::string JoinTypedPath(std::string directory, const std::string& typed) {

@@ -286,6 +286,15 @@ TEST_F(Files, AMissingStoreIsNotMadeByAnImport) {
   EXPECT_FALSE(Has(server.err, "hunter2")) << server.err;
 }
 
+TEST_F(Files, AHiddenFileNameKeepsTheAdviceFields) {
+  const RunResult result =
+      RunSotto({"keys", "import", "--from", "hunter2", "--store", "sqlite:" + dir_.File("a.db"),
+                "--cluster", "c", "-o", "json"});
+  EXPECT_TRUE(Has(result.out, "FILE_MISSING")) << result.out;
+  EXPECT_FALSE(Has(result.out, "null")) << result.out;
+  EXPECT_FALSE(Has(result.out + result.err, "hunter2")) << result.out << result.err;
+}
+
 class Certs : public Files {
  protected:
   RunResult Sotto(std::vector<std::string> args) {
