@@ -88,6 +88,49 @@ class CompanyCertificatesTest(unittest.TestCase):
             self.assertEqual(self.warnings(name), {})
             self.assertFalse((self.cluster.home(name) / "state/renewed.pem").exists())
 
+    def start_with_sotto_uris(self, count, **options):
+        """Starts nodes without `members`, as releases without the watch can."""
+        self.create(*[P256] * count)
+        for name in self.cluster.names:
+            self.configure(name, {"sync.tls.members": ""})
+            self.issue_with_sotto_uri(name, **options)
+        self.start()
+
+    def issue_with_sotto_uri(self, node, **options):
+        self.pki.issue(node, names=f"URI:sotto://edge/node/{node}", **options)
+
+    def test_files_of_another_ca_wait_for_a_reload(self):
+        self.start_with_sotto_uris(3)
+        old_root = (self.pki.folder / "root.crt").read_text()
+        self.pki.replace_root()
+        for name in "n1", "n2":
+            self.issue_with_sotto_uri(name)
+        with open(self.pki.settings("n2")["sync.tls.ca"], "a") as bundle:
+            bundle.write(old_root)  # n2 would accept n3, but n3 would reject n2
+        for name in "n1", "n2":
+            self.await_log(name, "tls_files_")
+            self.assertNotIn("tls_files_applied", self.cluster.log(name))
+            self.assertIn("sotto reload", self.cluster.log(name))
+        self.issue_with_sotto_uri("n3")
+        for name in self.cluster.names:
+            self.cluster.run(name, "reload")
+        self.cluster.wait_for_members()
+        self.await_serial("n3", "n1")
+
+    def test_files_of_another_ca_replace_an_expiring_certificate(self):
+        self.start_with_sotto_uris(1, valid_s=50)
+        self.pki.replace_root()
+        self.issue_with_sotto_uri("n1")
+        self.await_log("n1", "tls_files_")
+        self.assertIn("tls_files_applied", self.cluster.log("n1"))
+
+    def test_files_of_another_ca_need_no_reload_with_members(self):
+        self.create(P256)
+        self.start()
+        self.pki.replace_root()
+        self.pki.issue("n1")
+        self.await_serial("n1", "n1")
+
     def test_a_revocation_applies_despite_an_unusable_certificate(self):
         self.create(P256, P256)
         revoked = self.root / "ca.crl"

@@ -32,15 +32,18 @@ class CompanyPki:
         self._key, self._numbers, self._lock = key, itertools.count(), threading.Lock()
         (self.folder / "index").touch()
         (self.folder / "ca.cnf").write_text(_CONFIG)
-        self._openssl(f"req -x509 -newkey {key} -nodes -keyout root.key -out root.crt -days 3650 "
-                      f"-subj /CN=CorpRoot {_AS_CA}")
-        self.replace_intermediate()
+        self.replace_root()
 
     def _openssl(self, words: str) -> None:
         done = subprocess.run(["openssl", *words.split()], cwd=self.folder, capture_output=True,
                               text=True, check=False)
         if done.returncode != 0:
             raise Failure(f"openssl {words}: {done.stderr}")
+
+    def replace_root(self) -> None:
+        self._openssl(f"req -x509 -newkey {self._key} -nodes -keyout root.key -out root.crt "
+                      f"-days 3650 -subj /CN=CorpRoot {_AS_CA}")
+        self.replace_intermediate()
 
     def replace_intermediate(self) -> None:
         with self._lock:
