@@ -121,6 +121,8 @@ check_packages() {
 }
 
 check_previous() {
+  tests "an upgrade and a rollback of replicas" 3600 --config=manual \
+    //tests/compatibility:replica_upgrade_test
   build "build the programs" //cmd/sotto //cmd/sottod &&
     step "the previous release's tests on today's programs" 10800 \
       tests/compatibility/previous_release.py
