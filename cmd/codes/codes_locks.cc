@@ -53,7 +53,7 @@ constexpr CodeInfo kLockPages[] = {
      "application cannot hold a lock that the operator's `sotto vip` uses.",
      "Check `sotto services` and `ip address`. Nothing is wrong if you drained the service."},
     {"LOCK_NO_MAJORITY",
-     "No majority of the lock voters is available, or the database grants no lock.",
+     "No majority of the lock voters is available, or the database cannot grant locks.",
      "With voters, most of them are down, cut off from this node, or cannot write to their disks "
      "in time. They need UDP to this node. With locks.granted_by = \"database\", the database is "
      "unreachable or read-only, or some members lack this setting. After a change to this setting, "

@@ -121,7 +121,7 @@ inline constexpr FindingKind kCertNotAcceptedKind = {
 inline constexpr auto kCertNotAccepted =
     Case<1>(kCertNotAcceptedKind,
             "this node's company certificate is not accepted by $0, so its events, messages and "
-            "state do not arrive there. Upgrade releases up to 0.7.0, and use the same "
+            "state do not arrive there. Upgrade all nodes to 0.8.0 or later, and use the same "
             "sync.tls.members and sync.tls.ca on all nodes");
 
 inline constexpr FindingKind kCertExpiresSoonKind = {

@@ -250,7 +250,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Locks have stopped in cluster {{ or $labels.exported_cluster $labels.cluster }}"
-          description: "The voters have no majority, or the database grants no lock. Run `sotto lock voters` to see why."
+          description: "The voters have no majority, or the database cannot grant locks. Run `sotto lock voters` to see why."
 
       # A scheduled job's lock is normally free. Add other locks that must always have a holder.
       - alert: SottoLockHasNoHolder

@@ -423,7 +423,7 @@ tests:
           - exp_labels: {severity: critical, cluster: edge}
             exp_annotations:
               summary: "Locks have stopped in cluster edge"
-              description: "The voters have no majority, or the database grants no lock. Run `sotto lock voters` to see why."
+              description: "The voters have no majority, or the database cannot grant locks. Run `sotto lock voters` to see why."
 
   - name: a flapping host neither alerts nor delays another host's alert
     interval: 1m
