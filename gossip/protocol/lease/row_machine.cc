@@ -312,14 +312,15 @@ void RowMachine::NoteWritten(const RowWrite& write) {
   // A holder that has lost its lease in an outage frees the row afterwards.
   const bool is_late = old.holder != 0 && now_ >= observer_.FreeFrom(old.name, old.ttl, false);
   if (write.condition == Condition::kHolder) {
-    output_.changes.push_back({is_late ? Type::kExpired : Type::kReleased, observer_.InfoOf(row)});
+    output_.changes.push_back(
+        {is_late ? Type::kExpired : Type::kReleased, observer_.InfoOf(row, now_)});
   } else if (write.condition == Condition::kUnchanged) {
     if (old.holder != 0) {
       const Type end =
           released_.contains(old.holder) && !is_late ? Type::kReleased : Type::kExpired;
-      output_.changes.push_back({end, observer_.InfoOf(old)});
+      output_.changes.push_back({end, observer_.InfoOf(old, now_)});
     }
-    if (row.holder != 0) output_.changes.push_back({Type::kAcquired, observer_.InfoOf(row)});
+    if (row.holder != 0) output_.changes.push_back({Type::kAcquired, observer_.InfoOf(row, now_)});
   }
   observer_.OnRow(row, now_);
   for (auto& [id, session] : sessions_) {

@@ -55,6 +55,7 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
 void RowObserver::OnRead(const RowRead& read, RowSnapshot snapshot, Instant now) {
   JudgeServerRow(snapshot, now);
   last_ = std::move(snapshot);
+  last_read_ = now;
   if (read.is_scan) {
     std::erase_if(seen_,
                   [now](const auto& one) { return now - one.second.last_seen > kSeenRowLifetime; });
@@ -120,10 +121,11 @@ bool RowObserver::IsOverdue(const Row& row) const {
   return row.written_ms != 0 && last_.now_ms - row.written_ms > row.ttl.millis();
 }
 
-GrantInfo RowObserver::InfoOf(const Row& row) const {
-  const auto elapsed = [this](int64_t since_ms) {
+GrantInfo RowObserver::InfoOf(const Row& row, Instant now) const {
+  const int64_t now_ms = last_.now_ms + (now - last_read_).millis();
+  const auto elapsed = [now_ms](int64_t since_ms) {
     constexpr int64_t kLongestMs = Duration::Hours(1'000'000).millis();
-    return Duration::Millis(std::clamp<int64_t>(last_.now_ms - since_ms, 0, kLongestMs));
+    return Duration::Millis(std::clamp<int64_t>(now_ms - since_ms, 0, kLongestMs));
   };
   const Duration remaining = std::max(row.ttl - elapsed(row.written_ms), Duration());
   return {row.name, row.member, row.token, row.ttl, remaining, elapsed(row.acquired_ms)};
@@ -133,7 +135,8 @@ std::vector<HeldLease> RowObserver::HeldLeases() const {
   std::vector<HeldLease> leases;
   for (const auto& [name, seen] : seen_) {
     const Row& row = seen.row;
-    if (row.holder != 0) leases.push_back({InfoOf(row), IsOverdue(row) ? 0u : 1u, row.acquired_ms});
+    if (row.holder == 0) continue;
+    leases.push_back({InfoOf(row, last_read_), IsOverdue(row) ? 0u : 1u, row.acquired_ms});
   }
   return leases;
 }

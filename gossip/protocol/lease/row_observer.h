@@ -40,7 +40,7 @@ class RowObserver {
   uint64_t NextToken(const std::string& name) const;
   // Only a hint, because it uses the database's clock.
   bool IsOverdue(const Row& row) const;
-  GrantInfo InfoOf(const Row& row) const;
+  GrantInfo InfoOf(const Row& row, Instant now) const;
   std::vector<HeldLease> HeldLeases() const;
 
   // Replaces a row of the last read, unless the database has changed since.
@@ -61,6 +61,7 @@ class RowObserver {
 
   const uint64_t own_floor_;
   RowSnapshot last_;
+  Instant last_read_{};  // when `last_` arrived
   std::map<std::string, Seen> seen_;
   bool is_open_ = false;
   uint64_t abandoned_version_ = 0;  // of a server row that counts as missing

@@ -7,7 +7,7 @@ namespace sotto::lease {
 namespace {
 
 // Renews a lease with a TTL of 10 s, and releases it after `delay`. Every write applies.
-HolderChange::Type EndOfLeaseAfter(Duration delay) {
+HolderChange EndOfLeaseAfter(Duration delay) {
   RowMachine machine("gw-1", 0, 1);
   Grant grant{.name = "job", .ttl = Duration::Seconds(10)};
   grant.holder = 5;
@@ -18,12 +18,16 @@ HolderChange::Type EndOfLeaseAfter(Duration delay) {
   machine.At(Instant() + delay).Release(2, grant);
   machine.Run();
   machine.OnReply({.is_applied = true});
-  return machine.Run().changes.at(0).type;
+  return machine.Run().changes.at(0);
 }
 
 TEST(RowMachine, AReleaseAfterTheTtlCountsAsAnExpiry) {
-  EXPECT_EQ(EndOfLeaseAfter(Duration::Seconds(9)), HolderChange::Type::kReleased);
-  EXPECT_EQ(EndOfLeaseAfter(Duration::Seconds(11)), HolderChange::Type::kExpired);
+  EXPECT_EQ(EndOfLeaseAfter(Duration::Seconds(9)).type, HolderChange::Type::kReleased);
+  EXPECT_EQ(EndOfLeaseAfter(Duration::Seconds(11)).type, HolderChange::Type::kExpired);
+}
+
+TEST(RowMachine, ALeasesAgeIncludesTheTimeSinceTheLastRead) {
+  EXPECT_EQ(EndOfLeaseAfter(Duration::Seconds(9)).grant.age.seconds(), 9);
 }
 
 }  // namespace
