@@ -449,6 +449,15 @@ std::string StatusWith(int alive, int agree, int known) {
   return text;
 }
 
+TEST(Wait, ASingleMemberComparesNoViews) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  daemon.Answer("GET /v1/status", StatusWith(1, 0, 0));
+  const RunResult result = RunSotto({"--target", dir.File("s"), "wait", "--members", "1"});
+  EXPECT_TRUE(Has(result.out, "1 of 1 member alive")) << result.out;
+  EXPECT_FALSE(Has(result.out, "views")) << result.out;
+}
+
 TEST(Wait, EndsWhenAllIsAsAsked) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

@@ -120,9 +120,11 @@ Standing Judge(const api::Status& data, const api::KeyStatus& keys, const WaitFl
   const uint64_t agree = views.agree;
   const uint64_t known = views.known;
   const auto wanted = static_cast<uint64_t>(flags.members);
-  standing.text = std::to_string(alive) + (wanted > 0 ? " of " + std::to_string(wanted) : "") +
-                  " members alive, views agree " + std::to_string(agree) + " of " +
-                  std::to_string(known);
+  if (wanted > 0) standing.text = std::to_string(alive) + " of ";
+  standing.text += Plural(wanted > 0 ? wanted : alive, "member") + " alive";
+  if (known > 0) {
+    standing.text += ", views agree " + std::to_string(agree) + " of " + std::to_string(known);
+  }
   if (wanted > 0 && alive < wanted) {
     standing.missing.push_back(Plural(wanted - alive, "member") + " to be alive");
   }
