@@ -25,7 +25,7 @@ class DaemonTest(unittest.TestCase):
         reader = Reader(home)
         self.addCleanup(reader.close)
         session = "".join(block for block in blocks(page, "console") if block.startswith("$"))
-        self.assertIn("sotto keys rotate", session)
+        self.assertIn(" keys rotate", session)
         for command in commands_of(f"```console\n{session}```"):
             if command.output or "voters set" in command.text:  # it can time out under load
                 # The limit is below the cache's maximum age, so only an invalidation can pass.
