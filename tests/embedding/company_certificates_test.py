@@ -111,18 +111,34 @@ class CompanyCertificatesTest(unittest.TestCase):
             self.await_log(name, "tls_files_")
             self.assertNotIn("tls_files_applied", self.cluster.log(name))
             self.assertIn("sotto reload", self.cluster.log(name))
+            self.assertNotIn("--renew", self.cluster.log(name))
         self.issue_with_sotto_uri("n3")
         for name in self.cluster.names:
             self.cluster.run(name, "reload")
         self.cluster.wait_for_members()
         self.await_serial("n3", "n1")
 
+    def test_a_list_of_another_ca_does_not_end_the_revocations(self):
+        self.start_with_sotto_uris(2)
+        revoked = self.root / "ca.crl"
+        revoked.write_text(self.pki.revocation_list())
+        for name in self.cluster.names:
+            self.configure(name, {"sync.tls.crl": str(revoked)})
+            self.cluster.run(name, "reload")
+        self.pki.replace_root()
+        self.issue_with_sotto_uri("n1")  # n2 gets only the list
+        revoked.write_text(self.pki.revocation_list())
+        for name in self.cluster.names:
+            self.await_log(name, "tls_files_")
+            rows = call_api(self.cluster.socket_path(name), "certs")
+            self.assertEqual([row["issuer"] for row in rows if row["use"] == "crl"],
+                             ["CN=CorpIssuing0"])
+
     def test_files_of_another_ca_replace_an_expiring_certificate(self):
-        self.start_with_sotto_uris(1, valid_s=50)
+        self.start_with_sotto_uris(1, valid_s=80)
         self.pki.replace_root()
         self.issue_with_sotto_uri("n1")
-        self.await_log("n1", "tls_files_")
-        self.assertIn("tls_files_applied", self.cluster.log("n1"))
+        self.await_log("n1", "tls_files_applied")
 
     def test_files_of_another_ca_need_no_reload_with_members(self):
         self.create(P256)

@@ -5,30 +5,11 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
+#include "cmd/agent/certs/unattended_change.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
-namespace {
-
-// Whether a node with the files `verifier` lacks the CA of the certificate in `peer`.
-bool LacksCaOf(const TlsFiles& verifier, const TlsFiles& peer, const std::string& cluster) {
-  const auto trust = TrustStore::Create(verifier.ca_pem, "", cluster, 0, nullptr, verifier.evicted);
-  const auto pair = Credentials::FromPem(peer.cert_pem, peer.key_pem);
-  if (!trust.ok() || !pair.ok()) return false;  // Apply reports these errors
-  const auto verdict =
-      (*trust)->Verify(*(*pair)->certificate(), (*pair)->chain(), CertificateRole::kNode, kAnyTime);
-  return ErrorCode(verdict.status()) == codes::kCertUntrusted;
-}
-
-// Whether `next` is valid in itself, but cuts the node off from members that still use `current`.
-bool SwitchesCa(const TlsFiles& current, const TlsFiles& next, const std::string& cluster) {
-  return current.ca_pem != next.ca_pem && !LacksCaOf(next, next, cluster) &&
-         (LacksCaOf(current, next, cluster) || LacksCaOf(next, current, cluster));
-}
-
-}  // namespace
 
 TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
                          std::function<int64_t()> unix_s)
@@ -86,7 +67,7 @@ absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   if (!list.ok() || *list == files_.crl_pem || StampTlsFiles(config_.tls) != stamp) return status;
   TlsFiles with_list = files_;
   with_list.crl_pem = RevocationText(*list);
-  Apply(with_list).IgnoreError();
+  ApplyUnattended(with_list).IgnoreError();
   WipeText(&with_list.key_pem);
   return status;
 }
@@ -105,17 +86,9 @@ absl::Status TlsIdentity::UseRenewed() {
   return absl::OkStatus();
 }
 
-// A script for a release without the watch may copy another CA's files to one node after the other,
-// and then reload all nodes together. Those releases do not have sync.tls.members.
 absl::Status TlsIdentity::ApplyUnattended(const TlsFiles& files) {
-  constexpr int64_t kExpiryMarginS = 60;
-  const bool can_wait = env_->View()->certificate_not_after_unix_s > env_->UnixS() + kExpiryMarginS;
-  if (files.members.empty() && can_wait && SwitchesCa(files_, files, config_.node.cluster)) {
-    return CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertUntrusted,
-                      "the new files switch to another CA, which would cut this node off from "
-                      "members with the old files. Run `sotto reload` when all nodes have the "
-                      "new files");
-  }
+  const int64_t valid_s = env_->View()->certificate_not_after_unix_s - env_->UnixS();
+  SOTTO_RETURN_IF_ERROR(CheckUnattendedChange(files_, files, config_.node.cluster, valid_s));
   return Apply(files);
 }
 

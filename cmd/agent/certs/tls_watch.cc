@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 
@@ -18,10 +19,13 @@ bool TlsWatch::Step() {
     const int64_t left_s = env_.View()->certificate_not_after_unix_s - env_.UnixS();
     env_.Log({LogLevel::kInfo, "tls_files_applied", {{"valid_s", absl::StrCat(left_s)}}});
   } else if (!is_applied.ok() && std::exchange(refused_, stamp) != stamp) {
-    env_.Log({LogLevel::kWarn,
-              "tls_files_refused",
-              {{"code", ErrorCode(is_applied.status())},
-               {"message", std::string(is_applied.status().message())}}});
+    const absl::Status& error = is_applied.status();
+    LogRecord record{LogLevel::kWarn,
+                     "tls_files_refused",
+                     {{"code", ErrorCode(error)}, {"message", std::string(error.message())}}};
+    // Otherwise the log adds the general advice for the code.
+    if (HasOwnAdvice(error)) record.fields.emplace_back("hint", "The node keeps its certificate.");
+    env_.Log(record);
   }
   return false;
 }
