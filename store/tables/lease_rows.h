@@ -39,7 +39,7 @@ class LeaseRows {
         cluster_(std::move(cluster)),
         check_owner_(std::move(check_owner)) {}
 
-  // It leaves `awaited` and `may_have_voters` to the caller.
+  // It leaves `awaited`, `may_have_voters` and `has_peers` to the caller.
   absl::StatusOr<lease::RowSnapshot> Read(const lease::RowRead& read);
   // Returns whether the condition held, and the identity note is still the one that passed the
   // check. If none has passed, it reads first.

@@ -226,6 +226,33 @@ class SingleReplicaTest(unittest.TestCase):
         self.assertTrue(relay.is_client_waiting)
 
 
+class MixedSettingsTest(unittest.TestCase):
+    def setUp(self):
+        self.replicas = self.enterContext(replicas_on(PostgresServer, 2))
+
+    def test_a_node_without_the_setting_cannot_name_voters(self):
+        self.replicas.deploy(0)
+        name = self.replicas.deploy(1, granted_by="")
+        self.assertIn("docs/replicas.md",
+                      self.replicas.attempt(name, "lock", "job", "--", "true").stderr)
+        self.assertRegex(self.replicas.attempt(name, "lock", "voters", "set", name).stderr,
+                         "LOCK_RESET_NEEDED.*the database grants")
+
+    def test_a_server_row_from_before_a_rollback_grants_nothing_beside_voters(self):
+        replicas = self.replicas
+        replicas.stop(replicas.deploy(0))
+        # Hiding the row imitates 0.7.0, which names voters despite it.
+        replicas.server.sql("UPDATE ClusterKeyHistory SET ClusterName = 'hidden' WHERE At = -3")
+        voter = replicas.deploy(0, granted_by="")
+        replicas.run(voter, "lock", "voters", "set", voter, "--yes")
+        replicas.server.sql("UPDATE ClusterKeyHistory SET ClusterName = 'shop' WHERE At = -3")
+        name = replicas.deploy(1)
+        replicas.wait_for_current()
+        done = replicas.attempt(name, "lock", "job", "--ttl", "2s", "--no-wait", "--", "true")
+        self.assertIn("LOCK_NO_MAJORITY", done.stderr)
+        self.assertRegex(replicas.call(1, "leases")["problem"], f"{voter}$")
+
+
 class SurfacesTest(unittest.TestCase):
     """Three replicas on PostgreSQL."""
 
@@ -278,13 +305,6 @@ class SurfacesTest(unittest.TestCase):
                 done = self.sotto(0, *words)
                 self.assertNotEqual(done.returncode, 0)
                 self.assertRegex(done.stderr, "LOCK_INVALID.*locks.granted_by")
-
-    def test_a_node_without_the_setting_cannot_name_voters(self):
-        self.addCleanup(self.replicas.deploy, 2)
-        name = self.replicas.deploy(2, granted_by="")
-        self.assertIn("docs/replicas.md", self.sotto(2, "lock", "job", "--", "true").stderr)
-        self.assertRegex(self.sotto(2, "lock", "voters", "set", name).stderr,
-                         "LOCK_RESET_NEEDED.*the database grants")
 
     def test_the_command_stops_when_its_row_has_a_later_holder(self):
         holder = self.hold(0, "taken", "10s")

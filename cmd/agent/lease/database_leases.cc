@@ -154,6 +154,8 @@ class DatabaseLeases final : public LeaseEngine {
     reply.snapshot.may_have_voters = std::ranges::any_of(view->members, [](const auto& one) {
       return IsLiving(one.state) && !HasDatabaseLocks(one);
     });
+    reply.snapshot.has_peers = std::ranges::any_of(
+        view->members, [](const auto& one) { return IsLiving(one.state) && !one.is_self; });
     if (!read.checks_members) return absl::OkStatus();
     SOTTO_ASSIGN_OR_RETURN(const std::set<std::string> members, rows_->ReadMembers());
     reply.snapshot.awaited = AwaitedByLockGate(*view, *roster_, members);

@@ -99,7 +99,8 @@ bool RowMachine::IsForbidden(const Session& session) const {
 
 bool RowMachine::LoseIfLate(Session& session) {
   if (session.goal != Goal::kRenew) return false;
-  if (now_ < session.grant.deadline && !released_.contains(session.grant.holder)) return false;
+  const bool has_ended = released_.contains(session.grant.holder) || observer_.is_abandoned();
+  if (now_ < session.grant.deadline && !has_ended) return false;
   session.goal = Goal::kAcquire;
   session.write.reset();
   session.due = now_;

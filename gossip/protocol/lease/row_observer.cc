@@ -11,6 +11,7 @@ constexpr Duration kServerRowRefresh = Duration::Seconds(15);
 constexpr Duration kServerRowStale = Duration::Seconds(45);
 constexpr Duration kServerRowAbandoned = Duration::Minutes(5);
 constexpr Duration kObservationGapMax = Duration::Seconds(15);  // between two reads
+constexpr Duration kFirstContactWindow = Duration::Seconds(10);
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
 constexpr size_t kAwaitedNamesShown = 8;
 
@@ -25,8 +26,10 @@ bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {
 
 void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
   const bool was_settled = is_settled_;
+  if (snapshot.has_peers) newcomer_until_ = std::min(newcomer_until_, now + kFirstContactWindow);
   // The cluster may have returned to voters without deleting the row.
-  if (snapshot.may_have_voters && !IsServerRowWithin(kServerRowAbandoned, snapshot)) {
+  if (snapshot.may_have_voters &&
+      (now < newcomer_until_ || !IsServerRowWithin(kServerRowAbandoned, snapshot))) {
     abandoned_version_ = snapshot.server.version;
   }
   is_open_ = snapshot.server.version != 0 && snapshot.server.version != abandoned_version_;
@@ -48,6 +51,7 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
         gate_checked_ && awaited_.empty() && now - *gate_checked_ < kObservationGapMax;
     awaited_ = *snapshot.awaited;
     gate_checked_ = now;
+    if (awaited_.empty()) newcomer_until_ = Instant();
     if (!was_clear || !awaited_.empty()) doubt_since_ = now;
   }
 }

@@ -29,7 +29,9 @@ class RowObserver {
 
   // Whether the database grants locks.
   bool is_open() const { return is_open_; }
-  // Why it does not. Empty if it does, or before the first read.
+  // The server row exists, but voters may have taken over since it was written.
+  bool is_abandoned() const { return !is_open_ && last_.server.version != 0; }
+  // Why the database grants no lock. Empty if it does, or before the first read.
   std::string DescribeGate(Instant now) const;
   const RowSnapshot& last() const { return last_; }
 
@@ -64,6 +66,8 @@ class RowObserver {
   Instant last_read_{};  // when `last_` arrived
   std::map<std::string, Seen> seen_;
   bool is_open_ = false;
+  // Until then, the members that this node meets may have been running before it started.
+  Instant newcomer_until_ = Instant::Never();
   uint64_t abandoned_version_ = 0;  // of a server row that counts as missing
   bool is_settled_ = false;         // every valid lease has its row
   // A lease from before this moment may be missing from the rows.

@@ -70,6 +70,7 @@ struct RowSnapshot {
   // The members that are not known to take their locks from this database.
   std::optional<std::vector<std::string>> awaited{};
   bool may_have_voters = false;  // this node has a voter list, or a live member lacks the setting
+  bool has_peers = false;        // this node sees another live member
 };
 
 struct RowReply {
