@@ -115,6 +115,7 @@ struct RevocationListInfo {
   Hash256 sha256;  // of the DER
   // Signed by a known CA. Another list revokes nobody.
   bool counts = false;
+  Hash256 signer{};  // the hash of that CA's certificate, because two CAs can have one name
 };
 
 // Who may speak for the cluster: the CA bundle and, if there are any, its revocation lists and

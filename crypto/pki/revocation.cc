@@ -121,9 +121,11 @@ std::vector<RevocationListInfo> RevocationLists::Describe(
   std::vector<RevocationListInfo> infos;
   for (const X509CrlPtr& crl : lists_) {
     infos.push_back(DescribeOne(crl.get()));
-    infos.back().counts = std::any_of(known.begin(), known.end(), [&](const CertificateRef& one) {
+    const auto signer = std::ranges::find_if(known, [&](const CertificateRef& one) {
       return IsSignedBy(crl.get(), one->native().x509.get());
     });
+    infos.back().counts = signer != known.end();
+    if (signer != known.end()) infos.back().signer = (*signer)->sha256();
   }
   return infos;
 }

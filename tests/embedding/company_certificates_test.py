@@ -118,21 +118,47 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.cluster.wait_for_members()
         self.await_serial("n3", "n1")
 
-    def test_a_list_of_another_ca_does_not_end_the_revocations(self):
-        self.start_with_sotto_uris(2)
-        revoked = self.root / "ca.crl"
-        revoked.write_text(self.pki.revocation_list())
+    def use_list(self, text):
+        """Makes all nodes load this revocation list, and returns its file."""
+        file = self.root / "ca.crl"
+        file.write_text(text)
         for name in self.cluster.names:
-            self.configure(name, {"sync.tls.crl": str(revoked)})
+            self.configure(name, {"sync.tls.crl": str(file)})
             self.cluster.run(name, "reload")
+        return file
+
+    def test_a_list_of_another_ca_does_not_end_the_revocations(self):
+        self.start_with_sotto_uris(3)
+        file = self.use_list(self.pki.revocation_list())
+        self.pki.replace_intermediate()
+        self.issue_with_sotto_uri("n1")
         self.pki.replace_root()
-        self.issue_with_sotto_uri("n1")  # n2 gets only the list
-        revoked.write_text(self.pki.revocation_list())
+        self.issue_with_sotto_uri("n2")  # n3 gets only the list
+        file.write_text(self.pki.revocation_list())
         for name in self.cluster.names:
             self.await_log(name, "tls_files_")
             rows = call_api(self.cluster.socket_path(name), "certs")
             self.assertEqual([row["issuer"] for row in rows if row["use"] == "crl"],
-                             ["CN=CorpIssuing0"])
+                             ["CN=CorpIssuing0"], name)
+
+    def test_the_watch_tells_the_lists_of_two_cas_with_one_name_apart(self):
+        def revoke(ca, node):
+            for verb in "issue", "revoke":
+                self.cluster.local("n1", "certs", verb, node, "--dir", f"{self.root}/{ca}", "--yes")
+            return (self.root / ca / "ca.crl").read_text()
+
+        self.cluster.create("n1")
+        self.cluster.local("n1", "certs", "ca", "create", "--cluster", "edge", "--dir",
+                           f"{self.root}/new")
+        with open(self.cluster.home("n1") / "pki/ca.crt", "a") as bundle:
+            bundle.write((self.root / "new/ca.crt").read_text())
+        self.cluster.start("n1")
+        file = self.use_list(revoke("ca", "x"))
+        file.write_text(revoke("new", "y"))
+        self.await_log("n1", "tls_files_")
+        self.assertNotIn("tls_files_applied", self.cluster.log("n1"))
+        file.write_text(revoke("ca", "z"))
+        self.await_log("n1", "tls_files_applied")
 
     def test_files_of_another_ca_replace_an_expiring_certificate(self):
         self.start_with_sotto_uris(1, valid_s=80)

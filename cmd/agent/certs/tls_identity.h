@@ -41,7 +41,7 @@ class TlsIdentity {
   // The files' stamp, if they have changed since they were last applied. Otherwise it is empty.
   std::string ChangedStamp();
   // Like Reload, if the files still have this stamp. Returns whether the node uses other bytes now.
-  // It also has the error of CheckUnattendedChange.
+  // It also returns the error of CheckUnattendedChange.
   absl::StatusOr<bool> ReloadChanged(const std::string& stamp);
   // Never blocks.
   std::vector<CertificateSummary> Summaries() const;

@@ -14,7 +14,7 @@
 
 namespace sotto {
 
-// Returns CERT_UNTRUSTED or CRL_WITHOUT_CA if `next` must wait. It does not check that `next` is
+// Returns RELOAD_FAILED if `next` must wait. It does not check that `next` is
 // usable. `valid_s` is the remaining lifetime of the current certificate.
 absl::Status CheckUnattendedChange(const TlsFiles& current, const TlsFiles& next,
                                    const std::string& cluster, int64_t valid_s);
