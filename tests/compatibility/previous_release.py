@@ -2,7 +2,7 @@
 """Runs the previous release's end-to-end tests, unedited, against today's sotto and sottod.
 
 The tests come from git, with their fixtures, documents and Python client. previous_release.toml
-names the commit and the accepted differences. The C++ tests and daemon_test.py need a build of that
+names the commit and the accepted differences. The C++ tests and a few others need a build of that
 commit, which takes minutes.
 """
 
@@ -38,6 +38,7 @@ LEFT_OUT = {
 RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle machine
 # The release's own programs that a Python test runs beside today's.
 NEEDED_TARGETS = {
+    "tests/discovery/deploy_test.py": ["//tests/discovery:late_offer"],
     "tests/examples/daemon_test.py": ["//tests/examples:app", "//tests/examples:ignores_gaps",
                                       "//docs/examples/daemon:catalogd"],
 }
@@ -102,7 +103,7 @@ class Runner:
         targets += [target for test in tests for target in NEEDED_TARGETS.get(test.file, [])]
         if targets:
             built = build_copy(self.tree, targets)
-            for directory in ("tests/e2e", "tests/examples", "docs/examples",
+            for directory in ("tests/discovery", "tests/e2e", "tests/examples", "docs/examples",
                               "docs/examples/daemon"):
                 for output in built.glob(f"{directory}/*"):
                     if output.is_file() and output.suffix in ("", ".sh"):
