@@ -39,7 +39,8 @@ constexpr CodeInfo kLockPages[] = {
      "that holds the most."},
     {"LOCK_LOST", "The lease could not be renewed in time, so the holder had to stop.",
      "The holder could not reach its sottod, a majority of the voters or a writable database, or "
-     "it was frozen. With locks from the database, a member may also lack locks.granted_by.",
+     "it was frozen. With locks from the database, its node may have met a member without "
+     "locks.granted_by.",
      "Check `sotto lock voters` and `sotto status`, then acquire the lock again. Use a longer TTL "
      "if short outages should not stop the holder."},
     {"LOCK_MEMBER_UNREACHABLE", "A member did not take part in naming the lock voters.",

@@ -61,7 +61,8 @@ absl::Status CheckUnattendedChange(const TlsFiles& current, const TlsFiles& next
   if (DropsList(current, next, cluster)) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kReloadFailed,
                         "sync.tls.crl no longer has the list of a trusted CA, so revoked nodes "
-                        "could return. Add that list, or run `sotto reload` to drop it");
+                        "could return. The node ignores the whole file, including new revocations. "
+                        "Add that list, or run `sotto reload` to drop it");
   }
   return absl::OkStatus();
 }
