@@ -358,19 +358,26 @@ TEST_F(EmbeddedServer, WaitForStopSeesSignalsThatOtherThreadsReceived) {
   EXPECT_FALSE(server_->WaitForStop({}));
   EXPECT_EQ(Tags(), "zone=b");
 
-  const pid_t child = fork();
-  if (child == 0) _exit(server_->WaitForStop() ? raise(SIGTERM) : 1);
-  int status = 0;
-  ASSERT_EQ(waitpid(child, &status, 0), child);
-  EXPECT_TRUE(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
-  EXPECT_FALSE(server_->WaitForStop(std::chrono::milliseconds(10)));
-
   auto stopped = std::async(std::launch::async, [this] { return server_->WaitForStop(); });
   for (int i = 0; i < 2; ++i) EXPECT_EQ(raise(SIGTERM), 0);
   EXPECT_TRUE(stopped.get());
   EXPECT_TRUE(server_->WaitForStop({}));
   server_.reset();
   EXPECT_EQ(std::signal(SIGTERM, SIG_DFL), SIG_DFL);
+}
+
+TEST_F(EmbeddedServer, AStopSignalInAForkedChildStopsOnlyTheChild) {
+#ifdef ABSL_HAVE_THREAD_SANITIZER
+  GTEST_SKIP() << "ThreadSanitizer runs no signal handler in the child of a process with threads";
+#endif
+  options_.handle_signals = true;
+  SOTTO_ASSERT_OK(Start());
+  const pid_t child = fork();
+  if (child == 0) _exit(server_->WaitForStop() ? raise(SIGTERM) : 1);
+  int status = 0;
+  ASSERT_EQ(waitpid(child, &status, 0), child);
+  EXPECT_TRUE(WIFSIGNALED(status) && WTERMSIG(status) == SIGTERM);
+  EXPECT_FALSE(server_->WaitForStop(std::chrono::milliseconds(10)));
 }
 
 TEST_F(EmbeddedServer, ASignalWhileTheConfigurationLoadsIsKept) {
