@@ -97,8 +97,8 @@ class ThreeHosts(DiscoveryCase):
 
     def test_the_path_of_a_check_may_look_like_a_secret(self):
         path = "/?target=redis://user:word@127.0.0.1"
-        self.cluster.run(0, "services", "add", "web", str(self.webs[0].port), "--http", path)
-        self.cluster.wait_for_addresses("web", [0])
+        self.cluster.run(0, "services", "add", "probe", str(self.webs[0].port), "--http", path)
+        self.cluster.wait_for_addresses("probe", [0])
 
     def test_an_undrain_answers_with_the_result_of_a_new_check(self):
         cluster, port = self.cluster, self.webs[0].port
