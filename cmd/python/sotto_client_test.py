@@ -13,6 +13,7 @@ import sys
 import threading
 import time
 import unittest
+import unittest.mock
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from sotto_client import Client, SottoError  # noqa: E402
@@ -194,6 +195,33 @@ class NoDaemon(unittest.TestCase):
         self.answer(b"HTTP/1.1 503 Busy\r\n\r\n" + problem.encode(),
                     b'HTTP/1.1 200 OK\r\n\r\n{"data": []}')
         self.assertEqual(Client(self.path, timeout=LIMIT_S).members(), [])
+
+    def refuse_lock(self, *refusals):
+        """Answers with each status and code in turn, and then grants the lock."""
+        problems = [json.dumps({"code": code, "detail": "no", "title": "", "fix": "retry"})
+                    for _, code in refusals]
+        grant = json.dumps({"data": {"name": "job", "token": 7, "handle": "h", "valid_s": 9}})
+        self.answer(*(f"HTTP/1.1 {status} No\r\n\r\n{problem}".encode()
+                      for (status, _), problem in zip(refusals, problems)),
+                    f"HTTP/1.1 200 OK\r\n\r\n{grant}".encode())
+        return Client(self.path, timeout=LIMIT_S).lock("job", wait=0)
+
+    def test_a_lock_without_a_known_holder_is_awaited(self):
+        with self.refuse_lock((503, "LOCK_HELD"), (503, "LOCK_HELD")) as lease:
+            self.assertEqual(lease.token, 7)
+
+    def test_a_known_holder_ends_that_wait(self):
+        lock = self.refuse_lock((503, "LOCK_HELD"), (409, "LOCK_HELD"))
+        self.assert_code("LOCK_HELD", lock.__enter__)
+
+    def test_an_outage_does_not_extend_the_wait_for_a_lock(self):
+        self.assert_code("LOCK_NO_MAJORITY", self.refuse_lock((503, "LOCK_NO_MAJORITY")).__enter__)
+
+    def test_the_wait_for_an_unknown_holder_is_bounded(self):
+        lock = self.refuse_lock((503, "LOCK_HELD"), (503, "LOCK_HELD"))
+        clock = itertools.chain([0, 0, 64], itertools.repeat(65))
+        with unittest.mock.patch("sotto_client._uptime", clock.__next__):
+            self.assert_code("LOCK_HELD", lock.__enter__)
 
     def test_a_full_connection_queue_means_busy(self):
         with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as first:
