@@ -16,6 +16,7 @@
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/tables/key_rows.h"
+#include "store/tables/lease_rows.h"
 #include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
 #include "store/tables/systems_key.h"
@@ -319,6 +320,8 @@ absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
   report_.members = from.rows.members.size();
   report_.events = from.events;
   report_.history_cut = from.history_cut;
+  report_.has_locks = std::ranges::any_of(
+      from.history, [](const SqlRow& row) { return row.front() == SqlValue(kLockRowsAt); });
   Say(2);
   SOTTO_RETURN_IF_ERROR(target_.Transact(
       SqlMode::kWrite, [&](SqlTransaction& target) { return Write(target, from); },

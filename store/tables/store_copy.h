@@ -53,6 +53,7 @@ struct StoreCopyReport {
   bool copied = false;  // by this call; false: it was there, and was compared
   size_t keys = 0, members = 0, events = 0;
   bool history_cut = false;
+  bool has_locks = false;  // the source granted locks, which the copy ends
 };
 
 // The stores are known by their display URLs: open a file by its whole path, and a server the same

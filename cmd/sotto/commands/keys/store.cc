@@ -133,6 +133,11 @@ int RunCopy(Context& context, const StoreCommandFlags& flags) {
   }
   context.Note("From now on, keys can be changed only in " + copied->to +
                ". The nodes keep running.");
+  if (report.has_locks) {
+    context.Note(
+        "The old database no longer grants or renews locks. Locked jobs stop now, and none starts "
+        "on a node until it has the new URL.");
+  }
   // As it was given: with user and parameters. A URL with a password is none (store_url.h).
   context.Note("Next, on one node at a time: set store.url = " + QuoteToml(to) +
                " (and store.password_file if the database needs a password), restart sottod, and "
@@ -203,7 +208,8 @@ void AddStore(Verb& root) {
   verb.Sub("copy", "Copy a cluster's keys, members and key history to another database")
       .Details(
           "The nodes keep running during the copy. Afterwards, keys can be changed only in the "
-          "target database. It is safe to run this command again.")
+          "target database. If the database grants the locks (locks.granted_by), locked jobs stop "
+          "until the nodes have the new URL. It is safe to run this command again.")
       .Text("--from", &flags->from, "URL",
             "URL of the current database, in the format of store.url (required)")
       .Text("--to", &flags->to, "URL",
