@@ -433,9 +433,9 @@ class Doctor {
     const api::StoreStatus& store = status->data.store;
     const std::string& url = store.url;
     for (const api::Note& note : status->data.notes) {
-      const bool is_full = note.code == codes::kDbFull ||
-                           (note.code == codes::kDiskFull && url.starts_with("sqlite"));
-      if (store.ok && is_full) {
+      const bool is_unwritable = note.code == codes::kDbFull || note.code == codes::kDbReadOnly ||
+                                 (note.code == codes::kDiskFull && url.starts_with("sqlite"));
+      if (store.ok && is_unwritable) {
         return {Level::kWarning, note.code + ": " + note.text, "sotto explain " + note.code,
                 note.code};
       }
