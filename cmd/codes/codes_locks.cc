@@ -57,8 +57,9 @@ constexpr CodeInfo kLockPages[] = {
      "No majority of the lock voters is available, or the database cannot grant locks.",
      "With voters, most of them are down, cut off from this node, or cannot write to their disks "
      "in time. They need UDP to this node. With locks.granted_by = \"database\", the database is "
-     "unreachable or read-only, or some members lack this setting. After a change to this setting, "
-     "nodes also wait 60 s for earlier leases to expire.",
+     "unreachable or read-only, its writes hang, its table lacks the primary key, or some members "
+     "lack this setting. After a change to this setting, nodes also wait 60 s for earlier leases "
+     "to expire.",
      "Run `sotto lock voters` to see the cause. Repair the voters or the database if they have "
      "failed. If the cluster has voters and most are permanently lost, see `sotto lock voters "
      "reset --help`."},
@@ -74,6 +75,12 @@ constexpr CodeInfo kLockPages[] = {
      "If the other nodes set locks.granted_by = \"database\", set it on this node too. Otherwise, "
      "check that this node reaches its cluster. Then find the highest fencing token in use, and "
      "see `sotto lock voters reset --help`."},
+    {"LOCK_SETTING_MISSING", "The database grants the locks, but a live member lacks that setting.",
+     "Such a member could vote, so a node cannot rule out that voters grant locks too. Locks work "
+     "until all nodes with the setting restart, or the database is down for five minutes. They "
+     "then stop until that member leaves or gets the setting.",
+     "Set locks.granted_by = \"database\" on each named member, even if it takes no locks, and "
+     "restart it. A member older than 0.8.0 needs an upgrade first."},
     {"LOCK_VOTERS_EPHEMERAL", "Most lock voters are ephemeral members, or would be after a change.",
      "Such members vanish at a scale-in. All locks then stop until the voters are reset.",
      "Name permanent members with `sotto lock voters set`. To accept the risk, add "

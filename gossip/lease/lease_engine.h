@@ -31,6 +31,8 @@ class LeaseEngine {
     bool is_database = false;
     std::string problem{};  // why this node cannot get a lock from it
     std::vector<lease::HeldLease> held{};
+    // Live members without locks.granted_by. Empty while there is a problem.
+    std::vector<std::string> without_setting{};
     bool is_releasing = false;  // a release has not finished
   };
   struct Output {

@@ -194,7 +194,8 @@ class SqlDriver {
 std::string_view SqlForUpdate(SqlDialect dialect);
 
 // "INSERT INTO table (a, b) VALUES (?, ?) …": adds the row unless its key is there; `changed` does
-// not tell which (MySQL). `columns` begins with the key's.
+// not tell which (MySQL). `columns` begins with the key's. A table without that key is accepted,
+// and can get the row twice. So the caller must look for the row first, and tolerate a duplicate.
 std::string SqlInsertIfAbsent(SqlDialect dialect, std::string_view table,
                               std::span<const std::string_view> columns);
 

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "crypto/secure_random.h"
@@ -20,6 +22,7 @@ namespace {
 using lease::Row;
 
 constexpr size_t kLeaseRowsPerRead = 8'192;
+constexpr int64_t kHangingWritesMax = 2;
 constexpr char kFreeAction[] = "free";
 constexpr char kHeldAction[] = "held ";
 
@@ -33,6 +36,9 @@ struct LeaseDialect {
   const char* makes_durable;
   const char* insert;
   const char* if_absent;
+  const char* lacks_key;        // false for a view, whose keys the catalog does not show
+  const char* limit_waits;      // a statement that sets time limits for the next one
+  const char* running_queries;  // a table, and the start of a condition on a query's text
 };
 
 // PostgreSQL keeps its start time when it recovers from a backend's crash, so no commit may be lost
@@ -45,7 +51,13 @@ constexpr LeaseDialect kPostgresLeases{
     " AND CASE WHEN current_setting('synchronous_commit') = 'off' "
     "THEN set_config('synchronous_commit', 'local', true) ELSE '' END IS NOT NULL",
     "INSERT",
-    " ON CONFLICT DO NOTHING"};
+    " ON CONFLICT (ClusterName, At, Id) DO NOTHING",
+    "EXISTS (SELECT 1 FROM pg_class c WHERE c.oid = CAST('ClusterKeyHistory' AS regclass) AND "
+    "relkind IN ('r', 'p') AND NOT EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND "
+    "indisunique AND indisvalid))",
+    "SELECT set_config('lock_timeout', '1000', true), set_config('statement_timeout', '2000', "
+    "true)",
+    "pg_stat_activity WHERE state = 'active' AND query"};
 // The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
 constexpr LeaseDialect kMysqlLeases{
     "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000",
@@ -54,16 +66,27 @@ constexpr LeaseDialect kMysqlLeases{
     "DATABASE() AND table_name = 'ClusterKeyHistory'), 0))",
     "CONCAT(@@GLOBAL.read_only) IN ('0', 'OFF') AND CONCAT(@@GLOBAL.innodb_read_only) IN ('0', "
     "'OFF')",
-    "",
-    "INSERT IGNORE",
-    ""};
+    "", "INSERT IGNORE", "",
+    "(NOT EXISTS (SELECT 1 FROM information_schema.statistics WHERE table_schema = DATABASE() AND "
+    "table_name = 'ClusterKeyHistory' AND non_unique = 0 GROUP BY index_name HAVING "
+    "MIN(LOWER(column_name) IN ('clustername', 'at', 'id')) = 1) AND EXISTS (SELECT 1 FROM "
+    "information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
+    "'ClusterKeyHistory' AND table_type = 'BASE TABLE'))",
+    // Only MariaDB reads the text in /*M! */.
+    "SET SESSION innodb_lock_wait_timeout = 1, lock_wait_timeout = 1 /*M! , max_statement_time = 2 "
+    "*/",
+    "information_schema.processlist WHERE info"};
+
+const LeaseDialect& LeaseDialectOf(SqlDialect dialect) {
+  return dialect == SqlDialect::kMysql ? kMysqlLeases : kPostgresLeases;
+}
 
 // Expands the words with a $, and fills in the values. The cluster's name is the value of $CLUSTER.
 // A missing identity note reads as an empty text.
 // MySQL lets a write read its own table only through a derived table with an aggregate.
 SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::string text,
                             const std::vector<SqlParam>& values) {
-  const LeaseDialect& words = dialect == SqlDialect::kMysql ? kMysqlLeases : kPostgresLeases;
+  const LeaseDialect& words = LeaseDialectOf(dialect);
   absl::StrReplaceAll(
       {{"$ALLOWED", "$WRITABLE AND NOT $MOVED$DURABLE"},
        {"$STAMP",
@@ -84,6 +107,7 @@ SqlStatement LeaseStatement(SqlDialect dialect, std::string_view cluster, std::s
        {"$EPOCH", words.epoch},
        {"$WRITABLE", words.is_writable},
        {"$DURABLE", words.makes_durable},
+       {"$LACKS_KEY", words.lacks_key},
        {"$INSERT", words.insert},
        {"$IF_ABSENT", words.if_absent}},
       &text);
@@ -101,6 +125,13 @@ std::string LockRowId(std::string_view name) {
   std::string id;
   for (size_t i = 0; i < 16; ++i) absl::StrAppend(&id, absl::Hex(hash.bytes[i], absl::kZeroPad2));
   return id;
+}
+
+// "'ID', 'ID', …", or nothing.
+std::string QuotedLockRowIds(const std::vector<std::string>& names) {
+  return absl::StrJoin(names, ", ", [](std::string* out, const std::string& name) {
+    absl::StrAppend(out, "'", LockRowId(name), "'");
+  });
 }
 
 std::string SixteenHexDigits(uint64_t number) {
@@ -141,13 +172,14 @@ std::vector<SqlStatement> LeaseWrites(SqlDialect dialect, std::string_view clust
   if (write.condition == Condition::kHolder) {
     return {with(update + "Action = ?", {ActionOfHolder(write.expected)})};
   }
-  const std::string is_unchanged = "$STAMP = ? AND $IDENTITY = ?";
+  const std::string is_unchanged = "$STAMP = ? AND $IDENTITY = ? AND NOT $LACKS_KEY";
+  // A purge names its rows, because MySQL would lock every row that a search passes.
   if (write.condition == Condition::kPurge) {
-    return {LeaseStatement(dialect, cluster,
-                           "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id NOT IN ('server', "
-                           "'floor') AND Action = ? AND Generation <= ? AND $ALLOWED AND " +
-                               is_unchanged,
-                           {action, token, write.stamp, identity})};
+    return {LeaseStatement(
+        dialect, cluster,
+        "DELETE FROM ClusterKeyHistory WHERE $ROWS AND Id IN (" + QuotedLockRowIds(write.purged) +
+            ") AND Action = ? AND Generation <= ? AND $ALLOWED AND " + is_unchanged,
+        {action, token, write.stamp, identity})};
   }
   if (write.expected != 0) {
     return {with(update + "KeyId = ? AND " + is_unchanged,
@@ -161,7 +193,7 @@ std::vector<SqlStatement> LeaseWrites(SqlDialect dialect, std::string_view clust
       {write.stamp, identity})};
 }
 
-// The first six columns describe the server, and are the same in each row.
+// The first seven columns describe the server, and are the same in each row.
 enum LeaseColumn : uint8_t {
   kWritableColumn,
   kMovedColumn,
@@ -169,6 +201,7 @@ enum LeaseColumn : uint8_t {
   kEpochColumn,
   kStampColumn,
   kIdentityColumn,
+  kLacksKeyColumn,
   kIdColumn,
   kMemberColumn,
   kActionColumn,
@@ -178,9 +211,9 @@ enum LeaseColumn : uint8_t {
 };
 
 SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease::RowRead& read) {
-  std::string is_named = "Id IN ('server', 'floor'";
-  for (const std::string& name : read.names) is_named += ", '" + LockRowId(name) + "'";
-  is_named += ")";
+  const std::string is_named =
+      absl::StrCat("Id IN ('server', 'floor'", read.names.empty() ? "" : ", ",
+                   QuotedLockRowIds(read.names), ")");
   const std::string or_scanned = absl::StrCat(" OR Action <> 'free' OR Generation < h.now_ms - ",
                                               lease::kFreeRowLifetime.millis());
   // The named rows come first, because one that LIMIT cuts off would look free.
@@ -190,7 +223,8 @@ SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease
           "SELECT h.*, Id, Actor, Action, Generation, KeyId, Detail FROM (SELECT CASE WHEN "
           "$WRITABLE THEN 1 ELSE 0 END AS is_writable, CASE WHEN $MOVED THEN 1 ELSE 0 END AS "
           "is_moved, $NOW AS now_ms, $EPOCH AS epoch_text, $STAMP AS stamp, $IDENTITY AS "
-          "owner_note) AS h LEFT JOIN ClusterKeyHistory ON $ROWS AND (",
+          "owner_note, CASE WHEN $LACKS_KEY THEN 1 ELSE 0 END AS lacks_key) AS h LEFT JOIN "
+          "ClusterKeyHistory ON $ROWS AND (",
           is_named, read.is_scan ? or_scanned : "", ") ORDER BY ", is_named,
           " DESC, Action DESC LIMIT ", kLeaseRowsPerRead),
       {});
@@ -235,6 +269,7 @@ absl::StatusOr<lease::RowSnapshot> ParseLeaseRows(const SqlResult& result,
   lease::RowSnapshot snapshot{LeaseText(result, 0, kEpochColumn),
                               LeaseText(result, 0, kStampColumn),
                               LeaseNumber(result, 0, kNowColumn)};
+  snapshot.lacks_key = LeaseNumber(result, 0, kLacksKeyColumn) != 0;
   for (size_t i = 0; i < result.rows.size() && result.Text(i, kIdColumn) != nullptr; ++i) {
     const std::string id = LeaseText(result, i, kIdColumn);
     const std::optional<Row> row = ParseLeaseRow(result, i);
@@ -255,16 +290,24 @@ absl::StatusOr<lease::RowSnapshot> ParseLeaseRows(const SqlResult& result,
 
 }  // namespace
 
+LeaseRows::LeaseRows(std::shared_ptr<Database> database, std::string cluster,
+                     Database::Body check_owner)
+    : database_(std::move(database)),
+      cluster_(std::move(cluster)),
+      check_owner_(std::move(check_owner)),
+      tag_(SixteenHexDigits(RandomSeed64().value_or(0))) {}
+
 // A statement that has timed out may still wait on the server. The next ones therefore set time
 // limits on the server, so that connections do not pile up behind a locked table.
-absl::StatusOr<SqlResult> LeaseRows::Run(SqlMode mode, const SqlStatement& statement) {
+absl::StatusOr<SqlResult> LeaseRows::Run(const SqlStatement& statement, bool limits_waits) {
   if (connection_ == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(connection_, database_->Connect(LeaseDeadline()));
   }
   absl::StatusOr<SqlResult> result;
-  if (has_timed_out_ && connection_->CanBatch()) {
-    SqlReply reply = connection_->RunBatch({mode, {statement}, /*commits=*/true}, LeaseDeadline());
-    result = reply.status.ok() ? absl::StatusOr<SqlResult>(std::move(reply.results.front()))
+  if ((limits_waits || has_timed_out_) && connection_->CanBatch()) {
+    const SqlStatement limit(LeaseDialectOf(database_->dialect()).limit_waits, {});
+    SqlReply reply = connection_->RunBatch({.statements = {limit, statement}}, LeaseDeadline());
+    result = reply.status.ok() ? absl::StatusOr<SqlResult>(std::move(reply.results.back()))
                                : reply.status;
   } else {
     result = connection_->Run(statement.sql(), statement.params(), LeaseDeadline());
@@ -275,10 +318,45 @@ absl::StatusOr<SqlResult> LeaseRows::Run(SqlMode mode, const SqlStatement& state
   return result;
 }
 
+// A role sees its own sessions without a grant. A server that hides them must still grant locks.
+absl::StatusOr<int64_t> LeaseRows::CountHangingWrites() {
+  const absl::StatusOr<SqlResult> result = Run(
+      {absl::StrCat("SELECT COUNT(*) FROM ", LeaseDialectOf(database_->dialect()).running_queries,
+                    " LIKE CONCAT('%/* sotto ', '", tag_, " */%')"),
+       {}});
+  if (ErrorCode(result.status()) == codes::kDbTimeout) return result.status();
+  const int64_t* count = result.ok() ? result->Number(0, 0) : nullptr;
+  return count == nullptr ? 0 : *count;
+}
+
+// No time limit ends a commit that waits, as for a synchronous standby, and the server keeps its
+// connection after this node has closed it. So the node counts those before it risks another.
+absl::StatusOr<bool> LeaseRows::RunWrite(const SqlStatement& statement) {
+  int64_t hanging = 0;
+  if (may_have_hanging_writes_) {
+    SOTTO_ASSIGN_OR_RETURN(hanging, CountHangingWrites());
+  }
+  if (hanging >= kHangingWritesMax) {
+    return internal::DbError(absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout,
+                             database_->display_url(),
+                             "earlier writes of this node still hang on the server. Check its "
+                             "synchronous standby, its disk and its open transactions");
+  }
+  const absl::StatusOr<SqlResult> result =
+      Run({absl::StrCat("/* sotto ", tag_, " */ ", statement.sql()), statement.params()},
+          may_have_hanging_writes_);
+  const std::string code = ErrorCode(result.status());
+  if (code == codes::kDbTimeout || code == codes::kDbConnectionLost)
+    may_have_hanging_writes_ = true;
+  SOTTO_RETURN_IF_ERROR(result.status());
+  if (hanging == 0 && result->changed > 0) may_have_hanging_writes_ = false;
+  return result->changed > 0;
+}
+
 absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
   const std::string& where = database_->display_url();
   SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                         Run(SqlMode::kRead, LeaseRead(database_->dialect(), cluster_, read)));
+                         Run(LeaseRead(database_->dialect(), cluster_, read)));
   if (LeaseNumber(result, 0, kWritableColumn) == 0) {
     Disconnect();  // a new connection may lead to the new primary
     return internal::DbReadOnly(where);
@@ -299,12 +377,11 @@ absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
 absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
   if (!identity_) SOTTO_RETURN_IF_ERROR(Read({}).status());
   for (const SqlStatement& one : LeaseWrites(database_->dialect(), cluster_, *identity_, write)) {
-    const absl::StatusOr<SqlResult> result = Run(SqlMode::kWrite, one);
+    const absl::StatusOr<bool> is_applied = RunWrite(one);
     // The server has rolled it back in favour of a rival's statement. A release must be repeated.
     const bool is_release = write.condition == lease::RowWrite::Condition::kHolder;
-    if (!is_release && ErrorCode(result.status()) == codes::kDbConflict) return false;
-    SOTTO_RETURN_IF_ERROR(result.status());
-    if (result->changed > 0) return true;
+    if (!is_release && ErrorCode(is_applied.status()) == codes::kDbConflict) return false;
+    if (!is_applied.ok() || *is_applied) return is_applied;
   }
   return false;
 }
@@ -312,7 +389,7 @@ absl::StatusOr<bool> LeaseRows::Write(const lease::RowWrite& write) {
 absl::StatusOr<std::set<std::string>> LeaseRows::ReadMembers() {
   SOTTO_ASSIGN_OR_RETURN(
       const SqlResult result,
-      Run(SqlMode::kRead, {"SELECT Name FROM ClusterMembers WHERE ClusterName = ?", {cluster_}}));
+      Run({"SELECT Name FROM ClusterMembers WHERE ClusterName = ?", {cluster_}}));
   std::set<std::string> names;
   for (size_t i = 0; i < result.rows.size(); ++i) {
     if (const std::string* name = result.Text(i, 0)) names.insert(*name);

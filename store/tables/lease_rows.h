@@ -22,7 +22,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -31,31 +30,35 @@
 
 namespace sotto {
 
+inline constexpr int64_t kLockRowsAt = -3;
+
 class LeaseRows {
  public:
   // `database` is on a server. A read runs `check_owner` when it finds a new identity note.
-  LeaseRows(std::shared_ptr<Database> database, std::string cluster, Database::Body check_owner)
-      : database_(std::move(database)),
-        cluster_(std::move(cluster)),
-        check_owner_(std::move(check_owner)) {}
+  LeaseRows(std::shared_ptr<Database> database, std::string cluster, Database::Body check_owner);
 
   // It leaves `awaited`, `may_have_voters` and `has_peers` to the caller.
   absl::StatusOr<lease::RowSnapshot> Read(const lease::RowRead& read);
   // Returns whether the condition held, and the identity note is still the one that passed the
-  // check. If none has passed, it reads first.
+  // check. If none has passed, it reads first. While two earlier writes still hang on the server,
+  // it sends no further one, and returns DB_TIMEOUT.
   absl::StatusOr<bool> Write(const lease::RowWrite& write);
   // The names in ClusterMembers.
   absl::StatusOr<std::set<std::string>> ReadMembers();
   void Disconnect() { connection_.reset(); }
 
  private:
-  absl::StatusOr<SqlResult> Run(SqlMode mode, const SqlStatement& statement);
+  absl::StatusOr<SqlResult> Run(const SqlStatement& statement, bool limits_waits = false);
+  absl::StatusOr<int64_t> CountHangingWrites();
+  absl::StatusOr<bool> RunWrite(const SqlStatement& statement);
 
   const std::shared_ptr<Database> database_;
   const std::string cluster_;
   const Database::Body check_owner_;
+  const std::string tag_;  // random; it marks this object's writes in the server's session list
   std::unique_ptr<SqlConnection> connection_;
-  bool has_timed_out_ = false;
+  bool has_timed_out_ = false;  // since the last statement that succeeded
+  bool may_have_hanging_writes_ = false;
   std::optional<std::string> identity_;  // the note of the last check, unless that failed
 };
 

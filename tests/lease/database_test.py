@@ -9,6 +9,7 @@ import contextlib
 import os
 import pathlib
 import random
+import re
 import signal
 import sys
 import time
@@ -212,6 +213,24 @@ class SingleReplicaTest(unittest.TestCase):
             text := self.replicas.attempt(name, "status").stdout) and text)
         self.assertNotIn("Repair", status)
 
+    def test_a_copy_of_the_store_says_that_locked_jobs_stop(self):
+        urls = [self.replicas.kind.url(self.replicas.front.directory, name)
+                for name in ("app", "copy")]
+        self.assertIn("Locked jobs stop now", self.replicas.local(
+            self.name, "store", "copy", "--from", urls[0], "--to", urls[1], with_stderr=True))
+
+    def test_doctor_warns_of_a_read_only_database(self):
+        self.sql("ALTER DATABASE app SET default_transaction_read_only = on")
+        self.replicas.deploy(0, keep_state=True)
+
+        def doctor():
+            done = self.replicas.attempt(self.name, "doctor", "--only", "database")
+            return done if "WARN" in done.stdout else None
+
+        done = wait_for("a warning", doctor, details=self.replicas.log_tails)
+        self.assertIn("DB_READ_ONLY", done.stdout)
+        self.assertEqual(done.returncode, 0)
+
     def test_locks_do_not_wait_for_the_owner_check_of_the_key_thread(self):
         relay = self.replicas.relays[0]
         # The key thread rewrites a missing note. It holds its mutex during this first request.
@@ -340,6 +359,38 @@ class SurfacesTest(unittest.TestCase):
         self.addCleanup(sql, "GRANT INSERT ON ClusterKeyHistory TO sotto")
         done = self.sotto(1, "lock", "denied", "--ttl", "2s", "--no-wait", "--", "true")
         self.assertRegex(done.stderr, "LOCK_NO_MAJORITY.*DB_PERMISSION")
+
+    def test_a_table_without_its_key_grants_nothing_and_says_why(self):
+        holder, sql = self.hold(0, "kept", "4s"), self.replicas.server.sql
+        sql("ALTER TABLE ClusterKeyHistory DROP CONSTRAINT clusterkeyhistory_pkey")
+        done = self.sotto(1, "lock", "keyless", "--ttl", "2s", "--no-wait", "--", "true")
+        repair = re.search("LOCK_NO_MAJORITY.*no primary key.*`(ALTER .*?)`", done.stderr, re.S)
+
+        def is_held():
+            self.sotto(1, "lock", "ls")
+            return re.search(r'sotto_lock_held{.*"kept".*} (.)', self.replicas.metrics(1))[1]
+
+        self.assertEqual(is_held(), "1")
+        # No node frees the row now, so it outlasts its lease.
+        holder.kill()
+        wait_for("the metric shows the expiry", lambda: is_held() == "0", interval_s=0.5)
+        sql(repair[1])
+        self.assertEqual(self.sotto(1, "lock", "kept", "--ttl", "2s", "--", "true").returncode, 0)
+
+    def test_a_member_without_the_setting_is_named_while_locks_work(self):
+        self.replicas.wait_for_current()
+        self.sotto(0, "lock", "ls")
+        time.sleep(10)  # until then, a node takes such a member for a voter from before its start
+        name = self.replicas.deploy(2, granted_by="")
+        self.addCleanup(self.replicas.deploy, 2)
+        wait_for("the log names it", lambda: re.search(
+            f"LOCK_SETTING_MISSING.*{name}", self.replicas.log(self.replicas.current[0])))
+        for words in (["status"], ["lock", "voters"]):
+            done = self.sotto(0, *words)
+            self.assertRegex(done.stdout + done.stderr, rf"granted_by[^:]*:\s+{name}")
+            self.assertEqual(done.returncode, 0)
+        self.assertEqual(self.sotto(0, "wait", "--healthy", "--timeout", "30s").returncode, 0)
+        self.assertEqual(self.sotto(0, "lock", "job", "--ttl", "2s", "--", "true").returncode, 0)
 
     def test_old_free_rows_are_deleted_and_leave_a_floor(self):
         self.assertEqual(self.sotto(0, "lock", "old", "--ttl", "2s", "--", "true").returncode, 0)

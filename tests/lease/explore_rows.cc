@@ -1,6 +1,7 @@
 // Runs lease::RowMachine on several hosts against a model of the database, under seeded faults.
 // It checks that a lock has one holder, that tokens rise, that no lease is lost before its
-// deadline, and that locks work after the faults.
+// deadline, and that locks work after the faults. Two locks are busy, and others have one-off
+// names. The run ends with a restart of the database, while yesterday's names turn a day old.
 //
 //   explore_rows FIRST_SEED SEEDS [CONDITION]
 //
@@ -25,8 +26,13 @@ namespace {
 
 constexpr int kHosts = 4;
 constexpr Duration kFaultyTime = Duration::Seconds(600);
+// The last fault can last 70 s, and can leave the gate's 60 s and a lease of 60 s behind.
 constexpr Duration kQuietTime = Duration::Seconds(200);
-constexpr int kRequestsMax = kHosts * 3 * 800;  // three a second for each host
+constexpr Duration kFinalTime = Duration::Seconds(80);  // after the last restart
+constexpr Duration kJobTtl = Duration::Seconds(6);
+constexpr Duration kJobPeriod = Duration::Seconds(10);
+constexpr Duration kDeletionTime = Duration::Seconds(20);  // after a free row is a day old
+constexpr int kRequestsMax = kHosts * 4 * 880;             // four a second for each host
 constexpr int64_t kClockStartMs = 1'800'000'000'000;
 constexpr int64_t kDayMs = kFreeRowLifetime.millis();
 
@@ -44,13 +50,17 @@ struct ModelDatabase {
            std::to_string(table.server.version) + "/" + std::to_string(table.floor.version);
   }
 
+  bool ReportsMissingKey() const { return !has_key && ignored != "key"; }
+
   RowSnapshot Read(const RowRead& read, int64_t now_ms) const {
     RowSnapshot out{std::to_string(epoch), Stamp(), now_ms, table.server, table.floor};
+    out.lacks_key = ReportsMissingKey();
+    for (const std::string& name : read.names) {
+      if (table.locks.contains(name)) out.locks[name] = table.locks.at(name);
+    }
+    if (!read.is_scan) return out;
     for (const auto& [name, row] : table.locks) {
-      const bool is_scanned = row.holder != 0 || std::cmp_less(row.token, now_ms - kDayMs);
-      if (std::ranges::count(read.names, name) > 0 || (read.is_scan && is_scanned)) {
-        out.locks[name] = row;
-      }
+      if (row.holder != 0 || std::cmp_less(row.token, now_ms - kDayMs)) out.locks[name] = row;
     }
     return out;
   }
@@ -63,17 +73,21 @@ struct ModelDatabase {
                 ignored == "renewer");
       case RowWrite::Condition::kHolder:
         return old.version != 0 && (old.holder == write.expected || ignored == "releaser");
-      default:
-        return (old.version == write.expected || ignored == "version") && write.stamp == Stamp();
+      default:  // without the key, no insert conflicts with an existing row
+        return (old.version == write.expected || ignored == "version" ||
+                (write.expected == 0 && !has_key)) &&
+               write.stamp == Stamp() && !ReportsMissingKey();
     }
   }
 
   bool Write(const RowWrite& write, int64_t now_ms) {
     if (write.condition == RowWrite::Condition::kPurge) {
-      return write.stamp == Stamp() && std::erase_if(table.locks, [&write](const auto& one) {
-                                         return one.second.holder == 0 &&
-                                                one.second.token <= write.row.token;
-                                       }) > 0;
+      const auto is_purged = [&write](const auto& one) {
+        return one.second.holder == 0 && one.second.token <= write.row.token &&
+               std::ranges::count(write.purged, one.first) > 0;
+      };
+      return write.stamp == Stamp() && !ReportsMissingKey() &&
+             std::erase_if(table.locks, is_purged) > 0;
     }
     Row& row = write.row.type == Row::Type::kServer  ? table.server
                : write.row.type == Row::Type::kFloor ? table.floor
@@ -83,19 +97,21 @@ struct ModelDatabase {
       row = write.row;
       row.written_ms = now_ms;
     }
-    std::erase_if(table.locks, [](const auto& one) { return one.second.version == 0; });
+    if (row.version == 0) table.locks.erase(write.row.name);
     return holds;
   }
 
   std::string ignored;
   Table table;
   uint64_t epoch = 1;
-  Instant down_until, full_until;
+  bool has_key = true;
+  Instant down_until, full_until, keyless_until;
 };
 
 struct Client {
-  std::string name;
+  std::string name{};
   bool is_standing = false;  // otherwise it makes single calls, as `sotto lock` does
+  bool takes_jobs = false;   // in each period, all hosts ask for the same new name
   uint64_t operation = 0;    // 0: none is open
   std::optional<Grant> grant;
   Instant next_call;
@@ -128,6 +144,7 @@ class RowWorld {
       hosts_[host].rate = rng_.Chance(1, 2) ? 990 : 1010;
       Restart(host);
     }
+    AddYesterdaysRows(rng_.Between(Ms(3'000), Ms(30'000)), kFaultyTime);
     After(Ms(1), [this] { Disturb(); });
   }
 
@@ -136,7 +153,9 @@ class RowWorld {
     RunUntil(Instant() + kFaultyTime + kQuietTime / 2);
     const int before = holdings_;
     RunUntil(Instant() + kFaultyTime + kQuietTime);
-    return violation_.empty() && holdings_ == before ? "no grant after the faults" : violation_;
+    if (violation_.empty() && holdings_ == before) return "no grant after the faults";
+    if (violation_.empty()) RestartWithOldNames();
+    return violation_;
   }
   int holdings() const { return holdings_; }
 
@@ -177,6 +196,40 @@ class RowWorld {
     return rng_.Between(Duration::Micros(200), Ms(8));
   }
 
+  // ---- one-off names ----
+  // Adds the free rows of the jobs that ran a day before the next `span`.
+  void AddYesterdaysRows(Duration interval, Duration span) {
+    for (int64_t ms = 0; ms < span.millis(); ms += interval.millis()) {
+      const auto token = static_cast<uint64_t>(DatabaseMs() - kDayMs + ms);
+      const std::string name = "old-" + std::to_string(token);
+      database_.table.locks[name] = {Row::Type::kLock, rng_.Next() | 1, name, 0, "h0", token};
+    }
+  }
+
+  // Each host must get a new name one TTL after the restart, and the old rows must not pile up.
+  void RestartWithOldNames() {
+    const Instant restart = now_;
+    ++database_.epoch;
+    AddYesterdaysRows(rng_.Chance(1, 4) ? Ms(200) : Ms(2'000), kFinalTime);
+    for (int host = 0; host < kHosts; ++host) {
+      hosts_[host].clients.push_back({"new-" + std::to_string(host), true});
+      OnHost(host, Ms(0), nullptr);
+    }
+    RunUntil(restart + kJobTtl + Ms(200));
+    for (int host = 0; host < kHosts && violation_.empty(); ++host) {
+      if (!held_.contains("new-" + std::to_string(host))) violation_ = "late grant after a restart";
+    }
+    for (Instant at = now_; at < restart + kFinalTime && violation_.empty(); at = at + Ms(1'000)) {
+      RunUntil(at);
+      const int64_t oldest = DatabaseMs() - kDayMs - kDeletionTime.millis();
+      for (const auto& [name, row] : database_.table.locks) {
+        if (row.holder == 0 && std::cmp_less(row.token, oldest)) {
+          violation_ = "the old row " + name + " is not deleted";
+        }
+      }
+    }
+  }
+
   // The last voter stops at `voters_stop_`, just after it has renewed a lease with a high token.
   void StartWithVoters() {
     voters_stop_ = now_ + rng_.Between(Ms(0), Ms(90'000));
@@ -188,7 +241,7 @@ class RowWorld {
   void OnGrant(int host, const Grant& grant) {
     Holding& last = held_[grant.name];
     if (last.holder != grant.holder) {
-      ++holdings_;
+      holdings_ += ttls_.contains(grant.name);
       const std::string where =
           " of lock " + grant.name + " at " + std::to_string((now_ - Instant()).millis()) + " ms";
       if (last.end > now_) violation_ = "overlap" + where;
@@ -212,7 +265,9 @@ class RowWorld {
     self.machine = std::make_unique<RowMachine>("h" + std::to_string(host),
                                                 host == 0 ? voter_token_ : 0, rng_.Next());
     ++self.boot;
-    if (self.clients.empty()) self.clients = {{"a", host % 2 == 0}, {"b", host % 2 == 1}};
+    if (self.clients.empty()) {
+      self.clients = {{"a", host % 2 == 0}, {"b", host % 2 == 1}, {.takes_jobs = true}};
+    }
     for (Client& client : self.clients) {
       client.operation = 0;
       if (client.is_standing) client.grant.reset();
@@ -252,10 +307,14 @@ class RowWorld {
   }
 
   void Call(Client& client, RowMachine& machine) {
-    const Duration ttl = has_rollbacks_ ? ttls_[client.name] : RandomTtl();
+    if (client.takes_jobs) return CallForJob(client, machine);
+    const Duration ttl = !ttls_.contains(client.name) ? kJobTtl
+                         : has_rollbacks_             ? ttls_[client.name]
+                                                      : RandomTtl();
     const uint64_t open = std::exchange(client.operation, ++last_operation_);
+    const Duration shortest = ttls_.contains(client.name) ? Ms(500) : 2 * kJobTtl;
     client.next_call =
-        client.is_standing ? now_ + rng_.Between(Ms(500), Ms(40'000)) : Instant::Never();
+        client.is_standing ? now_ + rng_.Between(shortest, Ms(40'000)) : Instant::Never();
     if (client.is_standing && open == 0) {
       machine.AcquireAndRenew(client.operation, client.name, ttl);
     } else if (client.is_standing || (client.grant && (!IsFaulty() || rng_.Chance(1, 6)))) {
@@ -273,6 +332,18 @@ class RowWorld {
     if (client.next_call == Instant::Never()) client.next_call = now_ + Ms(20'000);
   }
 
+  // It never renews, and releases half of its locks.
+  void CallForJob(Client& client, RowMachine& machine) {
+    const int64_t period = (now_ - Instant()).millis() / kJobPeriod.millis();
+    client.operation = ++last_operation_;
+    client.next_call = Instant() + kJobPeriod * (period + 1);
+    if (const auto grant = std::exchange(client.grant, std::nullopt); grant && period % 2 == 0) {
+      OnStop(*grant);
+      machine.Release(++last_operation_, *grant);
+    }
+    machine.Acquire(client.operation, "job-" + std::to_string(period), kJobTtl, Ms(0));
+  }
+
   // A client that hears of a loss still works until its deadline, which is the worst case.
   void OnResult(int host, Client& client, const Result& result) {
     if (result.outcome == Outcome::kLost && client.grant) OnLoss(*client.grant);
@@ -282,7 +353,7 @@ class RowWorld {
     } else if (result.outcome == Outcome::kLost && (client.is_standing || rng_.Chance(1, 2))) {
       client.grant.reset();
     }
-    if (client.is_standing) return;
+    if (client.is_standing || client.takes_jobs) return;
     client.operation = 0;
     client.next_call = now_ + (result.outcome == Outcome::kOk ? result.grant.ttl / 5
                                                               : rng_.Between(Ms(50), Ms(3'000)));
@@ -321,6 +392,7 @@ class RowWorld {
   }
 
   RowReply Execute(const RowRequest& request) {
+    database_.has_key = now_ >= database_.keyless_until;
     if (const auto* write = std::get_if<RowWrite>(&request)) {
       if (now_ < database_.full_until) return {.error = "the disk is full"};
       return {.is_applied = database_.Write(*write, DatabaseMs())};
@@ -348,6 +420,8 @@ class RowWorld {
     if (fault == 17) clock_step_ms_ += rng_.Chance(1, 2) ? 2 * kDayMs : 30'000;
     if (fault == 18 && !has_rollbacks_) clock_step_ms_ -= rng_.Chance(1, 2) ? 3 * kDayMs : 30'000;
     if (fault > 20 && MayRollBack()) RollBack(host);
+    // A dump drops the primary key before the table, and adds it after all data.
+    if (fault == 20 || (fault == 21 && MayRollBack())) database_.keyless_until = until;
   }
 
   void RollBack(int host) {
@@ -381,11 +455,11 @@ class RowWorld {
   bool restores_in_place_ = false;  // and has no other rollback
   Instant voters_stop_;
   uint64_t voter_token_ = 0;
-  std::map<std::string, Duration> ttls_;
+  std::map<std::string, Duration> ttls_;  // of the busy locks
   SimHost hosts_[kHosts];
   uint64_t last_operation_ = 0;
   std::map<std::string, Holding> held_;
-  int holdings_ = 0;
+  int holdings_ = 0;  // of the busy locks
   int requests_ = 0;
   std::string violation_;
 };

@@ -17,7 +17,7 @@ SEEDS = int(os.environ.get("SIM_SEEDS") or 3_000)
 SAFETY = "overlap|does not rise"
 MACHINE, OBSERVER = "row_machine.cc", "row_observer.cc"
 
-# The file, a text that occurs once in it, and the replacement.
+# The file, a text that occurs once in it, and the replacement. Further pairs can follow.
 MUTATIONS = {
     # Rule 1. row_simulation_test.py removes each condition from the model of the database.
     "a grant overwrites any lower token": (MACHINE, "observer_.Replace(row, RenewalOf(grant).row)",
@@ -41,7 +41,8 @@ MUTATIONS = {
     "no wait after a rollback": (OBSERVER, "if (doubt_since_) from =", "if (false) from ="),
     "the server row has no epoch": (OBSERVER, "snapshot.server.name == snapshot.epoch", "true"),
     "an old server row counts": (OBSERVER, "IsServerRowWithin(kServerRowStale, snapshot)", "true"),
-    "a new server row is trusted": (OBSERVER, "snapshot.stamp != last_.stamp", "false"),
+    "a new server row is trusted": (OBSERVER, "was_settled || may_be_restored",
+                                    "was_settled"),
     "the server row settles at once": (OBSERVER, "*doubt_since_ + kTtlMax;", "*doubt_since_;"),
     # Rule 5
     "a refused renewal counts": (MACHINE, "reply.is_applied || session.goal == Goal::kRelease",
@@ -53,12 +54,20 @@ MUTATIONS = {
     "tokens ignore the floor": (OBSERVER, "last_.floor.token, own_floor_}", "own_floor_}"),
     # Rule 7
     "a scan frees live leases": (MACHINE, "if (scan.sent < ", "if (false && scan.sent < "),
-    "a purge leaves no floor": (OBSERVER, "std::max(deletable, own_floor_)", "own_floor_"),
+    "a purge leaves no floor": (OBSERVER, "{.token = last_.floor.token}", "{.token = UINT64_MAX}",
+                                "return std::max(floor, own_floor_)",
+                                "return std::max(last_.floor.token, own_floor_)"),
+    "each clean-up starts the wait again": (OBSERVER, "snapshot.floor.token < last_.floor.token",
+                                            "snapshot.stamp != last_.stamp",
+                                            "floor += kFloorLead.millis()", ""),
+    "nothing is purged": (MACHINE, "observer_.Purge()", "std::nullopt"),
     # The gate
     "the gate ignores the members": (OBSERVER, "awaited_ = *snapshot.awaited;", ""),
 }
 # Every other mutation must break safety.
-SYMPTOMS = {"a holder gives up after a rollback": "lost early"}
+SYMPTOMS = {"a holder gives up after a rollback": "lost early",
+            "each clean-up starts the wait again": "late grant|no grant",
+            "nothing is purged": "not deleted"}
 
 
 def find_violation(program, symptom):
@@ -92,11 +101,13 @@ class RowMutationsTest(unittest.TestCase):
         rest = ["gossip/protocol/rng.cc", "gossip/protocol/fixed_point.cc",
                 "gossip/base/group_rule.cc", "tests/lease/explore_rows.cc"]
         objects["rest"] = self.compile("rest", "".join(f'#include "{path}"\n' for path in rest))
-        for name, (file, old, new) in MUTATIONS.items():
+        for name, (file, *edits) in MUTATIONS.items():
             with self.subTest(name):
                 source = (CORE / file).read_text()
-                self.assertEqual(source.count(old), 1)
-                mutant = self.compile("mutant", source.replace(old, new))
+                for old, new in zip(edits[::2], edits[1::2]):
+                    self.assertEqual(source.count(old), 1)
+                    source = source.replace(old, new)
+                mutant = self.compile("mutant", source)
                 kept = [path for other, path in objects.items() if other != file]
                 symptom = SYMPTOMS.get(name, SAFETY)
                 output = find_violation(self.link([*kept, mutant]), symptom)

@@ -265,6 +265,22 @@ TEST_F(DiscoveryConformance, ManyRegisterAtOnce) {
   EXPECT_EQ(Count(), "4");
 }
 
+TEST_F(DiscoveryConformance, TablesWithoutTheirPrimaryKeysServe) {
+  session_->Run("DROP TABLE ClusterDiscovery");
+  session_->Run(
+      "CREATE TABLE ClusterDiscovery (Id VARCHAR(26), Type VARCHAR(64), ClusterName VARCHAR(64), "
+      "Hostname VARCHAR(512), GossipPort INTEGER, Port INTEGER, CreateAt BIGINT, LastPingAt "
+      "BIGINT)");
+  session_->Run("DROP TABLE SottoSchema");
+  session_->Run("CREATE TABLE SottoSchema (Version BIGINT, AppliedAt BIGINT)");
+  for (const char* host : {"10.0.3.11", "10.0.3.12"}) {
+    ASSERT_TRUE(EnsureSchema(*base_, Soon()).ok());
+    ASSERT_TRUE(Table("gw-1").Register(host, 7950, Soon()).ok());
+  }
+  EXPECT_EQ(Count(), "1");
+  EXPECT_EQ(session_->Run("SELECT count(*) FROM SottoSchema"), "1");
+}
+
 TEST_F(DiscoveryConformance, MattermostsOwnTableServes) {
   const std::string database = NewStore();
   const auto session = Store().Session(database);

@@ -12,6 +12,7 @@
 #include "store/schema.h"
 #include "store/tables/lease_rows.h"
 #include "tests/store/store_under_test.h"
+#include "tests/support/wait.h"
 
 namespace sotto {
 namespace {
@@ -84,11 +85,24 @@ class LeaseRowsConformance : public testing::Test {
     return snapshot.value_or(lease::RowSnapshot());
   }
 
-  // Without a stamp, it uses the current one.
+  // Returns the error code of a grant, or nothing if it has applied.
+  std::string GrantError(const std::string& name) {
+    const lease::RowSnapshot snapshot = Read({{name}});
+    lease::Row row = Job(6, 11);
+    row.name = name;
+    row.version = ++version_;
+    const uint64_t expected = snapshot.locks.contains(name) ? snapshot.locks.at(name).version : 0;
+    const auto is_applied = rows_->Write({Condition::kUnchanged, row, expected, snapshot.stamp});
+    EXPECT_TRUE(is_applied.value_or(true)) << name;
+    return ErrorCode(is_applied.status());
+  }
+
+  // Without a stamp, it uses the current one. A purge names the locks "job" and "idle".
   bool Write(Condition condition, lease::Row row, uint64_t expected = 0,
              const std::optional<std::string>& stamp = std::nullopt) {
     row.version = ++version_;
-    const auto is_applied = rows_->Write({condition, row, expected, stamp ? *stamp : Read().stamp});
+    const auto is_applied =
+        rows_->Write({condition, row, expected, stamp ? *stamp : Read().stamp, {"job", "idle"}});
     EXPECT_TRUE(is_applied.ok()) << is_applied.status();
     return is_applied.value_or(false);
   }
@@ -259,6 +273,65 @@ TEST_F(LeaseRowsConformance, ADamagedRowNeverLooksFree) {
     EXPECT_EQ(ErrorCode(rows_->Read({{"job"}}).status()), codes::kDbCorrupt) << detail;
     EXPECT_TRUE(Read({.is_scan = true}).locks.empty());
   }
+}
+
+TEST_F(LeaseRowsConformance, WithoutThePrimaryKeyOnlyHoldersWrite) {
+  const bool is_mysql = base_->dialect() == SqlDialect::kMysql;
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kServer}));
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
+  EXPECT_FALSE(Read().lacks_key);
+  session_->Run(is_mysql ? "ALTER TABLE ClusterKeyHistory DROP PRIMARY KEY"
+                         : "ALTER TABLE ClusterKeyHistory DROP CONSTRAINT clusterkeyhistory_pkey");
+  session_->Run("CREATE INDEX not_unique ON ClusterKeyHistory (ClusterName, At, Id)");
+  EXPECT_TRUE(Read().lacks_key);
+  const auto second_row = rows_->Write({Condition::kUnchanged, Job(6, 11), 0, Read().stamp});
+  EXPECT_FALSE(second_row.value_or(false));
+  EXPECT_FALSE(Write(Condition::kUnchanged, Job(6, 11), Read().locks["job"].version));
+  EXPECT_TRUE(Write(Condition::kRenewal, Job(5, 10)));
+  EXPECT_TRUE(Write(Condition::kHolder, Job(0, 10), 5));
+  // A unique index serves as well, in any order of its columns.
+  session_->Run("CREATE UNIQUE INDEX other_key ON ClusterKeyHistory (Id, At, ClusterName)");
+  EXPECT_FALSE(Read().lacks_key);
+  EXPECT_FALSE(Write(Condition::kUnchanged, Job(6, 11)));
+  EXPECT_EQ(GrantError("other"), "");
+}
+
+TEST_F(LeaseRowsConformance, AnOpenTransactionOnOneRowCostsOneConnectionAndStopsNoOtherLock) {
+  ASSERT_TRUE(Write(Condition::kUnchanged, Job(0, 10)));
+  const std::string id = session_->Run("SELECT Id FROM ClusterKeyHistory WHERE At = -3");
+  // Without these rows, a waiting write of MySQL would lock the gap in which they are missing.
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kServer}));
+  ASSERT_TRUE(Write(Condition::kUnchanged, {.type = Type::kFloor}));
+  session_->Run("BEGIN");
+  session_->Run(
+      "UPDATE ClusterKeyHistory SET Actor = 'x' WHERE ClusterName = 'edge' AND At = -3 AND Id = '" +
+      id + "'");
+  EXPECT_EQ(GrantError("job"), codes::kDbTimeout);
+  for (const char* name : {"one", "two"}) {
+    EXPECT_EQ(GrantError(name), "");
+    EXPECT_EQ(GrantError("job"), codes::kDbLocked);
+  }
+  session_->Run("ROLLBACK");
+}
+
+TEST_F(LeaseRowsConformance, CommitsThatHangCostTwoConnections) {
+  if (base_->dialect() != SqlDialect::kPostgres) GTEST_SKIP() << "needs a synchronous standby";
+  const auto set_standby = [this](const std::string& name) {
+    session_->Run("ALTER SYSTEM SET synchronous_standby_names = '" + name + "'");
+    session_->Run("SELECT pg_reload_conf()");
+  };
+  const auto hanging = [this] {
+    return session_->Run("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
+  };
+  int names = 0;
+  const auto grant_new_name = [&] { return GrantError("job-" + std::to_string(++names)); };
+  set_standby("absent");
+  EXPECT_TRUE(Eventually([&] { return grant_new_name() == codes::kDbTimeout; }));
+  for (int i = 0; i < 4; ++i) EXPECT_EQ(grant_new_name(), codes::kDbTimeout);
+  EXPECT_EQ(hanging(), "2");
+  set_standby("");
+  EXPECT_TRUE(Eventually([&] { return hanging() == "0"; }));
+  EXPECT_TRUE(Eventually([&] { return grant_new_name().empty(); }));
 }
 
 TEST_F(LeaseRowsConformance, WorksAgainAfterALockedTable) {

@@ -276,6 +276,7 @@ class Replicas(Cluster):
             "SOTTO_NODE__CLUSTER": "shop", "SOTTO_NODE__NAME": name,
             "SOTTO_NODE__STATE_DIR": f"{self.folder}/{name}",
             "SOTTO_GOSSIP__BIND": f"{self.network.ip(host)}:7950",
+            "SOTTO_HTTP__BIND": "127.0.0.1:7951",
             "SOTTO_SYNC__TLS__CA": f"{self.folder}/ca/ca.crt",
             "SOTTO_SYNC__TLS__CA_KEY": f"{self.folder}/ca/ca.key", "SOTTO_STORE__CREATE": "true",
             "SOTTO_STORE__URL": self.kind.url(self.relays[host].directory, self.database),
@@ -289,6 +290,10 @@ class Replicas(Cluster):
 
     def call(self, host: int, route: str, body: object = None, seconds: float = 10) -> Any:
         return call_api(self.socket_path(self.current[host]), route, body, seconds)
+
+    def metrics(self, host: int) -> str:
+        request = r"exec 3<>/dev/tcp/127.0.0.1/7951; printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3"
+        return _run(self.network.command(host, ["bash", "-c", f"{request}; cat <&3"]))
 
     def wait_for_current(self) -> None:
         self.wait_for_members(*self.current.values())

@@ -72,6 +72,7 @@ constexpr FindingKind kAll[] = {
     kLockResetNeededKind,
     kLockNoMajorityKind,
     kLockVoterDownKind,
+    kLockSettingMissingKind,
     kLockFamily,
     kVipNoHolderKind,
     kVipNoStandbyKind,

@@ -47,6 +47,13 @@ inline constexpr FindingKind kLockVoterDownKind = {
     .command = "sotto lock voters"};
 inline constexpr auto kLockVoterDown = Case<1>(kLockVoterDownKind, "locks still work, but $0");
 
+inline constexpr FindingKind kLockSettingMissingKind = {
+    .code = codes::kLockSettingMissing, .layer = "locks", .scope = kCluster, .level = kNote};
+inline constexpr auto kLockSettingMissing = Case<1>(
+    kLockSettingMissingKind,
+    "locks still work, but the next deploy or a long database outage can stop them, because "
+    "these members lack locks.granted_by = \"database\": $0");
+
 inline constexpr FindingKind kLockFamily = {.code = "LOCK_*", .layer = "locks", .scope = kCluster};
 inline constexpr auto kNewVotersWait =
     Case<1>(kLockFamily,

@@ -28,6 +28,14 @@ bool HasDatabaseLocks(const MemberInfo& member) {
   return member.is_self || (member.claims->capabilities & kCapabilityDatabaseLocks) != 0;
 }
 
+std::vector<std::string> LiveMembersWithoutSetting(const NodeView& view) {
+  std::vector<std::string> names;
+  for (const MemberInfo& member : view.members) {
+    if (IsLiving(member.state) && !HasDatabaseLocks(member)) names.push_back(member.name);
+  }
+  return names;
+}
+
 // The members that might vote, or take their locks from another database. `rows` has the names of
 // those that use this one.
 std::vector<std::string> AwaitedByLockGate(const NodeView& view, const Roster& roster,
@@ -92,18 +100,22 @@ class DatabaseLeases final : public LeaseEngine {
       reply->snapshot.may_have_voters |= had_list_;
       machine_.OnReply(*std::move(reply));
       EraseVoterList();
+      without_setting_ = LiveMembersWithoutSetting(*host_.view());
     }
     lease::RowMachine::Output output = machine_.Run();
     if (output.request) Start(*output.request);
-    for (lease::Result& result : output.results) result.is_from_database = true;
+    for (lease::Result& result : output.results) {
+      result.is_from_database = true;
+      if (result.problem.empty()) result.without_setting = without_setting_;
+    }
     // The driver's thread would exit if it had no next wake-up.
     const Instant wake = std::min(output.wake, host_.now() + Duration::Seconds(5));
     return {std::move(output.results), std::move(output.changes), wake};
   }
 
   Health health() override {
-    Health out{.is_database = true, .problem = machine_.Problem()};
-    if (out.problem.empty()) out.held = machine_.observer().HeldLeases();
+    Health out{.is_database = true, .problem = machine_.Problem(), .held = machine_.HeldLeases()};
+    if (out.problem.empty()) out.without_setting = without_setting_;
     out.is_releasing = machine_.is_releasing();
     return out;
   }
@@ -151,9 +163,7 @@ class DatabaseLeases final : public LeaseEngine {
     const lease::RowRead& read = std::get<lease::RowRead>(request);
     SOTTO_ASSIGN_OR_RETURN(reply.snapshot, rows_->Read(read));
     const std::shared_ptr<const NodeView> view = host_.view();
-    reply.snapshot.may_have_voters = std::ranges::any_of(view->members, [](const auto& one) {
-      return IsLiving(one.state) && !HasDatabaseLocks(one);
-    });
+    reply.snapshot.may_have_voters = !LiveMembersWithoutSetting(*view).empty();
     reply.snapshot.has_peers = std::ranges::any_of(
         view->members, [](const auto& one) { return IsLiving(one.state) && !one.is_self; });
     if (!read.checks_members) return absl::OkStatus();
@@ -179,6 +189,7 @@ class DatabaseLeases final : public LeaseEngine {
   std::optional<lease::StoredState> voter_state_;  // until it is erased
   bool had_list_;  // until this node has seen the database grant locks
   bool is_evicted_ = false;
+  std::vector<std::string> without_setting_;  // at the last reply
 
   Mutex mutex_;
   std::optional<lease::RowReply> reply_ ABSL_GUARDED_BY(mutex_);

@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/findings/locks.h"
 #include "cmd/agent/hosts/roster.h"
+#include "cmd/agent/keys/unmet.h"
 #include "cmd/agent/lease/boot_clock.h"
 #include "cmd/agent/lease/database_leases.h"
 #include "cmd/agent/lease/voter_change_guard.h"
@@ -41,6 +42,9 @@ std::optional<lease::StoredState> ParseLeaseFile(const absl::StatusOr<std::strin
 
 std::vector<HealthNote> LockAvailabilityNotes(const LeaseDriver::Health& health) {
   if (!health.problem.empty()) return {findings::kLockDatabaseFails.Note(health.problem)};
+  if (const std::vector<std::string>& names = health.without_setting; !names.empty()) {
+    return {findings::kLockSettingMissing.NoteAbout(names, NameList(names))};
+  }
   const std::string problems = DescribeVoterProblems(health.voters);
   const VotersState state = VotersStateOf(health.list, health.voters, health.is_list_lost);
   if (health.is_list_lost) {
@@ -280,7 +284,7 @@ LockStatisticsByName LeaseService::Statistics() const {
   if (health.is_database) {
     for (auto& [name, entry] : recent) entry.holder.clear();
     for (const lease::HeldLease& held : health.held) {
-      recent[held.name].holder = held.member;
+      recent[held.name].holder = held.votes > 0 ? held.member : "";
       recent[held.name].changed_unix_ms = held.acquired_unix_ms;
     }
     for (auto& [name, entry] : recent) entry.is_from_database = true;

@@ -43,7 +43,7 @@ SOTTO_MESSAGE(LeaseOverview, "",
               SOTTO_FIELD(state, 0, {.values = "ok no_voters no_majority needs_reset"}),
               SOTTO_FIELD(voters), SOTTO_FIELD(leases), SOTTO_FIELD(awaited, kOmitIfEmpty),
               SOTTO_FIELD(granted_by, kOptional, {.values = "voters database"}),
-              SOTTO_FIELD(problem, kOmitIfEmpty));
+              SOTTO_FIELD(problem, kOmitIfEmpty), SOTTO_FIELD(without_setting, kOmitIfEmpty));
 
 SOTTO_MESSAGE(VipReport, "", SOTTO_FIELD(lock),
               SOTTO_FIELD(state, 0, {.values = "holder standby fault"}),

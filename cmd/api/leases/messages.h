@@ -91,7 +91,8 @@ struct LeaseOverview {
   std::vector<HeldLease> leases;
   bool awaited = false;  // a host has asked for a lease in the last seconds
   std::string granted_by = "voters";
-  std::string problem{};  // why the database grants no lock
+  std::string problem{};      // why the database grants no lock
+  Strings without_setting{};  // live members that lack locks.granted_by, while locks still work
   static const Type& Describe();
 };
 

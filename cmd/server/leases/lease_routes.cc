@@ -145,6 +145,7 @@ api::LeaseOverview OverviewOf(const lease::Result& result) {
     overview.state = result.problem.empty() ? "ok" : "no_majority";
     overview.granted_by = "database";
     overview.problem = result.problem;
+    overview.without_setting = result.without_setting;
   }
   return overview;
 }

@@ -17,6 +17,7 @@
 #include "cmd/sotto/cost_prompt.h"
 #include "cmd/sotto/lock/locked_run.h"
 #include "cmd/sotto/output/render.h"
+#include "cmd/sotto/output/text.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/lease/leases.h"
 #include "gossip/protocol/lease/values.h"
@@ -159,6 +160,10 @@ int ListLocks(Context& context, const char* part, ListView (*view_of)(const api:
   const std::string& state = response->data.state;
   const int exit = PrintList(context, response->json, view_of(response->data));
   if (state != "ok") context.Note(StateMessage(response->data));
+  if (const auto& names = response->data.without_setting; !names.empty()) {
+    context.Note("Locks still work, but these members lack locks.granted_by = \"database\": " +
+                 JoinWords(names) + ". See `sotto explain LOCK_SETTING_MISSING`.");
+  }
   return exit == kExitOk && state != "ok" && state != "no_voters" ? kExitPartial : exit;
 }
 

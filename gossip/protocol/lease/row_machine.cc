@@ -218,10 +218,11 @@ void RowMachine::OnReply(RowReply reply) {
     session.write.reset();
     if (reply.is_applied || session.goal == Goal::kRelease) {
       OnWritten(session, write.row, done.sent);
-    } else if (++session.misses == kRowMissesMax) {
-      const bool is_held = session.goal == Goal::kAcquire;
-      Refuse(session, {.outcome = is_held ? Outcome::kHeld : Outcome::kNoMajority},
-             now_ + kRowPollInterval);
+      continue;
+    }
+    session.missed_version = write.expected;
+    if (++session.misses >= kRowMissesMax && session.goal == Goal::kRenew) {
+      Refuse(session, {.outcome = Outcome::kNoMajority}, now_ + kRowPollInterval);
     }
   }
 }
@@ -247,10 +248,11 @@ void RowMachine::OnFailure(const OpenRequest& failed) {
 }
 
 void RowMachine::OnWaiterRead(Session& session, Instant asked) {
-  if (!observer_.is_open()) {
+  if (!observer_.may_grant()) {
     return Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
   }
   Grant& grant = session.grant;
+  observer_.OnWaiter(grant.ttl);
   const Row row = observer_.RowOf(grant.name);
   const bool is_released = released_.contains(row.holder);
   if (const Instant free = observer_.FreeFrom(row.name, grant.ttl, is_released); asked < free) {
@@ -264,14 +266,31 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   // A host whose replies keep getting lost must give the others a turn, so it first frees its row.
   if (is_released) {
     upkeep_.push_back(observer_.Free(row));
-    return Refuse(session, {.outcome = Outcome::kUnconfirmed, .held_by = self_}, next_poll_);
+    const std::string outage = Outage();
+    return Refuse(session,
+                  {.outcome = outage.empty() ? Outcome::kUnconfirmed : Outcome::kNoMajority,
+                   .held_by = self_,
+                   .problem = outage},
+                  next_poll_);
   }
+  if (session.misses >= kRowMissesMax) return RefuseAfterMisses(session, row);
   grant.holder = rng_.Next() | 1;
   grant.token = observer_.NextToken(grant.name);
   grant.rank = {0, static_cast<uint64_t>(observer_.last().now_ms)};
   session.write = observer_.Replace(row, RenewalOf(grant).row);
   session.refusal.reset();
   session.due = now_;
+}
+
+// The lock is free, but several grants in a row did not apply. Only a new version shows a rival.
+void RowMachine::RefuseAfterMisses(Session& session, const Row& row) {
+  if (row.version != session.missed_version) {
+    return Refuse(session, {.outcome = Outcome::kHeld}, next_poll_);
+  }
+  Refuse(session,
+         {.outcome = Outcome::kNoMajority,
+          .problem = "the lock is free, but this node's writes keep conflicting with others"},
+         next_poll_);
 }
 
 // The holder reads only after a renewal did not apply.
@@ -282,7 +301,8 @@ void RowMachine::OnHolderRead(Session& session) {
   if (row.holder != grant.holder && row.token >= grant.token) {
     session.grant.deadline = Instant();
     LoseIfLate(session);
-  } else if (observer_.last().server.version == 0) {
+  } else if (observer_.last().server.version == 0 ||
+             (row.version == 0 && observer_.last().lacks_key)) {
     Refuse(session, {.outcome = Outcome::kNoMajority, .problem = Problem()}, next_poll_);
   } else if (row.version == 0) {
     session.write = observer_.Replace(row, session.write->row);
@@ -294,12 +314,14 @@ void RowMachine::OnScan(const OpenRequest& scan) {
     output_.results.push_back(
         {.operation = operation, .leases = observer_.HeldLeases(), .problem = Problem()});
   }
+  if (observer_.last().lacks_key) return;
   for (const auto& [name, row] : observer_.last().locks) {
     if (row.holder == 0) continue;
     if (scan.sent < observer_.FreeFrom(name, row.ttl, released_.contains(row.holder))) continue;
     if (upkeep_.size() == kRowsFreedPerScan) break;
     upkeep_.push_back(observer_.Free(row));
   }
+  if (std::optional<RowWrite> write = observer_.Purge()) upkeep_.push_back(*std::move(write));
   // It goes last, because it can change the stamp that the other writes expect.
   if (std::optional<RowWrite> write = observer_.Upkeep(scan.sent)) upkeep_.push_back(*write);
 }
@@ -347,11 +369,22 @@ void RowMachine::OnWritten(Session& session, const Row& row, Instant sent) {
   Report(session, {.grant = grant}, !session.auto_renews);
 }
 
-std::string RowMachine::Problem() const {
+std::string RowMachine::Outage() const {
   if (is_failing_) return error_;
   const bool has_write_error =
       failed_writes_ == 2 && now_ - write_failed_at_ < kRowScanInterval * 2;
   return has_write_error ? write_error_ : observer_.DescribeGate(now_);
+}
+
+std::string RowMachine::Problem() const {
+  const std::string outage = Outage();
+  return outage.empty() ? observer_.DescribeOverrun() : outage;
+}
+
+// Holders renew without the primary key, and during a wait.
+std::vector<HeldLease> RowMachine::HeldLeases() const {
+  if (is_failing_ || !observer_.is_open()) return {};
+  return observer_.HeldLeases();
 }
 
 bool RowMachine::is_releasing() const {

@@ -56,6 +56,8 @@ class RowMachine {
 
   // Why this host cannot get a lock. Empty if it can.
   std::string Problem() const;
+  // As the last reads showed them. Empty while the database fails.
+  std::vector<HeldLease> HeldLeases() const;
   bool is_releasing() const;
   const RowObserver& observer() const { return observer_; }
 
@@ -71,6 +73,7 @@ class RowMachine {
     std::optional<RowWrite> write{};  // unset: the next statement is a read
     std::optional<Result> refusal{};  // from the last read; it is the result at `give_up`
     int misses = 0;                   // consecutive writes whose condition did not hold
+    uint64_t missed_version = 0;      // the version that the last of those writes expected
     bool is_done = false;
   };
   struct OpenRequest {
@@ -86,6 +89,7 @@ class RowMachine {
   void Report(Session& session, Result result, bool is_last);
   void Refuse(Session& session, Result result, Instant retry);
   bool LoseIfLate(Session& session);
+  std::string Outage() const;
 
   void OnTime();
   std::optional<RowRequest> NextRequest();
@@ -94,6 +98,7 @@ class RowMachine {
 
   void OnFailure(const OpenRequest& failed);
   void OnWaiterRead(Session& session, Instant asked);
+  void RefuseAfterMisses(Session& session, const Row& row);
   void OnHolderRead(Session& session);
   void OnScan(const OpenRequest& scan);
   void NoteWritten(const RowWrite& write);

@@ -14,6 +14,10 @@ constexpr Duration kObservationGapMax = Duration::Seconds(15);  // between two r
 constexpr Duration kFirstContactWindow = Duration::Seconds(10);
 constexpr Duration kSeenRowLifetime = Duration::Minutes(10);
 constexpr size_t kAwaitedNamesShown = 8;
+constexpr Duration kShortestWaitWatched = Duration::Seconds(10);  // the default TTL
+constexpr Duration kWaitOverrunMax = Duration::Minutes(2);
+constexpr Duration kFloorLead = Duration::Minutes(10);
+constexpr size_t kRowsPerPurge = 500;  // a longer statement would delay grants and renewals
 
 // The row stores the time of the preceding read, so a write that arrives late is not fresh.
 // The clock may have stepped in either direction.
@@ -36,8 +40,11 @@ void RowObserver::JudgeServerRow(const RowSnapshot& snapshot, Instant now) {
   is_settled_ = is_open_ && snapshot.server.name == snapshot.epoch &&
                 IsServerRowWithin(kServerRowStale, snapshot);
   const bool is_other_server = !last_.epoch.empty() && snapshot.epoch != last_.epoch;
+  // A floor that rises is no sign of a restore, because each clean-up raises it.
+  const bool may_be_restored =
+      snapshot.server.version != last_.server.version || snapshot.floor.token < last_.floor.token;
   // During a long gap between two reads, the row may have been settled and restored again.
-  const bool may_have_changed = was_settled || snapshot.stamp != last_.stamp ||
+  const bool may_have_changed = was_settled || may_be_restored ||
                                 snapshot.now_ms - last_.now_ms > kObservationGapMax.millis();
   if (is_other_server || (!is_settled_ && may_have_changed)) {
     doubt_since_ = now;
@@ -74,6 +81,16 @@ void RowObserver::OnRead(const RowRead& read, RowSnapshot snapshot, Instant now)
     if (token < RowOf(name).token) doubt_since_ = now;
     OnRow(row, now);
   }
+  TrackWait(now);
+}
+
+void RowObserver::TrackWait(Instant now) {
+  if (doubt_since_ == now && !wait_) wait_ = Wait{now, kShortestWaitWatched};
+  if (wait_ && (!is_open_ || now >= *doubt_since_ + wait_->ttl)) wait_.reset();
+}
+
+void RowObserver::OnWaiter(Duration ttl) {
+  if (wait_) wait_->ttl = std::max(wait_->ttl, ttl);
 }
 
 void RowObserver::OnRow(const Row& row, Instant now) {
@@ -82,9 +99,22 @@ void RowObserver::OnRow(const Row& row, Instant now) {
   seen.row = row;
   seen.last_seen = now;
   seen.highest = std::max(seen.highest, row.token);
+  seen.has_expired = IsOverdue(row) || now >= seen.since + row.ttl;
+}
+
+std::string RowObserver::DescribeOverrun() const {
+  if (!wait_ || last_read_ < wait_->since + wait_->ttl + kWaitOverrunMax) return "";
+  return "this node waits one TTL after a restart or restore of the database, and that wait has "
+         "kept starting again for over two minutes. Check that all nodes use the same single "
+         "writable server, and that it neither restarts nor stalls";
 }
 
 std::string RowObserver::DescribeGate(Instant now) const {
+  if (last_.lacks_key) {
+    return "the table ClusterKeyHistory has no primary key, so two nodes could get the same lock. "
+           "If a dump is being loaded, wait until it is complete. Otherwise, run `ALTER TABLE "
+           "ClusterKeyHistory ADD PRIMARY KEY (ClusterName, At, Id)`";
+  }
   if (is_open_ || !doubt_since_) return "";
   if (awaited_.empty()) {
     const int64_t left_s = std::max<int64_t>((*doubt_since_ + kTtlMax - now).seconds(), 0) + 1;
@@ -140,7 +170,7 @@ std::vector<HeldLease> RowObserver::HeldLeases() const {
   for (const auto& [name, seen] : seen_) {
     const Row& row = seen.row;
     if (row.holder == 0) continue;
-    leases.push_back({InfoOf(row, last_read_), IsOverdue(row) ? 0u : 1u, row.acquired_ms});
+    leases.push_back({InfoOf(row, last_read_), seen.has_expired ? 0u : 1u, row.acquired_ms});
   }
   return leases;
 }
@@ -154,6 +184,32 @@ RowWrite RowObserver::Free(Row row) const {
   return Replace(row, row);
 }
 
+bool RowObserver::IsDueForDeletion(const Row& row) const {
+  return row.version != 0 && row.holder == 0 &&
+         std::cmp_less(row.token, last_.now_ms - kFreeRowLifetime.millis());
+}
+
+std::optional<RowWrite> RowObserver::Purge() const {
+  RowWrite write{RowWrite::Condition::kPurge, {.token = last_.floor.token}, 0, last_.stamp};
+  for (const auto& [name, row] : last_.locks) {
+    if (IsDueForDeletion(row) && row.token <= write.row.token) write.purged.push_back(name);
+    if (write.purged.size() == kRowsPerPurge) break;
+  }
+  return write.purged.empty() ? std::nullopt : std::optional(std::move(write));
+}
+
+// A new floor makes each grant under way read again. So with a steady flow of old rows, the floor
+// runs ahead of them. It stays almost a day behind the clock.
+uint64_t RowObserver::NextFloor() const {
+  uint64_t floor = last_.floor.token;
+  for (const auto& [name, row] : last_.locks) {
+    if (IsDueForDeletion(row)) floor = std::max(floor, row.token);
+  }
+  const bool is_steady = last_.now_ms - last_.floor.written_ms < 2 * kFloorLead.millis();
+  if (floor > last_.floor.token && is_steady) floor += kFloorLead.millis();
+  return std::max(floor, own_floor_);
+}
+
 std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
   const bool may_settle = (is_open_ || (last_.awaited && awaited_.empty())) && doubt_since_ &&
                           asked >= *doubt_since_ + kTtlMax;
@@ -163,16 +219,9 @@ std::optional<RowWrite> RowObserver::Upkeep(Instant asked) const {
     return Replace(last_.server,
                    {.type = Row::Type::kServer, .name = epoch, .acquired_ms = last_.now_ms});
   }
-  uint64_t deletable = 0;
-  for (const auto& [name, row] : last_.locks) {
-    const bool is_old = std::cmp_less(row.token, last_.now_ms - kFreeRowLifetime.millis());
-    if (row.holder == 0 && is_old) deletable = std::max(deletable, row.token);
-  }
-  if (const uint64_t floor = std::max(deletable, own_floor_); floor > last_.floor.token) {
-    return Replace(last_.floor, {.type = Row::Type::kFloor, .token = floor});
-  }
-  if (deletable == 0) return std::nullopt;
-  return RowWrite{RowWrite::Condition::kPurge, {.token = deletable}, 0, last_.stamp};
+  const uint64_t floor = NextFloor();
+  if (floor == last_.floor.token) return std::nullopt;
+  return Replace(last_.floor, {.type = Row::Type::kFloor, .token = floor});
 }
 
 }  // namespace sotto::lease

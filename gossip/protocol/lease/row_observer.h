@@ -26,13 +26,19 @@ class RowObserver {
   void OnRead(const RowRead& read, RowSnapshot snapshot, Instant now);
   // For a lock's row that this node has written.
   void OnRow(const Row& row, Instant now);
+  // A caller has asked for a lease with this TTL.
+  void OnWaiter(Duration ttl);
 
   // Whether the database grants locks.
   bool is_open() const { return is_open_; }
   // The server row exists, but voters may have taken over since it was written.
   bool is_abandoned() const { return !is_open_ && last_.server.version != 0; }
+  // Whether this node may insert a row or take a lock.
+  bool may_grant() const { return is_open_ && !last_.lacks_key; }
   // Why the database grants no lock. Empty if it does, or before the first read.
   std::string DescribeGate(Instant now) const;
+  // Why the wait after a restart or a restore does not end. Empty until it overruns by two minutes.
+  std::string DescribeOverrun() const;
   const RowSnapshot& last() const { return last_; }
 
   Row RowOf(const std::string& name) const;
@@ -48,7 +54,9 @@ class RowObserver {
   // Replaces a row of the last read, unless the database has changed since.
   RowWrite Replace(const Row& old, Row row) const;
   RowWrite Free(Row row) const;
-  // The write that the server row, the floor or old free rows need. Call it after a scan.
+  // Call these two after a scan. Purge deletes old free rows, and leaves the stamp as it is.
+  std::optional<RowWrite> Purge() const;
+  // The write that the server row or the floor needs. It changes the stamp.
   std::optional<RowWrite> Upkeep(Instant asked) const;
 
  private:
@@ -57,9 +65,18 @@ class RowObserver {
     Instant since;  // when this node first saw this version
     Instant last_seen;
     uint64_t highest = 0;
+    bool has_expired = false;  // at `last_seen`; only for display
+  };
+  // A series of doubts, each of which began before the wait for the previous one had ended.
+  struct Wait {
+    Instant since;
+    Duration ttl;  // the longest one that a caller has asked for
   };
 
   void JudgeServerRow(const RowSnapshot& snapshot, Instant now);
+  void TrackWait(Instant now);
+  bool IsDueForDeletion(const Row& row) const;
+  uint64_t NextFloor() const;
 
   const uint64_t own_floor_;
   RowSnapshot last_;
@@ -72,6 +89,7 @@ class RowObserver {
   bool is_settled_ = false;         // every valid lease has its row
   // A lease from before this moment may be missing from the rows.
   std::optional<Instant> doubt_since_;
+  std::optional<Wait> wait_;
   std::vector<std::string> awaited_;
   std::optional<Instant> gate_checked_;
 };

@@ -43,18 +43,20 @@ struct RowRead {
 };
 
 // One conditional statement. It applies only on a writable server, to this cluster's rows, and
-// while the cluster has not moved to another database.
+// while the cluster has not moved to another database. One that needs `stamp` also needs the
+// table's primary key.
 struct RowWrite {
   enum class Condition : uint8_t {
     kUnchanged,  // the row still has the version `expected`, and the database still has `stamp`
     kRenewal,    // the server row exists, and the row has this holder or a lower token
     kHolder,     // the row has the holder `expected`
-    kPurge,      // writes no row, but deletes the free ones up to this token; needs `stamp`
+    kPurge,      // deletes the rows of `purged` that are free, up to this token; needs `stamp`
   };
   Condition condition = Condition::kUnchanged;
   Row row{};
   uint64_t expected = 0;
   std::string stamp{};
+  std::vector<std::string> purged{};  // names of locks
 };
 
 using RowRequest = std::variant<RowRead, RowWrite>;
@@ -71,6 +73,7 @@ struct RowSnapshot {
   std::optional<std::vector<std::string>> awaited{};
   bool may_have_voters = false;  // this node has a voter list, or a live member lacks the setting
   bool has_peers = false;        // this node sees another live member
+  bool lacks_key = false;        // the table has no primary key, so it could get a row twice
 };
 
 struct RowReply {

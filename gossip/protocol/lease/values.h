@@ -271,6 +271,7 @@ struct Result {
   bool is_from_database = false;
   // Why the database grants no lock. After a change of the voters: why it was not checked.
   std::string problem{};
+  std::vector<std::string> without_setting{};  // as in LeaseEngine::Health
 };
 
 }  // namespace sotto::lease

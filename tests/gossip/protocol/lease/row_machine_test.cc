@@ -1,6 +1,9 @@
 // What the database's lease machine reports. tests/lease/explore_rows.cc checks its safety.
 #include "gossip/protocol/lease/row_machine.h"
 
+#include <algorithm>
+#include <string>
+
 #include "gtest/gtest.h"
 
 namespace sotto::lease {
@@ -75,6 +78,119 @@ TEST(RowMachine, AHolderThatWasCutOffLosesItsLeaseWhenItMeetsPossibleVoters) {
   ASSERT_NE(machine.At(AtSecond(11)).Run().results.at(0).grant.token, 0u);
   machine.OnReply({.snapshot = FreshServerRow(1, true, true)});
   EXPECT_EQ(machine.Run().results.at(0).outcome, Outcome::kLost);
+}
+
+constexpr int64_t kTodayMs = 1'800'000'000'000;
+
+// A read after a restart of the server, whose row still names the earlier process.
+RowSnapshot AfterRestart(int64_t second, const std::string& epoch = "restarted") {
+  RowSnapshot snapshot = FreshServerRow(1, false, false);
+  snapshot.epoch = epoch;
+  snapshot.now_ms = kTodayMs + second * 1'000;
+  return snapshot;
+}
+
+// A node of 0.8.0 raises the floor at each scan.
+TEST(RowObserver, OnlyAFallingFloorStartsTheWaitAgain) {
+  RowObserver observer(0);
+  const auto free_from = [&observer](int64_t second, uint64_t floor) {
+    RowSnapshot snapshot = AfterRestart(second);
+    snapshot.floor = {.type = Row::Type::kFloor, .version = floor, .token = floor};
+    snapshot.stamp = std::to_string(floor);
+    observer.OnRead({{"job"}}, snapshot, AtSecond(second));
+    return observer.FreeFrom("job", Duration::Seconds(10), false);
+  };
+  EXPECT_EQ(free_from(0, 5), AtSecond(10));
+  EXPECT_EQ(free_from(5, 6), AtSecond(10));
+  EXPECT_EQ(free_from(8, 5), AtSecond(18));
+}
+
+// The first second at which the observer warns, if the server changes once in each `period`.
+int64_t SecondOfOverrun(int64_t period, Duration ttl) {
+  RowObserver observer(0);
+  for (int64_t second = 0; second < 600; second += 5) {
+    observer.OnRead({}, AfterRestart(second, std::to_string(second / period)), AtSecond(second));
+    observer.OnWaiter(ttl);
+    if (!observer.DescribeOverrun().empty()) return second;
+  }
+  return -1;
+}
+
+TEST(RowObserver, AWaitThatOverrunsByTwoMinutesIsAProblem) {
+  EXPECT_EQ(SecondOfOverrun(5, Duration::Seconds(10)), 130);
+  EXPECT_EQ(SecondOfOverrun(15, Duration::Seconds(45)), 165);
+  EXPECT_EQ(SecondOfOverrun(15, Duration::Seconds(10)), -1);
+  EXPECT_EQ(SecondOfOverrun(1'000, Duration::Seconds(60)), -1);
+}
+
+TEST(RowObserver, TheOverrunEndsWithTheWait) {
+  RowObserver observer(0);
+  for (int64_t second = 0; second <= 205; second += 5) {
+    const std::string epoch = std::to_string(std::min<int64_t>(second, 200));
+    observer.OnRead({}, AfterRestart(second, epoch), AtSecond(second));
+  }
+  EXPECT_NE(observer.DescribeOverrun(), "");
+  observer.OnRead({}, AfterRestart(210, "200"), AtSecond(210));
+  EXPECT_EQ(observer.DescribeOverrun(), "");
+}
+
+TEST(RowObserver, ALeaseCountsAsExpiredOnlyAfterAReadOfItsRow) {
+  RowObserver observer(0);
+  const auto scan = [&observer](int64_t second, int64_t clock_second) {
+    RowSnapshot snapshot = AfterRestart(clock_second);
+    snapshot.locks["job"] = {Row::Type::kLock,     7,        "job",   5, "gw-2", 1,
+                             Duration::Seconds(2), kTodayMs, kTodayMs};
+    observer.OnRead({.is_scan = true}, snapshot, AtSecond(second));
+    return observer.HeldLeases().at(0).votes;
+  };
+  EXPECT_EQ(scan(0, 0), 1u);
+  observer.OnRead({{"other"}}, AfterRestart(4), AtSecond(4));
+  EXPECT_EQ(observer.HeldLeases().at(0).votes, 1u);
+  EXPECT_EQ(scan(5, 5), 0u);
+  EXPECT_EQ(scan(10, -60), 0u);  // the database's clock has gone back
+}
+
+// No write applies. With `has_rival`, each read finds a new version of the free row.
+Outcome OutcomeOfMissedGrants(bool has_rival) {
+  RowMachine machine("gw-1", 0, 1);
+  machine.Acquire(1, "job", Duration::Seconds(10), Duration());
+  for (uint64_t step = 1; step < 20; ++step) {
+    const RowMachine::Output output = machine.Run();
+    if (!output.results.empty()) return output.results.front().outcome;
+    RowReply reply{.snapshot = FreshServerRow(1, false, false)};
+    reply.snapshot.locks["job"] = {.version = has_rival ? step : 1, .name = "job"};
+    machine.OnReply(reply);
+  }
+  return Outcome::kOk;
+}
+
+TEST(RowMachine, ConflictsMeanThatTheLockIsHeldOnlyIfARivalHasWrittenItsRow) {
+  EXPECT_EQ(OutcomeOfMissedGrants(/*has_rival=*/true), Outcome::kHeld);
+  EXPECT_EQ(OutcomeOfMissedGrants(/*has_rival=*/false), Outcome::kNoMajority);
+}
+
+TEST(RowMachine, AnOwnRowThatCannotBeFreedIsNotReportedAsHeld) {
+  RowMachine machine("gw-1", 0, 1);
+  Grant grant{.name = "job", .ttl = Duration::Seconds(10)};
+  grant.holder = 5;
+  RowSnapshot snapshot = FreshServerRow(1, false, false);
+  snapshot.locks["job"] = {Row::Type::kLock, 7, "job", 5, "gw-1", 1, grant.ttl};
+  machine.Release(1, grant);
+  machine.Acquire(2, "job", grant.ttl, Duration());
+  for (int step = 0; step < 20; ++step) {
+    const RowMachine::Output output = machine.Run();
+    for (const Result& result : output.results) {
+      if (result.operation != 2) continue;
+      EXPECT_EQ(result.outcome, Outcome::kNoMajority);
+      EXPECT_EQ(result.problem, "hangs");
+      if (step > 3) return;
+      machine.Acquire(2, "job", grant.ttl, Duration());
+    }
+    if (!output.request) continue;
+    const bool is_write = std::holds_alternative<RowWrite>(*output.request);
+    machine.OnReply({.error = is_write ? "hangs" : "", .snapshot = snapshot});
+  }
+  FAIL() << "no result";
 }
 
 }  // namespace
