@@ -33,8 +33,8 @@ PASSING = ("DAEMON_UNREACHABLE", "DAEMON_GONE", "DAEMON_TIMEOUT", "API_BUSY",
 _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE", "API_BUSY",
               "DAEMON_TIMEOUT", "DAEMON_GONE")
 # The request had no effect. A stopping sottod 0.3.0 answers NODE_NOT_READY.
-_UNCONFIRMED_HOLDER_S = 65.0  # the longest TTL, and time to confirm; as in `sotto lock`
 _RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY", "NODE_NOT_READY")
+_UNCONFIRMED_HOLDER_S = 65.0  # the longest TTL, and time to confirm; as in `sotto lock`
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")

@@ -219,9 +219,10 @@ class NoDaemon(unittest.TestCase):
 
     def test_the_wait_for_an_unknown_holder_is_bounded(self):
         lock = self.refuse_lock((503, "LOCK_HELD"), (503, "LOCK_HELD"))
-        clock = itertools.chain([0, 0, 64], itertools.repeat(65))
+        clock = iter([0, 0, 64, 64, 65])
         with unittest.mock.patch("sotto_client._uptime", clock.__next__):
             self.assert_code("LOCK_HELD", lock.__enter__)
+        self.assertEqual(list(clock), [])
 
     def test_a_full_connection_queue_means_busy(self):
         with socket.socket(socket.AF_UNIX) as listener, socket.socket(socket.AF_UNIX) as first:

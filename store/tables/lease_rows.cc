@@ -54,7 +54,8 @@ constexpr LeaseDialect kPostgresLeases{
     " ON CONFLICT (ClusterName, At, Id) DO NOTHING",
     "EXISTS (SELECT 1 FROM pg_class c WHERE c.oid = CAST('ClusterKeyHistory' AS regclass) AND "
     "relkind IN ('r', 'p') AND NOT EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND "
-    "indisunique AND indisvalid))",
+    "indisunique AND indisvalid AND indpred IS NULL AND (SELECT COUNT(*) FROM pg_attribute WHERE "
+    "attrelid = c.oid AND attnum = ANY(indkey) AND attname IN ('clustername', 'at', 'id')) = 3))",
     "SELECT set_config('lock_timeout', '1000', true), set_config('statement_timeout', '2000', "
     "true)",
     "pg_stat_activity WHERE state = 'active' AND query"};
@@ -299,12 +300,12 @@ LeaseRows::LeaseRows(std::shared_ptr<Database> database, std::string cluster,
 
 // A statement that has timed out may still wait on the server. The next ones therefore set time
 // limits on the server, so that connections do not pile up behind a locked table.
-absl::StatusOr<SqlResult> LeaseRows::Run(const SqlStatement& statement, bool limits_waits) {
+absl::StatusOr<SqlResult> LeaseRows::Run(const SqlStatement& statement) {
   if (connection_ == nullptr) {
     SOTTO_ASSIGN_OR_RETURN(connection_, database_->Connect(LeaseDeadline()));
   }
   absl::StatusOr<SqlResult> result;
-  if ((limits_waits || has_timed_out_) && connection_->CanBatch()) {
+  if ((has_timed_out_ || may_have_hanging_writes_) && connection_->CanBatch()) {
     const SqlStatement limit(LeaseDialectOf(database_->dialect()).limit_waits, {});
     SqlReply reply = connection_->RunBatch({.statements = {limit, statement}}, LeaseDeadline());
     result = reply.status.ok() ? absl::StatusOr<SqlResult>(std::move(reply.results.back()))
@@ -343,8 +344,7 @@ absl::StatusOr<bool> LeaseRows::RunWrite(const SqlStatement& statement) {
                              "synchronous standby, its disk and its open transactions");
   }
   const absl::StatusOr<SqlResult> result =
-      Run({absl::StrCat("/* sotto ", tag_, " */ ", statement.sql()), statement.params()},
-          may_have_hanging_writes_);
+      Run({absl::StrCat("/* sotto ", tag_, " */ ", statement.sql()), statement.params()});
   const std::string code = ErrorCode(result.status());
   if (code == codes::kDbTimeout || code == codes::kDbConnectionLost)
     may_have_hanging_writes_ = true;
@@ -408,6 +408,10 @@ absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view clus
                          "CONCAT($NOW, ' ', $NOW, ' 0 new'))$IF_ABSENT",
                          {SixteenHexDigits(version | 1)}))
       .status();
+}
+
+bool IsLockServerRow(const SqlValue& at, const SqlValue& id) {
+  return at == SqlValue(int64_t{-3}) && id == SqlValue("server");
 }
 
 absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view cluster) {

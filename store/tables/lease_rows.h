@@ -30,8 +30,6 @@
 
 namespace sotto {
 
-inline constexpr int64_t kLockRowsAt = -3;
-
 class LeaseRows {
  public:
   // `database` is on a server. A read runs `check_owner` when it finds a new identity note.
@@ -48,7 +46,7 @@ class LeaseRows {
   void Disconnect() { connection_.reset(); }
 
  private:
-  absl::StatusOr<SqlResult> Run(const SqlStatement& statement, bool limits_waits = false);
+  absl::StatusOr<SqlResult> Run(const SqlStatement& statement);
   absl::StatusOr<int64_t> CountHangingWrites();
   absl::StatusOr<bool> RunWrite(const SqlStatement& statement);
 
@@ -64,6 +62,8 @@ class LeaseRows {
 
 // For a cluster that has just got its first key: lets the database grant locks without the gate.
 absl::Status AddLockServerRow(SqlTransaction& transaction, std::string_view cluster);
+// Whether these are the columns At and Id of that row.
+bool IsLockServerRow(const SqlValue& at, const SqlValue& id);
 // Stops the database from granting and renewing locks.
 absl::Status DeleteLockServerRow(SqlTransaction& transaction, std::string_view cluster);
 

@@ -321,7 +321,7 @@ absl::Status Copy::ReadAndWrite(SqlTransaction& source) {
   report_.events = from.events;
   report_.history_cut = from.history_cut;
   report_.has_locks = std::ranges::any_of(
-      from.history, [](const SqlRow& row) { return row.front() == SqlValue(kLockRowsAt); });
+      from.history, [](const SqlRow& row) { return IsLockServerRow(row[0], row[1]); });
   Say(2);
   SOTTO_RETURN_IF_ERROR(target_.Transact(
       SqlMode::kWrite, [&](SqlTransaction& target) { return Write(target, from); },

@@ -226,6 +226,9 @@ class RowWorld {
         if (row.holder == 0 && std::cmp_less(row.token, oldest)) {
           violation_ = "the old row " + name + " is not deleted";
         }
+        if (row.holder != 0 && DatabaseMs() - row.written_ms > (kTtlMax + kDeletionTime).millis()) {
+          violation_ = "the expired row " + name + " is not freed";
+        }
       }
     }
   }

@@ -283,6 +283,7 @@ TEST_F(LeaseRowsConformance, WithoutThePrimaryKeyOnlyHoldersWrite) {
   session_->Run(is_mysql ? "ALTER TABLE ClusterKeyHistory DROP PRIMARY KEY"
                          : "ALTER TABLE ClusterKeyHistory DROP CONSTRAINT clusterkeyhistory_pkey");
   session_->Run("CREATE INDEX not_unique ON ClusterKeyHistory (ClusterName, At, Id)");
+  session_->Run("CREATE UNIQUE INDEX other_columns ON ClusterKeyHistory (KeyId)");
   EXPECT_TRUE(Read().lacks_key);
   const auto second_row = rows_->Write({Condition::kUnchanged, Job(6, 11), 0, Read().stamp});
   EXPECT_FALSE(second_row.value_or(false));
@@ -340,6 +341,15 @@ TEST_F(LeaseRowsConformance, WorksAgainAfterALockedTable) {
   if (!is_mysql) session_->Run("BEGIN");
   session_->Run(is_mysql ? "LOCK TABLES ClusterKeyHistory WRITE" : "LOCK ClusterKeyHistory");
   EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbTimeout);
+  EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbLocked);
+  session_->Run(is_mysql ? "UNLOCK TABLES" : "COMMIT");
+  Read();
+  // The count of hanging writes succeeds despite the lock, and must not end the time limits.
+  if (!is_mysql) session_->Run("BEGIN");
+  session_->Run(is_mysql ? "LOCK TABLES ClusterKeyHistory WRITE" : "LOCK ClusterKeyHistory");
+  const lease::RowWrite release{Condition::kHolder, Job(0, 9), 4};
+  EXPECT_FALSE(rows_->Write(release).ok());
+  EXPECT_EQ(ErrorCode(rows_->Write(release).status()), codes::kDbLocked);
   EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbLocked);
   session_->Run(is_mysql ? "UNLOCK TABLES" : "COMMIT");
   EXPECT_TRUE(Write(Condition::kUnchanged, Job(5, 10), 0, stamp));

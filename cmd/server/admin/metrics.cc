@@ -376,7 +376,7 @@ void AddHost(const DaemonSnapshot& s, Families& out) {
 
 void AddLocks(const LockStatisticsByName& locks, const std::vector<api::VipStatus>& vips,
               Families& out) {
-  out.Gauge("sotto_lock_held", "1 if this node knows a holder of the lock");
+  out.Gauge("sotto_lock_held", "1 if this node knows a holder whose lease has not expired");
   for (const auto& [name, lock] : locks) out.Add({{"lock", name}}, !lock.holder.empty());
   for (const api::VipStatus& vip : vips) {
     if (!locks.contains(vip.lock)) out.Add({{"lock", vip.lock}}, !vip.holder.empty());

@@ -228,7 +228,8 @@ void RowMachine::OnReply(RowReply reply) {
 }
 
 void RowMachine::OnFailure(const OpenRequest& failed) {
-  upkeep_.clear();
+  // A lock's row that cannot be freed or deleted must not keep the server row from its refresh.
+  std::erase_if(upkeep_, [](const RowWrite& one) { return one.row.type == Row::Type::kLock; });
   next_scan_ = std::min(next_scan_, now_ + kRowScanRetry);
   listings_.insert(listings_.end(), failed.listings.begin(), failed.listings.end());
   for (auto& [id, session] : sessions_) {

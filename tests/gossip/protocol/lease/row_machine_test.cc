@@ -150,6 +150,19 @@ TEST(RowObserver, ALeaseCountsAsExpiredOnlyAfterAReadOfItsRow) {
   EXPECT_EQ(scan(10, -60), 0u);  // the database's clock has gone back
 }
 
+TEST(RowMachine, APurgeThatFailsDoesNotStopTheRefreshOfTheServerRow) {
+  RowMachine machine("gw-1", 0, 1);
+  RowSnapshot snapshot = AfterRestart(20, "e");
+  snapshot.server.acquired_ms = kTodayMs;
+  snapshot.floor = {.type = Row::Type::kFloor, .version = 2, .token = 9};
+  snapshot.locks["old"] = {.version = 3, .name = "old", .token = 9};
+  machine.Run();
+  machine.OnReply({.snapshot = snapshot});
+  EXPECT_EQ(std::get<RowWrite>(machine.Run().request.value()).purged.at(0), "old");
+  machine.OnReply({.error = "denied"});
+  EXPECT_EQ(std::get<RowWrite>(machine.Run().request.value()).row.type, Row::Type::kServer);
+}
+
 // No write applies. With `has_rival`, each read finds a new version of the free row.
 Outcome OutcomeOfMissedGrants(bool has_rival) {
   RowMachine machine("gw-1", 0, 1);
