@@ -161,12 +161,12 @@ constexpr CodeInfo kTrustPages[] = {
     {"CRL_EXPIRED", "The certificate revocation list (CRL) has expired.",
      "The CRL was not renewed. Listed certificates stay revoked, and other certificates are still "
      "accepted.",
-     "On the host with the CA private key, renew the CRL with `sotto certs revoke --dir DIR`. "
-     "Then copy ca.crl to every node."},
+     "Get the current CRL from its CA, and copy it to every node. For a CA of sotto, create it "
+     "with `sotto certs revoke --dir DIR`. Do not remove the CRL: that would end its revocations."},
     {"CRL_EXPIRES_SOON", "The certificate revocation list (CRL) expires within 14 days.",
      "Every CRL has a date by which it must be renewed.",
-     "On the host with the CA private key, renew the CRL with `sotto certs revoke --dir DIR`. "
-     "Then copy ca.crl to every node."},
+     "Get the current CRL from its CA, and copy it to every node. For a CA of sotto, create it "
+     "with `sotto certs revoke --dir DIR`."},
     {"CRL_MISSING",
      "A node that runs release 0.1.0 has no certificate revocation list (CRL) for a CA.",
      "When sync.tls.crl is set, that release requires a CRL for every CA.",
@@ -175,10 +175,11 @@ constexpr CodeInfo kTrustPages[] = {
      "The file is not PEM, is corrupt, or was modified after it was signed.",
      "Copy ca.crl again from the host with the CA private key. Inspect it with `openssl crl -in "
      "FILE -noout -text`."},
-    {"CRL_WITHOUT_CA",
-     "A certificate revocation list (CRL) is ignored because no trusted CA signed it.",
-     "Its CA was removed from sync.tls.ca or belongs to another cluster.",
-     "Remove the CRL from sync.tls.crl, or add its CA to sync.tls.ca."},
+    {"CRL_WITHOUT_CA", "The CA of a certificate revocation list (CRL) is not in this node's files.",
+     "It is another intermediate of a trusted CA, was removed from sync.tls.ca, or belongs to "
+     "another cluster. The CRL applies to any member that presents that CA as an intermediate.",
+     "Keep the CRL of an intermediate until the certificates on it have expired. Replace any other "
+     "CRL with that of a trusted CA."},
     {"DIAL_FAILED", "The TCP connection to a peer failed.",
      "The peer is down, or a firewall rejects the connection.",
      "Test the port with `nc -vz HOST 7950`. It must be open for TCP and UDP."},

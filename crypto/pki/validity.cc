@@ -49,7 +49,7 @@ bool IsShortAndOutside(const ValidityItem& item) {
 
 // The warning starts when this part of the lifetime is left.
 int64_t WarningDivisor(const ValidityItem& item) {
-  if (item.kind == ValidityKind::kList) return 2;
+  if (item.kind == ValidityKind::kList) return item.is_outside ? 20 : 2;
   if (IsShortAndOutside(item)) return 20;
   // cert-manager renews when a third is left, and a manual renewal needs more than a few days.
   return item.is_outside ? 6 : 3;
@@ -110,7 +110,8 @@ class ValidityChecker {
           ". Replace the CA");
       fix = ca_guide_;
     }
-    findings_.push_back({level, item.kind, std::string(code), std::move(text), std::move(fix)});
+    findings_.push_back(
+        {level, item.kind, std::string(code), std::move(text), std::move(fix), item.is_outside});
   }
 
   // Whether the node's own certificate stands under this name, and under no other authority of it
@@ -132,14 +133,17 @@ class ValidityChecker {
                                     : absl::StrCat("the certificate of the CA ", item.subject);
     // One that another authority has issued is renewed there, and stays what it is.
     const bool is_root = !is_node && item.subject == item.issuer;
+    const bool is_sotto_root = is_root && !item.is_outside;
     const std::string renew =
         is_sotto_node ? absl::StrCat("sotto certs issue ", std::string(node_), " --renew --dir ./")
-        : is_root     ? "sotto ca rotate"
-                      : absl::StrCat("have it renewed by its issuer, ", item.issuer);
+        : is_sotto_root ? "sotto ca rotate"
+        : is_root
+            ? "add the CA's successor to sync.tls.ca on every node, then renew the certificates"
+            : absl::StrCat("have it renewed by its issuer, ", item.issuer);
     const std::string then =
         is_sotto_node
             ? ". To renew it manually, run this in the CA directory, install both files and reload"
-        : is_root
+        : is_sotto_root
             ? ". Replace the CA manually (docs/certificates.md), or on a host that has the CA key"
             : "";
     const std::string rejoin =
@@ -155,7 +159,7 @@ class ValidityChecker {
                        ". If that date is correct, the certificate must be replaced. Otherwise set "
                        "the clock"),
           "timedatectl");
-    } else if (expiry == Expiry::kExpired && is_needed && is_root) {
+    } else if (expiry == Expiry::kExpired && is_needed && is_sotto_root) {
       Add(item, ValidityLevel::kBroken, codes::kCertExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
                        ", so the other members reject this node. Check this host's clock. If it is "
@@ -173,8 +177,7 @@ class ValidityChecker {
       Add(item, ValidityLevel::kWarning, codes::kCertExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s), then),
           renew);
-    } else if (is_needed && is_root && !IsShortAndOutside(item) &&
-               left < std::min(kRootAlarmS, LifetimeOf(item) / 5)) {
+    } else if (is_needed && is_sotto_root && left < std::min(kRootAlarmS, LifetimeOf(item) / 5)) {
       Add(item, ValidityLevel::kWarning, codes::kCaExpiresSoon,
           absl::StrCat("the CA ", item.subject, " expires in ", Left(left), ", on ",
                        Day(item.not_after_unix_s), ". Replace it on a host that has the CA key"),
@@ -184,29 +187,44 @@ class ValidityChecker {
 
   void LookAtList(const ValidityItem& item) {
     const std::string who = absl::StrCat("the revocation list of ", item.subject);
-    if (!item.counts) {
-      const bool is_alone =
-          std::none_of(items_.begin(), items_.end(), [](const ValidityItem& other) {
-            return other.kind == ValidityKind::kList && other.counts;
-          });
-      Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, codes::kCrlWithoutCa,
-          who + " is not signed by a CA in sync.tls.ca, so it has no effect",
-          "remove it from sync.tls.crl, or add its CA to sync.tls.ca");
-      return;
-    }
+    if (!item.counts) return AddListOfUnknownCa(item, who);
+    const std::string_view how = item.is_outside ? "" : ". Renew it in the CA directory";
+    const std::string renew = item.is_outside
+                                  ? "replace it in sync.tls.crl with that CA's current list"
+                                  : "sotto certs revoke --dir ./";
     const int64_t left = item.not_after_unix_s - now_;
     const Expiry expiry = JudgeExpiry(item, now_);
     if (expiry == Expiry::kExpired) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpired,
           absl::StrCat(who, " expired on ", Day(item.not_after_unix_s),
-                       ". It still revokes the certificates on it. Renew it in the CA directory"),
-          "sotto certs revoke --dir ./");
+                       ". It still revokes the certificates on it", std::string(how)),
+          renew);
     } else if (expiry == Expiry::kSoon) {
       Add(item, ValidityLevel::kWarning, codes::kCrlExpiresSoon,
           absl::StrCat(who, " expires in ", Left(left), ", on ", Day(item.not_after_unix_s),
-                       ". Renew it in the CA directory"),
-          "sotto certs revoke --dir ./");
+                       std::string(how)),
+          renew);
     }
+  }
+
+  void AddListOfUnknownCa(const ValidityItem& item, const std::string& who) {
+    // A CA of sotto cannot have intermediates. Any other CA may have one that signed the list.
+    const bool may_apply = std::ranges::any_of(items_, [](const ValidityItem& other) {
+      return other.kind == ValidityKind::kAuthority && other.is_outside;
+    });
+    if (may_apply) {
+      return Add(item, ValidityLevel::kNote, codes::kCrlWithoutCa,
+                 who +
+                     " is not signed by a CA in this node's files. It applies to any member "
+                     "that presents that CA as an intermediate",
+                 "keep the list until the certificates on it have expired");
+    }
+    const bool is_alone = std::ranges::none_of(items_, [](const ValidityItem& other) {
+      return other.kind == ValidityKind::kList && other.counts;
+    });
+    Add(item, is_alone ? ValidityLevel::kWarning : ValidityLevel::kNote, codes::kCrlWithoutCa,
+        who + " is not signed by a CA in sync.tls.ca, so it has no effect",
+        "replace it in sync.tls.crl with the list of a trusted CA");
   }
 
   const std::span<const ValidityItem> items_;
@@ -254,6 +272,12 @@ bool IsOutside(const Certificate& certificate) {
          certificate.IssuerText() != "O=" + identity->cluster;
 }
 
+bool IsOutside(const RevocationListInfo& list, const TrustStore& trust) {
+  return std::ranges::none_of(trust.authorities(), [&](const CertificateRef& ca) {
+    return ca->SubjectText() == list.issuer && IsSottoAuthority(*ca);
+  });
+}
+
 int64_t IssuedAt(const Certificate& certificate) {
   const int64_t start = certificate.not_before_unix_s();
   const int64_t end = certificate.not_after_unix_s();
@@ -263,11 +287,9 @@ int64_t IssuedAt(const Certificate& certificate) {
 }
 
 int64_t IssuedAt(const RevocationListInfo& list, const TrustStore& trust) {
-  const bool is_backdated = std::ranges::any_of(trust.authorities(), [&](const CertificateRef& ca) {
-    return ca->SubjectText() == list.issuer && IsSottoAuthority(*ca);
-  });
-  return is_backdated ? WithoutBackdating(list.this_update_unix_s, list.next_update_unix_s)
-                      : list.this_update_unix_s;
+  return IsOutside(list, trust)
+             ? list.this_update_unix_s
+             : WithoutBackdating(list.this_update_unix_s, list.next_update_unix_s);
 }
 
 bool IsValidAt(const Certificate& certificate, int64_t now_unix_s) {
@@ -309,7 +331,8 @@ std::vector<ValidityItem> ValidityItemsOf(const Credentials& credentials, const 
   }
   for (const RevocationListInfo& list : trust.RevocationLists()) {
     items.push_back({ValidityKind::kList, list.issuer, list.issuer, list.this_update_unix_s,
-                     list.next_update_unix_s, list.counts, IssuedAt(list, trust)});
+                     list.next_update_unix_s, list.counts, IssuedAt(list, trust),
+                     IsOutside(list, trust)});
   }
   return items;
 }

@@ -38,7 +38,8 @@ struct ValidityFinding {
   ValidityKind kind = ValidityKind::kNode;
   std::string code;
   std::string text;
-  std::string fix;  // a line to paste
+  std::string fix;          // a line to paste
+  bool is_outside = false;  // of the item
 };
 
 enum class Expiry : uint8_t { kOk, kSoon, kExpired };
@@ -46,12 +47,14 @@ enum class Expiry : uint8_t { kOk, kSoon, kExpired };
 // The one expiry rule. A certificate expires soon in the last third of its lifetime, but at most 60
 // days ahead. For a revocation list, it is the last half and 14 days. The lifetime starts at issue.
 // Tools renew a short outside certificate late, so that expires soon only in its last 5 %.
+// The same share applies to an outside revocation list.
 Expiry JudgeExpiry(const ValidityItem& item, int64_t now_unix_s);
 // "ok", "soon" or "expired".
 std::string_view ToString(Expiry expiry);
 
 // Whether the certificate comes from a CA that sotto did not create.
 bool IsOutside(const Certificate& certificate);
+bool IsOutside(const RevocationListInfo& list, const TrustStore& trust);
 
 // The start date without sotto's backdating. The start date from any other tool is taken as it is.
 // For an automatically renewed certificate, the result can be as early as the host's admission.

@@ -7,12 +7,15 @@
 #include <vector>
 
 #include "crypto/pki/authority.h"
+#include "tests/support/test_pki.h"
 
 namespace sotto {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
+using ::testing::Not;
 
 constexpr int64_t kNow = 1'800'000'000;
 constexpr int64_t kDayS = 86'400;
@@ -106,6 +109,51 @@ TEST(Validity, BackdatingIsNotPartOfTheLifetime) {
     EXPECT_THAT(Judged(IssuedBySotto(life, life * 2 / 3 + 1)),
                 ElementsAre("1 CERT_EXPIRES_SOON", "1 CERT_EXPIRES_SOON", "1 CRL_EXPIRES_SOON"));
   }
+}
+
+class CompanyValidity : public ::testing::Test {
+ protected:
+  // The findings of a node under a ten-year root, `age_s` after all was issued.
+  std::vector<ValidityFinding> FindingsAt(int64_t age_s, const std::string& list = "") const {
+    const TrustStoreRef trust = TrustStore::Create(root_.certificate_pem, list, "edge", 1).value();
+    return JudgeValidity(ValidityItemsOf(*node_, *trust), "gw-1", kNow + age_s);
+  }
+
+  const TestPki pki_{"edge", kNow};
+  const PemPair root_ = pki_.Make({.organization = "root", .is_ca = true, .days = 3'650});
+  const CredentialsRef node_ = pki_.Use(pki_.Make({.issuer = &root_, .days = 9'000}));
+};
+
+TEST_F(CompanyValidity, ARootWarnsSixtyDaysAheadAndNeedsItsSuccessor) {
+  EXPECT_THAT(FindingsAt(3'589 * kDayS), IsEmpty());
+  for (const auto& [day, code] : {std::pair(3'591, "CERT_EXPIRES_SOON"), {3'651, "CERT_EXPIRED"}}) {
+    const std::vector<ValidityFinding> found = FindingsAt(day * kDayS);
+    ASSERT_EQ(found.size(), 1u);
+    EXPECT_EQ(found[0].code, code);
+    EXPECT_THAT(found[0].fix, HasSubstr("successor"));
+    EXPECT_THAT(found[0].text, Not(HasSubstr("CA key")));
+  }
+}
+
+TEST_F(CompanyValidity, AListWarnsInItsLastFivePercent) {
+  const std::string list = CreateRevocationList(root_, {}, kNow, 90 * kDayS).value();
+  EXPECT_THAT(FindingsAt(83 * kDayS, list), IsEmpty());
+  for (const auto& [day, code] : {std::pair(86, "CRL_EXPIRES_SOON"), {91, "CRL_EXPIRED"}}) {
+    const std::vector<ValidityFinding> found = FindingsAt(day * kDayS, list);
+    ASSERT_EQ(found.size(), 1u);
+    EXPECT_EQ(found[0].code, code);
+    EXPECT_THAT(found[0].fix, HasSubstr("current list"));
+  }
+}
+
+TEST_F(CompanyValidity, TheListOfAnotherIntermediateIsToBeKept) {
+  const PemPair former = pki_.Make({.issuer = &root_, .organization = "former", .is_ca = true});
+  const std::vector<ValidityFinding> found =
+      FindingsAt(0, CreateRevocationList(former, {}, kNow, kDayS).value());
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_EQ(found[0].level, ValidityLevel::kNote);
+  EXPECT_THAT(found[0].text, Not(HasSubstr("no effect")));
+  EXPECT_THAT(found[0].fix, HasSubstr("keep the list"));
 }
 
 TEST(Validity, ACertificateWithoutAnAdmissionTimeKeepsItsStartDate) {

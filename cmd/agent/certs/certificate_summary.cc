@@ -74,7 +74,8 @@ absl::StatusOr<std::vector<CertificateSummary>> SummarizeCertificates(const TlsF
   }
   for (const RevocationListInfo& list : trust->RevocationLists()) {
     out.push_back({"crl", list.issuer, list.issuer, list.number, "", list.this_update_unix_s,
-                   list.next_update_unix_s, list.sha256, list.counts, IssuedAt(list, *trust)});
+                   list.next_update_unix_s, list.sha256, list.counts, IssuedAt(list, *trust),
+                   IsOutside(list, *trust)});
   }
   return out;
 }

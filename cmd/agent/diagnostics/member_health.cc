@@ -244,7 +244,7 @@ void AddCertificates(const AgentStatus& s, Notes& notes) {
                           .Note(found.text, found.fix);
     if (found.kind == ValidityKind::kNode) {
       note.members = {s.node};
-    } else if (found.level == ValidityLevel::kBroken && s.policy.keeps_state) {
+    } else if (found.level == ValidityLevel::kBroken && s.policy.keeps_state && !found.is_outside) {
       note.text += findings::RejoinAdvice(s.node);
     }
     notes.push_back(std::move(note));
