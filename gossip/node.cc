@@ -427,6 +427,10 @@ absl::Status Node::ApplyTags(std::vector<Tag> tags) {
 }
 
 absl::Status Node::ReloadTls(const TlsMaterial& tls) {
+  SOTTO_RETURN_IF_ERROR(impl_->fork().Check());
+  // While this store exists, the protocol thread shares its revocation lists and parses none.
+  absl::StatusOr<TrustStoreRef> parsed;
+  if (!tls.crl_pem.empty()) parsed = TrustStore::Create(tls.ca_pem, tls.crl_pem, "", 0);
   return impl_->Run([&](NodeParts& parts) { return parts.trust.ReloadTls(tls); });
 }
 

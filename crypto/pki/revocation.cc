@@ -1,6 +1,7 @@
 #include <openssl/bn.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -10,6 +11,7 @@
 #include "crypto/pki/revocation_internal.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/mutex.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::internal {
@@ -70,35 +72,72 @@ RevocationListInfo DescribeOne(X509_CRL* crl) {
   return info;
 }
 
+using SharedLists = std::shared_ptr<const ParsedRevocationLists>;
+
+absl::StatusOr<SharedLists> ParseLists(std::string_view pem) {
+  const PemText text(pem);
+  if (!text.status().ok()) return UnreadableCrl(MessageOf(text.status()));
+  auto lists = std::make_shared<ParsedRevocationLists>();
+  const IntegerPtr any_serial(ASN1_INTEGER_new());
+  for (const PemBlock& block : text.blocks()) {
+    if (!block.IsRevocationList()) continue;
+    SOTTO_ASSIGN_OR_RETURN(X509CrlPtr crl, ReadOne(block));
+    // OpenSSL sorts the entries at the first lookup. That must happen before threads share them.
+    if (any_serial) X509_CRL_get0_by_serial(crl.get(), nullptr, any_serial.get());
+    lists->push_back({std::move(crl), block.line});
+  }
+  if (lists->empty()) {
+    return UnreadableCrl(absl::StrCat("expected a revocation list, but found ", text.Contents()));
+  }
+  return SharedLists(std::move(lists));
+}
+
+// Finds the lists that are in use in this process by the hash of their text. It keeps none alive.
+class ListsInUse {
+ public:
+  absl::StatusOr<SharedLists> FindOrParse(std::string_view pem) {
+    const Hash256 hash = Sha256(pem);
+    {
+      const MutexLock lock(mutex_);
+      std::erase_if(by_hash_, [](const auto& entry) { return entry.second.expired(); });
+      if (SharedLists known = by_hash_[hash].lock()) return known;
+    }
+    SOTTO_ASSIGN_OR_RETURN(SharedLists parsed, ParseLists(pem));
+    const MutexLock lock(mutex_);
+    if (SharedLists known = by_hash_[hash].lock()) return known;  // another thread was faster
+    by_hash_[hash] = parsed;
+    return parsed;
+  }
+
+ private:
+  Mutex mutex_;  // not held while a text is parsed
+  std::map<Hash256, std::weak_ptr<const ParsedRevocationLists>> by_hash_ ABSL_GUARDED_BY(mutex_);
+};
+
 }  // namespace
 
 absl::Status RevocationLists::Read(std::string_view pem,
                                    std::span<const CertificateRef> authorities) {
-  const PemText text(pem);
-  if (!text.status().ok()) return UnreadableCrl(MessageOf(text.status()));
-  for (const PemBlock& block : text.blocks()) {
-    if (!block.IsRevocationList()) continue;
-    absl::StatusOr<X509CrlPtr> crl = ReadOne(block);
-    if (!crl.ok()) return crl.status();
+  static auto* const in_use = new ListsInUse();  // a node may still run while the process exits
+  SOTTO_ASSIGN_OR_RETURN(SharedLists lists, in_use->FindOrParse(pem));
+  for (const auto& [crl, line] : *lists) {
     for (const CertificateRef& authority : authorities) {
       X509* issuer = authority->native().x509.get();
       // An authority that was renamed has the key of its former name.
-      if (!HasNameOf(crl->get(), issuer) || !ClaimsKeyOf(crl->get(), issuer)) continue;
-      if (IsSignedBy(crl->get(), issuer)) continue;
+      if (!HasNameOf(crl.get(), issuer) || !ClaimsKeyOf(crl.get(), issuer)) continue;
+      if (IsSignedBy(crl.get(), issuer)) continue;
       return UnreadableCrl(
-          absl::StrCat("line ", block.line, ": the revocation list of ", authority->SubjectText(),
+          absl::StrCat("line ", line, ": the revocation list of ", authority->SubjectText(),
                        " has an invalid signature, so it was modified after signing"));
     }
-    lists_.push_back(*std::move(crl));
   }
-  if (lists_.empty()) {
-    return UnreadableCrl(absl::StrCat("expected a revocation list, but found ", text.Contents()));
-  }
+  lists_ = std::move(lists);
   return absl::OkStatus();
 }
 
 const X509_REVOKED* RevocationLists::Find(X509* certificate, X509* issuer) const {
-  for (const X509CrlPtr& crl : lists_) {
+  for (const ParsedRevocationList& list : *lists_) {
+    const X509CrlPtr& crl = list.crl;
     X509_REVOKED* entry = nullptr;
     // The signature last: it costs most, and hardly any certificate is named.
     if (HasNameOf(crl.get(), issuer) &&
@@ -119,7 +158,8 @@ std::optional<int64_t> RevocationLists::DateOf(X509* certificate, X509* issuer) 
 std::vector<RevocationListInfo> RevocationLists::Describe(
     std::span<const CertificateRef> known) const {
   std::vector<RevocationListInfo> infos;
-  for (const X509CrlPtr& crl : lists_) {
+  for (const ParsedRevocationList& list : *lists_) {
+    const X509CrlPtr& crl = list.crl;
     infos.push_back(DescribeOne(crl.get()));
     const auto signer = std::ranges::find_if(known, [&](const CertificateRef& one) {
       return IsSignedBy(crl.get(), one->native().x509.get());

@@ -2,11 +2,13 @@
 //
 // A list revokes whom it names, also past its date, if the issuer of that certificate has signed
 // it. It says nothing of others, so that a list that has run out, or that is missing, stops nobody.
+// A large list takes long to parse, so all objects that have read one text share the result.
 // Threads: immutable after Read.
 #ifndef SOTTO_CRYPTO_PKI_REVOCATION_INTERNAL_H_
 #define SOTTO_CRYPTO_PKI_REVOCATION_INTERNAL_H_
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -19,9 +21,15 @@
 
 namespace sotto::internal {
 
+struct ParsedRevocationList {
+  X509CrlPtr crl;
+  size_t line = 0;  // in the PEM text
+};
+using ParsedRevocationLists = std::vector<ParsedRevocationList>;
+
 class RevocationLists {
  public:
-  // Adds every list of `pem`. CRL_UNREADABLE: one is damaged, or claims to be of one of
+  // Loads every list of `pem`. CRL_UNREADABLE: one is damaged, or claims to be of one of
   // `authorities` and is not signed by it; with the line.
   absl::Status Read(std::string_view pem, std::span<const CertificateRef> authorities);
 
@@ -35,7 +43,7 @@ class RevocationLists {
  private:
   const X509_REVOKED* Find(X509* certificate, X509* issuer) const;
 
-  std::vector<X509CrlPtr> lists_;
+  std::shared_ptr<const ParsedRevocationLists> lists_ = std::make_shared<ParsedRevocationLists>();
 };
 
 // The one list of a PEM text, signed by `issuer`. CRL_UNREADABLE: none, several, or another's.

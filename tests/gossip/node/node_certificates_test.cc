@@ -1,10 +1,13 @@
 // Certificates of real nodes: intermediates, and dates that pass or come.
 #include <gtest/gtest.h>
+#include <openssl/x509.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "tests/gossip/node_fixture.h"
 #include "tests/support/test_pki.h"
 
@@ -43,6 +46,41 @@ TEST_F(NodeTest, MembersUnderSeveralIntermediatesSeeEachOther) {
   const absl::Status reloaded = a->ReloadTls(same);
   ASSERT_TRUE(reloaded.ok()) << Describe(reloaded);
   EXPECT_EQ(4u, Alive(*a));
+}
+
+TEST_F(NodeTest, ARevocationListIsParsedOnceAndDoesNotBlockTheProtocol) {
+  const TestPki pki(kCluster);
+  const auto material = [&pki](const std::string& name, const std::string& list) {
+    const PemPair pair = pki.Issue(name);
+    return TlsMaterial{pki.ca_pem(), pair.certificate_pem, pair.key_pem, list};
+  };
+  const std::string first = pki.Revoke({"01"}, pki.now(), 3'600);
+  const std::string second = pki.Revoke({"01", "02"}, pki.now(), 3'600);
+  NodeOptions options = Options("a");
+  options.tls = material("a", first);
+  const auto node = Start(std::move(options));
+
+  // OpenSSL calls this method for each list that it parses.
+  static std::function<void()> on_parse;
+  static X509_CRL_METHOD* const method =
+      X509_CRL_METHOD_new([](X509_CRL*) { return on_parse(), 1; }, nullptr, nullptr,
+                          [](X509_CRL*, EVP_PKEY*) { return 1; });
+  int parses = 0;
+  on_parse = [&] {
+    ++parses;
+    EXPECT_TRUE(node->IsResponsive(seconds(10)));
+  };
+  X509_CRL_set_default_method(method);
+  const absl::Cleanup restore = [] { X509_CRL_set_default_method(nullptr); };
+
+  EXPECT_TRUE(node->ReloadTls(material("a", first)).ok());
+  EXPECT_FALSE(node->ReloadTls(material("b", first)).ok());
+  EXPECT_EQ(parses, 0);
+  EXPECT_FALSE(node->ReloadTls(material("b", second)).ok());
+  EXPECT_EQ(parses, 1);
+  EXPECT_TRUE(node->ReloadTls(material("a", second)).ok());
+  EXPECT_EQ(parses, 2) << "the refused list must not have stayed in memory";
+  EXPECT_EQ(node->Trust()->RevocationLists().front().revoked, 2u);
 }
 
 TEST_F(NodeTest, OneWhoseCertificateHasEndedStartsAndReturnsWithANewOne) {
