@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -21,6 +22,7 @@
 #include "cmd/server/start_checks.h"
 #include "cmd/sottod/command_line.h"
 #include "cmd/sottod/daemon.h"
+#include "cmd/sottod/file_wait.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/self_restart.h"
 #include "cmd/sottod/startup.h"
@@ -68,7 +70,10 @@ int Start(const ConfigSources& sources, const DaemonFlags& flags, bool secrets_l
     Say(AdviceText(prepared, RealValuesOf(loaded.config)));
     return ExitCodeOf(prepared);
   }
-  const std::vector<ConfigFinding> findings = CheckStart(loaded, flags.check);
+  const std::optional<std::vector<ConfigFinding>> checked =
+      flags.check ? CheckStart(loaded, /*check_only=*/true) : CheckStartAndAwaitFiles(loaded);
+  if (!checked) return kExitOk;
+  const std::vector<ConfigFinding>& findings = *checked;
   const StartExit verdict = ExitOfFindings(findings);
   if (flags.check) {
     Say(FindingsText(findings), verdict == kStartReady ? LogLevel::kInfo : LogLevel::kError,
