@@ -350,6 +350,7 @@ AgentStatus AgentAdmin::Status() const {
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
+  if (parts_.tls_watch) parts_.tls_watch->AddNotes(&out.lasting_notes);
   for (HealthNote& note :
        KeyNotes(parts_.keys->settings(), parts_.keys->keyring(), report, *out.view, &out.unmet)) {
     out.lasting_notes.push_back(std::move(note));

@@ -147,6 +147,10 @@ constexpr CodeInfo kDaemonPages[] = {
      "The name given to `sotto forget` is this node's own name.",
      "To remove this node, run `sotto leave` here, or stop it and run `sotto forget NAME` on "
      "another node."},
+    {"HTTPS_CERT_EXPIRES", "The certificate in http.tls.cert expires soon or has expired.",
+     "Its renewal is late, or the renewed files are unusable. After the expiry, Prometheus and "
+     "other clients that verify it cannot connect to http.bind. The cluster is not affected.",
+     "Replace the files of http.tls.cert and http.tls.key. The node loads them by itself."},
     {"HTTP_HOST_REFUSED", "The Host header of the HTTP request does not match this node.",
      "The request used a proxy or a DNS name that is not in http.hosts. This check protects "
      "against DNS rebinding attacks.",

@@ -248,6 +248,11 @@ constexpr CodeInfo kTrustPages[] = {
     {"TLS_FAILED", "The TLS handshake with a peer failed.",
      "OpenSSL reported an error that has no specific sotto code.",
      "Check the peer's log, and compare `sotto version` on both nodes."},
+    {"TLS_FILES_UNUSABLE", "The node's TLS files have changed, and would not work after a restart.",
+     "A file of [sync.tls] or [http.tls] has been missing, unreadable or invalid for a minute. The "
+     "running node still uses its previous certificate.",
+     "Run `sotto config check`, and repair the files before the node restarts. The node loads them "
+     "by itself, and the warning ends."},
     {"TLS_NOT_TLS", "The peer does not use TLS.",
      "Another program is listening on the peer's port, or another program connected to this "
      "node's port.",

@@ -23,6 +23,7 @@
 #include "cmd/config/address.h"
 #include "cmd/config/check_certificates.h"
 #include "cmd/config/check_places.h"
+#include "cmd/config/https_expiry.h"
 #include "cmd/config/service_user.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/http/web_tls.h"
@@ -247,9 +248,11 @@ class Checker {
     WipeText(&*key);
     // MakeWebTls would refuse root a key that belongs to the service's user.
     if (ServiceOwner(config_).value_or(0) != 0) return;
-    const absl::Status status =
-        MakeWebTls("file:" + http.tls_cert, "file:" + http.tls_key).status();
-    if (!status.ok()) AddStatus("http.tls.cert", status);
+    const auto context = MakeWebTls("file:" + http.tls_cert, "file:" + http.tls_key);
+    if (!context.ok()) return AddStatus("http.tls.cert", context.status());
+    if (const auto note = HttpsExpiryNote(http.tls_cert, ServedDates(**context), now_)) {
+      Add(FindingLevel::kNote, "http.tls.cert", note->code, note->text, "");
+    }
   }
 
   // What the node remembers of its former lives.

@@ -121,4 +121,10 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   return context;
 }
 
+WebTlsDates ServedDates(ssl::context& context) {
+  const X509* const leaf = SSL_CTX_get0_certificate(context.native_handle());
+  return {internal::UnixTime(X509_get0_notBefore(leaf)).value_or(0),
+          internal::UnixTime(X509_get0_notAfter(leaf)).value_or(0)};
+}
+
 }  // namespace sotto

@@ -2,6 +2,7 @@
 #ifndef SOTTO_CMD_HTTP_WEB_TLS_H_
 #define SOTTO_CMD_HTTP_WEB_TLS_H_
 
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -18,6 +19,13 @@ namespace sotto {
 // Errors: WEB_TLS_INVALID, and those of ReadSecretSource.
 absl::StatusOr<std::shared_ptr<boost::asio::ssl::context>> MakeWebTls(
     const std::string& certificate, const std::string& key);
+
+struct WebTlsDates {
+  int64_t not_before_unix_s = 0;
+  int64_t not_after_unix_s = 0;
+};
+// The validity of the certificate that a context from MakeWebTls serves. An unreadable date is 0.
+WebTlsDates ServedDates(boost::asio::ssl::context& context);
 
 }  // namespace sotto
 

@@ -1,25 +1,17 @@
 #include "cmd/server/monitor_tls.h"
 
-#include <algorithm>
-
-#include "crypto/pki/certificate.h"
+#include "cmd/config/https_expiry.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
-#include "store/files/secret_text.h"
 
 namespace sotto {
 namespace {
 
-// Other defects of the file are left to MakeWebTls.
-absl::Status CheckServedDates(const std::string& path) {
-  const auto all = Certificate::AllFromPem(ReadPemFile(path).value_or(""));
-  if (!all.ok()) return absl::OkStatus();
-  const auto leaf = std::ranges::find_if_not(*all, &Certificate::IsAuthority);
-  if (leaf == all->end()) return absl::OkStatus();
-  const bool has_expired = UnixSeconds() > (*leaf)->not_after_unix_s();
-  if (!has_expired && UnixSeconds() >= (*leaf)->not_before_unix_s()) return absl::OkStatus();
+absl::Status CheckServedDates(const std::string& path, const WebTlsDates& dates) {
+  const bool has_expired = UnixSeconds() > dates.not_after_unix_s;
+  if (!has_expired && UnixSeconds() >= dates.not_before_unix_s) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition,
                     has_expired ? codes::kCertExpired : codes::kCertNotYetValid,
                     path + (has_expired ? " has expired" : " is not valid yet"));
@@ -32,24 +24,39 @@ std::string MonitorTls::Stamp() const { return FileStamp(cert_path_) + ";" + Fil
 absl::Status MonitorTls::Load() {
   const std::string stamp = Stamp();
   SOTTO_ASSIGN_OR_RETURN(auto next, MakeWebTls("file:" + cert_path_, "file:" + key_path_));
-  const MutexLock lock(mutex_);
-  context_ = std::move(next);
-  loaded_ = stamp;
+  Use(std::move(next), stamp);
   return absl::OkStatus();
 }
 
-void MonitorTls::Refresh(DaemonLog& log, bool is_requested) {
+void MonitorTls::Use(std::shared_ptr<boost::asio::ssl::context> context, const std::string& stamp) {
+  const MutexLock lock(mutex_);
+  context_ = std::move(context);
+  loaded_ = stamp;
+}
+
+void MonitorTls::Refresh(Instant now, DaemonLog& log, bool is_requested) {
   const std::string stamp = Stamp();
   {
     const MutexLock lock(mutex_);
     const bool is_settled = std::exchange(seen_, stamp) == stamp;
-    if (stamp == loaded_ || !(is_settled || is_requested)) return;
+    if (stamp == loaded_) return unusable_.Update(now, absl::OkStatus());
+    if (!is_settled && !is_requested) return;
   }
-  absl::Status status = CheckServedDates(cert_path_);
-  if (status.ok()) status = Load();
-  if (status.ok()) return log.Write({LogLevel::kInfo, "http_tls_applied", {}});
+  auto next = MakeWebTls("file:" + cert_path_, "file:" + key_path_);
+  unusable_.Update(now, next.status());  // a start ignores the dates
+  const absl::Status status =
+      next.ok() ? CheckServedDates(cert_path_, ServedDates(**next)) : next.status();
+  if (status.ok()) {
+    Use(*std::move(next), stamp);
+    return log.Write({LogLevel::kInfo, "http_tls_applied", {}});
+  }
   if (const MutexLock lock(mutex_); std::exchange(refused_, stamp) == stamp) return;
   log.Write(FailureRecord("http_tls_refused", status));
+}
+
+void MonitorTls::AddNotes(std::vector<HealthNote>* notes) const {
+  unusable_.AddNotes(notes);
+  if (auto note = HttpsExpiryNote(cert_path_, dates(), UnixSeconds())) notes->push_back(*note);
 }
 
 std::shared_ptr<boost::asio::ssl::context> MonitorTls::context() const {

@@ -7,8 +7,10 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/agent/certs/unusable_files.h"
 #include "cmd/http/web_tls.h"
 #include "cmd/server/log/log.h"
 #include "gossip/base/mutex.h"
@@ -23,13 +25,20 @@ class MonitorTls {
   absl::Status Load();
   // Loads changed files once two calls have found them equal, or at once if `is_requested`.
   // It logs each unusable version once.
-  void Refresh(DaemonLog& log, bool is_requested);
+  void Refresh(Instant now, DaemonLog& log, bool is_requested);
   std::shared_ptr<boost::asio::ssl::context> context() const;
+
+  // These two need a successful Load.
+  WebTlsDates dates() const { return ServedDates(*context()); }
+  // Reports the expiry of the certificate in use, and files that would fail a restart.
+  void AddNotes(std::vector<HealthNote>* notes) const;
 
  private:
   std::string Stamp() const;
+  void Use(std::shared_ptr<boost::asio::ssl::context> context, const std::string& stamp);
 
   const std::string cert_path_, key_path_;
+  UnusableFiles unusable_{"http.tls"};
   mutable Mutex mutex_;  // never held during I/O
   std::shared_ptr<boost::asio::ssl::context> context_ ABSL_GUARDED_BY(mutex_);
   std::string loaded_ ABSL_GUARDED_BY(mutex_);  // these three are stamps

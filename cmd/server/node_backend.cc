@@ -86,6 +86,7 @@ DaemonSnapshot NodeBackend::Look() const {
     out.lasting_notes.push_back(findings::kLogLinesLost.Note(lost));
   }
   if (hooks_.add_notes) hooks_.add_notes(&out.lasting_notes);
+  if (hooks_.https_expiry) out.https_expiry_unix_s = hooks_.https_expiry();
   AddServiceFacts(state_, &out);
   stored_tags_.AddNotes(&out.lasting_notes);
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);

@@ -9,6 +9,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
     std::function<void()> before_reload;
     std::function<void(bool is_running)> on_reload;           // at its start and at its end
     std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
+    std::function<std::optional<int64_t>()> https_expiry;     // may be null
     bool is_embedded = false;                                 // the process is not sottod
   };
 

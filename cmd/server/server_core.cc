@@ -209,6 +209,7 @@ void ServerCore::StartApi() {
     sockets_.AddNotes(notes);
     process_.AddNotes(notes);
   };
+  hooks.https_expiry = [this] { return sockets_.HttpsExpiry(); };
   backend_ = std::make_unique<NodeBackend>(
       agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, host_.sources,
       host_.loaded, StartNotes(), std::move(hooks), stored_tags_.get(), tags_.get());

@@ -9,6 +9,7 @@
 #include "cmd/http/host_names.h"
 #include "cmd/http/http_listener.h"
 #include "cmd/server/admin/client_limits.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/status_macros.h"
@@ -112,6 +113,7 @@ std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBacke
 }
 
 void ServerSockets::AddNotes(std::vector<HealthNote>* notes) {
+  if (monitor_tls_) monitor_tls_->AddNotes(notes);
   app_streams_.AddNotes(notes);
   admin_subscribers_->AddNotes("admin", notes);
   app_subscribers_->AddNotes("application", notes);
@@ -122,8 +124,13 @@ void ServerSockets::AddNotes(std::vector<HealthNote>* notes) {
   }
 }
 
+std::optional<int64_t> ServerSockets::HttpsExpiry() const {
+  if (!monitor_tls_) return std::nullopt;
+  return monitor_tls_->dates().not_after_unix_s;
+}
+
 void ServerSockets::RefreshTls(DaemonLog& log, bool is_requested) {
-  if (monitor_tls_) monitor_tls_->Refresh(log, is_requested);
+  if (monitor_tls_) monitor_tls_->Refresh(Instant::FromNanos(SteadyNanos()), log, is_requested);
 }
 
 void ServerSockets::RestoreGroups(DaemonLog& log) const {

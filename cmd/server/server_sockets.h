@@ -6,7 +6,9 @@
 #define SOTTO_CMD_SERVER_SERVER_SOCKETS_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,8 +39,10 @@ class ServerSockets {
   std::unique_ptr<AdminServer> Serve(size_t descriptors, AdminBackend* backend, EventRing* events);
 
   const std::vector<HealthNote>& start_notes() const { return start_notes_; }
-  // Reports deleted sockets, and clients that are near their limits.
+  // Reports deleted sockets, clients that are near their limits, and problems of the HTTPS files.
   void AddNotes(std::vector<HealthNote>* notes);
+  // When the certificate of http.bind expires. Nothing without HTTPS.
+  std::optional<int64_t> HttpsExpiry() const;
   // As RestoreGroup, for all sockets.
   void RestoreGroups(DaemonLog& log) const;
   // As MonitorTls::Refresh.

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import ssl
 import unittest
 import urllib.request
@@ -211,6 +212,37 @@ class CompanyCertificatesTest(unittest.TestCase):
         for part in ("unknown CA", "clientAuth", "secp521r1", f'sync.tls.members = "{PATTERN}"'):
             self.assertIn(part, text)
         self.assertNotIn("--renew", text)
+
+    def test_sottod_waits_for_its_files_but_the_checks_do_not(self):
+        self.create(P256, P256)
+        for name in self.cluster.names:
+            shutil.rmtree(self.pki.folder / name)
+        for check in (self.cluster.execute([*self.cluster.argv("n1"), "--check"]),
+                      self.cluster.attempt("n1", "--config", self.cluster.config("n1"),
+                                           "config", "check")):
+            self.assertEqual(check.returncode, 78)
+            self.assertNotIn("tls_files_awaited", check.stderr)
+        for name in self.cluster.names:
+            self.cluster.launch(name)
+            self.await_log(name, "tls_files_awaited")
+        self.assertEqual(self.cluster.stop("n2"), 0)
+        self.cluster.send_signal("n1", signal.SIGHUP)
+        self.pki.issue("n1")
+        self.cluster.wait_for_members("n1")
+        self.assertEqual(self.cluster.stop("n1"), 0)
+
+    def test_an_expired_https_certificate_is_a_note_in_every_tool(self):
+        self.create(P256)
+        self.pki.issue("web", names="IP:127.0.0.1", start_s=-600, valid_s=-60)
+        _, cert, key = self.pki.settings("web").values()
+        self.configure("n1", {"http.bind": str(free_port()), "http.tls.cert": cert,
+                              "http.tls.key": key})
+        self.start()
+        for words in ("config", "check"), ("status",), ("doctor",):
+            text = self.cluster.run("n1", "--config", self.cluster.config("n1"), *words)
+            self.assertIn("the HTTPS certificate", text, words)
+        self.assertIn("SOTTO OK", self.cluster.run("n1", "check"))
+        self.assertEqual(self.warnings("n1"), {})
 
     def test_a_node_warns_while_a_member_lacks_the_pattern(self):
         self.create(P256, P256)

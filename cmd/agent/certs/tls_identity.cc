@@ -5,8 +5,11 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/certs/unattended_change.h"
+#include "cmd/agent/settings.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/node/trust_manager.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -70,6 +73,24 @@ absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   ApplyUnattended(with_list).IgnoreError();
   WipeText(&with_list.key_pem);
   return status;
+}
+
+absl::Status TlsIdentity::CheckRestart() {
+  const MutexLock change(change_mutex_);
+  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
+  NodeOptions options;
+  options.cluster = config_.node.cluster;
+  options.name = config_.node.name;
+  options.tls = ToMaterial(files);
+  WipeText(&files.key_pem);
+  const absl::Cleanup wipe = [&options] { WipeText(&options.tls.key_pem); };
+  if (PolicyOf(config_).signs_own_certificate) {
+    WipeText(&options.tls.key_pem);
+    SOTTO_ASSIGN_OR_RETURN(PemPair pair, SignReplicaCertificate(config_, env_->UnixS()));
+    options.tls.cert_pem = std::move(pair.certificate_pem);
+    options.tls.key_pem = std::move(pair.key_pem);
+  }
+  return LoadInitialTls(options).status();
 }
 
 void TlsIdentity::Reconfigure(const std::function<AgentConfig::Tls(const TlsFiles&)>& reload) {

@@ -43,6 +43,8 @@ class TlsIdentity {
   // Like Reload, if the files still have this stamp. Returns whether the node uses other bytes now.
   // It also returns the error of CheckUnattendedChange.
   absl::StatusOr<bool> ReloadChanged(const std::string& stamp);
+  // The error that the files would cause at a start. It changes nothing.
+  absl::Status CheckRestart();
   // Never blocks.
   std::vector<CertificateSummary> Summaries() const;
 

@@ -8,13 +8,27 @@
 
 namespace sotto {
 
+bool TlsWatch::IsDue() {
+  if (env_.Now() < next_) return false;
+  // A new certificate would end the node's own eviction, which only an operator may do.
+  if (!is_evicted_()) return true;
+  unusable_.Update(env_.Now(), absl::OkStatus());  // no step could end the warning
+  return false;
+}
+
 bool TlsWatch::Step() {
   const std::string stamp = identity_.ChangedStamp();
   // A file that is cut between two PEM blocks still parses, so the writer gets time to finish.
   const bool is_settled = std::exchange(seen_, stamp) == stamp;
   next_ = env_.Now() + (is_settled ? kInterval : Duration::Seconds(1));
+  if (stamp.empty()) unusable_.Update(env_.Now(), absl::OkStatus());
   if (stamp.empty() || !is_settled) return false;
   const absl::StatusOr<bool> is_applied = identity_.ReloadChanged(stamp);
+  // Refused files may only wait for a reload or for their start date. A node can also start with
+  // an expired certificate, but the members then reject it.
+  const bool is_conclusive =
+      is_applied.ok() || ErrorCode(is_applied.status()) == codes::kCertExpired;
+  unusable_.Update(env_.Now(), is_conclusive ? is_applied.status() : identity_.CheckRestart());
   if (is_applied.value_or(false)) {
     const int64_t left_s = env_.View()->certificate_not_after_unix_s - env_.UnixS();
     env_.Log({LogLevel::kInfo, "tls_files_applied", {{"valid_s", absl::StrCat(left_s)}}});

@@ -1,16 +1,18 @@
 // Applies changed files of [sync.tls], so that a certificate from an outside CA needs no reload.
 //
-// Unusable files are logged once and tried again. The node keeps its certificate and its health.
-// Threads: a reconciler. Ownership: `env` and `identity` are borrowed.
+// Unusable files are logged once and tried again. The node keeps its certificate.
+// Threads: a reconciler; AddNotes from any thread. Ownership: `env` and `identity` are borrowed.
 #ifndef SOTTO_CMD_AGENT_CERTS_TLS_WATCH_H_
 #define SOTTO_CMD_AGENT_CERTS_TLS_WATCH_H_
 
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/certs/tls_identity.h"
+#include "cmd/agent/certs/unusable_files.h"
 #include "cmd/agent/reconciler.h"
 
 namespace sotto {
@@ -22,9 +24,10 @@ class TlsWatch final : public Reconciler {
   TlsWatch(AgentEnv* env, TlsIdentity* identity, std::function<bool()> is_evicted)
       : env_(*env), identity_(*identity), is_evicted_(std::move(is_evicted)) {}
 
-  // A new certificate would end the node's own eviction, which only an operator may do.
-  bool IsDue() override { return env_.Now() >= next_ && !is_evicted_(); }
+  bool IsDue() override;
   bool Step() override;
+  // Warns of files that would not work after a restart.
+  void AddNotes(std::vector<HealthNote>* notes) const { unusable_.AddNotes(notes); }
 
  private:
   AgentEnv& env_;
@@ -33,6 +36,7 @@ class TlsWatch final : public Reconciler {
   Instant next_ = env_.Now() + kInterval;
   std::string seen_;     // the changed stamp at the last step
   std::string refused_;  // the stamp of the files that were last logged as unusable
+  UnusableFiles unusable_{"sync.tls"};
 };
 
 }  // namespace sotto

@@ -124,6 +124,17 @@ inline constexpr auto kCertNotAccepted =
             "state do not arrive there. Upgrade all nodes to 0.8.0 or later, and use the same "
             "sync.tls.members and sync.tls.ca on all nodes");
 
+inline constexpr FindingKind kTlsFilesUnusableKind = {
+    .code = codes::kTlsFilesUnusable,
+    .layer = "certificate",
+    .sentence = "the TLS files on $0 would not work after a restart",
+    .remedy = "Repair the files before a restart. To list all defects, run this on $1",
+    .command = "sotto config check"};
+inline constexpr auto kTlsFilesUnusable =
+    Case<3>(kTlsFilesUnusableKind,
+            "the changed files of [$0] would not work after a restart: $1 [$2]. The node still "
+            "uses its previous certificate");
+
 inline constexpr FindingKind kCertExpiresSoonKind = {
     .code = codes::kCertExpiresSoon,
     .layer = "certificate",
@@ -163,6 +174,18 @@ inline constexpr auto kSigningFailed =
 inline constexpr FindingKind kCrlFamily = {.code = "CRL_*",
                                            .layer = "certificate",
                                            .sentence = "a revocation list on $0 must be replaced"};
+
+// Private, because releases up to 0.8.0 show a member's unknown code as a warning.
+inline constexpr FindingKind kHttpsCertExpiresKind = {
+    .code = codes::kHttpsCertExpires, .layer = "certificate", .scope = kPrivate, .level = kNote};
+inline constexpr auto kHttpsCertExpires =
+    Case<2>(kHttpsCertExpiresKind,
+            "the HTTPS certificate $0 expires at $1. Clients of http.bind, such as Prometheus, "
+            "will then reject it. Renew it");
+inline constexpr auto kHttpsCertExpired =
+    Case<2>(kHttpsCertExpiresKind,
+            "the HTTPS certificate $0 expired at $1, so clients of http.bind, such as Prometheus, "
+            "reject it. Renew it");
 
 }  // namespace sotto::findings
 

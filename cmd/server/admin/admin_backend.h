@@ -45,6 +45,7 @@ struct DaemonSnapshot : AgentStatus {
   ServiceSummary services;             // its notes are also in lasting_notes
   std::vector<api::VipStatus> vips;
   Duration show_left = Duration::Hours(24);
+  std::optional<int64_t> https_expiry_unix_s;  // of the certificate that http.bind serves
 };
 
 // Answer of a reload, by configuration key.

@@ -226,6 +226,20 @@ groups:
           summary: "A certificate revocation list on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
 
+      # An expired certificate stops the scrapes, so the last clause continues the alert for a day.
+      - alert: SottoHttpsCertificateExpires
+        expr: >-
+          sotto_https_cert_expiry_timestamp_seconds - time()
+          and on (job, instance) sotto_cluster_finding{code="HTTPS_CERT_EXPIRES"}
+          or last_over_time(sotto_https_cert_expiry_timestamp_seconds[1d]) - time() <= 0
+          and on (job, instance) up == 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The HTTPS certificate of {{ $labels.instance }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
+          description: "Prometheus cannot scrape a node with an expired certificate. Replace the files of http.tls.cert and http.tls.key."
+
       - alert: SottoDatabaseDown
         expr: >-
           group without (code, level) (target:finding:alerting{code=~"DB_.*", level!="note"})

@@ -327,6 +327,38 @@ tests:
         eval_time: 9m
         exp_samples: [{labels: "{}", value: 1}]
 
+  - name: an HTTPS certificate alerts from its note until its renewal, also while scrapes fail
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sotto", instance="a"}', values: "1x9 0x29 1x5"}
+      - {series: 'sotto_node_info{job="sotto", instance="a", cluster="edge", node="a"}', values: "1x9 stale _x29 1x5"}
+      - {series: 'sotto_https_cert_expiry_timestamp_seconds{job="sotto", instance="a"}', values: "600x9 stale _x29 86400x5"}
+      - {series: 'sotto_cluster_finding{job="sotto", instance="a", code="HTTPS_CERT_EXPIRES", subject="a", level="note"}', values: "_x5 1x4 stale"}
+      # b is down, but its certificate is valid.
+      - {series: 'up{job="sotto", instance="b"}', values: "1x9 0x35"}
+      - {series: 'sotto_https_cert_expiry_timestamp_seconds{job="sotto", instance="b"}', values: "86400x9 stale"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SottoHttpsCertificateExpires, exp_alerts: []}
+      - eval_time: 6m
+        alertname: SottoHttpsCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, instance: a}
+            exp_annotations:
+              summary: "The HTTPS certificate of a expires in 4m 0s"
+              description: &renew_https "Prometheus cannot scrape a node with an expired certificate. Replace the files of http.tls.cert and http.tls.key."
+      - eval_time: 30m
+        alertname: SottoHttpsCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: sotto, instance: a}
+            exp_annotations:
+              summary: "The HTTPS certificate of a has expired"
+              description: *renew_https
+      - {eval_time: 41m, alertname: SottoHttpsCertificateExpires, exp_alerts: []}
+    promql_expr_test:
+      - expr: count(ALERTS)  # no other alert is even pending
+        eval_time: 9m
+        exp_samples: [{labels: "{}", value: 1}]
+
   - name: a dead voter raises no alert about locks
     interval: 1m
     input_series:

@@ -35,6 +35,7 @@
 #include "tests/support/in_child.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
+#include "tests/support/test_pki.h"
 #include "tests/support/unix_http.h"
 
 namespace sotto {
@@ -136,6 +137,26 @@ TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirTags) {
   EXPECT_EQ(Tags(), "rack=7 role=cache zone=b");
   SOTTO_ASSERT_OK(Start());
   EXPECT_EQ(Tags(), "build=1 rack=7 zone=b");
+}
+
+TEST_F(EmbeddedServer, StartsWithAnExpiredHttpsCertificateAndReportsIt) {
+  const PemPair pair = TestPki("web", 1'000'000'000).Make({.is_ca = true});
+  const std::string file = lab_->File(0, "web.pem");
+  std::ofstream(file) << pair.certificate_pem << pair.key_pem;
+  std::filesystem::permissions(file, std::filesystem::perms::owner_read);
+  options_.overrides = {"http.bind=" + lab_->IpOf(0) + ":7951", "http.tls.cert=" + file,
+                        "http.tls.key=" + file};
+  SOTTO_ASSERT_OK(Start());
+  EXPECT_THAT(Get("/v1/status"), HasSubstr("HTTPS_CERT_EXPIRES"));
+  EXPECT_THAT(server_->Metrics(), HasSubstr("\nsotto_https_cert_expiry_timestamp_seconds 100"));
+}
+
+TEST_F(EmbeddedServer, DoesNotWaitForACompanyCertificate) {
+  options_.overrides = {"sync.tls.members=dns:{name}.corp.example",
+                        "sync.tls.cert=" + lab_->File(0, "missing.crt")};
+  const auto before = std::chrono::steady_clock::now();
+  EXPECT_THAT(Start(), HasCode("FILE_MISSING"));
+  EXPECT_LT(std::chrono::steady_clock::now() - before, std::chrono::seconds(45));
 }
 
 TEST_F(EmbeddedServer, TheProgramAndTheOperatorKeepTheirStateAndInstances) {
