@@ -129,7 +129,7 @@ class TrustStore {
  public:
   // CA_UNREADABLE: no certificate in `ca_pem`, a damaged one, or one that is not a CA.
   // CRL_UNREADABLE: not a list, or a damaged or forged one. No system roots, ever.
-  // `issuers` null: a pool of its own. `evicted`: lines of cluster_record.h.
+  // `issuers` null: a pool of its own. `evicted`: lines of cluster_record.h and kept_evictions.h.
   // `members`: as the setting sync.tls.members; OPTIONS_INVALID if it is malformed.
   static absl::StatusOr<std::shared_ptr<const TrustStore>> Create(
       std::string_view ca_pem, std::string_view crl_pem, std::string_view cluster,
@@ -145,7 +145,8 @@ class TrustStore {
   //   CA as leaf), CERT_NO_USAGE (no EKU at all), CERT_NO_IDENTITY, CERT_OTHER_CLUSTER,
   //   CERT_WRONG_ROLE, CERT_WEAK_KEY, CERT_KEY_KIND (neither P-256 nor Ed25519)
   // `now_unix_s` may be kAnyTime. `grace_s`: how long past its end the certificate itself is still
-  // taken. Intermediates of a chain that holds are kept for later verdicts.
+  // taken. Intermediates of a chain that holds are kept for later verdicts. They only supply
+  // issuers that `chain` lacks, so they never change the verdict on a complete chain.
   absl::StatusOr<CertificateIdentity> Verify(const Certificate& certificate,
                                              std::span<const CertificateRef> chain,
                                              CertificateRole role, int64_t now_unix_s,

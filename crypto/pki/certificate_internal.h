@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "crypto/openssl_internal.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/kept_evictions.h"
 #include "crypto/pki/member_pattern.h"
 #include "crypto/pki/revocation_internal.h"
 
@@ -52,6 +53,7 @@ struct TrustStore::Native {
   // The bundle has an intermediate without the root above it, which then is where a chain ends.
   bool has_anchor_below_root = false;
   MemberPattern members;
+  KeptEvictions kept;
 };
 
 struct Credentials::Native {
@@ -83,7 +85,7 @@ absl::StatusOr<CertificateIdentity> VerifyX509(const TrustStore& trust, X509* le
                                                STACK_OF(X509) * untrusted, CertificateRole role,
                                                int64_t now_unix_s, int64_t grace_s,
                                                Refusal* refusal, CertificateRef* signer = nullptr);
-// Refuses a node that the cluster record has evicted or replaced.
+// Refuses a node that was evicted or replaced.
 Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms);
 
 // The one sotto URI of a certificate: CERT_NO_IDENTITY.

@@ -9,11 +9,14 @@ namespace sotto {
 
 void IssuerPool::Add(X509* authority) {
   const std::lock_guard lock(mutex_);
-  const bool known =
-      std::any_of(issuers_.begin(), issuers_.end(), [authority](const CertificateRef& held) {
+  const auto known =
+      std::find_if(issuers_.begin(), issuers_.end(), [authority](const CertificateRef& held) {
         return X509_cmp(held->native().x509.get(), authority) == 0;
       });
-  if (known) return;
+  if (known != issuers_.end()) {
+    std::rotate(known, known + 1, issuers_.end());
+    return;
+  }
   CertificateRef issuer = internal::CertificateOf(authority);
   if (!issuer) return;
   issuers_.push_back(std::move(issuer));
@@ -26,9 +29,13 @@ std::vector<CertificateRef> IssuerPool::All() const {
   return {issuers_.begin(), issuers_.end()};
 }
 
-std::vector<CertificateRef> IssuerPool::Above(std::vector<X509*> below) const {
-  const std::lock_guard lock(mutex_);
-  return AboveLocked(std::move(below));
+std::vector<CertificateRef> IssuerPool::CandidatesFor(X509* certificate) const {
+  std::vector<CertificateRef> candidates = All();
+  std::erase_if(candidates, [certificate](const CertificateRef& held) {
+    return X509_check_issued(held->native().x509.get(), certificate) != X509_V_OK;
+  });
+  std::reverse(candidates.begin(), candidates.end());
+  return candidates;
 }
 
 std::vector<CertificateRef> IssuerPool::AboveCached(const Certificate& certificate) const {

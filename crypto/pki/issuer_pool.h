@@ -2,7 +2,8 @@
 // its signer's leaf alone, is judged with.
 //
 // Nobody is trusted for being here; every verdict checks the whole chain up to the CA bundle.
-// Bounded: the oldest goes first. Threads: safe.
+// A change of trust removes nothing, because the former trust store may still be in use.
+// Bounded: the least recently used goes first. Threads: safe.
 #ifndef SOTTO_CRYPTO_PKI_ISSUER_POOL_H_
 #define SOTTO_CRYPTO_PKI_ISSUER_POOL_H_
 
@@ -24,10 +25,11 @@ class IssuerPool {
 
   void Add(X509* authority);
   std::vector<CertificateRef> All() const;
-  // Those that may stand above one of `below` or above each other, the nearest first.
-  std::vector<CertificateRef> Above(std::vector<X509*> below) const;
-  // Like Above for one certificate, but cached by issuer. A node calls this for every certificate
-  // that it sends. Most of them are compact, and the cache avoids parsing them again.
+  // Those that may have issued `certificate`, the most recently used first.
+  std::vector<CertificateRef> CandidatesFor(X509* certificate) const;
+  // Those that may be in the chain of `certificate`, the nearest first.
+  // The result is cached by issuer. A node calls this for every certificate that it sends. Most of
+  // them are compact, and the cache avoids parsing them again.
   std::vector<CertificateRef> AboveCached(const Certificate& certificate) const;
 
  private:
@@ -35,7 +37,7 @@ class IssuerPool {
 
   mutable std::mutex mutex_;
   std::deque<CertificateRef> issuers_;
-  // By Summary::issuer_id. Cleared when it is full or `issuers_` changes.
+  // By Summary::issuer_id. Cleared when it is full or an issuer is added.
   mutable std::map<uint64_t, std::vector<CertificateRef>> above_;
 };
 

@@ -92,6 +92,20 @@ int AllowGrace(int preverified, X509_STORE_CTX* context) {
   return 1;
 }
 
+Refusal CheckCaUsages(STACK_OF(X509) * chain) {
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    X509* authority = sk_X509_value(chain, i);
+    if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
+        X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
+      return OwnRefusal(
+          codes::kCertWrongUsage,
+          "a CA in the chain is not allowed to issue both server and client certificates",
+          X509_V_ERR_INVALID_PURPOSE);
+    }
+  }
+  return {};
+}
+
 // What is wrong with the leaf's key type, and with its usages and those of the CAs in `chain`.
 // `vouches`: the leaf is a company certificate that vouches for the node's key.
 std::vector<Refusal> UsageDefects(X509* leaf, STACK_OF(X509) * chain, bool vouches) {
@@ -119,15 +133,7 @@ std::vector<Refusal> UsageDefects(X509* leaf, STACK_OF(X509) * chain, bool vouch
   if ((X509_get_key_usage(leaf) & KU_DIGITAL_SIGNATURE) == 0) {
     add(codes::kCertWrongUsage, "the certificate's key usage lacks digitalSignature");
   }
-  for (int i = 1; i < sk_X509_num(chain); ++i) {
-    X509* authority = sk_X509_value(chain, i);
-    if (X509_check_purpose(authority, X509_PURPOSE_SSL_SERVER, 1) <= 0 ||
-        X509_check_purpose(authority, X509_PURPOSE_SSL_CLIENT, 1) <= 0) {
-      add(codes::kCertWrongUsage,
-          "a CA in the chain is not allowed to issue both server and client certificates");
-      break;
-    }
-  }
+  if (Refusal of_ca = CheckCaUsages(chain); !of_ca.status.ok()) defects.push_back(of_ca);
   EVP_PKEY* key = X509_get0_pubkey(leaf);
   if (vouches ? !CanVouchWith(key) : !IsP256(key) && !IsEd25519(key)) {
     defects.push_back(OwnRefusal(
@@ -207,49 +213,83 @@ struct FreeX509Chain {
 };
 using X509Chain = std::unique_ptr<STACK_OF(X509), FreeX509Chain>;
 
+struct ChainAttempt {
+  X509Chain chain;  // as far as OpenSSL could build it
+  Refusal refusal;
+
+  bool lacks_issuer() const { return chain && IsIssuerMissing(refusal.x509_error); }
+};
+
+ChainAttempt TryChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * untrusted,
+                      Grace grace) {
+  bool found = false;
+  X509StoreCtxPtr context = FindChain(trust, leaf, untrusted, &grace, 0, &found);
+  if (context && !found && trust.native().has_anchor_below_root &&
+      IsIssuerMissing(X509_STORE_CTX_get_error(context.get()))) {
+    context = FindChain(trust, leaf, untrusted, &grace, X509_V_FLAG_PARTIAL_CHAIN, &found);
+  }
+  if (!context) {
+    return {nullptr,
+            {OpenSslError(absl::StatusCode::kInternal, codes::kCertUntrusted,
+                          "cannot start certificate verification"),
+             X509_V_ERR_UNSPECIFIED}};
+  }
+  X509Chain chain(X509_STORE_CTX_get1_chain(context.get()));
+  Refusal refusal = found ? CheckRevocation(trust, chain.get()) : ChainRefusal(context.get());
+  return {std::move(chain), std::move(refusal)};
+}
+
+// Extends an incomplete chain with remembered intermediates. Several can have one name and key,
+// after a renewal or a cross-signing. OpenSSL would try only one, so each gets its own attempt.
+ChainAttempt CompleteChain(const TrustStore& trust, ChainAttempt partial,
+                           STACK_OF(X509) * untrusted, Grace grace, size_t* attempts_left) {
+  if (!partial.lacks_issuer()) return partial;
+  X509* const leaf = sk_X509_value(partial.chain.get(), 0);
+  X509* const top = sk_X509_value(partial.chain.get(), sk_X509_num(partial.chain.get()) - 1);
+  for (const CertificateRef& candidate : trust.issuers()->CandidatesFor(top)) {
+    X509* const issuer = candidate->native().x509.get();
+    if (sk_X509_find(untrusted, issuer) >= 0) continue;  // two CAs have cross-signed each other
+    if (*attempts_left == 0 || sk_X509_push(untrusted, issuer) <= 0) break;
+    --*attempts_left;
+    ChainAttempt attempt = CompleteChain(trust, TryChain(trust, leaf, untrusted, grace), untrusted,
+                                         grace, attempts_left);
+    sk_X509_pop(untrusted);
+    if (attempt.refusal.status.ok()) attempt.refusal = CheckCaUsages(attempt.chain.get());
+    if (attempt.refusal.status.ok()) return attempt;
+    // An expiry or a revocation tells the operator more than an unknown CA does.
+    if (partial.lacks_issuer()) partial.refusal = attempt.refusal;
+  }
+  return partial;
+}
+
 // The chain of `leaf`, whose intermediates are learned; null with why there is none.
 // Without `uses_pool`, only the intermediates in `shown` count.
 X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * shown, Grace grace,
                       Refusal* refusal, bool uses_pool = true) {
   ERR_clear_error();
-  std::vector<X509*> below = {leaf};
   const X509StackView untrusted(sk_X509_new_null());
   for (int i = 0; untrusted && i < sk_X509_num(shown); ++i) {
-    below.push_back(sk_X509_value(shown, i));
-    sk_X509_push(untrusted.get(), below.back());
+    sk_X509_push(untrusted.get(), sk_X509_value(shown, i));
   }
-  const std::vector<CertificateRef> known =
-      uses_pool ? trust.issuers()->Above(std::move(below)) : std::vector<CertificateRef>();
-  for (const CertificateRef& issuer : known) {
-    if (untrusted) sk_X509_push(untrusted.get(), issuer->native().x509.get());
-  }
-  bool found = false;
-  X509StoreCtxPtr context = FindChain(trust, leaf, untrusted.get(), &grace, 0, &found);
-  if (context && !found && trust.native().has_anchor_below_root &&
-      IsIssuerMissing(X509_STORE_CTX_get_error(context.get()))) {
-    context = FindChain(trust, leaf, untrusted.get(), &grace, X509_V_FLAG_PARTIAL_CHAIN, &found);
-  }
-  if (!context) {
-    refusal->x509_error = X509_V_ERR_UNSPECIFIED;
-    refusal->status = OpenSslError(absl::StatusCode::kInternal, codes::kCertUntrusted,
-                                   "cannot start certificate verification");
-    return nullptr;
-  }
-  X509Chain chain(X509_STORE_CTX_get1_chain(context.get()));
-  *refusal = found ? CheckRevocation(trust, chain.get()) : ChainRefusal(context.get());
+  size_t attempts_left = uses_pool && untrusted ? 2 * IssuerPool::kIssuersMax : 0;
+  ChainAttempt result = CompleteChain(trust, TryChain(trust, leaf, untrusted.get(), grace),
+                                      untrusted.get(), grace, &attempts_left);
   ERR_clear_error();
+  *refusal = result.refusal;
   if (!refusal->status.ok()) return nullptr;
-  // The last is the bundle's.
-  for (int i = 1; i + 1 < sk_X509_num(chain.get()); ++i) {
-    trust.issuers()->Add(sk_X509_value(chain.get(), i));
+  // The last one is in the bundle. Unless it is a root, the next bundle may have only its root.
+  const int last = sk_X509_num(result.chain.get()) - 1;
+  for (int i = 1; i <= last; ++i) {
+    X509* const ca = sk_X509_value(result.chain.get(), i);
+    if (i < last || (X509_get_extension_flags(ca) & EXFLAG_SI) == 0) trust.issuers()->Add(ca);
   }
-  return chain;
+  return std::move(result.chain);
 }
 
 }  // namespace
 
 Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms) {
-  const int64_t until_ms = trust.evictions().UntilMs(name);
+  const int64_t until_ms = trust.native().kept.UntilMs(name);
   const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
   // cmd/agent/enroll/name_reuse.h describes this entry.
   const RecordEntry* superseded = trust.record().Find("superseded", name);
@@ -489,6 +529,7 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
   }
   trust->authorities_ = CaChain(evicted, cluster, std::move(configured)).Resolve(&trust->record_);
   if (trust->authorities_.empty()) return unreadable("the cluster has retired all of its CAs");
+  trust->native_->kept = KeptEvictions(*trust, evicted);
   std::string trusted;
   for (const CertificateRef& authority : trust->authorities_) {
     if (X509_STORE_add_cert(trust->native_->store.get(), authority->native().x509.get()) != 1) {
@@ -502,9 +543,10 @@ absl::StatusOr<TrustStoreRef> TrustStore::Create(std::string_view ca_pem, std::s
     trust->native_->revoked_hash = Sha256(crl_pem);
   }
   // The lengths in front: the parts have one reading.
-  trust->fingerprint_ = Sha256(absl::StrCat(
-      trust->record_.Digest(), " ", trusted, " ", std::string(members), " ", cluster.size(), " ",
-      ca_pem.size(), " ", std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
+  trust->fingerprint_ =
+      Sha256(absl::StrCat(trust->native_->kept.line(), trust->record_.Digest(), " ", trusted, " ",
+                          std::string(members), " ", cluster.size(), " ", ca_pem.size(), " ",
+                          std::string(cluster), std::string(ca_pem), std::string(crl_pem)));
   return TrustStoreRef(std::move(trust));
 }
 

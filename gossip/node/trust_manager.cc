@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/authority.h"
+#include "crypto/pki/kept_evictions.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
@@ -94,6 +95,11 @@ TrustManager::TrustManager(NodeContext& context, StatementSigner& signer, KeyExc
       store_(loaded.trust),
       tls_(loaded.context),
       generation_(kFirstTrustGeneration) {
+  // A join and earlier releases store only the record. The next start may lack its CA.
+  if (courier_ && !KeptEvictionsOf(*store_).IsStoredIn(material_.evicted)) {
+    record_writer_.OnChanged();
+  }
+  material_.evicted = store_->record().Text();
   context_.protocol().SetGroupRules(GroupRulesOf(store_->record()),
                                     MemberGroupOf(signer_.certificate()));
 }
@@ -139,7 +145,7 @@ absl::StatusOr<LoadedTls> TrustManager::LoadReplacement(const TlsMaterial& mater
   SOTTO_ASSIGN_OR_RETURN(
       TrustStoreRef trust,
       TrustStore::Create(material.ca_pem, material.crl_pem, context_.cluster(), generation_ + 1,
-                         store_->issuers(), absl::StrCat(store_->record().Text(), material.evicted),
+                         store_->issuers(), RecordToStore(*store_) + material.evicted,
                          material.members));
   // The next start will not remember any intermediate, so the files must work by themselves.
   if (configured) SOTTO_RETURN_IF_ERROR(CheckNoDefects(*configured, *trust));
@@ -162,14 +168,16 @@ void TrustManager::Apply(const TlsMaterial& material, const LoadedTls& loaded) {
       loaded.credentials->certificate()->sha256() != signer_.certificate().sha256();
   const bool has_new_record = loaded.trust->record().Digest() != store_->record().Digest();
   const bool has_same_trust = loaded.trust->fingerprint() == store_->fingerprint();
+  const bool must_store =
+      has_new_record || KeptEvictionsOf(*loaded.trust).line() != KeptEvictionsOf(*store_).line();
   ++generation_;
   signer_.SetCredentials(loaded.credentials);
   store_ = loaded.trust;
   tls_ = loaded.context;
   material_ = material;
   material_.evicted = store_->record().Text();
-  if (has_new_record) {
-    keys_.OnRecordChanged(store_->record());
+  if (has_new_record) keys_.OnRecordChanged(store_->record());
+  if (must_store) {
     if (courier_) record_writer_.OnChanged();
     StoreRecord();
   }
@@ -269,7 +277,7 @@ void TrustManager::StoreRecord() {
   const Instant now = SteadyNow();
   if (record_writer_.CheckTimeout(now)) ReportRecordStatus(/*has_changed=*/true);
   if (!record_writer_.BeginWrite(now)) return;
-  context_.RunAsDiskWork([this, courier = courier_, record = material_.evicted] {
+  context_.RunAsDiskWork([this, courier = courier_, record = RecordToStore(*store_)] {
     return [this, status = courier->StoreRecord(record)] { OnRecordStored(status); };
   });
 }

@@ -1,8 +1,10 @@
 """Real daemons with certificates from a company's CA: vouching, the file watch and HTTPS."""
 
+import base64
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import ssl
@@ -275,6 +277,68 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.assertEqual(int(self.certificate("n1", "n2")["serial"], 16), self.pki.serial("n2"))
         self.cluster.run("n1", "evict", "n2", "--yes")
         self.cluster.wait_for_members("n1")
+
+    def test_an_eviction_outlasts_its_ca_and_restarts(self):
+        self.create(P256, P256, P256)
+        for name in self.cluster.names:
+            self.add_sotto_ca(name)
+        self.start()
+        self.cluster.run("n1", "--config", self.cluster.config("n1"), "evict", "n3", "--ca-dir",
+                         f"{self.root}/ca", "--keep-key", "--yes")
+        for name in "n2", "n3":
+            self.cluster.stop(name)
+        # As an earlier release stores it. One start with the CA must be enough.
+        file = self.cluster.home("n2") / "state/evicted"
+        file.write_text(re.search(r"^n3 .*\n", file.read_text(), re.MULTILINE)[0])
+        self.cluster.start("n2")
+        wait_for("n2 stores its list", lambda: "kept-evictions:" in file.read_text())
+        self.cluster.stop("n2")
+        for name in "n1", "n2":
+            self.configure(name, self.pki.settings(name))
+        self.cluster.run("n1", "reload")
+        self.assert_rejects("n1", "n3")
+        self.cluster.stop("n1")
+        for name in "n1", "n2":
+            self.cluster.start(name)
+            self.assert_rejects(name, "n3")
+        self.cluster.wait_for_members("n1", "n2")
+
+    def assert_rejects(self, member, evicted):
+        """Starts the evicted node without its memory of the eviction, and stops it again."""
+        (self.cluster.home(evicted) / "state/revoked").unlink(missing_ok=True)
+        self.cluster.start(evicted)
+        wait_for(f"{member} rejects {evicted}",
+                 lambda: re.search(f"revoked by [^.]*{member}",
+                                   self.warnings(evicted).get("EVICTED", "")),
+                 details=self.cluster.log_tails)
+        self.cluster.stop(evicted)
+
+    def test_a_compromised_ca_leaves_no_eviction(self):
+        self.cluster.init("a")
+        self.cluster.join("b", self.cluster.invite("a"))
+        self.cluster.join("c", self.cluster.invite("a"))
+        self.cluster.wait_for_members()
+        self.cluster.run("a", "evict", "c", "--keep-key", "--yes")
+        for name in "b", "c":
+            self.cluster.stop(name)
+        files = [self.cluster.home(name) / "state/evicted" for name in ("a", "b")]
+        for file in files:
+            self.assertIn("kept-evictions:", file.read_text())
+        self.cluster.attempt("a", "ca", "rotate", "--compromised", "--yes")
+        self.cluster.local("b", "join", self.cluster.invite("a", "b"), "--new-ca", "--no-start",
+                           "--dir", str(self.cluster.home("b")))
+        self.cluster.start("b")
+        self.cluster.wait_for_members("a", "b")
+        for file in files:
+            # The rejoin has revoked the former certificate of b, so the list is not empty.
+            wait_for("the new list", lambda: "kept-evictions:" in file.read_text())
+            self.assertEqual(self.kept_names(file), [b"b"])
+
+    @staticmethod
+    def kept_names(file):
+        """Finds the names of one letter in the stored protobuf message."""
+        message = base64.b64decode(re.search("kept-evictions:(.*):", file.read_text())[1])
+        return re.findall(rb"\x0a\x01([a-z])\x10", message)
 
     def test_the_watch_keeps_the_replacement_of_a_compromised_ca(self):
         self.check_watch_after_rotation("--compromised")

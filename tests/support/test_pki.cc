@@ -17,6 +17,7 @@ namespace {
 constexpr int64_t kDayS = 86'400;
 
 internal::EvpPkeyPtr MakeKey(const OddCertificate& odd) {
+  if (odd.key_of != nullptr) return internal::PrivateKeyFromPem(odd.key_of->key_pem).value();
   if (odd.key == "RSA") {
     return internal::EvpPkeyPtr(
         EVP_PKEY_Q_keygen(nullptr, nullptr, "RSA", static_cast<size_t>(odd.rsa_bits)));
@@ -115,7 +116,8 @@ PemPair TestPki::Make(const OddCertificate& odd) const {
           odd.is_ca ? "critical,CA:TRUE" : "critical,CA:FALSE");
   AddText(x509.get(), issuer, NID_key_usage,
           odd.is_ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature");
-  if (!odd.is_ca && !odd.usage.empty()) AddText(x509.get(), issuer, NID_ext_key_usage, odd.usage);
+  const std::string& usage = odd.is_ca ? odd.ca_usage : odd.usage;
+  if (!usage.empty()) AddText(x509.get(), issuer, NID_ext_key_usage, usage);
   AddText(x509.get(), issuer, NID_subject_key_identifier, "hash");
   AddText(x509.get(), issuer, NID_authority_key_identifier, "keyid");
   if (!odd.uris.empty() || !odd.hosts.empty()) AddNames(x509.get(), odd);

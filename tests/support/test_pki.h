@@ -28,6 +28,8 @@ struct OddCertificate {
   bool sha1 = false;
   int days = 30;
   std::string usage = "serverAuth,clientAuth";  // empty: no extended key usage
+  std::string ca_usage = "";                    // the extended key usage of a CA
+  const PemPair* key_of = nullptr;              // reuses this key, as a renewal can
 };
 
 class TestPki {

@@ -27,6 +27,7 @@ sys.path.append(f"{ROOT}/tools")
 from house import source_files  # noqa: E402
 
 SIMULATION = "tests/sim/agent:agent_simulation_tests"
+CASE = "AgentSim.KeepsEveryInvariant"
 SEED_LIMIT_S = 600
 
 
@@ -36,6 +37,8 @@ class Mutation(NamedTuple):
     after: str
     insert: str
     violation: str
+    target: str = SIMULATION  # another seeded test can judge the mutation
+    case: str = CASE
 
     @property
     def variable(self) -> str:
@@ -51,7 +54,7 @@ def mutated_sources(mutations: list[Mutation]) -> dict[str, str]:
     """The new text of each file, by its path in the tree."""
     sources: dict[str, str] = {}
     for mutation in mutations:
-        path = f"cmd/agent/{mutation.file}"
+        path = os.path.normpath(f"cmd/agent/{mutation.file}")
         if path not in sources and (ROOT / path).exists():
             sources[path] = "#include <cstdlib>\n" + (ROOT / path).read_text()
         if (count := sources.get(path, "").count(mutation.after)) != 1:
@@ -64,7 +67,7 @@ def mutated_sources(mutations: list[Mutation]) -> dict[str, str]:
     return sources
 
 
-def build(work: pathlib.Path, mutations: list[Mutation]) -> pathlib.Path:
+def build(work: pathlib.Path, mutations: list[Mutation], targets: set[str]) -> pathlib.Path:
     sources = mutated_sources(mutations)
     tree = work / "mutated"
     if tree.exists():
@@ -74,13 +77,13 @@ def build(work: pathlib.Path, mutations: list[Mutation]) -> pathlib.Path:
         shutil.copy(ROOT / path, tree / path)
     for path, text in sources.items():
         (tree / path).write_text(text)
-    return build_copy(tree, [f"//{SIMULATION}"]) / SIMULATION.replace(":", "/")
+    return build_copy(tree, sorted(f"//{target}" for target in targets))
 
 
-def run_seed(program: pathlib.Path, seed: int, mutation: Mutation | None) -> str:
+def run_seed(program: pathlib.Path, case: str, seed: int, mutation: Mutation | None) -> str:
     """The violation, or an empty string if the seed passes."""
     switch = {mutation.variable: "1"} if mutation else {}
-    done = subprocess.run([program, "--gtest_filter=AgentSim.KeepsEveryInvariant"], check=False,
+    done = subprocess.run([program, f"--gtest_filter={case}"], check=False,
                           env={**os.environ, "SIM_SEED": str(seed), "SIM_SEEDS": "1", **switch},
                           capture_output=True, text=True, errors="replace", timeout=SEED_LIMIT_S)
     if done.returncode == 0:
@@ -92,12 +95,12 @@ def run_seed(program: pathlib.Path, seed: int, mutation: Mutation | None) -> str
 def is_caught(program: pathlib.Path, mutation: Mutation, seeds: range) -> bool:
     others = []
     for seed in seeds:
-        violation = run_seed(program, seed, mutation)
+        violation = run_seed(program, mutation.case, seed, mutation)
         if not violation:
             continue
         if not re.search(mutation.violation, violation):
             others.append(f"  seed {seed} reports only: {violation}")
-        elif control := run_seed(program, seed, None):
+        elif control := run_seed(program, mutation.case, seed, None):
             print(f"FAILED {mutation.name}: seed {seed} also fails without it: {control}")
             return False
         else:
@@ -117,11 +120,13 @@ def main() -> int:
     mutations = read_mutations()
     if unknown := set(options.names) - {mutation.name for mutation in mutations}:
         parser.error(f"mutations.toml does not have {', '.join(sorted(unknown))}")
+    chosen = [one for one in mutations if one.name in options.names or not options.names]
     with contextlib.ExitStack() as stack:
         work = options.work or stack.enter_context(tempfile.TemporaryDirectory(prefix="sotto-"))
-        program = build(pathlib.Path(work).resolve(), mutations)
-        caught = [is_caught(program, mutation, range(1, options.seeds + 1))
-                  for mutation in mutations if mutation.name in options.names or not options.names]
+        programs = build(pathlib.Path(work).resolve(), mutations, {one.target for one in chosen})
+        caught = [is_caught(programs / mutation.target.replace(":", "/"), mutation,
+                            range(1, options.seeds + 1))
+                  for mutation in chosen]
     print(f"{sum(caught)} of {len(caught)} mutations were caught")
     return 0 if caught and all(caught) else 1
 

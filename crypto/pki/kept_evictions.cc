@@ -1,0 +1,106 @@
+#include "crypto/pki/kept_evictions.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "crypto/pki/certificate_internal.h"
+#include "crypto/pki/kept_evictions.pb.h"
+#include "crypto/pki/validity.h"
+#include "crypto/sha256.h"
+
+namespace sotto {
+namespace {
+
+// "kept-evictions:base64(message):checksum". Without spaces, it is neither an eviction nor an entry.
+constexpr char kKeptPrefix[] = "kept-evictions:";
+// A full record must fit beside the full record of a former CA.
+constexpr size_t kKeptMax = 2 * Evictions::kMax;
+
+std::string KeptLine(const std::string& cluster, const std::string& message) {
+  return absl::StrCat(kKeptPrefix, absl::Base64Escape(message), ":",
+                      ShortDigest(absl::StrCat(cluster, "\n", message)), "\n");
+}
+
+std::vector<std::string> KeptLinesIn(std::string_view stored) {
+  std::vector<std::string> lines;
+  for (const absl::string_view line :
+       absl::StrSplit(absl::string_view(stored.data(), stored.size()), '\n')) {
+    if (absl::StartsWith(line, kKeptPrefix)) lines.push_back(absl::StrCat(line, "\n"));
+  }
+  return lines;
+}
+
+std::optional<record::KeptEvictions> ParseKeptLine(const std::string& cluster,
+                                                   const std::string& line) {
+  const std::vector<std::string> parts = absl::StrSplit(line, ':');
+  std::string message;
+  record::KeptEvictions list;
+  const bool is_intact = absl::Base64Unescape(parts[1], &message) &&
+                         line == KeptLine(cluster, message) && list.ParseFromString(message);
+  return is_intact ? std::optional(list) : std::nullopt;
+}
+
+std::string HashBytesOf(const Certificate& ca) {
+  return {ca.sha256().bytes.begin(), ca.sha256().bytes.end()};
+}
+
+bool WasCaReset(const record::KeptEvictions& list, const TrustStore& trust) {
+  bool has_sotto_ca = false;
+  for (const CertificateRef& ca : trust.authorities()) {
+    const auto& former = list.trusted_cas();
+    if (std::find(former.begin(), former.end(), HashBytesOf(*ca)) != former.end()) return false;
+    has_sotto_ca = has_sotto_ca || !IsOutside(*ca);
+  }
+  return has_sotto_ca;
+}
+
+}  // namespace
+
+KeptEvictions::KeptEvictions(const TrustStore& trust, std::string_view stored) {
+  for (const std::string& name : trust.evictions().Names()) {
+    Add(name, trust.evictions().UntilMs(name));
+  }
+  for (const std::string& line : KeptLinesIn(stored)) {
+    const std::optional<record::KeptEvictions> former = ParseKeptLine(trust.cluster(), line);
+    if (!former || WasCaReset(*former, trust)) continue;
+    for (const auto& eviction : former->evictions()) Add(eviction.name(), eviction.until_ms());
+  }
+  if (until_ms_.empty()) return;
+  record::KeptEvictions list;
+  for (const auto& [name, until_ms] : until_ms_) {
+    record::KeptEvictions::Eviction* eviction = list.add_evictions();
+    eviction->set_name(name);
+    eviction->set_until_ms(until_ms);
+  }
+  for (const CertificateRef& ca : trust.authorities()) list.add_trusted_cas(HashBytesOf(*ca));
+  line_ = KeptLine(trust.cluster(), list.SerializeAsString());
+}
+
+void KeptEvictions::Add(const std::string& name, int64_t until_ms) {
+  if (until_ms_.size() >= kKeptMax && !until_ms_.contains(name)) return;
+  int64_t& known_ms = until_ms_[name];
+  known_ms = std::max(known_ms, until_ms);
+}
+
+int64_t KeptEvictions::UntilMs(std::string_view name) const {
+  const auto found = until_ms_.find(name);
+  return found == until_ms_.end() ? 0 : found->second;
+}
+
+bool KeptEvictions::IsStoredIn(std::string_view stored) const {
+  const std::vector<std::string> lines = KeptLinesIn(stored);
+  return line_.empty() ? lines.empty() : lines == std::vector{line_};
+}
+
+const KeptEvictions& KeptEvictionsOf(const TrustStore& trust) { return trust.native().kept; }
+
+std::string RecordToStore(const TrustStore& trust) {
+  return trust.record().Text() + KeptEvictionsOf(trust).line();
+}
+
+}  // namespace sotto
