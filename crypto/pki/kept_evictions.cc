@@ -16,7 +16,7 @@
 namespace sotto {
 namespace {
 
-// "kept-evictions:base64(message):checksum". Without spaces, it is neither an eviction nor an entry.
+// "kept-evictions:base64(message):checksum". Without spaces, it is no eviction or entry.
 constexpr char kKeptPrefix[] = "kept-evictions:";
 // A full record must fit beside the full record of a former CA.
 constexpr size_t kKeptMax = 2 * Evictions::kMax;

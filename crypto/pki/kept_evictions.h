@@ -23,7 +23,7 @@ namespace sotto {
 class KeptEvictions {
  public:
   KeptEvictions() = default;
-  // The evictions in the record of `trust`, and those of the lists in `stored`. Skips a damaged list.
+  // The evictions in the record of `trust`, and those of the intact lists in `stored`.
   KeptEvictions(const TrustStore& trust, std::string_view stored);
 
   // As Evictions::UntilMs.
