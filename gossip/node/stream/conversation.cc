@@ -141,37 +141,37 @@ std::shared_ptr<StreamChannel> DialedChannel(const SessionParts& parts, tcp::soc
 
 bool Lists(const Preamble& preamble, KeyId id) { return absl::c_linear_search(preamble.keys, id); }
 
-// Release de741cc knows evictions only, and release 4a81758 has no record.
-bool HasOtherRecord(const Preamble& theirs, const ClusterRecord& record) {
-  if (theirs.record_digest != 0) return theirs.record_digest != record.Digest();
-  return theirs.evicted_digest != 0 && theirs.evicted_digest != record.evictions().Digest();
-}
-
-// Whole lines off the front, of no more than `bytes_max` in all.
-std::string TakeLines(std::string* text, size_t bytes_max) {
-  const size_t end =
-      text->size() <= bytes_max ? text->size() : text->rfind('\n', bytes_max - 1) + 1;
-  std::string lines = text->substr(0, end);
-  text->erase(0, end);
-  return lines;
-}
-
 }  // namespace
 
 std::string AddressText(const tcp::endpoint& endpoint) {
   return ToString(FromAsio(endpoint.address(), endpoint.port()));
 }
 
-Preamble Conversation::MakePreamble(const Preamble& theirs) const {
+Preamble Conversation::MakePreamble(const Preamble& theirs) {
   Preamble preamble;
   preamble.cluster = identity_->cluster();
   preamble.name = identity_->name();
   preamble.boot_nonce = identity_->nonce();
   if (const ClusterKeyRef key = StreamKey(theirs)) preamble.sealing_key = key->id();
   parts_->keys.DescribeKeys(&preamble);
-  preamble.evicted_digest = parts_->context.cache().trust()->evictions().Digest();
-  preamble.record_digest = parts_->context.cache().trust()->record().Digest();
+  record_exchange_.AddDigests(record(), &preamble);
   return preamble;
+}
+
+absl::Status Conversation::AddOffers(const Preamble& theirs, Preamble* own) const {
+  if (record_exchange_.MayOfferKeys(record(), theirs)) {
+    own->offers = parts_->keys.OffersTo(theirs);
+    return absl::OkStatus();
+  }
+  const std::optional<KeyId> key = own->sealing_key;
+  if (!key || Lists(theirs, *key) || parts_->keys.OfferKey(*key, theirs).empty()) {
+    return absl::OkStatus();
+  }
+  // If the stream went on, the peer would report KEY_MISMATCH, which calls for an operator.
+  return AdvisedError(absl::StatusCode::kUnavailable, codes::kStreamClosed,
+                      absl::StrCat("a host was evicted while ", peer_.name,
+                                   " and this node were connecting. The next connection carries "
+                                   "the eviction and the cluster key. No action is needed"));
 }
 
 absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
@@ -258,19 +258,12 @@ awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
 }
 
 awaitable<absl::Status> Conversation::TellEvicted(Preamble* theirs) {
-  if (++evicted_told_ > kEvictedPreamblesMax) {
+  Preamble own = MakePreamble(*theirs);
+  if (!record_exchange_.AddPart(record(), *theirs, &own)) {
     co_return CodedError(
         absl::StatusCode::kResourceExhausted, codes::kStreamMalformed,
         absl::StrCat(peer_.name, " sent too many messages about evicted hosts on one connection"));
   }
-  if (evicted_told_ == 1) {
-    const ClusterRecord& record = parts_->context.cache().trust()->record();
-    evicted_left_ = theirs->record_digest == 0 ? record.evictions().Text() : record.Text();
-  }
-  Preamble own = MakePreamble(*theirs);
-  own.tells_evicted = true;
-  own.evicted = TakeLines(&evicted_left_, kPreambleEvictedBytesMax);
-  own.more_evicted = !evicted_left_.empty();
   co_return co_await channel_->WritePreamble(EncodePreamble(own));
 }
 
@@ -290,28 +283,30 @@ awaitable<absl::Status> Conversation::OpenAsServer(Preamble* theirs) {
   parts_->keys.TakeOffers(peer_.name, *theirs);
   if (!theirs->wants_keys) co_return absl::OkStatus();
   own = MakePreamble(*theirs);
-  own.offers = parts_->keys.OffersTo(*theirs);
+  status = AddOffers(*theirs, &own);
+  if (!status.ok()) co_return status;
   co_return co_await channel_->WritePreamble(EncodePreamble(own));
 }
 
 awaitable<absl::Status> Conversation::OpenAsClient(Preamble* theirs) {
   absl::Status status = co_await HearPreamble(theirs);
-  const bool differs = HasOtherRecord(*theirs, parts_->context.cache().trust()->record());
-  for (bool more = differs && !is_self(); status.ok() && more;) {
+  while (status.ok() && !is_self() && record_exchange_.NeedsPart(record(), *theirs)) {
     status = co_await TellEvicted(theirs);
     if (status.ok()) status = co_await HearPreamble(theirs);
     if (status.ok()) parts_->trust.MergeRecord(theirs->evicted);
-    more = !evicted_left_.empty() || theirs->more_evicted;
   }
   if (!status.ok()) co_return status;
   Preamble own = MakePreamble(*theirs);
   if (!is_self()) {
-    own.offers = parts_->keys.OffersTo(*theirs);
+    status = AddOffers(*theirs, &own);
+    was_closed_at_offers_ = !status.ok();
+    if (!status.ok()) co_return status;
     own.wants_keys = LacksKeyOf(*theirs);
   }
   status = co_await channel_->WritePreamble(EncodePreamble(own));
   if (!status.ok() || !own.wants_keys) co_return status;
   status = co_await HearPreamble(theirs);
+  was_closed_at_offers_ = ErrorCode(status) == codes::kStreamClosed;
   if (status.ok()) parts_->keys.TakeOffers(peer_.name, *theirs);
   co_return status;
 }
@@ -620,6 +615,10 @@ awaitable<std::shared_ptr<Conversation>> Dial(SessionPartsRef parts, StreamTarge
   channel->Close();
   // The next connection to this address has small segments, so it cannot end here again.
   if (channel->HaveSegmentsStalled() && !parts->context.stopped()) {
+    co_return co_await Dial(parts, target, status);
+  }
+  if (talk->was_closed_at_offers() && !target.is_second_try && !parts->context.stopped()) {
+    target.is_second_try = true;
     co_return co_await Dial(parts, target, status);
   }
   // A stranger can send an alert during the handshake. Only a proven member is named.

@@ -26,6 +26,7 @@
 #include "gossip/base/log.h"
 #include "gossip/network/stream_channel.h"
 #include "gossip/node.h"
+#include "gossip/node/stream/record_exchange.h"
 #include "gossip/node/stream/session_parts.h"
 #include "gossip/protocol/protocol.h"
 #include "gossip/protocol/protocol_values.h"
@@ -51,6 +52,7 @@ struct StreamTarget {
   std::function<void()> on_path_trouble{};
   // The nonce of a SendStreamPing. The protocol may delay or cancel its handshake.
   std::optional<uint64_t> ping_nonce{};
+  bool is_second_try = false;  // set by Dial
 };
 
 // One authenticated conversation, either side.
@@ -104,6 +106,8 @@ class Conversation {
   bool HasCurrentKeys() const;
 
   const Source& peer() const { return peer_; }
+  // Whether an end closed the stream in place of offering keys, so a new stream may bring them.
+  bool was_closed_at_offers() const { return was_closed_at_offers_; }
   // Messages written to the other end so far.
   int sent() const { return sent_; }
   bool is_self() const { return peer_.boot_id == identity_->boot_id(); }
@@ -114,7 +118,11 @@ class Conversation {
  private:
   boost::asio::awaitable<absl::StatusOr<StreamMessage>> ReadMessage();
   // `theirs`: what the other end has said before; empty: nothing.
-  Preamble MakePreamble(const Preamble& theirs) const;
+  Preamble MakePreamble(const Preamble& theirs);
+  // Adds the keys that the peer lacks, unless it has missed an eviction during the preambles.
+  // STREAM_CLOSED: it has missed one, and the stream cannot work without an offer.
+  absl::Status AddOffers(const Preamble& theirs, Preamble* own) const;
+  const ClusterRecord& record() const { return parts_->context.cache().trust()->record(); }
   ClusterKeyRef StreamKey(const Preamble& theirs) const;
   absl::Status AcceptPreamble(const Preamble& preamble);
   boost::asio::awaitable<absl::StatusOr<Preamble>> ReadPreamble();
@@ -135,11 +143,11 @@ class Conversation {
   std::shared_ptr<StreamChannel> channel_;
   const bool is_server_;
   Source peer_;
+  bool was_closed_at_offers_ = false;
   // The key that the other end names as its own, where that is newer than ours: nothing else opens
   // its frames here, so that the first one proves that it has it.
   Keyring unproven_;
-  std::string evicted_left_;  // to be told
-  int evicted_told_ = 0;      // preambles of it
+  RecordExchange record_exchange_;
   int messages_ = 0;
   int sent_ = 0;
   uint64_t counted_sent_ = 0;

@@ -23,6 +23,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/frame/frame_codec.h"
+#include "crypto/pki/cluster_record.h"
 #include "crypto/pki/tls_context.h"
 #include "gossip/key_courier.h"
 #include "gossip/network/stream_channel.h"
@@ -73,6 +74,7 @@ class FakeCourier : public KeyCourier {
   absl::Status Take(std::string_view wrapped) override {
     const std::lock_guard lock(mutex_);
     taken_.emplace_back(wrapped);
+    if (evictions < evictions_for_keys) took_too_early = true;
     for (uint64_t generation = sealing_->generation() + 1; !refuses && generation < 10;
          ++generation) {
       if (Wrapped(generation) != wrapped) continue;
@@ -101,7 +103,19 @@ class FakeCourier : public KeyCourier {
   std::string Claim(KeyId sealing, uint64_t key_drops) override {
     return absl::StrCat(ToString(sealing), " ", key_drops);
   }
+  void OnRecord(const ClusterRecord& record) override { evictions = record.evictions().size(); }
+  void OnLabels(std::string_view /*labels*/) override {
+    std::unique_lock lock(mutex_);
+    const std::function<void()> action = std::exchange(at_next_preamble_, nullptr);
+    lock.unlock();
+    if (action) action();
+  }
 
+  // The node runs the action after it has read its next preamble, and before it replies.
+  void AtNextPreamble(std::function<void()> action) {
+    const std::lock_guard lock(mutex_);
+    at_next_preamble_ = std::move(action);
+  }
   void Add(uint64_t generation) {
     const std::lock_guard lock(mutex_);
     keys_.push_back(KeyOf(generation));
@@ -117,6 +131,9 @@ class FakeCourier : public KeyCourier {
 
   std::atomic<bool> refuses{false}, follows{true}, seeks{false};
   std::atomic<size_t> offer_bytes{0};  // 0: a true one
+  // How many evictions the node knows, and how many it must know before it gets a key.
+  std::atomic<size_t> evictions{0}, evictions_for_keys{0};
+  std::atomic<bool> took_too_early{false};
 
  private:
   template <typename T>
@@ -138,6 +155,7 @@ class FakeCourier : public KeyCourier {
   std::vector<KeyId> used_;
   std::vector<std::pair<KeyId, steady_clock::time_point>> unknown_;
   std::vector<uint64_t> asked_;
+  std::function<void()> at_next_preamble_;
 };
 
 // A node with its courier.
@@ -302,6 +320,90 @@ TEST_F(NodeCourierTest, AnOfferTooLongForThePreambleIsNotMade) {
   ASSERT_TRUE(Eventually([&] { return !c.courier->taken().empty(); }));
   EXPECT_EQ(c.courier->taken()[0], std::string(kPreambleOfferBytesMax, 'w'));
 }
+
+// ---- record changes between two preambles -------------------------------------------------------
+
+// The parameter says whether the node that has the keys is the client.
+class NodeCourierRaceTest : public NodeCourierTest, public ::testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override {
+    NodeCourierTest::SetUp();
+    ca_ = Credentials::FromPem(authority_.certificate_pem, authority_.key_pem).value();
+    giver_ = Begin("giver", {1, 2});
+    taker_ = Begin("taker", {1});
+    // A client waits before its offers only if the records differ.
+    if (GetParam()) Evict(giver_, "earlier");
+  }
+
+  void Evict(const Keeper& on, const std::string& name) const {
+    EXPECT_TRUE(on.node->MergeRecord(SignEviction(*ca_, kCluster, name, now_ * 1000).value()).ok());
+  }
+  void EvictAndAddKey(uint64_t sealing) {
+    Evict(giver_, "evicted");
+    taker_.courier->evictions_for_keys = giver_.courier->evictions.load();
+    giver_.courier->Add(3);
+    giver_.courier->SealWith(sealing);
+    EXPECT_TRUE(giver_.node->RefreshKeys().ok());
+  }
+
+  // Runs `change` while the giver waits for the taker's reply on their first stream.
+  void MeetDuring(std::function<void()> change) {
+    taker_.courier->AtNextPreamble(std::move(change));
+    const Node& server = GetParam() ? *taker_.node : *giver_.node;
+    ASSERT_EQ(client().Join({Address(server)}, seconds(10)).status(), absl::OkStatus());
+    ASSERT_TRUE(Meet(giver_, taker_));
+  }
+  Node& client() const { return GetParam() ? *giver_.node : *taker_.node; }
+
+  CredentialsRef ca_;
+  Keeper giver_, taker_;
+};
+
+TEST_P(NodeCourierRaceTest, ANewActiveKeyFollowsTheEvictionOnTheNextStream) {
+  MeetDuring([this] { EvictAndAddKey(/*sealing=*/3); });
+  EXPECT_TRUE(taker_.Holds(3));
+  EXPECT_FALSE(taker_.courier->took_too_early);
+  EXPECT_EQ(client().Stats().syncs_failed, 0u);
+  EXPECT_EQ(giver_.Refused("KEY_MISMATCH") + taker_.Refused("KEY_MISMATCH"), 0u);
+}
+
+TEST_P(NodeCourierRaceTest, APreparedKeyFollowsTheEviction) {
+  MeetDuring([this] { EvictAndAddKey(/*sealing=*/1); });
+  EXPECT_EQ(client().Stats().syncs_failed, 0u);
+  EXPECT_TRUE(Eventually([&] {
+    client().SeekKeys();
+    return taker_.Holds(3);
+  }));
+  EXPECT_FALSE(taker_.courier->took_too_early);
+}
+
+TEST_P(NodeCourierRaceTest, AnotherRecordChangeDelaysNoKey) {
+  MeetDuring([this] {
+    const std::string line = SignRecordEntry(*ca_, kCluster, {"note", "any", 1, "value"}).value();
+    EXPECT_TRUE(giver_.node->MergeRecord(line).ok());
+    giver_.courier->SealWith(2);
+    EXPECT_TRUE(giver_.node->RefreshKeys().ok());
+  });
+  EXPECT_TRUE(taker_.Holds(2));
+  EXPECT_EQ(client().Stats().syncs_failed, 0u);
+}
+
+TEST_P(NodeCourierRaceTest, EvictionsThatTheStreamExchangesDelayNoKey) {
+  // Each record needs several preambles.
+  for (int i = 0; i < 30; ++i) {
+    Evict(giver_, absl::StrCat("a", i));
+    Evict(taker_, absl::StrCat("b", i));
+  }
+  taker_.courier->evictions_for_keys = giver_.courier->evictions + taker_.courier->evictions;
+  giver_.courier->SealWith(2);
+  ASSERT_TRUE(giver_.node->RefreshKeys().ok());
+  MeetDuring(nullptr);
+  EXPECT_TRUE(taker_.Holds(2));
+  EXPECT_FALSE(taker_.courier->took_too_early);
+  EXPECT_EQ(client().Stats().syncs_failed, 0u);
+}
+
+INSTANTIATE_TEST_SUITE_P(BothEnds, NodeCourierRaceTest, ::testing::Bool());
 
 // ---- what is heard in datagrams -----------------------------------------------------------------
 
