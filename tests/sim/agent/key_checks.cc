@@ -190,6 +190,15 @@ void CheckNewRecord(SimNode& node) {
   }
 }
 
+void CheckKnowsEvictions(const SimNode& node, const SimNode& giver, const std::string& evictions) {
+  if (node.courier() == nullptr ||
+      !ClusterRecord(node.record()).Merge(evictions, kCluster, node.Trust()->authorities())) {
+    return;
+  }
+  node.world().Fail(absl::StrCat("eviction: ", giver.host().name, " offers a key to ",
+                                 node.host().name, ", which has missed an eviction"));
+}
+
 void CheckFrame(const SimNode& from, const SimNode& to, std::span<const uint8_t> frame,
                 DropReason drop) {
   World& world = from.world();

@@ -52,6 +52,8 @@ namespace sotto::agent_sim {
 void CheckAfterStart(SimNode& node);
 void CheckAfterStep(SimNode& node);
 void CheckNewRecord(SimNode& node);
+// `giver` knew these evictions when it offered the node a key.
+void CheckKnowsEvictions(const SimNode& node, const SimNode& giver, const std::string& evictions);
 void CheckFrame(const SimNode& from, const SimNode& to, std::span<const uint8_t> frame,
                 DropReason drop);
 // The node last heard from the member at `heard_ms`, and now declares it dead.

@@ -58,6 +58,30 @@ TEST(LateKeys, ALockedOutHostBringsAKeyFromAnEvictedHost) {
   });
 }
 
+TEST(LateKeys, AReturningHostGetsNoKeyBeforeAnEvictionThatOvertakesItsStream) {
+  for (const bool returning_host_dials : {true, false}) {
+    Play({kOwn}, [&](World& world, Host& a, Host& b, Host& c, Host& d) {
+      c.side = 1;
+      Wait(world, 8);
+      // A client waits before its offers only if the records differ.
+      if (!returning_host_dials) EvictOn(world, a, b);
+      const KeyId old = RotateAndWait(world, a);
+      const std::function<bool()> finish = returning_host_dials
+                                               ? BeginStream(*c.node, *a.node, 0, false)
+                                               : BeginStream(*a.node, *c.node, 1, false);
+      d.side = 2;
+      EvictOn(world, a, d);
+      ASSERT_TRUE(world.Wait(20'000, [&] { return KeyOf(a) != old; }));
+      c.side = 0;
+      EXPECT_FALSE(finish());
+      EXPECT_EQ(world.result.counts["offers_withheld"], 1U);
+      RunStream(*d.node, *c.node, false);
+      EXPECT_FALSE(d.had.contains(KeyOf(a)));
+      ExpectSameKey(world, a, c);
+    });
+  }
+}
+
 TEST(LateKeys, ALeakWaitsForTheOtherSideAndCoversItsKeys) {
   Play({kOwn}, [](World& world, Host& a, Host&, Host& c, Host& d) {
     c.side = d.side = 1;

@@ -54,7 +54,7 @@ def mutated_sources(mutations: list[Mutation]) -> dict[str, str]:
     """The new text of each file, by its path in the tree."""
     sources: dict[str, str] = {}
     for mutation in mutations:
-        path = os.path.normpath(f"cmd/agent/{mutation.file}")
+        path = mutation.file
         if path not in sources and (ROOT / path).exists():
             sources[path] = "#include <cstdlib>\n" + (ROOT / path).read_text()
         if (count := sources.get(path, "").count(mutation.after)) != 1:

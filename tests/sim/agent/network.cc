@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "gossip/node/stream/record_exchange.h"
 #include "tests/sim/agent/key_checks.h"
 #include "tests/sim/agent/liar.h"
 
@@ -15,6 +17,7 @@ namespace sotto::agent_sim {
 namespace {
 
 constexpr int64_t kRoutineSyncMs = 60'000;
+constexpr int64_t kStreamStallMaxMs = 8'000;  // below StreamChannel::kStepTimeout
 
 bool IsBroken(const World& world, const Host& a, const Host& b) {
   const std::set<size_t>& ends = world.broken_link;
@@ -63,6 +66,10 @@ struct Greeting {
   KeyId sealing;
   uint64_t sealing_number = 0, history_digest = 0;
   std::string labels;
+  Preamble record;  // only the fields that RecordExchange uses
+  std::vector<std::string> offers;
+  std::string evictions;  // the sender's when it made the offers, for the checks
+  bool wants_keys = false;
 
   bool Lists(KeyId id) const { return std::find(keys.begin(), keys.end(), id) != keys.end(); }
 };
@@ -84,27 +91,26 @@ Greeting Greet(SimNode& from, SimNode& to, const Greeting* theirs) {
   greeting.sealing = StreamKey(from, theirs);
   if (courier == nullptr) return greeting;
   greeting.known = courier->KnownKeys();
-  if (from.knows_labels() && to.knows_labels()) {
-    greeting.labels = courier->Labels();
-    to.courier()->OnLabels(greeting.labels);
-  }
+  if (from.knows_labels() && to.knows_labels()) greeting.labels = courier->Labels();
   greeting.history_digest = courier->HistoryDigest();
   greeting.sealing_number = courier->NumberOf(greeting.sealing);
-  if (to.courier() != nullptr && greeting.sealing_number != 0) {
-    to.courier()->OnNumber(greeting.sealing, greeting.sealing_number);
-  }
   return greeting;
+}
+
+void Hear(SimNode& node, const Greeting& theirs) {
+  KeyCourier* const courier = node.courier();
+  if (courier == nullptr) return;
+  if (theirs.sealing_number != 0) courier->OnNumber(theirs.sealing, theirs.sealing_number);
+  if (!theirs.labels.empty()) courier->OnLabels(theirs.labels);
 }
 
 std::string Offer(SimNode& from, KeyId id, const Greeting& theirs) {
   return from.courier() ? from.courier()->OfferTo(id, {theirs.sealing, theirs.known}) : "";
 }
 
-void PassKeys(SimNode& from, SimNode& to, const Greeting& own, const Greeting& theirs) {
-  for (const ClusterKeyRef& key : from.ring().keys()) {
-    const std::string wrapped = theirs.Lists(key->id()) ? "" : Offer(from, key->id(), theirs);
-    if (!wrapped.empty()) to.TakeKey(wrapped, own.labels);
-  }
+void TakeOffers(SimNode& node, const SimNode& giver, const Greeting& theirs) {
+  if (!theirs.offers.empty()) CheckKnowsEvictions(node, giver, theirs.evictions);
+  for (const std::string& wrapped : theirs.offers) node.TakeKey(wrapped, theirs.labels);
 }
 
 bool LacksKeyOf(const SimNode& node, const Greeting& theirs) {
@@ -142,12 +148,6 @@ struct StreamEnd {
   std::string history;
 };
 
-void ExchangeRecords(SimNode& client, SimNode& server) {
-  if (client.record().Digest() == server.record().Digest()) return;
-  server.LearnRecord(client.record().Text());
-  client.LearnRecord(server.record().Text());
-}
-
 // ---- the member table ---------------------------------------------------------------------------
 
 // `talks[i]`: whether `peer` exchanges frames with host i.
@@ -174,6 +174,131 @@ std::vector<char> TalksOf(const World& world, const Host& host) {
   }
   return talks;
 }
+
+// ---- opening a stream ---------------------------------------------------------------------------
+
+// A stream from its handshake on. One greeting is in transit at a time.
+class Stream {
+ public:
+  Stream(SimNode& client, SimNode& server, bool may_break)
+      : client_{client.weak_from_this()}, server_{server.weak_from_this()}, may_break_(may_break) {
+    World& world = client.world();
+    if (!client.host().has_tcp || !server.host().has_tcp || !client.Accepts(server)) return;
+    if (server.Refuses(client.host())) client.NoteRejection(server.host());
+    if (!server.Accepts(client)) return;
+    world.Count("message");
+    world.Note("stream", absl::StrCat(client.host().name, " ", server.host().name));
+    server_.Prepare(client, nullptr);
+    receiver_ = &client_;
+  }
+
+  // Delivers the next greeting, if one is in transit.
+  void Step() {
+    if (receiver_ == nullptr) return;
+    const std::shared_ptr<SimNode> client = client_.node.lock(), server = server_.node.lock();
+    receiver_ = receiver_ == &client_ ? StepClient(*client, *server) : StepServer(*client, *server);
+  }
+  // Delivers the remaining greetings, and returns whether both ends could decrypt the stream.
+  bool Finish() {
+    while (is_opening()) Step();
+    return has_synced_;
+  }
+  bool is_opening() const { return receiver_ != nullptr; }
+  // Whether the stream has outlasted a wait. A node closes the streams of a host that it evicts.
+  bool IsConnected() const {
+    const std::shared_ptr<SimNode> client = client_.node.lock(), server = server_.node.lock();
+    return client && server && AreLinked(client->host(), server->host()) &&
+           client->Accepts(*server) && server->Accepts(*client);
+  }
+
+ private:
+  struct End {
+    void Prepare(SimNode& peer, const Greeting* theirs) {
+      const std::shared_ptr<SimNode> self = node.lock();
+      sent = Greet(*self, peer, theirs);
+      if (self->courier() != nullptr) exchange.AddDigests(self->record(), &sent.record);
+    }
+    // Returns false if this end closes the stream.
+    bool AddOffers(const Greeting& theirs) {
+      const std::shared_ptr<SimNode> self = node.lock();
+      if (self->courier() == nullptr) return true;
+      if (!exchange.MayOfferKeys(self->record(), theirs.record)) {
+        self->world().Note("offers_withheld", self->host().name);
+        return theirs.Lists(sent.sealing) || Offer(*self, sent.sealing, theirs).empty();
+      }
+      for (const ClusterKeyRef& key : self->ring().keys()) {
+        std::string wrapped = theirs.Lists(key->id()) ? "" : Offer(*self, key->id(), theirs);
+        if (!wrapped.empty()) sent.offers.push_back(std::move(wrapped));
+      }
+      if (!sent.offers.empty()) sent.evictions = self->record().evictions().Text();
+      return true;
+    }
+
+    std::weak_ptr<SimNode> node;
+    RecordExchange exchange = {};
+    Greeting sent = {};  // its latest greeting
+  };
+
+  // These two follow OpenAsClient and OpenAsServer. They return the end that gets the reply.
+  End* StepClient(SimNode& client, SimNode& server) {
+    const Greeting& theirs = server_.sent;
+    Greeting& own = client_.sent;
+    Hear(client, theirs);
+    if (own.wants_keys) {
+      TakeOffers(client, server, theirs);
+      return Sync(client, server);
+    }
+    if (theirs.record.tells_evicted) client.LearnRecord(theirs.record.evicted);
+    client_.Prepare(server, &theirs);
+    if (client.courier() != nullptr && client_.exchange.NeedsPart(client.record(), theirs.record)) {
+      return client_.exchange.AddPart(client.record(), theirs.record, &own.record) ? &server_
+                                                                                   : nullptr;
+    }
+    own.wants_keys = LacksKeyOf(client, theirs);
+    return client_.AddOffers(theirs) ? &server_ : nullptr;
+  }
+
+  End* StepServer(SimNode& client, SimNode& server) {
+    const Greeting& theirs = client_.sent;
+    Hear(server, theirs);
+    if (theirs.record.tells_evicted) {
+      server.LearnRecord(theirs.record.evicted);
+      server_.Prepare(client, &theirs);
+      Preamble* const own = &server_.sent.record;
+      return server_.exchange.AddPart(server.record(), theirs.record, own) ? &client_ : nullptr;
+    }
+    TakeOffers(server, client, theirs);
+    if (!theirs.wants_keys) return Sync(client, server);
+    server_.Prepare(client, &theirs);
+    return server_.AddOffers(theirs) ? &client_ : nullptr;
+  }
+
+  // The encrypted part of the stream. No greeting follows it.
+  End* Sync(SimNode& client, SimNode& server) {
+    World& world = client.world();
+    if (may_break_ && world.rng.Chance(1, 10)) {
+      world.Note("stream_broken", client.host().name);
+      return nullptr;
+    }
+    const StreamEnd near(&client, server_.sent), far(&server, client_.sent);
+    if (!near.is_open || !far.is_open) return nullptr;
+    const bool is_read_far = far.Read(near), is_read_near = near.Read(far);
+    if (!is_read_far || !is_read_near) return nullptr;
+    client.SeeAlive(server.host());
+    server.SeeAlive(client.host());
+    LearnMembers(client, server, TalksOf(world, server.host()));
+    LearnMembers(server, client, TalksOf(world, client.host()));
+    has_synced_ = true;
+    return nullptr;
+  }
+
+  End client_, server_;
+  const bool may_break_;
+  End* receiver_ = nullptr;  // of the greeting in transit
+  bool has_synced_ = false;
+};
+
+// ---- probes and retries -------------------------------------------------------------------------
 
 void Probe(SimNode& from) {
   World& world = from.world();
@@ -239,39 +364,28 @@ void SendAnswer(SimNode& from, Host& to, Delivery deliver) {
 }
 
 bool RunStream(SimNode& client, SimNode& server, bool may_break) {
-  World& world = client.world();
-  if (!client.host().has_tcp || !server.host().has_tcp || !client.Accepts(server)) return false;
-  if (server.Refuses(client.host())) client.NoteRejection(server.host());
-  if (!server.Accepts(client)) return false;
-  world.Count("message");
-  world.Note("stream", absl::StrCat(client.host().name, " ", server.host().name));
-  ExchangeRecords(client, server);
-  Greeting of_server = Greet(server, client, nullptr);
-  const Greeting of_client = Greet(client, server, &of_server);
-  const bool wants_keys = LacksKeyOf(client, of_server);
-  PassKeys(client, server, of_client, of_server);
-  if (wants_keys) {
-    of_server = Greet(server, client, &of_client);
-    PassKeys(server, client, of_server, of_client);
-  }
-  if (may_break && world.rng.Chance(1, 10)) {
-    world.Note("stream_broken", client.host().name);
-    return false;
-  }
-  const StreamEnd near(&client, of_server), far(&server, of_client);
-  if (!near.is_open || !far.is_open) return false;
-  const bool is_read_far = far.Read(near), is_read_near = near.Read(far);
-  if (!is_read_far || !is_read_near) return false;
-  client.SeeAlive(server.host());
-  server.SeeAlive(client.host());
-  LearnMembers(client, server, TalksOf(world, server.host()));
-  LearnMembers(server, client, TalksOf(world, client.host()));
-  return true;
+  return Stream(client, server, may_break).Finish();
+}
+
+std::function<bool()> BeginStream(SimNode& client, SimNode& server, int greetings, bool may_break) {
+  const auto stream = std::make_shared<Stream>(client, server, may_break);
+  for (int i = 0; i < greetings; ++i) stream->Step();
+  return [stream] { return (!stream->is_opening() || stream->IsConnected()) && stream->Finish(); };
 }
 
 void Dial(SimNode& client, Host& server) {
   client.After(client.world().Between(5, 40), [&server](SimNode& self) {
-    if (AreLinked(self.host(), server)) RunStream(self, *server.node, self.world().is_lossy);
+    World& world = self.world();
+    if (!AreLinked(self.host(), server)) return;
+    if (!world.is_lossy) {
+      RunStream(self, *server.node, /*may_break=*/false);
+      return;
+    }
+    const auto greetings = static_cast<int>(world.Between(0, 2));
+    const std::function<bool()> finish = BeginStream(self, *server.node, greetings, true);
+    // The second step follows after a round trip, or after a stall of one host.
+    const int64_t pause_max_ms = world.rng.Chance(1, 3) ? kStreamStallMaxMs : world.delay_max_ms;
+    world.After(world.Between(1, pause_max_ms), [finish] { finish(); });
   });
 }
 

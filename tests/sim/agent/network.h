@@ -29,7 +29,10 @@ void SendAnswer(SimNode& from, Host& to, Delivery deliver);
 
 // Opens a stream, and returns whether both ends could decrypt it. A stream can break halfway.
 bool RunStream(SimNode& client, SimNode& server, bool may_break);
-// The same after a short delay.
+// The same in two steps. The first delivers that many preambles, and leaves the next in transit.
+// The returned function is the second step.
+std::function<bool()> BeginStream(SimNode& client, SimNode& server, int greetings, bool may_break);
+// Opens a stream after a short delay. While the network is lossy, that takes two steps.
 void Dial(SimNode& client, Host& server);
 // From now on the node retries the hosts that it does not see, and syncs with those that it does.
 void StartDialing(SimNode& node);
