@@ -9,6 +9,7 @@
 #include "gossip/protocol/said.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/key_scripts.h"
+#include "tests/sim/agent/network.h"
 
 namespace sotto::agent_sim {
 namespace {
@@ -17,6 +18,58 @@ void EnableSchedule(World& world) {
   world.rotation.interval_ms = 40'000;
   for (Host& host : world.hosts) {
     if (host.node) RestartHost(world, host);
+  }
+}
+
+// The hosts stay down until their key is long overdue.
+void StopUntilOverdue(World& world, const std::vector<Host*>& hosts) {
+  for (Host* host : hosts) host->node = nullptr;
+  world.rotation.interval_ms = 60'000;
+  Wait(world, 100);
+}
+
+TEST(OverdueKey, WaitsForAnOldReleaseThatTheRestartedHostsDoNotKnow) {
+  // The second host returns with the first one, or long after it.
+  for (const int alone_s : {0, 20}) {
+    Play({{.hosts = 4, .names = {"a", "b", "c", "d"}}},
+         [&](World& world, Host& a, Host& b, Host& c, Host& d) {
+           for (Host* host : {&c, &d}) ResetHost(world, *host);
+           Wait(world, 10);
+           Host& old = AddHost(world, a.node->ring().sealing(), IssuedPair("old"),
+                               ClusterAuthority().pair.certificate_pem, "");
+           old.role = Role::kLegacy;
+           old.side = 1;
+           StopUntilOverdue(world, {&a, &b});
+           StartHost(world, old);
+           StartHost(world, a);
+           Wait(world, alone_s);
+           StartHost(world, b);
+           Wait(world, 6);
+           old.side = 0;
+           EXPECT_TRUE(RunStream(*old.node, *a.node, false));
+           Wait(world, 30);
+           EXPECT_EQ(world.keys.size(), 1u);
+           world.rotation.interval_ms = 0;
+         });
+  }
+}
+
+TEST(OverdueKey, IsReplacedSoonAfterAStart) {
+  for (const Layout& layout : {Layout{.hosts = 1}, Layout{1, true}, kOwn, kShared}) {
+    const SimResult run = RunKeyScript(1, layout, [](World& world) {
+      const KeyId old = KeyOf(world.hosts[0]);
+      std::vector<Host*> hosts;
+      for (Host& host : world.hosts) hosts.push_back(&host);
+      StopUntilOverdue(world, hosts);
+      for (Host* host : hosts) StartHost(world, *host);
+      Wait(world, 5);
+      // The wait is no finding.
+      for (Host* host : hosts) EXPECT_TRUE(host->node->reconciler()->Report().blocked.ok());
+      Wait(world, 10);
+      for (Host* host : hosts) EXPECT_NE(KeyOf(*host), old);
+    });
+    EXPECT_EQ(run.violation, "");
+    ASSERT_FALSE(HasFailure()) << run.history;
   }
 }
 

@@ -24,6 +24,8 @@ constexpr int64_t kOrderWaitMs = 1'500;
 constexpr int64_t kArrivalMarginMs = 1'000;
 // After a start, the time to learn the member list.
 constexpr int64_t kFirstSyncWaitMs = 5'000;
+// After a start, the time for members that this node does not know to find it.
+constexpr int64_t kScheduleStartWaitMs = 10'000;
 // How long the deputies leave an expired key to the leader.
 constexpr int64_t kLeaderRemovalWaitMs = 30'000;
 // While a shared row pauses the schedule, its host is asked again after this many polls.
@@ -147,6 +149,7 @@ int64_t TakeOverDelayMs(size_t rank) {
 
 std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTable& table) {
   const std::vector<LivingMember> living = parts_.survey.Living(rows);
+  NoteMembers(living);
   Follow(rows, living, table);
   Announce(rows, living);
   RotationPlan plan = Plan(rows, living);
@@ -156,6 +159,10 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
     plan = RotationPlan();
     plan.blocked = std::move(paused);
     plan.by_design = true;
+  }
+  if (plan.is_scheduled && IsLearningMembers()) {
+    plan = RotationPlan();
+    parts_.scheduler.Wake(KeyWake::kHint);
   }
   if (!plan.is_scheduled) has_asked_for_schedule_ = false;
   if (plan.is_scheduled && AsksBeforeSchedule(rows, living)) return std::nullopt;
@@ -196,6 +203,7 @@ bool RotationDriver::NeedsAllMembers(const KeyRows& rows) {
 
 RotationPlan RotationDriver::StandBy(const KeyRows& rows) {
   const std::vector<LivingMember> living = parts_.survey.Living(rows);
+  NoteMembers(living);
   Announce(rows, living);
   has_asked_first_ = has_asked_for_schedule_ = false;
   RotationPlan plan;
@@ -423,6 +431,18 @@ absl::Status RotationDriver::CheckSharedRows(const ClusterRows& rows,
     parts_.survey.Ask({}, hosts);
   }
   return CheckOtherTables(hosts);
+}
+
+void RotationDriver::NoteMembers(const std::vector<LivingMember>& living) {
+  if (!met_ms_ && living.size() > 1) met_ms_ = parts_.env.SteadyMs();
+}
+
+// Members that restart together can miss a running member at first. A scheduled key would lock that
+// member out if it cannot receive keys.
+bool RotationDriver::IsLearningMembers() const {
+  const int64_t wait_ms = std::min(MemberWaitMs(parts_.env, kScheduleStartWaitMs, 16),
+                                   parts_.settings.rotation.interval_ms / 4);
+  return parts_.env.SteadyMs() - met_ms_.value_or(started_ms_) < wait_ms;
 }
 
 // Whether a scheduled key has to wait for one query, in which members can report a shared row.

@@ -140,6 +140,8 @@ class RotationDriver {
                                         const KeyRows& rows) const;
   bool AsksFirst(const RotationPlan& plan, const KeyRows& rows);
   absl::Status CheckSharedRows(const ClusterRows& rows, const std::vector<LivingMember>& living);
+  void NoteMembers(const std::vector<LivingMember>& living);
+  bool IsLearningMembers() const;
   bool AsksBeforeSchedule(const KeyRows& rows, const std::vector<LivingMember>& living);
   absl::Status DoStep(const RotationPlan& plan, const ClusterRows& rows,
                       const std::vector<LivingMember>& living, KeyTable& table);
@@ -152,7 +154,8 @@ class RotationDriver {
 
   // Only the key thread uses these.
   KeyTimer stale_, prepared_, overdue_;
-  uint64_t first_ask_ = 0;  // the question that a step waits for
+  std::optional<int64_t> met_ms_;  // when another member was first seen live
+  uint64_t first_ask_ = 0;         // the question that a step waits for
   bool has_asked_first_ = false;
   bool has_asked_for_schedule_ = false;
   std::optional<KeyId> retained_;  // ApplyRetention is done with it
