@@ -179,6 +179,7 @@ absl::Status Conversation::AcceptPreamble(const Preamble& preamble) {
       CheckPreamble(preamble, identity_->cluster(), channel_->peer().identity.name);
   if (!boot_id.ok()) return boot_id.status();
   peer_ = Source{preamble.name, *boot_id};
+  is_peer_first_release_ = preamble.evicted_digest == 0;
   parts_->keys.NoteKeyNumber(preamble);
   parts_->keys.NoteLabels(preamble);
   return absl::OkStatus();

@@ -14,6 +14,7 @@
 
 namespace sotto {
 
+class Joiner;
 class SmallPaths;
 
 struct SessionParts {
@@ -22,6 +23,7 @@ struct SessionParts {
   KeyExchange& keys;
   TrustManager& trust;
   SmallPaths& small_paths;
+  Joiner& joiner;
 
   std::shared_ptr<const SessionParts> Hold() const { return context.Hold(this); }
 };

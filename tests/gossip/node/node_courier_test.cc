@@ -596,6 +596,12 @@ class Liar {
   absl::StatusOr<Preamble> Accept(Texts words) {
     return Run(Talk(acceptor_.accept(), true, std::move(words)));
   }
+  // Pings the node on a stream from the address `from`, as release 0.1.0 does.
+  absl::Status Ping(const Node& node, const std::string& from) {
+    tcp::socket socket(io_, {asio::ip::make_address(from), 0});
+    socket.connect({asio::ip::make_address("127.0.0.1"), node.View()->bound.front().port});
+    return Run(SendPing(std::move(socket), node.View()->boot_id));
+  }
   // Why the stream ended: STREAM_TIMEOUT if the node did not end it.
   const std::string& end() const { return end_; }
 
@@ -608,12 +614,32 @@ class Liar {
     return future.get();
   }
 
-  asio::awaitable<absl::StatusOr<Preamble>> Talk(tcp::socket socket, bool is_server, Texts words) {
+  asio::awaitable<absl::Status> Handshake(tcp::socket socket, bool is_server) {
     auto credentials = Credentials::FromPem(who_.tls.cert_pem, who_.tls.key_pem);
     auto trust = TrustStore::Create(who_.tls.ca_pem, "", who_.cluster, 1);
     auto tls = TlsContext::Create(*credentials, *trust, kAlpnSync, std::time(nullptr));
     channel_ = StreamChannel::Create(std::move(socket), *tls, is_server, "");
-    absl::Status status = co_await channel_->Handshake();
+    co_return co_await channel_->Handshake();
+  }
+
+  asio::awaitable<absl::Status> SendPing(tcp::socket socket, BootId peer) {
+    absl::Status status = co_await Handshake(std::move(socket), false);
+    if (status.ok()) status = (co_await channel_->ReadPreamble()).status();
+    if (status.ok()) status = co_await channel_->WritePreamble(EncodePreamble(preamble_));
+    if (status.ok()) status = ring_.Install(who_.keys[0]);
+    if (!status.ok()) co_return status;
+    const BootId own = CheckPreamble(preamble_, who_.cluster, who_.name).value();
+    channel_->BeginSealed(
+        StreamSealer::Create(who_.keys[0], own, peer, StreamSequences().Next()).value(),
+        std::make_unique<StreamOpener>(&ring_, own, peer));
+    std::string ping = EncodeStreamMessage(StreamPing{1}).value();
+    status = co_await channel_->Write(std::move(ping));
+    if (status.ok()) status = (co_await channel_->Read()).status();
+    co_return status;
+  }
+
+  asio::awaitable<absl::StatusOr<Preamble>> Talk(tcp::socket socket, bool is_server, Texts words) {
+    absl::Status status = co_await Handshake(std::move(socket), is_server);
     if (!status.ok()) co_return status;
     if (is_server) status = co_await channel_->WritePreamble(words.front());
     if (!status.ok()) co_return status;
@@ -631,11 +657,23 @@ class Liar {
 
   const NodeOptions who_;
   Preamble preamble_;
+  Keyring ring_;
   asio::io_context io_{1};
   tcp::acceptor acceptor_{io_, {asio::ip::make_address("127.0.0.1"), 0}};
   std::shared_ptr<StreamChannel> channel_;
   std::string end_;
 };
+
+// The key schedule must know such a member, because it cannot receive keys.
+TEST_F(NodeCourierTest, ANodeDialsAnUnlistedMemberOfTheFirstReleaseThatPingsIt) {
+  const Keeper a = Begin("a", {1});
+  NodeOptions options = OptionsOf("old", {1});
+  options.bind = {absl::StrCat("127.0.0.2:", a.node->View()->bound.front().port)};
+  const Keeper old{nullptr, Start(options)};
+  ASSERT_TRUE(Eventually([&] { return Alive(*a.node) == 1; }));
+  ASSERT_EQ(Liar(options).Ping(*a.node, "127.0.0.2"), absl::OkStatus());
+  EXPECT_TRUE(Meet(a, old));
+}
 
 TEST_F(NodeCourierTest, MoreOrLongerOffersThanAPreambleMayHoldAreNotTaken) {
   const Keeper a = Begin("a", {1});
