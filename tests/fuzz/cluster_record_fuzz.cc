@@ -6,9 +6,9 @@
 
 #include "absl/strings/str_split.h"
 #include "cmd/agent/certs/issuer_list.h"
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/name_reuse.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/cluster_record.h"
 #include "crypto/pki/removal.h"

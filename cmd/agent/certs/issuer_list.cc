@@ -10,7 +10,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "cmd/agent/enroll/admission_entries.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/sha256.h"
 
 namespace sotto {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/invite.pb.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/pki/guest_channel.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/secure_random.h"

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/evicted_file.h"
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/name_reuse.h"
+#include "crypto/pki/admission_entries.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/ask_and_wait.h"

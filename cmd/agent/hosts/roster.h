@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/agent/enroll/admission_entries.h"
+#include "crypto/pki/admission_entries.h"
 #include "gossip/node.h"
 #include "gossip/protocol/options.h"
 

@@ -4,12 +4,12 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/bootstrap.h"
 #include "cmd/agent/enroll/host_identity.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/container/supervisor.h"
 #include "cmd/sotto/output/text.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/eviction.h"
 #include "gossip/base/coded_error.h"

@@ -11,8 +11,8 @@
 #include <thread>
 #include <vector>
 
-#include "cmd/agent/enroll/admission_entries.h"
 #include "cmd/agent/enroll/invite.pb.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/pki/guest_channel.h"
 #include "crypto/sha256.h"
 #include "gossip/base/endpoint_text.h"

@@ -1,4 +1,4 @@
-#include "cmd/agent/enroll/admission_entries.h"
+#include "crypto/pki/admission_entries.h"
 
 #include <algorithm>
 #include <limits>

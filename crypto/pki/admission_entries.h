@@ -1,8 +1,8 @@
 // The entries of the cluster record that concern admissions: replaced hosts and revoked tokens.
 //
 // Threads: as plain functions.
-#ifndef SOTTO_CMD_AGENT_ENROLL_ADMISSION_ENTRIES_H_
-#define SOTTO_CMD_AGENT_ENROLL_ADMISSION_ENTRIES_H_
+#ifndef SOTTO_CRYPTO_PKI_ADMISSION_ENTRIES_H_
+#define SOTTO_CRYPTO_PKI_ADMISSION_ENTRIES_H_
 
 #include <cstdint>
 #include <map>
@@ -61,4 +61,4 @@ const RecordEntry* FindRevokedToken(const ClusterRecord& record, std::string_vie
 
 }  // namespace sotto
 
-#endif  // SOTTO_CMD_AGENT_ENROLL_ADMISSION_ENTRIES_H_
+#endif  // SOTTO_CRYPTO_PKI_ADMISSION_ENTRIES_H_
