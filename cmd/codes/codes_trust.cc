@@ -110,7 +110,7 @@ constexpr CodeInfo kTrustPages[] = {
      "It is in the revocation list (sync.tls.crl), or the member was evicted with `sotto evict`.",
      "To readmit the host, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on the "
      "host. Without an issuer, use `sotto certs issue NAME --renew --dir DIR`. For a company "
-     "certificate, get a new one from its CA."},
+     "certificate, get a new one from its CA. After an eviction, it needs another node name."},
     {"CERT_UNREADABLE", "The certificate cannot be parsed.",
      "The file is not PEM or is corrupt, or the certificate is larger than 4096 bytes.",
      "Copy the file again, or issue a new certificate with `sotto certs issue NAME --renew --dir "
@@ -176,7 +176,7 @@ constexpr CodeInfo kTrustPages[] = {
      "Copy ca.crl again from the host with the CA private key. Inspect it with `openssl crl -in "
      "FILE -noout -text`."},
     {"CRL_WITHOUT_CA", "The CA of a certificate revocation list (CRL) is not in this node's files.",
-     "It is another intermediate of a trusted CA, was removed from sync.tls.ca, or belongs to "
+     "That CA is another intermediate of a trusted CA, was removed from sync.tls.ca, or belongs to "
      "another cluster. The CRL applies to any member that presents that CA as an intermediate.",
      "Keep the CRL of an intermediate until the certificates on it have expired. Replace any other "
      "CRL with that of a trusted CA."},

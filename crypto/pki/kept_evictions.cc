@@ -8,6 +8,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/kept_evictions.pb.h"
 #include "crypto/pki/validity.h"
@@ -18,8 +19,6 @@ namespace {
 
 // "kept-evictions:base64(message):checksum". Without spaces, it is no eviction or entry.
 constexpr char kKeptPrefix[] = "kept-evictions:";
-// A full record must fit beside the full record of a former CA.
-constexpr size_t kKeptMax = 2 * Evictions::kMax;
 
 std::string KeptLine(const std::string& cluster, const std::string& message) {
   return absl::StrCat(kKeptPrefix, absl::Base64Escape(message), ":",
@@ -59,37 +58,52 @@ bool WasCaReset(const record::KeptEvictions& list, const TrustStore& trust) {
   return has_sotto_ca;
 }
 
+// A planned rotation signs each eviction again, unless only a thief of the old key has signed it.
+bool WasCaRetired(const record::KeptEvictions& list, const TrustStore& trust) {
+  return std::any_of(list.trusted_cas().begin(), list.trusted_cas().end(), [&](const auto& ca) {
+    return trust.record().Find("ca-retired", absl::BytesToHexString(ca)) != nullptr;
+  });
+}
+
 }  // namespace
 
 KeptEvictions::KeptEvictions(const TrustStore& trust, std::string_view stored) {
-  for (const std::string& name : trust.evictions().Names()) {
-    Add(name, trust.evictions().UntilMs(name));
-  }
   for (const std::string& line : KeptLinesIn(stored)) {
     const std::optional<record::KeptEvictions> former = ParseKeptLine(trust.cluster(), line);
     if (!former || WasCaReset(*former, trust)) continue;
-    for (const auto& eviction : former->evictions()) Add(eviction.name(), eviction.until_ms());
+    const bool was_retired = WasCaRetired(*former, trust);
+    for (const auto& one : former->evictions()) {
+      const bool is_lost = trust.evictions().UntilMs(one.name()) < one.until_ms();
+      if (one.is_orphan() || (is_lost && !was_retired)) AddOrphan(one.name(), one.until_ms());
+    }
   }
-  if (until_ms_.empty()) return;
   record::KeptEvictions list;
-  for (const auto& [name, until_ms] : until_ms_) {
+  const auto add = [&list](const std::string& name, int64_t until_ms, bool is_orphan) {
     record::KeptEvictions::Eviction* eviction = list.add_evictions();
     eviction->set_name(name);
     eviction->set_until_ms(until_ms);
+    eviction->set_is_orphan(is_orphan);
+  };
+  for (const auto& [name, until_ms] : orphans_) add(name, until_ms, true);
+  for (const auto& [name, history] : HistoriesOfNames(trust.record())) {
+    // A full record can lose the entry that marks a line as a replacement.
+    if (history.has_successor && !HistoryOfName(trust.record(), name).has_successor) continue;
+    if (const int64_t until_ms = EvictedUntilMs(trust.record(), name)) add(name, until_ms, false);
   }
+  if (list.evictions().empty()) return;
   for (const CertificateRef& ca : trust.authorities()) list.add_trusted_cas(HashBytesOf(*ca));
   line_ = KeptLine(trust.cluster(), list.SerializeAsString());
 }
 
-void KeptEvictions::Add(const std::string& name, int64_t until_ms) {
-  if (until_ms_.size() >= kKeptMax && !until_ms_.contains(name)) return;
-  int64_t& known_ms = until_ms_[name];
+void KeptEvictions::AddOrphan(const std::string& name, int64_t until_ms) {
+  if (orphans_.size() >= Evictions::kMax && !orphans_.contains(name)) return;
+  int64_t& known_ms = orphans_[name];
   known_ms = std::max(known_ms, until_ms);
 }
 
 int64_t KeptEvictions::UntilMs(std::string_view name) const {
-  const auto found = until_ms_.find(name);
-  return found == until_ms_.end() ? 0 : found->second;
+  const auto found = orphans_.find(name);
+  return found == orphans_.end() ? 0 : found->second;
 }
 
 bool KeptEvictions::IsStoredIn(std::string_view stored) const {

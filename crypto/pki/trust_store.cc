@@ -289,7 +289,15 @@ X509Chain VerifyChain(const TrustStore& trust, X509* leaf, STACK_OF(X509) * show
 }  // namespace
 
 Refusal CheckEviction(const TrustStore& trust, const std::string& name, int64_t admitted_ms) {
-  const int64_t until_ms = trust.native().kept.UntilMs(name);
+  if (const int64_t kept_ms = trust.native().kept.UntilMs(name);
+      kept_ms && admitted_ms <= kept_ms) {
+    return {CodedError(absl::StatusCode::kUnauthenticated, codes::kCertRevoked,
+                       absl::StrCat(name,
+                                    " was evicted under a CA that has since been removed "
+                                    "(docs/reference/certificates.md#evictions-of-a-removed-ca)")),
+            X509_V_ERR_CERT_REVOKED};
+  }
+  const int64_t until_ms = trust.evictions().UntilMs(name);
   const bool is_evicted = until_ms != 0 && admitted_ms <= until_ms;
   // cmd/agent/enroll/name_reuse.h describes this entry.
   const RecordEntry* superseded = trust.record().Find("superseded", name);

@@ -4,6 +4,8 @@
 
 #include <string>
 
+#include "absl/strings/escaping.h"
+#include "crypto/pki/admission_entries.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/test_pki.h"
 
@@ -64,6 +66,38 @@ TEST_F(KeptEvictionsTest, OnlyANewCaOfSottoWithoutAFormerCaDropsThem) {
   EXPECT_FALSE(KeptEvictionsOf(*reset).IsStoredIn(stored_));
   const std::string both = RecordToStore(*Load(pki_.ca_pem() + next.ca_pem(), stored_));
   EXPECT_EQ(Verdict(*Load(next.ca_pem(), both), "gone", next.authority()), "CERT_REVOKED");
+}
+
+TEST_F(KeptEvictionsTest, TheRevocationOfARejoinEndsWithItsCa) {
+  const std::string both = pki_.ca_pem() + company_.certificate_pem;
+  const std::string replaced =
+      SignRecordEntry(*pki_.Use(pki_.authority()), "edge-prod", ReplacementEntry({}, "back", 1'000))
+          .value();
+  // The entry that marks the replacement can arrive after the revocation.
+  const std::string early = RecordToStore(*Load(both, stored_ + Evict("back")));
+  const TrustStoreRef migrated =
+      Load(company_.certificate_pem, RecordToStore(*Load(both, early + replaced)));
+  EXPECT_EQ(Verdict(*migrated, "back", company_), "");
+  EXPECT_EQ(Verdict(*migrated, "gone", company_), "CERT_REVOKED");
+}
+
+TEST_F(KeptEvictionsTest, ARetiredCaLeavesOnlyWhatItsSuccessorHasSignedAgain) {
+  const TestPki next;
+  const auto successor = next.Use(next.authority());
+  const auto name_of = [](const Credentials& ca) {
+    const Hash256& hash = ca.certificate()->sha256();
+    return absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end()));
+  };
+  const RecordEntry retired{"ca-retired", name_of(*pki_.Use(pki_.authority())), 1,
+                            name_of(*successor)};
+  const std::string both = pki_.ca_pem() + next.ca_pem();
+  const std::string before = RecordToStore(*Load(both, Evict("gone") + Evict("victim")));
+  const TrustStoreRef after =
+      Load(both, before + SignRecordEntry(*successor, "edge-prod", retired).value() +
+                     SignEviction(*successor, "edge-prod", "gone", 1'001).value());
+  ASSERT_EQ(after->authorities().size(), 1u);
+  EXPECT_EQ(Verdict(*after, "gone", next.authority()), "CERT_REVOKED");
+  EXPECT_EQ(Verdict(*after, "victim", next.authority()), "");
 }
 
 TEST_F(KeptEvictionsTest, ADamagedListEvictsNobody) {

@@ -1,6 +1,5 @@
 """Real daemons with certificates from a company's CA: vouching, the file watch and HTTPS."""
 
-import base64
 import json
 import os
 import pathlib
@@ -302,6 +301,15 @@ class CompanyCertificatesTest(unittest.TestCase):
             self.cluster.start(name)
             self.assert_rejects(name, "n3")
         self.cluster.wait_for_members("n1", "n2")
+        # The manual's way to end such evictions.
+        for name in "n1", "n2":
+            self.cluster.stop(name)
+            self.cluster.execute(["sed", "-i", "/^kept-evictions:/d",
+                                  str(self.cluster.home(name) / "state/evicted")])
+        (self.cluster.home("n3") / "state/revoked").unlink()
+        for name in self.cluster.names:
+            self.cluster.start(name)
+        self.cluster.wait_for_members()
 
     def assert_rejects(self, member, evicted):
         """Starts the evicted node without its memory of the eviction, and stops it again."""
@@ -330,15 +338,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.cluster.start("b")
         self.cluster.wait_for_members("a", "b")
         for file in files:
-            # The rejoin has revoked the former certificate of b, so the list is not empty.
-            wait_for("the new list", lambda: "kept-evictions:" in file.read_text())
-            self.assertEqual(self.kept_names(file), [b"b"])
-
-    @staticmethod
-    def kept_names(file):
-        """Finds the names of one letter in the stored protobuf message."""
-        message = base64.b64decode(re.search("kept-evictions:(.*):", file.read_text())[1])
-        return re.findall(rb"\x0a\x01([a-z])\x10", message)
+            wait_for("the list is gone", lambda: "kept-evictions:" not in file.read_text())
 
     def test_the_watch_keeps_the_replacement_of_a_compromised_ca(self):
         self.check_watch_after_rotation("--compromised")

@@ -12,7 +12,8 @@ bool TlsWatch::IsDue() {
   if (env_.Now() < next_) return false;
   // A new certificate would end the node's own eviction, which only an operator may do.
   if (!is_evicted_()) return true;
-  unusable_.Update(env_.Now(), absl::OkStatus());  // no step could end the warning
+  // An evicted node skips Step, so the warning ends here.
+  unusable_.Update(env_.Now(), absl::OkStatus());
   return false;
 }
 
