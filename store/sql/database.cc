@@ -204,6 +204,24 @@ absl::Status Database::Ready(SqlTime deadline) {
   return absl::OkStatus();
 }
 
+// No time limit ends a commit that waits, as for a synchronous standby, and the server keeps its
+// connection after this node has closed it. Further commits would use up the server's connections.
+// A server that hides its sessions must still get writes.
+absl::Status Database::CheckNoCommitHangs(SqlTime deadline) {
+  const char* const sql =
+      dialect() == SqlDialect::kMysql
+          ? "SELECT 1 FROM information_schema.processlist WHERE info = 'COMMIT' AND time >= 10"
+          : "SELECT 1 FROM pg_stat_activity WHERE state = 'active' AND query = 'COMMIT' AND "
+            "query_start < clock_timestamp() - INTERVAL '10 seconds'";
+  const absl::StatusOr<SqlResult> hanging =
+      connection_->Run(sql, {}, round_trip_.ForReply(deadline));
+  if (!connection_->IsUsable()) return hanging.status();
+  if (!hanging.ok() || hanging->rows.empty()) return absl::OkStatus();
+  return internal::DbError(absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout, display_url(),
+                           "an earlier commit still hangs on the server. Check its synchronous "
+                           "standby and its disk");
+}
+
 SqlTransaction::Options Database::OptionsFor(SqlMode mode, SqlTime deadline, bool is_new,
                                              const Attempt& previous) {
   const bool is_read = mode == SqlMode::kRead;
@@ -228,8 +246,10 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   const bool is_new = connection_ == nullptr || !connection_->IsUsable();
   const SqlTime begun = Clock::now();
   absl::Status status = Ready(deadline);
-  if (!status.ok()) return {status, may_have_committed, /*is_demoted=*/false, avoided};
   if (is_new && !is_deadline_strict_) deadline += Clock::now() - begun;
+  const bool writes_to_server = mode != SqlMode::kRead && dialect() != SqlDialect::kSqlite;
+  if (status.ok() && writes_to_server && may_commit_hang_) status = CheckNoCommitHangs(deadline);
+  if (!status.ok()) return {status, may_have_committed, /*is_demoted=*/false, avoided};
   SqlTransaction transaction(*connection_, OptionsFor(mode, deadline, is_new, previous));
   status = transaction.Execute(body);
   if (is_new) {
@@ -240,9 +260,11 @@ Database::Attempt Database::Try(SqlMode mode, const Body& body, SqlTime deadline
   if (status.ok()) status = CheckNotSuspended();
   if (status.ok()) {
     status = transaction.Commit();
-    if (status.ok()) return {status, may_have_committed};
     const std::string code = ErrorCode(status);
-    may_have_committed |= code == codes::kDbConnectionLost || code == codes::kDbTimeout;
+    const bool is_unanswered = code == codes::kDbConnectionLost || code == codes::kDbTimeout;
+    if (writes_to_server && transaction.has_written_) may_commit_hang_ = is_unanswered;
+    if (status.ok()) return {status, may_have_committed};
+    may_have_committed |= is_unanswered;
   }
   const bool is_read_only = transaction.was_read_only() || ErrorCode(status) == codes::kDbReadOnly;
   // A server that was the primary when we came. Another one takes writes by now, behind the same

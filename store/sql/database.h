@@ -10,6 +10,7 @@
 // pauses with jitter; at the deadline the most telling of them is returned. So is DB_READ_ONLY on a
 // connection from before: it is given up, and a new one may lead to the new primary.
 // If that one refuses the write too, each other listed server is tried once.
+// After a commit without an answer, writes fail with DB_TIMEOUT while one hangs on the server.
 // Nothing is written to a read-only server. Reads use one only while no primary is found.
 #ifndef SOTTO_STORE_SQL_DATABASE_H_
 #define SOTTO_STORE_SQL_DATABASE_H_
@@ -82,6 +83,7 @@ class Database {
   absl::Status CheckNotSuspended();
   absl::Status WhyBusy();
   absl::Status Ready(SqlTime deadline);
+  absl::Status CheckNoCommitHangs(SqlTime deadline);
   SqlTransaction::Options OptionsFor(SqlMode mode, SqlTime deadline, bool is_new,
                                      const Attempt& previous);
   Attempt Try(SqlMode mode, const Body& body, SqlTime deadline, const Attempt& previous);
@@ -104,7 +106,8 @@ class Database {
   std::unique_ptr<SqlConnection> connection_;
   bool may_create_;
   bool was_connected_ = false;
-  SqlTime next_primary_search_;  // until then, reads stay on a read-only server
+  bool may_commit_hang_ = false;  // the last commit of a write got no answer
+  SqlTime next_primary_search_;   // until then, reads stay on a read-only server
 };
 
 }  // namespace sotto

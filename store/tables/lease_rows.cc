@@ -22,6 +22,7 @@ namespace {
 using lease::Row;
 
 constexpr size_t kLeaseRowsPerRead = 8'192;
+constexpr size_t kFreeRowsPerScan = 512;  // about one purge; parsing a backlog would delay renewals
 constexpr int64_t kHangingWritesMax = 2;
 constexpr char kFreeAction[] = "free";
 constexpr char kHeldAction[] = "held ";
@@ -211,13 +212,14 @@ enum LeaseColumn : uint8_t {
   kDetailColumn
 };
 
-SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease::RowRead& read) {
+SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease::RowRead& read,
+                       size_t limit) {
   const std::string is_named =
       absl::StrCat("Id IN ('server', 'floor'", read.names.empty() ? "" : ", ",
                    QuotedLockRowIds(read.names), ")");
   const std::string or_scanned = absl::StrCat(" OR Action <> 'free' OR Generation < h.now_ms - ",
                                               lease::kFreeRowLifetime.millis());
-  // The named rows come first, because one that LIMIT cuts off would look free.
+  // The named rows come first, because one that LIMIT cuts off would look free. Held ones follow.
   return LeaseStatement(
       dialect, cluster,
       absl::StrCat(
@@ -227,7 +229,7 @@ SqlStatement LeaseRead(SqlDialect dialect, std::string_view cluster, const lease
           "owner_note, CASE WHEN $LACKS_KEY THEN 1 ELSE 0 END AS lacks_key) AS h LEFT JOIN "
           "ClusterKeyHistory ON $ROWS AND (",
           is_named, read.is_scan ? or_scanned : "", ") ORDER BY ", is_named,
-          " DESC, Action DESC LIMIT ", kLeaseRowsPerRead),
+          " DESC, Action DESC LIMIT ", limit),
       {});
 }
 
@@ -353,10 +355,26 @@ absl::StatusOr<bool> LeaseRows::RunWrite(const SqlStatement& statement) {
   return result->changed > 0;
 }
 
+// A scan expects as many held rows as the last one found. If more fill its result, it is repeated.
+absl::StatusOr<SqlResult> LeaseRows::RunRead(const lease::RowRead& read) {
+  const size_t limit =
+      std::min(read.names.size() + held_rows_ + kFreeRowsPerScan, kLeaseRowsPerRead);
+  SOTTO_ASSIGN_OR_RETURN(SqlResult result,
+                         Run(LeaseRead(database_->dialect(), cluster_, read, limit)));
+  if (!read.is_scan) return result;
+  held_rows_ = 0;
+  for (size_t i = 0; i < result.rows.size(); ++i) {
+    held_rows_ += LeaseText(result, i, kActionColumn) != kFreeAction;
+  }
+  const bool may_lack_held_rows = result.rows.size() == limit && limit < kLeaseRowsPerRead &&
+                                  LeaseText(result, limit - 1, kActionColumn) != kFreeAction;
+  if (!may_lack_held_rows) return result;
+  return Run(LeaseRead(database_->dialect(), cluster_, read, kLeaseRowsPerRead));
+}
+
 absl::StatusOr<lease::RowSnapshot> LeaseRows::Read(const lease::RowRead& read) {
   const std::string& where = database_->display_url();
-  SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
-                         Run(LeaseRead(database_->dialect(), cluster_, read)));
+  SOTTO_ASSIGN_OR_RETURN(const SqlResult result, RunRead(read));
   if (LeaseNumber(result, 0, kWritableColumn) == 0) {
     Disconnect();  // a new connection may lead to the new primary
     return internal::DbReadOnly(where);

@@ -16,6 +16,7 @@
 #ifndef SOTTO_STORE_TABLES_LEASE_ROWS_H_
 #define SOTTO_STORE_TABLES_LEASE_ROWS_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -47,6 +48,7 @@ class LeaseRows {
 
  private:
   absl::StatusOr<SqlResult> Run(const SqlStatement& statement);
+  absl::StatusOr<SqlResult> RunRead(const lease::RowRead& read);
   absl::StatusOr<int64_t> CountHangingWrites();
   absl::StatusOr<bool> RunWrite(const SqlStatement& statement);
 
@@ -57,6 +59,7 @@ class LeaseRows {
   std::unique_ptr<SqlConnection> connection_;
   bool has_timed_out_ = false;  // since the last statement that succeeded
   bool may_have_hanging_writes_ = false;
+  size_t held_rows_ = 0;                 // in the last scan
   std::optional<std::string> identity_;  // the note of the last check, unless that failed
 };
 

@@ -1,12 +1,16 @@
 // The conditions of the locks' statements, on each database server.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/lease/row_machine.h"
 #include "store/schema.h"
@@ -266,6 +270,33 @@ TEST_F(LeaseRowsConformance, TheFloorOfAResetCoversTheTokensThatARestoreHasLost)
   EXPECT_EQ(highest_token(), 2 * now_ms);
 }
 
+TEST_F(LeaseRowsConformance, AScanReturnsAllHeldRowsButLittleOfABacklog) {
+  const auto add = [this](const std::string& action, int count) {
+    std::string values;
+    for (int i = 0; i < count; ++i) {
+      const std::string name = action.substr(0, 4) + std::to_string(i);
+      const Hash256 hash = Sha256(name);
+      const std::string id = absl::BytesToHexString(std::string(&hash.bytes[0], &hash.bytes[16]));
+      absl::StrAppend(&values, i == 0 ? "" : ", ", "('edge', -3, '", id, "', '", action,
+                      "', 1, '1', '1 1 2000 ", name, "')");
+    }
+    session_->Run(
+        "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action, Generation, KeyId, Detail) "
+        "VALUES " +
+        values);
+  };
+  const auto scanned = [this](bool is_held) {
+    return std::ranges::count(Read({.is_scan = true}).locks, is_held,
+                              [](const auto& one) { return one.second.holder != 0; });
+  };
+  add("free", 2'000);
+  EXPECT_NEAR(scanned(/*is_held=*/false), 500, 20);
+  add("held 5", 600);
+  EXPECT_EQ(scanned(/*is_held=*/true), 600);
+  EXPECT_EQ(scanned(/*is_held=*/true), 600);
+  EXPECT_NEAR(scanned(/*is_held=*/false), 500, 20);
+}
+
 TEST_F(LeaseRowsConformance, ADamagedRowNeverLooksFree) {
   ASSERT_TRUE(Write(Condition::kUnchanged, Job(5, 10)));
   for (const char* detail : {"", "1 2 3", "1 2 99999 job", "-1 2 3 job", "1 2 3 other"}) {
@@ -315,7 +346,7 @@ TEST_F(LeaseRowsConformance, AnOpenTransactionOnOneRowCostsOneConnectionAndStops
   session_->Run("ROLLBACK");
 }
 
-TEST_F(LeaseRowsConformance, CommitsThatHangCostTwoConnections) {
+TEST_F(LeaseRowsConformance, CommitsThatHangCostFewConnections) {
   if (base_->dialect() != SqlDialect::kPostgres) GTEST_SKIP() << "needs a synchronous standby";
   const auto set_standby = [this](const std::string& name) {
     session_->Run("ALTER SYSTEM SET synchronous_standby_names = '" + name + "'");
@@ -330,9 +361,33 @@ TEST_F(LeaseRowsConformance, CommitsThatHangCostTwoConnections) {
   EXPECT_TRUE(Eventually([&] { return grant_new_name() == codes::kDbTimeout; }));
   for (int i = 0; i < 4; ++i) EXPECT_EQ(grant_new_name(), codes::kDbTimeout);
   EXPECT_EQ(hanging(), "2");
+  // The node's other connection.
+  const auto add_event = [&] {
+    const auto insert = [&](SqlTransaction& sql) {
+      return sql
+          .Run(
+              "INSERT INTO ClusterKeyHistory (ClusterName, At, Id, Action) VALUES ('edge', ?, '', "
+              "'')",
+              {int64_t{++names}})
+          .status();
+    };
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(2);
+    return ErrorCode(base_->Transact(SqlMode::kLocked, insert, deadline));
+  };
+  EXPECT_EQ(add_event(), codes::kDbTimeout);
+  EXPECT_EQ(hanging(), "3");
+  const auto has_hung_long = [this] {
+    return session_->Run(
+               "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query = "
+               "'COMMIT' AND query_start < clock_timestamp() - INTERVAL '10 seconds'") == "1";
+  };
+  EXPECT_TRUE(Eventually(has_hung_long));
+  EXPECT_EQ(add_event(), codes::kDbTimeout);
+  EXPECT_EQ(hanging(), "3");
   set_standby("");
   EXPECT_TRUE(Eventually([&] { return hanging() == "0"; }));
   EXPECT_TRUE(Eventually([&] { return grant_new_name().empty(); }));
+  EXPECT_EQ(add_event(), "");
 }
 
 TEST_F(LeaseRowsConformance, WorksAgainAfterALockedTable) {

@@ -104,16 +104,18 @@ void RowObserver::OnRow(const Row& row, Instant now) {
 
 std::string RowObserver::DescribeOverrun() const {
   if (!wait_ || last_read_ < wait_->since + wait_->ttl + kWaitOverrunMax) return "";
-  return "this node waits one TTL after a restart or restore of the database, and that wait has "
-         "kept starting again for over two minutes. Check that all nodes use the same single "
-         "writable server, and that it neither restarts nor stalls";
+  return "this node waits one TTL after a restart or restore of the database, but has had to "
+         "repeat that wait for over two minutes. Check that all nodes use one writable server, and "
+         "that the server neither restarts nor stalls";
 }
 
 std::string RowObserver::DescribeGate(Instant now) const {
   if (last_.lacks_key) {
-    return "the table ClusterKeyHistory has no primary key, so two nodes could get the same lock. "
-           "If a dump is being loaded, wait until it is complete. Otherwise, run `ALTER TABLE "
-           "ClusterKeyHistory ADD PRIMARY KEY (ClusterName, At, Id)`";
+    return "the table ClusterKeyHistory lacks its primary key, so two nodes could get the same "
+           "lock. If a dump is being loaded, wait until it is complete. Otherwise, run `ALTER "
+           "TABLE "
+           "ClusterKeyHistory ADD PRIMARY KEY (ClusterName, At, Id)`. If that fails, see "
+           "docs/reference/locks.md#the-database";
   }
   if (is_open_ || !doubt_since_) return "";
   if (awaited_.empty()) {
