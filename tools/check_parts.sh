@@ -98,11 +98,12 @@ check_lint() {
   passed=$((passed + good)) skipped=$((skipped + skips))
 }
 
-# The packages have other link flags than the tests, so they are built first, and only once.
+# GCC compiles all product code for the packages. That finds an include which only clang's
+# precompiled header supplies. The later steps reuse this build.
 check_packaging() {
   local -x SOTTO_DEBS=$work/debs
   step "build the packages" 3600 tools/package/deb --out "$SOTTO_DEBS" --config fastbuild || return
-  SOTTO_BUILT=$("${bazel[@]}" info bazel-bin 2>/dev/null </dev/null) \
+  SOTTO_BUILT=$("${bazel[@]}" info --config=gcc bazel-bin 2>/dev/null </dev/null) \
     step "examples out of tree: CMake, pkg-config, Bazel" 1800 tests/examples/out_of_tree.py
   tests "the packages, the Helm chart and the database clients" 1800 --config=manual \
     //tests/package:deb_test //tests/container:chart_test \
@@ -129,7 +130,7 @@ check_previous() {
 }
 
 # In a unity build, a source sees the headers of its neighbours.
-check_includes() { build "build each source alone" --define=sotto_unity=0 //cmd/... //gossip/...; }
+check_includes() { build "build each source alone" --config=gcc --define=sotto_unity=0 //cmd/... //gossip/...; }
 
 # Release builds are optimised, and some warnings appear only then.
 check_optimised() {

@@ -9,8 +9,8 @@ installation.
 
   tests/examples/out_of_tree.py [--keep] [--config C]
 
-Without --config, what Bazel has built for the tests is used again. Some faults show only with an
-optimised library: --config opt.
+Without --config, GCC builds the library without optimisation. Some faults show only with
+--config opt.
 """
 
 import argparse

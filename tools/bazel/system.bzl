@@ -1,6 +1,6 @@
 """The repositories that describe the system's libraries. WORKSPACE and MODULE.bazel share them."""
 
-load(":search.bzl", "SEARCH_VARIABLES", "find_protoc", "pkg_config", "search")
+load(":search.bzl", "SEARCH_VARIABLES", "find_clang", "find_protoc", "pkg_config", "search")
 
 # The parts of Abseil that sotto may use. pkg-config adds the libraries that these need, which
 # change with each release.
@@ -27,6 +27,7 @@ and pkgconf), and run `bazel shutdown`. See sotto's docs/library-build.md."""
 _FOUND = """\
 ABSEIL_ERROR = %r
 ABSEIL_LINKOPTS = %r
+CLANG = %r
 PYTHON = %r
 SEARCH_PATHS = %r
 """
@@ -100,17 +101,23 @@ def _system_libraries_impl(context):
         linkopts += ["-L" + _escape(directory), "-Wl,-rpath," + _escape(directory)]
     context.file("BUILD.bazel", _BUILD_START + _SEARCH_PATHS % (includes, linkopts))
 
+    # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
+    # the repository another name. Only headers in the default directories are precompiled.
+    is_bazel_4 = native.bazel_version[:2] in ["", "4."] and context.name == "sotto_system"
+    may_use_clang = is_bazel_4 and not is_embedded and not includes
+
     # A dependency on another repository lengthens every compile command, so it is added on demand.
     context.file("found.bzl", _FOUND % (
         None if flags else _NO_ABSEIL,
         abseil,
+        find_clang(context) if may_use_clang else None,
         _escape(found.python or "python3"),
         ["@sotto_system//:search_paths"] if includes or linkopts else [],
     ))
 
 system_libraries = repository_rule(
     implementation = _system_libraries_impl,
-    doc = "Defines ABSEIL_ERROR, ABSEIL_LINKOPTS, PYTHON and SEARCH_PATHS in found.bzl.",
+    doc = "Defines ABSEIL_ERROR, ABSEIL_LINKOPTS, CLANG, PYTHON and SEARCH_PATHS in found.bzl.",
     environ = SEARCH_VARIABLES,
     local = True,
 )

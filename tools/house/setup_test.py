@@ -142,6 +142,27 @@ class Setup(unittest.TestCase):
         self.assertRegex(self.read("installed"), r" update\n.* install .* libabsl-dev libpq-dev\n")
         self.assertEqual(self.read("asked"), "")
 
+    def test_the_demo_adds_only_clang_to_the_build(self) -> None:
+        build, demo, check = (set(self.run_setup(name, "--list")[1].split())
+                              for name in ("build", "demo", "check"))
+        self.assertRegex(" ".join(demo - build), r"^clang-\d+$")
+        self.assertLess(demo, check)
+        self.write("absent", "clang-16\nclang-19\n")
+        self.assertEqual(self.run_setup("demo", FAKE_ROOT="1")[0], 0)
+        self.assertRegex(self.read("installed"), r"install .* clang-\d+\n")
+
+    def test_a_missing_clang_causes_no_question_and_no_error(self) -> None:
+        self.write("absent", "clang-16\nclang-19\n")
+        for name in ("demo", "check"):
+            code, told = self.run_setup(name)
+            self.assertEqual(code, 0)
+            self.assertIn("apt-get install clang-", told)
+            self.assertEqual(self.run_setup(name, "--missing"), (0, ""))
+        self.assertEqual(set(self.read("asked").splitlines()), {"-n true"})
+        self.write("apt-get", "#!/bin/bash\nexit 100\n")
+        self.assertEqual(self.run_setup("demo", FAKE_ROOT="1")[0], 0)
+        self.assertEqual(self.run_setup("ci", FAKE_ROOT="1")[0], 1)
+
     def test_what_apt_leaves_out_is_an_error(self) -> None:
         self.write("broken", "")
         code, told = self.run_setup("build", FAKE_ROOT="1")

@@ -1,0 +1,8 @@
+// The system headers that every test reads. precompiled.bzl compiles them after those of base.h.
+#ifndef SOTTO_TOOLS_CLANG_TEST_H_
+#define SOTTO_TOOLS_CLANG_TEST_H_
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#endif  // SOTTO_TOOLS_CLANG_TEST_H_
