@@ -70,9 +70,14 @@ class Cases {
     for (const std::string& name : names) {
       ChildProcess::Options options;
       // The file by which the tool learns of an early end is the first process's own.
+      // With the shard variables, only the first shard's process would run its one case.
       options.argv = {"/usr/bin/env",
                       "-u",
                       "TEST_PREMATURE_EXIT_FILE",
+                      "-u",
+                      "GTEST_TOTAL_SHARDS",
+                      "-u",
+                      "GTEST_SHARD_INDEX",
                       std::string(self, static_cast<size_t>(size)),
                       absl::StrCat("--gtest_filter=", name),
                       "--gtest_color=no",
