@@ -131,6 +131,8 @@ TEST_F(NodeTest, ADeathThatWasSignedUnderRefusedCertificatesIsRefuted) {
     std::vector<std::unique_ptr<Node>> nodes;
     for (const std::string name : {"a", "b", "c"}) {
       NodeOptions options = Options(name);
+      options.protocol.probe_interval = milliseconds(200);
+      options.protocol.probe_timeout = milliseconds(100);
       options.tls = name == "a" ? early : material(name, authority_, both);
       if (!nodes.empty()) options.join = {Address(*nodes.front())};
       nodes.push_back(Start(std::move(options)));

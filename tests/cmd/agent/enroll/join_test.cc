@@ -11,6 +11,7 @@
 #include <chrono>
 #include <filesystem>
 #include <future>
+#include <list>
 #include <memory>
 #include <string>
 #include <vector>
@@ -432,14 +433,16 @@ TEST_F(JoinTest, SilentAndGarbageConnectionsAreClosedAndDoNotBlockAJoin) {
   const std::string noise(100'000, '\x16');
   static_cast<void>(send(garbage, noise.data(), noise.size(), MSG_NOSIGNAL | MSG_DONTWAIT));
   silent.push_back(garbage);
+  // All guests send first, so that the issuer's timeouts for them overlap.
+  std::list<FreeGuest> guests;
   for (const std::string& said :
        {std::string("\0\0\1\0half", 8), std::string("\xff\xff\xff\xff", 4),
         std::string("\0\0\0\4junk", 8), std::string("\0", 1)}) {
-    FreeGuest guest(Knock());
+    FreeGuest& guest = guests.emplace_back(Knock());
     ASSERT_TRUE(guest.is_connected());
     guest.Say(said);
-    EXPECT_EQ(guest.Hear(), "");
   }
+  for (FreeGuest& guest : guests) EXPECT_EQ(guest.Hear(), "");
   SOTTO_EXPECT_OK(AskToJoin(token, "gw-2", NewKey(), kWithin));
   for (const int fd : silent) {
     const timeval patience{30, 0};
@@ -497,6 +500,8 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
   release.set_value();
   stopped.get();
   EXPECT_EQ(gifts_, 4);
+  // This host's retries overlap with those of the rejected guests.
+  EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("JOIN_UNREACHABLE"));
   int joined = 0;
   for (auto& guest : guests) {
     const absl::Status status = guest.get();
@@ -507,7 +512,6 @@ TEST_F(JoinTest, StopWaitsOnlyForRequestsInProgress) {
     }
   }
   EXPECT_EQ(joined, 4);
-  EXPECT_THAT(AskToJoin(token, "gw-2", NewKey(), kWithin), HasCode("JOIN_UNREACHABLE"));
 }
 
 TEST_F(JoinTest, RejectedHostsRetryUntilAllHaveJoined) {

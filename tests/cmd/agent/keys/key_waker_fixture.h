@@ -17,7 +17,10 @@ inline std::chrono::milliseconds PaceOf(KeyWake wake) {
 // A wait that would last an hour ends only because somebody rang.
 class Waiting {
  public:
-  explicit Waiting(KeyWaker* bell, Database* database = nullptr) : waker_(bell) {
+  // The wait counts as having begun `elapsed` ago.
+  explicit Waiting(KeyWaker* bell, Database* database = nullptr,
+                   std::chrono::milliseconds elapsed = {})
+      : waker_(bell), begun_(KeyWaker::Clock::now() - elapsed) {
     thread_ = std::thread([this, database] {
       waker_->Wait(begun_, std::chrono::hours(1), database, "edge");
       ended_ = KeyWaker::Clock::now();
@@ -31,7 +34,7 @@ class Waiting {
 
  private:
   KeyWaker* const waker_;
-  const KeyWaker::Clock::time_point begun_ = KeyWaker::Clock::now();
+  const KeyWaker::Clock::time_point begun_;
   KeyWaker::Clock::time_point ended_;
   std::thread thread_;
 };

@@ -27,7 +27,7 @@ TEST(KeyWaker, TheIntervalIsKept) {
 TEST(KeyWaker, EachReasonHasItsPaceSinceTheLastLook) {
   for (const KeyWake wake : {KeyWake::kNotified, KeyWake::kHint, KeyWake::kUnknownKey}) {
     KeyWaker bell;
-    Waiting waiting(&bell);
+    Waiting waiting(&bell, nullptr, PaceOf(wake) - milliseconds(200));
     bell.Ring(wake);
     const milliseconds took = waiting.Took();
     EXPECT_GE(took, PaceOf(wake));
