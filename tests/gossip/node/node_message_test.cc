@@ -485,12 +485,10 @@ TEST_F(NodeMessageTest, RoundTripsAreEstimatedFromCoordinates) {
   EXPECT_TRUE(Eventually(
       [&] {
         // Each tells its coordinate to whom it answers first, once in ten seconds.
-        // a already has b's coordinate, and is usually the first to ping c.
-        EXPECT_TRUE(a_->Ping("c", milliseconds(50)).ok());
-        return a_->Rtt("b", "c").ok();
+        EXPECT_TRUE(c->Ping("a", milliseconds(50)).ok() && c->Ping("b", milliseconds(50)).ok());
+        return c->Rtt("a", "b").ok();
       },
       seconds(60)));
-  EXPECT_TRUE(c->Ping("a", milliseconds(50)).ok() && c->Ping("b", milliseconds(50)).ok());
   for (const Node* node : {a_.get(), b_.get(), c.get()}) {
     EXPECT_EQ(0u, node->Stats().coordinates_rejected);
   }
