@@ -129,8 +129,12 @@ check_previous() {
       tests/compatibility/previous_release.py
 }
 
-# In a unity build, a source sees the headers of its neighbours.
-check_includes() { build "build each source alone" --config=gcc --define=sotto_unity=0 //cmd/... //gossip/...; }
+# In a unity build, a source sees the headers of its neighbours. With clang, a test also sees the
+# precompiled ones.
+check_includes() {
+  build "build each source alone" --config=gcc --define=sotto_unity=0 //cmd/... //gossip/...
+  build "build the tests with GCC" --config=gcc //tests/...
+}
 
 # Release builds are optimised, and some warnings appear only then.
 check_optimised() {

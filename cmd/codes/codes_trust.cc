@@ -110,7 +110,8 @@ constexpr CodeInfo kTrustPages[] = {
      "It is in the revocation list (sync.tls.crl), or the member was evicted with `sotto evict`.",
      "To readmit the host, run `sotto invite NAME` on an issuer and `sotto join TOKEN` on the "
      "host. Without an issuer, use `sotto certs issue NAME --renew --dir DIR`. For a company "
-     "certificate, get a new one from its CA. After an eviction, it needs another node name."},
+     "certificate, get a new one from its CA. "
+     "An evicted host needs another node name for such a certificate."},
     {"CERT_UNREADABLE", "The certificate cannot be parsed.",
      "The file is not PEM or is corrupt, or the certificate is larger than 4096 bytes.",
      "Copy the file again, or issue a new certificate with `sotto certs issue NAME --renew --dir "

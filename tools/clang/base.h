@@ -1,4 +1,4 @@
-// The system headers that nearly every unit reads. precompiled.bzl compiles them once for clang.
+// The system headers that nearly every unit reads. targets.bzl compiles them once for clang.
 #ifndef SOTTO_TOOLS_CLANG_BASE_H_
 #define SOTTO_TOOLS_CLANG_BASE_H_
 

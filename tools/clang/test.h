@@ -1,4 +1,4 @@
-// The system headers that every test reads. precompiled.bzl compiles them after those of base.h.
+// The system headers that every test reads. targets.bzl compiles them after those of base.h.
 #ifndef SOTTO_TOOLS_CLANG_TEST_H_
 #define SOTTO_TOOLS_CLANG_TEST_H_
 

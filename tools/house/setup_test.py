@@ -159,6 +159,7 @@ class Setup(unittest.TestCase):
             self.assertIn("apt-get install clang-", told)
             self.assertEqual(self.run_setup(name, "--missing"), (0, ""))
         self.assertEqual(set(self.read("asked").splitlines()), {"-n true"})
+        self.assertEqual(self.run_setup("demo", FAKE_ROOT="1", CC="g++-13"), (0, ""))
         self.write("apt-get", "#!/bin/bash\nexit 100\n")
         self.assertEqual(self.run_setup("demo", FAKE_ROOT="1")[0], 0)
         self.assertEqual(self.run_setup("ci", FAKE_ROOT="1")[0], 1)

@@ -112,10 +112,9 @@ std::string RowObserver::DescribeOverrun() const {
 std::string RowObserver::DescribeGate(Instant now) const {
   if (last_.lacks_key) {
     return "the table ClusterKeyHistory lacks its primary key, so two nodes could get the same "
-           "lock. If a dump is being loaded, wait until it is complete. Otherwise, run `ALTER "
-           "TABLE "
-           "ClusterKeyHistory ADD PRIMARY KEY (ClusterName, At, Id)`. If that fails, see "
-           "docs/reference/locks.md#the-database";
+           "lock. If a dump is being loaded, wait until it is complete. Otherwise, run "
+           "`ALTER TABLE ClusterKeyHistory ADD PRIMARY KEY (ClusterName, At, Id)`. If that fails, "
+           "see docs/reference/locks.md#the-database";
   }
   if (is_open_ || !doubt_since_) return "";
   if (awaited_.empty()) {

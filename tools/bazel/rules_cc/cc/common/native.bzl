@@ -1,3 +1,4 @@
-"""A file that defines CcInfo cannot read the built-in symbol of that name, so this one does."""
+"""A file that defines a symbol cannot read the built-in one of that name, so this one does."""
 
 NativeCcInfo = CcInfo
+native_cc_common = cc_common
