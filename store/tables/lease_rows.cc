@@ -57,8 +57,8 @@ constexpr LeaseDialect kPostgresLeases{
     "relkind IN ('r', 'p') AND NOT EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND "
     "indisunique AND indisvalid AND indpred IS NULL AND (SELECT COUNT(*) FROM pg_attribute WHERE "
     "attrelid = c.oid AND attnum = ANY(indkey) AND attname IN ('clustername', 'at', 'id')) = 3))",
-    "SELECT set_config('lock_timeout', '1000', true), set_config('statement_timeout', '2000', "
-    "true)",
+    "SELECT set_config('lock_timeout', '1000', true), "
+    "set_config('statement_timeout', '2000', true)",
     "pg_stat_activity WHERE state = 'active' AND query"};
 // The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
 constexpr LeaseDialect kMysqlLeases{
@@ -75,8 +75,8 @@ constexpr LeaseDialect kMysqlLeases{
     "information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
     "'ClusterKeyHistory' AND table_type = 'BASE TABLE'))",
     // Only MariaDB reads the text in /*M! */.
-    "SET SESSION innodb_lock_wait_timeout = 1, lock_wait_timeout = 1 /*M! , max_statement_time = 2 "
-    "*/",
+    "SET SESSION innodb_lock_wait_timeout = 1, lock_wait_timeout = 1 "
+    "/*M! , max_statement_time = 2 */",
     "information_schema.processlist WHERE info"};
 
 const LeaseDialect& LeaseDialectOf(SqlDialect dialect) {

@@ -129,7 +129,10 @@ class JoinTest : public NodeTest {
     SOTTO_ASSERT_OK(issuer);
     SOTTO_ASSERT_OK(node_->MergeRecord(*issuer->Evict({kCluster, CertificateRole::kNode, name},
                                                       AdmittedMs(*issuer->LastIssued(name)))));
-    ASSERT_TRUE(Eventually([&] { return ReadEvicted(folder_.path()) == node_->Tls().evicted; }));
+    ASSERT_TRUE(Eventually([&] {
+      const std::string stored = ReadEvicted(folder_.path());
+      return stored.substr(0, stored.find("kept-evictions:")) == node_->Tls().evicted;
+    }));
   }
   // By the record on the issuer's disk.
   absl::Status Verify(const Joined& joined) const {
