@@ -220,7 +220,10 @@ class SingleReplicaTest(unittest.TestCase):
             self.name, "store", "copy", "--from", urls[0], "--to", urls[1], with_stderr=True))
 
     def test_doctor_warns_of_a_read_only_database(self):
-        self.sql("ALTER DATABASE app SET default_transaction_read_only = on")
+        self.replicas.stop(self.name)
+        # The node finds out at the next write of its row, which is due at once if the row is old.
+        self.sql("UPDATE ClusterMembers SET LastSeenAt = 1; "
+                 "ALTER DATABASE app SET default_transaction_read_only = on")
         self.replicas.deploy(0, keep_state=True)
 
         def doctor():

@@ -398,12 +398,13 @@ TEST_F(LeaseRowsConformance, WorksAgainAfterALockedTable) {
   EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbTimeout);
   EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbLocked);
   session_->Run(is_mysql ? "UNLOCK TABLES" : "COMMIT");
+  Restart();
   Read();
   // The count of hanging writes succeeds despite the lock, and must not end the time limits.
   if (!is_mysql) session_->Run("BEGIN");
   session_->Run(is_mysql ? "LOCK TABLES ClusterKeyHistory WRITE" : "LOCK ClusterKeyHistory");
   const lease::RowWrite release{Condition::kHolder, Job(0, 9), 4};
-  EXPECT_FALSE(rows_->Write(release).ok());
+  EXPECT_EQ(ErrorCode(rows_->Write(release).status()), codes::kDbTimeout);
   EXPECT_EQ(ErrorCode(rows_->Write(release).status()), codes::kDbLocked);
   EXPECT_EQ(ErrorCode(rows_->Read({}).status()), codes::kDbLocked);
   session_->Run(is_mysql ? "UNLOCK TABLES" : "COMMIT");
