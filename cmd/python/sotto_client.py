@@ -34,7 +34,6 @@ _LOCK_BUSY = ("LOCK_HELD", "LOCK_NO_MAJORITY", "LOCK_LIMIT", "LOCK_NOT_ELIGIBLE"
               "DAEMON_TIMEOUT", "DAEMON_GONE")
 # The request had no effect. A stopping sottod 0.3.0 answers NODE_NOT_READY.
 _RESTARTING = ("DAEMON_UNREACHABLE", "API_BUSY", "NODE_NOT_READY")
-_UNCONFIRMED_HOLDER_S = 65.0  # the longest TTL, and time to confirm; as in `sotto lock`
 _MESSAGE_BYTES_MAX = 1 << 20
 _BATCH_BYTES = 128 << 10
 _TOPIC_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/-]{0,127}")
@@ -111,7 +110,6 @@ class Answers(NamedTuple):
 
 class SottoError(Exception):
     """A failed call, with its error `code`, description (`what`), cause (`why`) and fix (`do`)."""
-
     _status = 0  # of the HTTP response, if there was one
 
     def __init__(self, code: str, what: str, why: str = "", do: str = "") -> None:
@@ -715,10 +713,8 @@ class Client:
     @contextlib.contextmanager
     def lock(self, name: str, ttl: float = 10.0, wait: float | None = None) -> Iterator[Lease]:
         """Waits up to `wait` seconds for the lock. Check Lease.valid() before each action.
-
-        If the database shows no live holder but a lease may still be valid, as after its restart,
-        the call waits for the outcome. That takes one TTL, and at most 65 s beyond `wait`.
-        """
+        If the database shows no live holder but a lease may be valid, as after its restart, the
+        call waits for the outcome. That takes one TTL, and at most 65 s beyond `wait`."""
         give_up, is_waiting = math.inf if wait is None else _uptime() + wait, False
         while True:
             sent = _uptime()
@@ -730,11 +726,10 @@ class Client:
             except SottoError as error:
                 # Once it waits, it also waits through restarts of sottod and through repairs.
                 is_waiting = is_waiting or error.code in _LOCK_BUSY
-                is_unconfirmed = error.code == "LOCK_HELD" and error._status == 503
-                late_s = _uptime() - give_up
-                if not is_waiting or late_s >= (_UNCONFIRMED_HOLDER_S if is_unconfirmed else 0):
+                is_held, late_s = error.code == "LOCK_HELD", _uptime() - give_up
+                if not is_waiting or late_s >= (65 if is_held and error._status == 503 else 0):
                     raise
-                time.sleep(0.5 if late_s >= 0 else 0 if error.code == "LOCK_HELD" else 0.2)
+                time.sleep(0.5 if late_s >= 0 else 0 if is_held else 0.2)
         try:
             yield lease
         finally:

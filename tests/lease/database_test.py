@@ -367,7 +367,7 @@ class SurfacesTest(unittest.TestCase):
         holder, sql = self.hold(0, "kept", "4s"), self.replicas.server.sql
         sql("ALTER TABLE ClusterKeyHistory DROP CONSTRAINT clusterkeyhistory_pkey")
         done = self.sotto(1, "lock", "keyless", "--ttl", "2s", "--no-wait", "--", "true")
-        repair = re.search("LOCK_NO_MAJORITY.*lacks its primary key.*`(ALTER .*?)`", done.stderr, re.S)
+        repair = re.search("(?s)LOCK_NO_MAJORITY.*primary key.*`(ALTER .*?)`", done.stderr)
 
         def is_held():
             self.sotto(1, "lock", "ls")

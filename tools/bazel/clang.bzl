@@ -48,4 +48,5 @@ def clang_repositories():
     """The tests have their own repository, because GoogleTest can be installed later."""
     _clang_toolchain(name = "sotto_clang")
     for name in ["base", "test"]:
-        _header_inputs(name = "sotto_%s_header" % name, header = "//tools/clang:%s.h" % name)
+        header = "//tools/clang:%s_internal.h" % name
+        _header_inputs(name = "sotto_%s_header" % name, header = header)

@@ -32,8 +32,7 @@ def build(config: str, targets: Iterable[str], more_flags: Iterable[str] = ()) -
     """Builds the targets and returns the output directory."""
     if built := os.environ.get("SOTTO_BUILT"):  # tools/check has built the packages' targets there
         return built
-    # Without --force_pic, an optimised build compiles everything twice: for the programs and for the
-    # archive.
+    # Without --force_pic, an optimised build compiles the programs and the archive separately.
     flags = ["--config=gcc"] if config == "fastbuild" else [f"--config={config}", "--force_pic"]
     flags += [*stamp.bazel_flags(ROOT), *more_flags]
     quiet = ["--noshow_loading_progress", "--ui_event_filters=-info,-debug", "--show_result=0"]

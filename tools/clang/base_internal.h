@@ -1,6 +1,6 @@
 // The system headers that nearly every unit reads. targets.bzl compiles them once for clang.
-#ifndef SOTTO_TOOLS_CLANG_BASE_H_
-#define SOTTO_TOOLS_CLANG_BASE_H_
+#ifndef SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
+#define SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
 
 #include <google/protobuf/arena.h>
 #include <google/protobuf/arenastring.h>
@@ -60,4 +60,4 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 
-#endif  // SOTTO_TOOLS_CLANG_BASE_H_
+#endif  // SOTTO_TOOLS_CLANG_BASE_INTERNAL_H_
