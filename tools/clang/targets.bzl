@@ -66,7 +66,12 @@ def clang_targets():
         tags = ["manual"],
     )
     base = ["@sotto_base_header//:inputs", "@sotto_build_check//:passed"]
-    _precompiled_header(name = "base", headers = ["base_internal.h"], inputs = base, tags = ["manual"])
+    _precompiled_header(
+        name = "base",
+        headers = ["base_internal.h"],
+        inputs = base,
+        tags = ["manual"],
+    )
     _precompiled_header(
         name = "test",
         headers = ["base_internal.h", "test_internal.h"],
