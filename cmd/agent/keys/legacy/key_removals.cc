@@ -49,7 +49,7 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
   bool changed = false;
   for (auto& [id, removal] : open) {
     const auto row = std::find_if(rows->keys.begin(), rows->keys.end(),
-                                  [id = id](const KeyRow& key) { return key.id == id; });
+                                  [old = id](const KeyRow& key) { return key.id == old; });
     const bool is_over = removal.until_ms < parts_.env.SteadyMs();
     const bool is_gone =
         !is_over && row != rows->keys.end() && ApplyTo(&*row, &removal, in_use == id, table);
