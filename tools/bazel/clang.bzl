@@ -7,7 +7,14 @@ load("@bazel_tools//tools/cpp:cc_configure.bzl", "cc_autoconf_impl")
 load(":search.bzl", "SEARCH_VARIABLES", "find_clang")
 
 def _clang_toolchain_impl(context):
-    cc_autoconf_impl(context, {"gcc": find_clang(context)})
+    clang = find_clang(context)
+    cc_autoconf_impl(context, {"gcc": clang})
+
+    # From version 18, clang gives some templates other symbols than they have in Debian's Abseil.
+    if int(clang.split("-")[-1]) >= 18:
+        flags = "cxx_flags = ["
+        build = context.read("BUILD").replace(flags, flags + '"-fclang-abi-compat=17", ')
+        context.file("BUILD", build)
 
 _clang_toolchain = repository_rule(
     implementation = _clang_toolchain_impl,
