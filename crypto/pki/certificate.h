@@ -129,7 +129,7 @@ class TrustStore {
  public:
   // CA_UNREADABLE: no certificate in `ca_pem`, a damaged one, or one that is not a CA.
   // CRL_UNREADABLE: not a list, or a damaged or forged one. No system roots, ever.
-  // `issuers` null: a pool of its own. `evicted`: lines of cluster_record.h and kept_evictions.h.
+  // If `issuers` is null, it creates a pool. `evicted` has the cluster record and kept evictions.
   // `members`: as the setting sync.tls.members; OPTIONS_INVALID if it is malformed.
   static absl::StatusOr<std::shared_ptr<const TrustStore>> Create(
       std::string_view ca_pem, std::string_view crl_pem, std::string_view cluster,

@@ -456,7 +456,7 @@ std::vector<MetricFamily> MetricFamilies(const DaemonSnapshot& snapshot, size_t 
     out.Add({{"cert", "node"}},
             JudgeExpiry(ToValidityItem(one), snapshot.unix_ms / 1000) != Expiry::kOk);
   }
-  // A family of its own, because released alerts and dashboards select every `cert` but "crl".
+  // This is a separate metric, because released alerts select every `cert` label except "crl".
   out.Gauge(
       "sotto_https_cert_expiry_timestamp_seconds",
       "Expiry time of the certificate that http.bind serves, in seconds since the Unix epoch");
