@@ -1,4 +1,4 @@
-// The files of cmd/web/page, by URL path. embed_page.py embeds them at build time.
+// The files of cmd/web/page, by URL path. embed_page.sh embeds them at build time.
 #ifndef SOTTO_CMD_WEB_PAGE_FILES_H_
 #define SOTTO_CMD_WEB_PAGE_FILES_H_
 

@@ -119,14 +119,14 @@ class CMake(unittest.TestCase):
             file.write(PROJECT)
         done = configure(f"{WORK.name}/project", "enclosed")
         self.assertEqual(done.returncode, 0, done.stderr)
-        programs_only = "SOTTO_(CLI11|TOML|LDNS|MNL|MUSTACHE|CRYPT|PYTHON)|boost_json"
+        programs_only = "SOTTO_(CLI11|TOML|LDNS|MUSTACHE|CRYPT)|boost_json"
         self.assertRegex(read(f"{top_level()}/CMakeCache.txt"), programs_only)
         self.assertNotRegex(read(f"{WORK.name}/enclosed/CMakeCache.txt"), programs_only)
 
     def test_the_server_needs_none_of_the_programs_other_dependencies(self) -> None:
         done = configure(ROOT, "server", "-DSOTTO_SERVER=ON", "-DSOTTO_PROGRAMS=OFF")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertNotRegex(read(f"{WORK.name}/server/CMakeCache.txt"), "SOTTO_(CLI11|LDNS|PYTHON)")
+        self.assertNotRegex(read(f"{WORK.name}/server/CMakeCache.txt"), "SOTTO_(CLI11|LDNS)")
         exported, = glob.glob(f"{WORK.name}/server/CMakeFiles/Export/*/sottoTargets.cmake")
         self.assertRegex(read(exported), r"(?s)add_library\(sotto::server .*/libboost_json")
         self.assertNotIn("Boost::", read(exported))

@@ -4,8 +4,8 @@
 sotto_glob(sotto_page cmd/web/page/*)
 add_custom_command(
   OUTPUT "${sotto_generated}/page_files.cc"
-  COMMAND "${SOTTO_PYTHON}" cmd/web/embed_page.py ${sotto_page} > "${sotto_generated}/page_files.cc"
-  DEPENDS cmd/web/embed_page.py ${sotto_page}
+  COMMAND sh cmd/web/embed_page.sh ${sotto_page} > "${sotto_generated}/page_files.cc"
+  DEPENDS cmd/web/embed_page.sh ${sotto_page}
   WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}"
   VERBATIM)
 add_custom_target(sotto_page DEPENDS "${sotto_generated}/page_files.cc")
@@ -19,7 +19,7 @@ sotto_compile(sotto_commands ${sotto_command_sources})
 target_compile_definitions(sotto_commands PUBLIC TOML_HEADER_ONLY=0)
 target_include_directories(sotto_commands SYSTEM PUBLIC
   "${SOTTO_CLI11_INCLUDE_DIR}" "${SOTTO_LDNS_INCLUDE_DIR}" "${SOTTO_MUSTACHE_INCLUDE_DIR}"
-  "${SOTTO_MNL_INCLUDE_DIR}" "${SOTTO_TOML_INCLUDE_DIR}")
+  "${SOTTO_TOML_INCLUDE_DIR}")
 target_link_libraries(sotto_commands PUBLIC
   sotto_server ${sotto_server_boost} ${sotto_programs_boost} OpenSSL::SSL protobuf::libprotobuf
   "${SOTTO_CRYPT_LIBRARY}" resolv)
