@@ -27,7 +27,7 @@ from out_of_tree import build_with_cmake
 PACKAGES = ("gxx", "clangxx", "libboost-devel", "libabseil", "libprotobuf", "openssl", "libsqlite",
             "cli11", "tomlplusplus", "libxcrypt")
 # conda-forge lacks these, or builds them only for OpenSSL 3.
-DEBIAN_HEADERS = ("kainjow", "ldns", "libmnl", "mariadb", "postgresql")
+DEBIAN_HEADERS = ("kainjow", "ldns", "mariadb", "postgresql")
 
 
 def warning_flags() -> list[str]:

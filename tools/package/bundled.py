@@ -55,7 +55,7 @@ _OPENSSL_NEEDS = (Component("zlib", "zlib1g-dev", ("z",)),
 
 # Of the database clients, only headers are used. libc-bin has the image's locale.
 SYSROOT_PACKAGES = (*(library.package for library in LIBRARIES), "libpq-dev", "libmariadb-dev",
-                    "libmnl-dev", "libmnl0", "libc6", "libc-bin", "libgcc-s1")
+                    "libmnl0", "libc6", "libc-bin", "libgcc-s1")
 
 
 def for_release(machine: Machine) -> Machine:

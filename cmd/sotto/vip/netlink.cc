@@ -1,7 +1,6 @@
 #include "cmd/sotto/vip/netlink.h"
 
 #include <dlfcn.h>
-#include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <sys/socket.h>
@@ -9,6 +8,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <type_traits>
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
@@ -16,6 +16,7 @@
 namespace sotto::cli {
 namespace {
 
+// The functions are declared here, so that the build needs no header of libmnl.
 struct Libmnl {
   template <typename Function>
   Function* Find(const char* name) {
@@ -26,12 +27,14 @@ struct Libmnl {
 
   void* library = dlopen("libmnl.so.0", RTLD_NOW | RTLD_LOCAL);
   bool is_loaded = true;
-#define SOTTO_MNL(name) decltype(mnl_##name)* const name = Find<decltype(mnl_##name)>("mnl_" #name)
-  SOTTO_MNL(nlmsg_put_header);
-  SOTTO_MNL(nlmsg_put_extra_header);
-  SOTTO_MNL(attr_put);
-  SOTTO_MNL(attr_put_u32);
-  SOTTO_MNL(cb_run);
+#define SOTTO_MNL(name, ...) \
+  std::add_pointer_t<__VA_ARGS__> const name = Find<__VA_ARGS__>("mnl_" #name)
+  SOTTO_MNL(nlmsg_put_header, nlmsghdr*(void*));
+  SOTTO_MNL(nlmsg_put_extra_header, void*(nlmsghdr*, size_t));
+  SOTTO_MNL(attr_put, void(nlmsghdr*, uint16_t, size_t, const void*));
+  SOTTO_MNL(attr_put_u32, void(nlmsghdr*, uint16_t, uint32_t));
+  SOTTO_MNL(cb_run,
+            int(const void*, size_t, unsigned, unsigned, int (*)(const nlmsghdr*, void*), void*));
 #undef SOTTO_MNL
 };
 
@@ -62,7 +65,7 @@ int ChangeKernelAddress(const VirtualAddress& address, uint32_t lifetime_s) {
   const ssize_t size = recv(kernel.get(), buffer.data(), buffer.size(), 0);
   if (size < 0) return errno;
   const int result = mnl.cb_run(buffer.data(), static_cast<size_t>(size), 0, 0, nullptr, nullptr);
-  return result == MNL_CB_ERROR ? errno : 0;
+  return result < 0 ? errno : 0;
 }
 
 }  // namespace
