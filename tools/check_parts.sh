@@ -262,6 +262,8 @@ check_embedding() {
     tests/examples/from_git.py
   step "the example daemon with a team's own libraries: Bazel 7 and CMake" 7200 \
     tests/examples/own_libraries.py
+  step "the example daemon in a monorepo with BoringSSL, without the host's libraries" 7200 \
+    tests/examples/monorepo.py ${SOTTO_BORINGSSL:+--boringssl "$SOTTO_BORINGSSL"}
 }
 
 check_toolchains() {

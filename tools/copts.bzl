@@ -1,8 +1,6 @@
 """Compiler flags of all our own code: warnings are errors."""
 
-SOTTO_COPTS = [
-    # A unit holds many sources, so the linker must drop unused code by function.
-    "-ffunction-sections",
+_WARNINGS = [
     "-Wall",
     "-Wextra",
     "-Werror",
@@ -20,6 +18,20 @@ SOTTO_COPTS = [
     "//tools:optimised": ["-Wno-restrict"],
     "//conditions:default": [],
 })
+
+# For a build inside another project.
+_EMBEDDED = [
+    # That project has another compiler and other headers. It cannot fix their warnings in sotto.
+    "-w",
+    # sotto's coroutines need this even where //tools/deps:asio sets no definitions. It changes no
+    # layout, and each frame is freed by the code that allocated it, so other code may lack it.
+    "-DBOOST_ASIO_DISABLE_AWAITABLE_FRAME_RECYCLING",
+]
+
+# A unit holds many sources, so the linker must drop unused code by function.
+SOTTO_COPTS = ["-ffunction-sections"] + (
+    _EMBEDDED if Label("//tools:copts.bzl").workspace_root else _WARNINGS
+)
 
 # For the core, which simulations run through millions of steps: optimised in every build.
 SOTTO_CORE_COPTS = SOTTO_COPTS + ["-Wno-restrict"] + select({

@@ -1,7 +1,5 @@
 #include "cmd/web/accounts.h"
 
-#include <crypt.h>
-
 #include <algorithm>
 #include <array>
 #include <cstdint>
@@ -11,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "crypt.h"  // libxcrypt's Bazel module serves only the quoted form
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"

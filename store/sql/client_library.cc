@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
+#include "store/sql/mysql_sql.h"
+#include "store/sql/postgres_sql.h"
 
 namespace sotto {
 namespace {
@@ -17,7 +19,25 @@ std::string LinkerError() {
   return text != nullptr ? text : "no reason given";
 }
 
+[[maybe_unused]] absl::Status DriverOmitted(const char* database, const char* flag) {
+  return CodedError(absl::StatusCode::kNotFound, codes::kDbClientMissing,
+                    absl::StrCat("this program was built without the ", database,
+                                 " driver; build it with --@sotto//tools/deps:", flag,
+                                 "=LABEL, where LABEL has the headers of ", flag));
+}
+
 }  // namespace
+
+#ifdef SOTTO_NO_LIBMARIADB
+absl::StatusOr<std::unique_ptr<SqlDriver>> MakeMysqlDriver(StoreUrl, SecretBytes) {
+  return DriverOmitted("MySQL", "libmariadb");
+}
+#endif
+#ifdef SOTTO_NO_LIBPQ
+absl::StatusOr<std::unique_ptr<SqlDriver>> MakePostgresDriver(StoreUrl, SecretBytes) {
+  return DriverOmitted("PostgreSQL", "libpq");
+}
+#endif
 
 // RTLD_NOW reports an unresolved symbol here, instead of terminating the process at its first call.
 ClientLibrary::ClientLibrary(const char* file, const char* package)

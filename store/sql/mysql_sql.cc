@@ -1,5 +1,7 @@
 #include "store/sql/mysql_sql.h"
 
+#ifndef SOTTO_NO_LIBMARIADB
+
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
@@ -685,3 +687,5 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeMysqlDriver(StoreUrl url, SecretB
 }
 
 }  // namespace sotto
+
+#endif  // SOTTO_NO_LIBMARIADB

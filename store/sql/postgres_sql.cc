@@ -1,5 +1,7 @@
 #include "store/sql/postgres_sql.h"
 
+#ifndef SOTTO_NO_LIBPQ
+
 #include <locale.h>
 #include <poll.h>
 
@@ -626,3 +628,5 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakePostgresDriver(StoreUrl url, Secr
 }
 
 }  // namespace sotto
+
+#endif  // SOTTO_NO_LIBPQ

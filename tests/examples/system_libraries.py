@@ -20,8 +20,8 @@ load("@rules_cc//cc:defs.bzl", "cc_binary")
 cc_binary(name = "app", srcs = ["app.cc"], deps = ["//tools/deps:ldns"])
 """
 
-LIBRARY_FLAGS = ("absl", "boost", "json", "libmariadb", "libpq", "openssl", "protobuf", "sqlite",
-                 "tomlplusplus")
+LIBRARY_FLAGS = ("absl", "boost", "cli11", "crypt", "json", "ldns", "libmariadb", "libpq",
+                 "mustache", "openssl", "protobuf", "sqlite", "tomlplusplus")
 EMBEDDER_WORKSPACE = f"""\
 local_repository(name = "sotto", path = "{ROOT}")
 load("@sotto//tools/bazel:repositories.bzl", "sotto_repositories")
@@ -34,15 +34,24 @@ cc_test(name = "app", srcs = ["app.cc"], deps = ["@sotto//:server", "@sotto//:te
 
 [cc_library(name = name, defines = ["OWN_" + name]) for name in {LIBRARY_FLAGS}]
 
+cc_binary(name = "drivers", srcs = ["app.cc"], deps = ["@sotto//store/sql"])
+
 cc_binary(name = "own_protoc", srcs = ["app.cc"])
 
-cc_library(name = "crypt", linkopts = ["-lcrypt"])
+cc_library(name = "system_crypt", linkopts = ["-lcrypt"])
 
-cc_library(name = "own", srcs = ["own.cc"], deps = ["@sotto//gossip/base", ":crypt"])
+cc_library(name = "own", srcs = ["own.cc"], deps = ["@sotto//gossip/base", ":system_crypt"])
 
 cc_test(name = "small_test", srcs = ["app.cc"], deps = [":own", "@sotto//gossip/base"])
-
-cc_library(name = "boringssl", defines = ["OPENSSL_IS_BORINGSSL"])
+"""
+OPENS_BOTH_DRIVERS = """\
+#include <iostream>
+#include "store/sql/mysql_sql.h"
+#include "store/sql/postgres_sql.h"
+int main() {
+  std::cout << sotto::MakeMysqlDriver({}, {}).status().message()
+            << sotto::MakePostgresDriver({}, {}).status().message();
+}
 """
 
 
@@ -118,11 +127,33 @@ class Embedder(unittest.TestCase):
         for name in LIBRARY_FLAGS:
             self.bazel.set(f"build --@sotto//tools/deps:{name}=//:{name}\n")
         self.bazel.set("build --@sotto//tools/deps:protoc=//:own_protoc\n")
-        commands = self.bazel("aquery", "--noinclude_artifacts", "deps(:app)")
+        commands = self.bazel("aquery", "--noinclude_artifacts",
+                              "deps(:app + @sotto//cmd/sotto + @sotto//cmd/sottod)")
         self.assertEqual(set(re.findall(r"-DOWN_(\w+)", commands)), set(LIBRARY_FLAGS))
         self.assertEqual(set(re.findall(r"(\w*protoc) -I", commands)), {"own_protoc"})
         self.assertEqual(set(re.findall(r"\s-l(?!external_)(\w+)", commands)),
-                         {"m", "pthread", "stdc"})
+                         {"m", "pthread", "resolv", "stdc"})
+        self.assertNotIn("python", commands)
+
+    def test_a_library_gets_only_the_directories_that_concern_it(self) -> None:
+        prefix = f"{self.bazel.folder}.prefix"
+        write(f"{prefix}/lib/libssl.pc", "Name: ssl\nDescription: a stand-in\nVersion: 3\n"
+              f"Cflags: -I{prefix}/include\nLibs: -L{prefix}/lib -lssl\n")
+        write(f"{prefix}/include/boost/url.hpp", "")  # Boost has no .pc file
+        self.bazel.set(f"build --repo_env=PKG_CONFIG_PATH={prefix}/lib\n")
+        for replaced, is_used in ((["openssl"], True), (["boost"], True),
+                                  (["boost", "openssl"], False)):
+            flags = [f"--@sotto//tools/deps:{name}=//:{name}" for name in replaced]
+            commands = self.bazel("aquery", "--noinclude_artifacts", *flags, ":app")
+            self.assertEqual(f"-L{prefix}/lib" in commands, is_used, replaced)
+            self.assertEqual("sotto_system" in commands, is_used, replaced)
+
+    def test_a_flag_omits_a_database_driver(self) -> None:
+        write(f"{self.bazel.folder}/app.cc", OPENS_BOTH_DRIVERS)
+        for name in ("libmariadb", "libpq"):
+            self.bazel.set(f"build --@sotto//tools/deps:{name}=@sotto//tools/deps:no_{name}\n")
+        errors = run(self.bazel.build("drivers"))
+        self.assertEqual(re.findall(r"--@sotto//tools/deps:(\w+)", errors), ["libmariadb", "libpq"])
 
     def test_a_cc_test_loads_the_system_libraries_of_sotto_and_of_its_own_code(self) -> None:
         write(f"{self.bazel.folder}/own.cc", '#include <crypt.h>\n'
@@ -130,11 +161,6 @@ class Embedder(unittest.TestCase):
         write(f"{self.bazel.folder}/app.cc", '#include "gossip/base/escape.h"\n'
               'int Own();\nint main() { puts(sotto::ValidUtf8("ran").c_str()); return Own(); }\n')
         self.assertEqual(run(self.bazel.build("small_test")), "ran\n")
-
-    def test_boringssl_is_rejected(self) -> None:
-        self.bazel.set("build --@sotto//tools/deps:openssl=//:boringssl\n")
-        with self.assertRaisesRegex(Failure, "sotto needs OpenSSL 3 or later, but .* BoringSSL"):
-            self.bazel("build", "--copt=-Wfatal-errors", "@sotto//crypto")
 
 
 if __name__ == "__main__":

@@ -23,25 +23,44 @@ def _dependency(name, package, module = None, headers = [], library = None, only
         only_tests = only_tests,
     )
 
-_LIBRARIES = [
-    _dependency("Abseil", "libabsl-dev", "absl_base", ["absl/status/statusor.h"]),
+# The keys are the names of the targets in tools/deps.
+_LIBRARIES = {
+    "absl": _dependency("Abseil", "libabsl-dev", "absl_base", ["absl/status/statusor.h"]),
     # Boost 1.81 added this header.
-    _dependency("Boost 1.81 or later", "libboost1.81-dev", headers = ["boost/url.hpp"]),
-    _dependency("Boost.JSON", "libboost-json1.81-dev", None, ["boost/json.hpp"], "boost_json"),
-    _dependency("CLI11", "libcli11-dev", "CLI11", ["CLI/CLI.hpp"]),
-    _dependency("kainjow Mustache", "libkainjow-mustache-dev", headers = ["kainjow/mustache.hpp"]),
-    _dependency("ldns", "libldns-dev", "ldns", ["ldns/ldns.h"]),
-    _dependency("libmnl", "libmnl-dev", "libmnl", ["libmnl/libmnl.h"]),
-    _dependency("libpq", "libpq-dev", "libpq", ["postgresql/libpq-fe.h", "libpq-fe.h"]),
-    _dependency("libxcrypt", "libcrypt-dev", "libxcrypt", ["crypt.h"]),
-    _dependency("MariaDB client", "libmariadb-dev", "libmariadb", ["mariadb/mysql.h", "mysql.h"]),
-    _dependency("OpenSSL 3 or later", "libssl-dev", "libssl", ["openssl/core_names.h"]),
-    _dependency("protobuf", "libprotobuf-dev", "protobuf", ["google/protobuf/message.h"]),
-    _dependency("SQLite", "libsqlite3-dev", "sqlite3", ["sqlite3.h"]),
-    _dependency("toml++", "libtomlplusplus-dev", "tomlplusplus", ["toml++/toml.h"]),
-    _dependency("GoogleTest", "libgtest-dev", "gtest", ["gtest/gtest.h"], only_tests = True),
-    _dependency("GoogleMock", "libgmock-dev", "gmock", ["gmock/gmock.h"], only_tests = True),
-]
+    "boost": _dependency("Boost 1.81 or later", "libboost1.81-dev", headers = ["boost/url.hpp"]),
+    "json": _dependency(
+        "Boost.JSON",
+        "libboost-json1.81-dev",
+        headers = ["boost/json.hpp"],
+        library = "boost_json",
+    ),
+    "cli11": _dependency("CLI11", "libcli11-dev", "CLI11", ["CLI/CLI.hpp"]),
+    "mustache": _dependency(
+        "kainjow Mustache",
+        "libkainjow-mustache-dev",
+        headers = ["kainjow/mustache.hpp"],
+    ),
+    "ldns": _dependency("ldns", "libldns-dev", "ldns", ["ldns/ldns.h"]),
+    "libpq": _dependency("libpq", "libpq-dev", "libpq", ["postgresql/libpq-fe.h", "libpq-fe.h"]),
+    "crypt": _dependency("libxcrypt", "libcrypt-dev", "libxcrypt", ["crypt.h"]),
+    "libmariadb": _dependency(
+        "MariaDB client",
+        "libmariadb-dev",
+        "libmariadb",
+        ["mariadb/mysql.h", "mysql.h"],
+    ),
+    "openssl": _dependency("OpenSSL 3 or later", "libssl-dev", "libssl", ["openssl/core_names.h"]),
+    "protobuf": _dependency(
+        "protobuf",
+        "libprotobuf-dev",
+        "protobuf",
+        ["google/protobuf/message.h"],
+    ),
+    "sqlite": _dependency("SQLite", "libsqlite3-dev", "sqlite3", ["sqlite3.h"]),
+    "tomlplusplus": _dependency("toml++", "libtomlplusplus-dev", "tomlplusplus", ["toml++/toml.h"]),
+    "gtest": _dependency("GoogleTest", "libgtest-dev", "gtest", ["gtest/gtest.h"], None, True),
+    "gmock": _dependency("GoogleMock", "libgmock-dev", "gmock", ["gmock/gmock.h"], None, True),
+}
 
 def pkg_config(context, *arguments):
     """The words that pkg-config prints. There are none if it fails or is not installed."""
@@ -71,7 +90,7 @@ def find_clang(context):
     path = "/usr/bin/clang-%s" % version
     return path if version and context.path(path).exists else None
 
-def _find_python(context):
+def find_python(context):
     """Returns an interpreter or None, and whether it has the module that the tests need."""
 
     # The distribution installs modules for its own Python, which pyenv or conda can hide on PATH.
@@ -88,7 +107,7 @@ def _visible_libraries(context, compiler, include_dirs):
     """The names of the libraries whose header the compiler finds, or None if it cannot run."""
     context.file("probe.cc", "".join([
         '#if __has_include(<%s>)\n"%s"\n#endif\n' % (header, library.name)
-        for library in _LIBRARIES
+        for library in _LIBRARIES.values()
         for header in library.headers
     ]))
     result = context.execute([compiler, "-E", "-P", "probe.cc"] + ["-I" + d for d in include_dirs])
@@ -106,54 +125,79 @@ def _is_default_library_dir(directory):
     parent, _, name = directory.rpartition("/")
     return directory in ["/usr/lib", "/usr/lib64"] or (parent == "/usr/lib" and "-linux-" in name)
 
-def _extra_directories(context, visible):
-    """The include and library directories that pkg-config adds to the compiler's own.
+def _extra_directories(context, library, visible):
+    """The include and library directories that the library's .pc file adds to the compiler's own.
 
     Naming a default directory would put it before a sysroot, and before the release's archives.
     """
-    include_dirs, library_dirs = {}, {}
-    for library in _LIBRARIES:
-        if not library.module:
+    include_dirs, library_dirs = [], []
+    query = ["--cflags-only-I", "--libs-only-L", library.module]
+    for flag in pkg_config(context, *query) if library.module else []:
+        if not context.path(flag[2:]).exists:
             continue
-        for flag in pkg_config(context, "--cflags-only-I", "--libs-only-L", library.module):
-            if not context.path(flag[2:]).exists:
-                continue
-            directory = str(context.path(flag[2:]).realpath)
-            if flag.startswith("-L") and not _is_default_library_dir(directory):
-                library_dirs[directory] = True
-            elif flag.startswith("-I") and directory != "/usr/include":
-                if not (library.name in visible and directory.startswith("/usr/include/")):
-                    include_dirs[directory] = True
-    return list(include_dirs), list(library_dirs)
+        directory = str(context.path(flag[2:]).realpath)
+        if flag.startswith("-L") and not _is_default_library_dir(directory):
+            library_dirs.append(directory)
+        elif flag.startswith("-I") and directory != "/usr/include":
+            if not (library.name in visible and directory.startswith("/usr/include/")):
+                include_dirs.append(directory)
+    return struct(include_dirs = include_dirs, library_dirs = library_dirs)
 
-def search(context):
-    """Returns a struct of include_dirs, library_dirs, python and the missing dependencies."""
-    compiler = context.os.environ.get("CC", "").strip() or "gcc"
-    visible = _visible_libraries(context, compiler, [])
-    include_dirs, library_dirs = _extra_directories(context, visible or [])
-    if include_dirs:
-        visible = _visible_libraries(context, compiler, include_dirs)
-    python, has_xmlrunner = _find_python(context)
+def _merge(several):
+    return struct(
+        include_dirs = list({path: True for one in several for path in one.include_dirs}),
+        library_dirs = list({path: True for one in several for path in one.library_dirs}),
+    )
+
+def _has_header(context, library, directories):
+    return any([
+        context.path(directory + "/" + header).exists
+        for directory in directories.include_dirs
+        for header in library.headers
+    ])
+
+def _compiler(context):
+    return context.os.environ.get("CC", "").strip() or "gcc"
+
+def find_directories(context):
+    """Maps the key of each library to a struct of its include_dirs and library_dirs.
+
+    A library also gets the directories of another one, if those contain its header. That finds
+    Boost, which has no .pc file. It also keeps two sources from seeing different copies.
+    """
+    visible = _visible_libraries(context, _compiler(context), []) or []
+    own = {key: _extra_directories(context, one, visible) for key, one in _LIBRARIES.items()}
+    return {
+        key: _merge([
+            directories
+            for owner, directories in own.items()
+            if owner == key or _has_header(context, library, directories)
+        ])
+        for key, library in _LIBRARIES.items()
+    }
+
+def find_missing(context):
+    """The dependencies that the system lacks."""
+    compiler = _compiler(context)
+    extra = _merge(find_directories(context).values())
+    visible = _visible_libraries(context, compiler, extra.include_dirs)
+    python, has_xmlrunner = find_python(context)
 
     missing = [dependency for found, dependency in [
         (visible != None, _dependency("the C++ compiler " + compiler, "g++")),
         (context.which("pkg-config"), _dependency("pkg-config", "pkgconf")),
         (find_protoc(context), _dependency("protoc", "protobuf-compiler")),
-        (python, _dependency("Python 3", "python3")),
+        (python, _dependency("Python 3", "python3", only_tests = True)),
         (has_xmlrunner, _dependency("Python's xmlrunner", "python3-xmlrunner", only_tests = True)),
     ] if not found]
-    for one in _LIBRARIES:
+    for one in _LIBRARIES.values():
         if visible == None:
             found = not one.module or pkg_config(context, "--modversion", one.module)
         else:
             found = one.name in visible and (
-                not one.library or _has_library_file(context, compiler, one.library, library_dirs)
+                not one.library or
+                _has_library_file(context, compiler, one.library, extra.library_dirs)
             )
         if not found:
             missing.append(one)
-    return struct(
-        include_dirs = include_dirs,
-        library_dirs = library_dirs,
-        python = python,
-        missing = missing,
-    )
+    return missing

@@ -1,6 +1,15 @@
 """The repositories that describe the system's libraries. WORKSPACE and MODULE.bazel share them."""
 
-load(":search.bzl", "SEARCH_VARIABLES", "find_clang", "find_protoc", "pkg_config", "search")
+load(
+    ":search.bzl",
+    "SEARCH_VARIABLES",
+    "find_clang",
+    "find_directories",
+    "find_missing",
+    "find_protoc",
+    "find_python",
+    "pkg_config",
+)
 
 # The parts of Abseil that sotto may use. pkg-config adds the libraries that these need, which
 # change with each release.
@@ -27,6 +36,7 @@ and pkgconf), and run `bazel shutdown`. See sotto's docs/library-build.md."""
 _FOUND = """\
 ABSEIL_ERROR = %r
 ABSEIL_LINKOPTS = %r
+CHOSEN = %r
 CLANG = %r
 PYTHON = %r
 SEARCH_PATHS = %r
@@ -40,10 +50,10 @@ package(default_visibility = ["//visibility:public"])
 
 _SEARCH_PATHS = """
 cc_library(
-    name = "search_paths",
+    name = %r,
     includes = %r,
     linkopts = %r,
-    textual_hdrs = glob(["include/**"], allow_empty = True),
+    textual_hdrs = glob(%r, allow_empty = True),
 )
 """
 
@@ -79,8 +89,23 @@ def _describe(missing, other_lines = []):
 def _escape(path):
     return str(path).replace(" ", "\\ ")
 
+def _define_search_paths(context):
+    """Writes a target for each library outside the default directories, and returns their keys."""
+    links, targets = {}, {}
+    for key, found in find_directories(context).items():
+        # Bazel rejects absolute include paths, so the repository links to each directory.
+        includes = [links.setdefault(d, "include/%d" % len(links)) for d in found.include_dirs]
+        linkopts = []
+        for directory in found.library_dirs:
+            linkopts += ["-L" + _escape(directory), "-Wl,-rpath," + _escape(directory)]
+        if includes or linkopts:
+            targets[key] = _SEARCH_PATHS % (key, includes, linkopts, [i + "/**" for i in includes])
+    for directory, link in links.items():
+        context.symlink(directory, link)
+    context.file("BUILD.bazel", _BUILD_START + "".join(targets.values()))
+    return struct(keys = list(targets), has_includes = bool(links))
+
 def _system_libraries_impl(context):
-    found = search(context)
     flags = pkg_config(context, "--static", "--libs-only-l", *_ABSEIL_MODULES)
 
     # From version 22, protobuf's generated code calls Abseil too.
@@ -89,41 +114,38 @@ def _system_libraries_impl(context):
     # An embedder may replace both libraries, but a repository rule cannot read build flags.
     is_embedded = Label("//tools/bazel:system.bzl").workspace_root
     if not is_embedded and not (flags and protobuf_flags):
-        fail(_describe(found.missing, ["the .pc files of Abseil or protobuf"]))
+        fail(_describe(find_missing(context), ["the .pc files of Abseil or protobuf"]))
     abseil = sorted({flag: True for flag in flags + protobuf_flags if flag.startswith("-labsl_")})
-
-    # Bazel rejects absolute include paths, so the repository links to each directory.
-    includes, linkopts = [], []
-    for directory in found.include_dirs:
-        includes.append("include/%d" % len(includes))
-        context.symlink(directory, includes[-1])
-    for directory in found.library_dirs:
-        linkopts += ["-L" + _escape(directory), "-Wl,-rpath," + _escape(directory)]
-    context.file("BUILD.bazel", _BUILD_START + _SEARCH_PATHS % (includes, linkopts))
+    search_paths = _define_search_paths(context)
 
     # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
     # the repository another name. Only headers in the default directories are precompiled.
     is_bazel_4 = native.bazel_version[:2] in ["", "4."] and context.name == "sotto_system"
-    may_use_clang = is_bazel_4 and not is_embedded and not includes
+    may_use_clang = is_bazel_4 and not is_embedded and not search_paths.has_includes
+
+    # Only sotto's own tests need Python.
+    python = None if is_embedded else find_python(context)[0]
 
     # A dependency on another repository lengthens every compile command, so it is added on demand.
     context.file("found.bzl", _FOUND % (
         None if flags else _NO_ABSEIL,
         abseil,
+        context.attr.chosen,
         find_clang(context) if may_use_clang else None,
-        _escape(found.python or "python3"),
-        ["@sotto_system//:search_paths"] if includes or linkopts else [],
+        _escape(python or "python3"),
+        {key: "@sotto_system//:" + key for key in search_paths.keys},
     ))
 
 system_libraries = repository_rule(
     implementation = _system_libraries_impl,
-    doc = "Defines ABSEIL_ERROR, ABSEIL_LINKOPTS, CLANG, PYTHON and SEARCH_PATHS in found.bzl.",
+    doc = "Defines found.bzl, with the constants that _FOUND lists.",
+    attrs = {"chosen": attr.string_dict(doc = "Maps a flag of tools/deps to another default.")},
     environ = SEARCH_VARIABLES,
     local = True,
 )
 
 def _system_check_impl(context):
-    missing = search(context).missing
+    missing = find_missing(context)
     if any([context.attr.tests or not one.only_tests for one in missing]):
         fail(_describe(missing))
     context.file("BUILD.bazel", _BUILD_START + 'filegroup(name = "passed")\n')

@@ -1,13 +1,14 @@
 """The rules for a library that the system provides. tools/bazel/search.bzl finds it."""
 
 load("@rules_cc//cc:defs.bzl", "cc_library")
-load("@sotto_system//:found.bzl", "SEARCH_PATHS")
+load("@sotto_system//:found.bzl", "CHOSEN", "SEARCH_PATHS")
 
-def system_library(name, only_tests = False, deps = [], **kwargs):
+def system_library(name, found_as = None, only_tests = False, deps = [], **kwargs):
     """A cc_library without sources.
 
     Args:
       name: the library.
+      found_as: its keys in search.bzl, if they differ from the name.
       only_tests: the programs build without it.
       deps: its dependencies, apart from the search paths.
       **kwargs: passed to cc_library.
@@ -17,7 +18,8 @@ def system_library(name, only_tests = False, deps = [], **kwargs):
     # An embedder needs only some libraries, and its toolchain may have other search paths.
     is_embedded = Label("//tools/deps:system_library.bzl").workspace_root
     data = [] if is_embedded else [check]
-    cc_library(name = name, data = data, deps = deps + SEARCH_PATHS, **kwargs)
+    paths = [SEARCH_PATHS[key] for key in found_as or [name] if key in SEARCH_PATHS]
+    cc_library(name = name, data = data, deps = deps + paths, **kwargs)
 
 def _missing_library_impl(context):
     fail(context.attr.error)
@@ -25,7 +27,7 @@ def _missing_library_impl(context):
 _missing_library = rule(implementation = _missing_library_impl, attrs = {"error": attr.string()})
 
 def replaceable_library(name, error = None, **kwargs):
-    """A label flag whose default is the system's library.
+    """A label flag whose default is the system's library, unless a module has chosen another.
 
     Args:
       name: the flag.
@@ -36,5 +38,5 @@ def replaceable_library(name, error = None, **kwargs):
     if error:
         _missing_library(name = default, error = error)
     else:
-        system_library(name = default, **kwargs)
-    native.label_flag(name = name, build_setting_default = ":" + default)
+        system_library(name = default, found_as = [name], **kwargs)
+    native.label_flag(name = name, build_setting_default = CHOSEN.get(name, ":" + default))
