@@ -69,7 +69,7 @@ def build_with_bazel(folder: str, url: str, commit: str) -> str:
 
 def build_with_bzlmod(folder: str, url: str, commit: str) -> str:
     write(f"{folder}/MODULE.bazel", 'bazel_dep(name = "rules_cc")\n'
-          + from_the_page("python", "git_override(", url=url, commit=commit))
+          + from_the_page("python", '"sotto")\ngit_override(', url=url, commit=commit))
     with offline_modules.bazel_7(folder) as bazel:
         return build_examples(bazel)
 

@@ -56,7 +56,7 @@ def bazel_workspace(work: str) -> Bazel:
     write(f"{folder}/third_party/BUILD.bazel", from_the_page("python", "sotto_abseil("))
 
     bazel = offline_modules.bazel_7(folder)
-    bazel.set(registry_modules.settings(f"{work}/registry", f"{work}/libraries"))
+    bazel.set(registry_modules.write_modules(f"{work}/registry", f"{work}/libraries").overrides())
     bazel.set(from_the_page("", "--host_cxxopt") + from_the_page("", "tools/deps:absl"))
     # pkg-config finds no system library. A cached object would come without its list of headers.
     bazel.set("build --repo_env=PKG_CONFIG_LIBDIR=/nonexistent --disk_cache=\n")

@@ -1,11 +1,13 @@
 """Stand-ins for the registry modules that docs/library-build.md names. They wrap a conda prefix.
 
 They copy what matters to sotto from the real modules: the target names, an Abseil that is found
-only through quoted includes, and an Asio and a Beast that are compiled separately.
+only through quoted includes, an Asio and a Beast that are compiled separately, and Asio's flag for
+its TLS library.
 """
 
 import glob
 import os
+from typing import Optional
 
 from embedding import write
 
@@ -20,6 +22,24 @@ ABSEIL_TARGETS = {"algorithm": ["container"], "base": ["core_headers"], "cleanup
 STRING_FLAG = """\
 string_flag = rule(implementation = lambda _: [], build_setting = config.string(flag = True))
 """
+ASIO = """\
+load(":flag.bzl", "string_flag")
+
+string_flag(name = "ssl", build_setting_default = "no_ssl")
+
+[config_setting(name = name, flag_values = {":ssl": name}) for name in ["boringssl", "openssl"]]
+
+cc_library(
+    name = "boost.asio",
+    srcs = select({":boringssl": ["tls.cc"], ":openssl": ["tls.cc"], DEFAULT: ["plain.cc"]}),
+    defines = ["BOOST_ASIO_SEPARATE_COMPILATION"],
+    deps = ["@boost"] + select({
+        ":boringssl": ["@boringssl//:ssl"],
+        ":openssl": ["@openssl//:ssl"],
+        DEFAULT: [],
+    }),
+)
+""".replace("DEFAULT", '"//conditions:default"')
 
 
 def library(name: str, **attributes: list[str]) -> str:
@@ -63,19 +83,18 @@ class Modules:
         self.link("include/boost", "boost/include/boost")
         self.add("boost", library("boost", includes=["include"]))
         write(f"{self.folder}/boost.asio/flag.bzl", STRING_FLAG)
-        write(f"{self.folder}/boost.asio/src.cc",
-              "#include <boost/asio/impl/src.hpp>\n#include <boost/asio/ssl/impl/src.hpp>\n")
-        self.add("boost.asio",
-                 'load(":flag.bzl", "string_flag")\n'
-                 'string_flag(name = "ssl", build_setting_default = "no_ssl")\n' +
-                 library("boost.asio", srcs=["src.cc"], defines=["BOOST_ASIO_SEPARATE_COMPILATION"],
-                         deps=["@boost", "@openssl//:ssl"]), "boost", "openssl")
+        plain = "#include <boost/asio/impl/src.hpp>\n"
+        write(f"{self.folder}/boost.asio/plain.cc", plain)
+        write(f"{self.folder}/boost.asio/tls.cc",
+              plain + "#include <boost/asio/ssl/impl/src.hpp>\n")
+        self.add("boost.asio", ASIO, "boost", "boringssl", "openssl")
         write(f"{self.folder}/boost.beast/src.cc", "#include <boost/beast/src.hpp>\n")
         self.add("boost.beast", library("boost.beast", srcs=["src.cc"], deps=["@boost.asio"],
                                         defines=["BOOST_BEAST_SEPARATE_COMPILATION"]), "boost.asio")
         linkopts = self.linkopts("boost_json", "boost_container")
         self.add("boost.json", library("boost.json", deps=["@boost"], linkopts=linkopts), "boost")
-        self.add("boost.locale", library("boost.locale", deps=["@boost"]), "boost")
+        for name in ("boost.algorithm", "boost.locale"):
+            self.add(name, library(name, deps=["@boost"]), "boost")
 
     def add_protobuf(self) -> None:
         self.link("bin/protoc", "protobuf/protoc")
@@ -89,14 +108,43 @@ class Modules:
         self.link(f"include/{headers}", f"{name}/include/{headers}")
         self.add(name, library(target, includes=["include"], linkopts=self.linkopts(*libraries)))
 
+    def add_boringssl(self, directory: Optional[str]) -> None:
+        """`directory` has include/ and lib/. Without it, the module has no target."""
+        self.add("boringssl", "")
+        if directory:
+            for name in ("include", "lib"):
+                os.symlink(f"{directory}/{name}", f"{self.folder}/boringssl/{name}")
+            archives = [path for name in ("ssl", "crypto")
+                        for path in glob.glob(f"lib/lib{name}.*", root_dir=directory)]
+            self.add("boringssl", library("ssl", srcs=archives, includes=["include"]))
 
-def settings(folder: str, prefix: str) -> str:
-    """Writes the modules into `folder`, and returns the lines for a .bazelrc."""
+    def add_those_of_sotto_registry(self) -> None:
+        """The other modules that tools/registry names, and GoogleTest."""
+        self.add_c_library("cli11", "cli11", "CLI")
+        # The real module also has no include directory.
+        self.link("include/crypt.h", "libxcrypt/crypt.h")
+        self.add("libxcrypt", library("libxcrypt", linkopts=self.linkopts("crypt")))
+        # sotto_registry uses only these files, and no target.
+        self.link("include/libpq-fe.h", "postgres/src/interfaces/libpq/libpq-fe.h")
+        self.link("include/postgres_ext.h", "postgres/src/include/postgres_ext.h")
+        self.add("postgres", "")
+        self.link("include/toml++", "tomlplusplus/include/toml++")
+        self.add("tomlplusplus", "")
+        self.add_c_library("googletest", "gtest_main", "gtest", "gtest_main", "gtest")
+
+    def overrides(self) -> str:
+        """The lines for a .bazelrc."""
+        return "".join(f"common --override_module={name}={self.folder}/{name}\n"
+                       for name in sorted(os.listdir(self.folder)))
+
+
+def write_modules(folder: str, prefix: str, boringssl: Optional[str] = None) -> Modules:
+    """Writes the modules that the server needs into `folder`."""
     modules = Modules(folder, prefix)
     modules.add_abseil()
     modules.add_boost()
+    modules.add_boringssl(boringssl)
     modules.add_protobuf()
     modules.add_c_library("openssl", "ssl", "openssl", "ssl", "crypto")
     modules.add_c_library("sqlite3", "sqlite3", "sqlite3.h", "sqlite3")
-    return "".join(f"common --override_module={name}={folder}/{name}\n"
-                   for name in sorted(os.listdir(folder)))
+    return modules

@@ -9,20 +9,28 @@ FILES = {
     "item.proto": 'syntax = "proto3";\npackage team;\nmessage Item { int32 count = 1; }\n',
     # This library does not depend on sotto, so it inherits none of sotto's definitions.
     "sibling.cc": """\
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-#include <boost/asio/steady_timer.hpp>
+#include <boost/asio.hpp>
+
+namespace asio = boost::asio;
+using asio::ip::tcp;
+
+// sotto instantiates the same templates of Asio.
+static asio::awaitable<void> Connect(asio::io_context& io, bool& connected) {
+  boost::system::error_code error;
+  const auto token = asio::redirect_error(asio::use_awaitable, error);
+  asio::steady_timer timer(io, std::chrono::milliseconds(1));
+  co_await timer.async_wait(token);
+  tcp::acceptor acceptor(io, {asio::ip::address_v4::loopback(), 0});
+  tcp::socket client(io), server(io);
+  co_await client.async_connect(acceptor.local_endpoint(), token);
+  if (!error) co_await acceptor.async_accept(server, token);
+  connected = !error;
+}
 
 bool SiblingConnects() {
-  using boost::asio::ip::tcp;
-  boost::asio::io_context io;
-  tcp::acceptor acceptor(io, {boost::asio::ip::address_v4::loopback(), 0});
-  tcp::socket socket(io);
-  boost::asio::steady_timer timer(io, std::chrono::milliseconds(1));
+  asio::io_context io;
   bool connected = false;
-  timer.async_wait([&](auto) {
-    socket.async_connect(acceptor.local_endpoint(), [&](auto error) { connected = !error; });
-  });
+  asio::co_spawn(io, Connect(io, connected), asio::detached);
   io.run();
   return connected;
 }
