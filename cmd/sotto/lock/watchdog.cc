@@ -50,17 +50,6 @@ void SendRecord(int socket, const T& record) {
   send(socket, &record, sizeof record, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-std::vector<pid_t> ChildrenOf(pid_t parent) {
-  std::vector<pid_t> children;
-  std::error_code error;
-  std::filesystem::directory_iterator task("/proc/" + std::to_string(parent) + "/task", error);
-  for (; !error && task != std::filesystem::directory_iterator(); task.increment(error)) {
-    std::ifstream list(task->path() / "children");
-    for (pid_t child = 0; list >> child;) children.push_back(child);
-  }
-  return children;
-}
-
 std::vector<pid_t> Descendants(const std::vector<pid_t>& spared = {}) {
   std::vector<pid_t> tree = ChildrenOf(getpid());
   for (const pid_t pid : spared) std::erase(tree, pid);
@@ -285,6 +274,30 @@ class WatchdogProcess {
 
 }  // namespace
 
+std::vector<pid_t> ChildrenOf(pid_t parent) {
+  std::vector<pid_t> children;
+  std::error_code error;
+  std::filesystem::directory_iterator task("/proc/" + std::to_string(parent) + "/task", error);
+  for (; !error && task != std::filesystem::directory_iterator(); task.increment(error)) {
+    std::ifstream list(task->path() / "children");
+    for (pid_t child = 0; list >> child;) children.push_back(child);
+  }
+  return children;
+}
+
+pid_t KillDescendants(pid_t group, std::vector<pid_t> spared) {
+  for (const Instant give_up = BootNow() + kKillTimeout;;) {
+    pid_t survivor = SignalCommand(std::exchange(group, -1), SIGKILL, spared);
+    pid_t reaped = 0;
+    while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0) std::erase(spared, reaped);
+    if (reaped < 0) return 0;  // no child is left
+    // /proc can miss a child, but waitpid cannot.
+    if (survivor == 0 && spared.empty()) survivor = -1;
+    if (survivor == 0 || BootNow() >= give_up) return survivor;
+    poll(nullptr, 0, static_cast<int>(kGroupPollInterval.millis()));
+  }
+}
+
 bool Watchdog::CanFindDescendants() {
   const std::string pid = std::to_string(getpid());
   return std::ifstream("/proc/" + pid + "/task/" + pid + "/children").is_open();
@@ -342,17 +355,7 @@ std::optional<Watchdog::ExitStatus> Watchdog::Wait(Instant until, int other_fd) 
 // This includes the watchdog, whose children then become those of the caller.
 Watchdog::ExitStatus Watchdog::KillAll(ExitStatus exit_status) {
   watchdog_ = -1;
-  for (const Instant give_up = BootNow() + kKillTimeout; BootNow() < give_up;) {
-    exit_status.survivor = SignalCommand(std::exchange(group_, -1), SIGKILL, earlier_children_);
-    pid_t reaped = 0;
-    while ((reaped = waitpid(-1, nullptr, WNOHANG)) > 0) std::erase(earlier_children_, reaped);
-    if (reaped < 0) exit_status.survivor = 0;  // no child is left
-    // /proc can miss a child, but waitpid cannot.
-    if (reaped == 0 && exit_status.survivor == 0 && earlier_children_.empty())
-      exit_status.survivor = -1;
-    if (exit_status.survivor == 0) break;
-    poll(nullptr, 0, static_cast<int>(kGroupPollInterval.millis()));
-  }
+  exit_status.survivor = KillDescendants(std::exchange(group_, -1), earlier_children_);
   return exit_status;
 }
 

@@ -24,6 +24,12 @@
 
 namespace sotto::cli {
 
+std::vector<pid_t> ChildrenOf(pid_t parent);
+
+// Kills and reaps `group` (-1: none) and all descendants of this process, which must be a
+// subreaper. It skips the children in `spared`. Returns 0, or a survivor as in ExitStatus.
+pid_t KillDescendants(pid_t group, std::vector<pid_t> spared);
+
 class Watchdog {
  public:
   struct ExitStatus {
