@@ -21,6 +21,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -78,12 +79,6 @@ bool IsFree(const std::string& ip, bool v6, uint16_t* port) {
   return false;
 }
 
-int64_t UnixNow() {
-  return std::chrono::duration_cast<std::chrono::seconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
-}
-
 std::string Quoted(std::string_view text) { return absl::StrCat("\"", std::string(text), "\""); }
 
 std::string QuotedList(const std::vector<std::string>& texts) {
@@ -139,8 +134,8 @@ absl::Status WriteNewFile(const std::string& path, std::string_view text, mode_t
 absl::StatusOr<std::unique_ptr<Lab>> Lab::Create(const LabOptions& options) {
   std::unique_ptr<Lab> lab(new Lab(options));
   SOTTO_RETURN_IF_ERROR(lab->ChooseAddresses());
-  SOTTO_ASSIGN_OR_RETURN(lab->authority_,
-                         CreateAuthority(options.cluster, SigningKeyKind::kP256, UnixNow() - 300));
+  SOTTO_ASSIGN_OR_RETURN(lab->authority_, CreateAuthority(options.cluster, SigningKeyKind::kP256,
+                                                          UnixSeconds() - 300));
   SOTTO_RETURN_IF_ERROR(lab->MakeKeyRow());
   if (options.relay && !options.ipv6 && options.hosts.empty()) {
     lab->relay_ = std::make_unique<RelayNetwork>(options.relay_seed);
@@ -184,8 +179,8 @@ absl::Status Lab::MakeKeyRow() {
 absl::StatusOr<PemPair> Lab::Issue(std::string_view name) const {
   IssueRequest request;
   request.identity = {options_.cluster, CertificateRole::kNode, std::string(name)};
-  request.not_before_unix_s = UnixNow() - 300;
-  request.not_after_unix_s = UnixNow() + kCertificateDays * 86'400;
+  request.not_before_unix_s = UnixSeconds() - 300;
+  request.not_after_unix_s = UnixSeconds() + kCertificateDays * 86'400;
   return IssueCertificate(authority_, request);
 }
 

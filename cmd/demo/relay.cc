@@ -6,11 +6,13 @@
 #include <future>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/relay_internal.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/network/udp_transport.h"
+#include "gossip/network/uninherited.h"
 
 namespace sotto {
 
@@ -19,31 +21,8 @@ namespace {
 constexpr std::chrono::milliseconds kReorderHold{50};
 constexpr int kFreePortTries = 50;
 
-absl::Status AddressError(std::string_view what) {
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRelayAddress, what);
-}
-
-// "127.1.2.3:7950", "[::1]:7950".
-absl::StatusOr<udp::endpoint> ParseAddress(std::string_view text) {
-  const size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) {
-    return AddressError(absl::StrCat(std::string(text), " has no port"));
-  }
-  std::string host(text.substr(0, colon));
-  if (host.size() > 2 && host.front() == '[') host = host.substr(1, host.size() - 2);
-  boost::system::error_code error;
-  const auto ip = asio::ip::make_address(host, error);
-  uint32_t port = 0;
-  if (error || !absl::SimpleAtoi(std::string(text.substr(colon + 1)), &port) || port > 65535) {
-    return AddressError(absl::StrCat(std::string(text), " is not a valid IP:PORT address"));
-  }
-  return udp::endpoint(ip, static_cast<uint16_t>(port));
-}
-
 std::string AddressText(const udp::endpoint& endpoint) {
-  const std::string ip = endpoint.address().to_string();
-  return endpoint.address().is_v6() ? absl::StrCat("[", ip, "]:", endpoint.port())
-                                    : absl::StrCat(ip, ":", endpoint.port());
+  return ToString(FromAsio(endpoint.address(), endpoint.port()));
 }
 
 // Opens both sockets of a node; with port 0, one that is free for both protocols.
@@ -54,18 +33,19 @@ absl::Status Listen(asio::io_context& io, RelayState::Node& node) {
     boost::system::error_code error;
     node.datagrams = std::make_unique<udp::socket>(io);
     node.acceptor = std::make_unique<tcp::acceptor>(io);
-    node.datagrams->open(wanted.protocol(), error);
+    OpenUninherited(*node.datagrams, wanted.protocol(), error);
     if (!error) node.datagrams->bind(wanted, error);
     if (!error) node.advertised = node.datagrams->local_endpoint(error);
     const tcp::endpoint same(node.advertised.address(), node.advertised.port());
-    if (!error) node.acceptor->open(same.protocol(), error);
+    if (!error) OpenUninherited(*node.acceptor, same.protocol(), error);
     if (!error) node.acceptor->set_option(tcp::acceptor::reuse_address(true), error);
     if (!error) node.acceptor->bind(same, error);
     if (!error) node.acceptor->listen(128, error);
     if (!error) return absl::OkStatus();
     why = error.message();
   }
-  return AddressError(absl::StrCat("cannot listen on ", AddressText(wanted), ": ", why));
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kRelayAddress,
+                    absl::StrCat("cannot listen on ", AddressText(wanted), ": ", why));
 }
 
 }  // namespace
@@ -239,8 +219,10 @@ RelayNetwork::~RelayNetwork() = default;
 absl::StatusOr<std::string> RelayNetwork::AddNode(std::string_view advertised,
                                                   std::string_view listening) {
   auto node = std::make_unique<RelayState::Node>();
-  SOTTO_ASSIGN_OR_RETURN(node->advertised, ParseAddress(advertised));
-  SOTTO_ASSIGN_OR_RETURN(node->listening, ParseAddress(listening));
+  SOTTO_ASSIGN_OR_RETURN(const Endpoint front, ParseEndpoint(advertised));
+  SOTTO_ASSIGN_OR_RETURN(const Endpoint back, ParseEndpoint(listening));
+  node->advertised = ToUdp(front);
+  node->listening = ToUdp(back);
   return impl_->OnLoop([this, &node]() -> absl::StatusOr<std::string> {
     SOTTO_RETURN_IF_ERROR(Listen(impl_->io, *node));
     std::string text = AddressText(node->advertised);

@@ -10,7 +10,7 @@
 // Faults hold for a directed pair (from, to). A TCP stream obeys (from, to) for the bytes its
 // dialer sends and (to, from) for the answers; it is never lossy, as TCP is not: it delays, stalls
 // or closes. Threads: every method from any thread; the sockets live on a thread of the relay's
-// own. Errors: CodedError with RELAY_ADDRESS.
+// own. Errors: CodedError with RELAY_ADDRESS or ADDRESS_INVALID.
 #ifndef SOTTO_CMD_DEMO_RELAY_H_
 #define SOTTO_CMD_DEMO_RELAY_H_
 
