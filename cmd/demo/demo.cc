@@ -49,15 +49,6 @@ class StopSignals {
   std::vector<struct sigaction> before_{kSignals.size()};
 };
 
-absl::StatusOr<std::string> MakeFolder() {
-  std::string path = "/tmp/sotto-demo.XXXXXX";  // short: Unix sockets lie below it
-  if (mkdtemp(path.data()) == nullptr) {
-    return CodedError(absl::StatusCode::kInternal, codes::kLabFile,
-                      absl::StrCat("cannot create ", path, ": ", std::strerror(errno)));
-  }
-  return path;
-}
-
 // The page of all five nodes, by a program of its own: this one may have no threads. Null where it
 // does not come about, for the story goes on without it.
 std::unique_ptr<ChildProcess> ShowPage(Lab& lab, Narrator& say) {
@@ -94,6 +85,15 @@ absl::Status TellAll(const DemoOptions& options, Lab& lab, Narrator& say) {
 
 }  // namespace
 
+absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent) {
+  std::string path = parent + "/sotto-demo.XXXXXX";
+  if (mkdtemp(path.data()) == nullptr) {
+    return CodedError(absl::StatusCode::kInternal, codes::kLabFile,
+                      absl::StrCat("cannot create ", path, ": ", std::strerror(errno)));
+  }
+  return path;
+}
+
 absl::Status FindSottod(std::string* path) {
   std::error_code error;
   const auto self = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
@@ -111,7 +111,7 @@ absl::Status FindSottod(std::string* path) {
 
 absl::Status RunDemo(const DemoOptions& options) {
   StopSignals signals;
-  SOTTO_ASSIGN_OR_RETURN(const std::string folder, MakeFolder());
+  SOTTO_ASSIGN_OR_RETURN(const std::string folder, MakeDemoDirectory("/tmp"));
   FolderGuard guard(folder);
   LabOptions lab_options;
   lab_options.folder = folder;

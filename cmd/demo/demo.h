@@ -10,6 +10,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 
 namespace sotto {
 
@@ -26,6 +27,9 @@ struct DemoOptions {
 // CANCELLED: the user asked to stop.
 // The codes of Lab otherwise. Call from the main thread, with no other running.
 absl::Status RunDemo(const DemoOptions& options);
+
+// Creates a private directory. `parent` must be short enough for Unix sockets. INTERNAL LAB_FILE.
+absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent);
 
 // The sottod that belongs to this program: beside it, or where the build puts it.
 // NOT_FOUND DEMO_NO_SOTTOD.

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
@@ -13,13 +14,52 @@ from source_tree import ROOT  # noqa: E402
 USER = 54321  # it needs no account
 
 
-class PartitionRecipe(unittest.TestCase):
+# Runs on one of two clusters at once.
+FAULTS = r"""
+set -eux
+on() { node=$1; shift; sotto --config "$CLUSTER/$node/sottod.toml" "$@"; }
+pid_of() { on "$1" status -o tsv | grep '^pid' | cut -f 2; }
+key_of() { on "$1" status -o tsv | grep '^key.id' | cut -f 2; }
+reaches() { on "$1" ping "$2" --timeout 1s >&2; }
+cut_off() { if reaches "$1" "$2" || reaches "$2" "$1"; then exit 1; fi; }
+echo "$CLUSTER_NET"
+sotto status 2>&1 | grep -q choose-a-node
+
+isolate n3
+cut_off n1 n3
+on n1 ping n2 >&2
+isolate n2
+cut_off n1 n2
+cut_off n2 n3
+heal
+on n1 wait --members 3 --views-agree --timeout 60s >&2
+
+pid=$(pid_of n3)
+kill -STOP "$pid"
+if reaches n1 n3; then exit 1; fi
+kill -KILL "$pid"
+while [ -e "/proc/$pid" ]; do sleep 0.1; done
+sottod --config "$CLUSTER/n3/sottod.toml" >&2 &
+on n3 wait --members 3 --views-agree --timeout 60s >&2
+old_key=$(key_of n3)
+on n1 keys rotate >&2
+on n3 wait --members 3 --key-agreed --timeout 60s >&2
+[ "$(key_of n3)" != "$old_key" ]
+"""
+
+
+class Recipe(unittest.TestCase):
     def setUp(self):
         skip_without_root()
         self.folder = self.enterContext(temporary_directory())
         os.chmod(self.folder, 0o755)
         for path in (BUILT.sotto, BUILT.sottod, *(ROOT / "docs/examples/partition").iterdir()):
             os.chmod(shutil.copy(path, self.folder), 0o755)
+
+
+class PartitionRecipe(Recipe):
+    def setUp(self):
+        super().setUp()
         if self.run_as_user("unshare", "--map-root-user", "--net", "true").returncode != 0:
             self.skipTest("this system forbids unprivileged user namespaces")
 
@@ -53,6 +93,73 @@ class PartitionRecipe(unittest.TestCase):
         done = self.run_as_user("sh", "with-cluster", "true")
         self.assertEqual(done.returncode, 1, done)
         self.assertIn("forbids user namespaces", done.stderr)
+        self.assertIn("--relay", done.stderr)
+
+
+class RelayRecipe(Recipe):
+    def setUp(self):
+        super().setUp()
+        for name in "sh cat chmod cut env grep mkdir seq setsid sleep tee test touch".split():
+            os.symlink(shutil.which(name), f"{self.folder}/{name}")
+        for name in ("ip", "nft"):  # the script also searches /usr/sbin
+            os.symlink("/bin/false", f"{self.folder}/{name}")
+
+    def start(self, *words, launcher=()):
+        long_path = f"{self.folder}/{'x' * 120}"
+        process = self.enterContext(subprocess.Popen(
+            [*launcher, "sh", "with-cluster", "--relay", *words], user=USER, group=USER,
+            extra_groups=[], cwd=self.folder, start_new_session=True, text=True,
+            env={"PATH": self.folder, "TMPDIR": long_path, "TEST_TMPDIR": long_path},
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        return process
+
+    def finish(self, process, status):
+        """Returns the output once every process has closed it."""
+        output, errors = process.communicate(timeout=240)
+        self.assertEqual(process.returncode, status, output + errors)
+        return output
+
+    def test_two_clusters_run_at_once(self):
+        sample = self.start("sh", "-c", 'echo "$CLUSTER_NET"; exec sh lock-and-topic')
+        faults = self.start("sh", "-c", FAULTS)
+        network = self.finish(faults, 0).strip()
+        output = self.finish(sample, 0)
+        self.assertEqual(output.count("ok: "), 5, output)
+        self.assertNotEqual(output.splitlines()[0], network)
+
+    def test_a_failed_daemon_fails_the_test(self):
+        process = self.start("--daemon", 'echo "$NODE"; sottod --config "$SOTTO_CONFIG" & exit 9',
+                             "true")
+        self.assertEqual(self.finish(process, 1), "n1\nn2\nn3\n")
+
+    def test_it_spares_a_process_that_its_caller_started(self):
+        caller = "(while kill -0 $$; do sleep 0.1; done; echo spared) & exec \"$@\""
+        process = self.start("sh", "-c", "exit 7", launcher=("sh", "-c", caller, "sh"))
+        self.assertEqual(process.wait(240), 7)
+        self.assertEqual(self.finish(process, 7), "spared\n")
+
+    def test_nothing_outlives_it(self):
+        script = """setsid sh -c 'sleep 600 & kill -STOP $$' &
+            read -r _ _ _ relay _ </proc/$PPID/stat
+            echo $CLUSTER $relay $$ $! $(sotto --config $CLUSTER/n1/sottod.toml status -o tsv |
+                grep ^pid | cut -f 2)
+            exec sleep 600"""
+        for victim, number, status in (("command", signal.SIGKILL, 137),
+                                       ("relay", signal.SIGKILL, 137),
+                                       ("script", signal.SIGKILL, -9),
+                                       ("script", signal.SIGTERM, 130),
+                                       ("group", signal.SIGKILL, -9),
+                                       ("group", signal.SIGINT, 130)):
+            with self.subTest(victim=victim, signal=number):
+                process = self.start("sh", "-c", script)
+                directory, *pids = process.stdout.readline().split()
+                relay, command, _detached, _sottod = map(int, pids)
+                os.kill({"command": command, "relay": relay, "script": process.pid,
+                         "group": -process.pid}[victim], number)
+                self.finish(process, status)
+                self.assertEqual([pid for pid in pids[1:] if os.path.exists(f"/proc/{pid}")], [])
+                self.assertFalse(os.path.exists(directory))
 
 
 if __name__ == "__main__":

@@ -52,11 +52,8 @@ void AddVersion(Verb& root);
 void AddWait(Verb& root);
 void AddWatch(Verb& root);
 
-// In demo.cc:
-//   CLI::App* demo = root.add_subcommand("demo", "five encrypted nodes on this machine, in a
-//   second"); context.OnRun(demo, [&context, flags] { return RunDemo(context, *flags); });   // the
-//   exit code context.AddExample(demo, "sotto demo --once", "every step by itself, then clean up");
 void AddDemo(CLI::App& root, Context& context);
+void AddDemoRelay(Verb& demo);
 
 }  // namespace sotto::cli
 

@@ -52,9 +52,8 @@ int Demo(Context& context, const DemoFlags& flags) {
 
 void AddDemo(CLI::App& root, Context& context) {
   auto flags = std::make_shared<DemoFlags>();
-  Verb(&root, &context)
-      .Sub("demo", "Run a five-node demo cluster on this machine")
-      .Details(
+  Verb demo = Verb(&root, &context).Sub("demo", "Run a five-node demo cluster on this machine");
+  demo.Details(
           "The demo shows how the cluster handles a crash and a network partition, and how a "
           "service keeps answering when one of its three web servers is killed. It is "
           "interactive when run in a terminal.")
@@ -66,6 +65,7 @@ void AddDemo(CLI::App& root, Context& context) {
       .Example("sotto demo", "Start the cluster and trigger failures from the keyboard")
       .Example("sotto demo --once", "Run all steps automatically, then clean up")
       .Run([&context, flags] { return Demo(context, *flags); });
+  AddDemoRelay(demo);
 }
 
 }  // namespace sotto::cli
