@@ -6,7 +6,7 @@ It replaces sh_test, which Bazel 9 has only through rules_shell.
 _LAUNCHER = """\
 #!/bin/sh
 PATH=$PWD/$(dirname {cli}):$PATH
-exec sh {with_cluster} --daemon {daemon} sh {script} "$@"
+exec sh {with_cluster} {relay}--daemon {daemon} sh {script} "$@"
 """
 
 def _quote(text):
@@ -20,6 +20,7 @@ def _cluster_test_impl(ctx):
     text = _LAUNCHER.format(
         cli = _path(ctx.executable._cli),
         with_cluster = _path(ctx.file._with_cluster),
+        relay = "--relay " if ctx.attr.relay else "",
         daemon = _quote(_path(ctx.executable.daemon) + " " + ctx.attr.daemon_args),
         script = _path(ctx.file.script),
     )
@@ -37,6 +38,7 @@ cluster_test = rule(
         "daemon": attr.label(mandatory = True, executable = True, cfg = "target"),
         "daemon_args": attr.string(doc = "The shell expands it, with $SOTTO_CONFIG and $NODE set."),
         "data": attr.label_list(allow_files = True),
+        "relay": attr.bool(doc = "Needs no namespaces, but cuts only sotto's own traffic."),
         "script": attr.label(mandatory = True, allow_single_file = True),
         "_cli": attr.label(default = Label("//cmd/sotto"), executable = True, cfg = "target"),
         "_with_cluster": attr.label(default = Label("//:with-cluster"), allow_single_file = True),
