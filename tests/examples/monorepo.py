@@ -152,7 +152,7 @@ def check(work: str, boringssl: str) -> None:
         expect_nothing_of_the_host(bazel)
         expect_no_asio_definition_outside_sotto(bazel)
         bazel("test", "--test_output=errors", "--nocache_test_results", ":catalog_test",
-              ":rotation_test")
+              ":rotation_relay_test")
         built = bazel("info", "bazel-bin").split()[-1]
     if os.path.exists(f"{work}/python-ran"):
         raise Failure("the build or the tests ran python3")
