@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks the lease model (lease.pml) with spin, and checks that mutations are found.
 
-  tests/lease/model_test.py               the small scenarios and all mutations
-  SOTTO_LONG=1 tests/lease/model_test.py  also the large scenarios
+  tests/models/lease_test.py               the small scenarios and all mutations
+  SOTTO_LONG=1 tests/models/lease_test.py  also the large scenarios
 """
 
 import dataclasses

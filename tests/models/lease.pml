@@ -1,5 +1,5 @@
 /* A model of the protocol in gossip/protocol/lease/ (docs/internals/decisions/0035-leases.md).
- * model_test.py runs it, and passes the scenario and a mutation in the environment.
+ * lease_test.py runs it, and passes the scenario and a mutation in the environment.
  *
  * Checked: no two holders at once, rising tokens, and one successor for each voter list.
  *   A restoration never changes the names in the list.
