@@ -176,6 +176,13 @@ def sboms(machine: Machine, release: str) -> dict[str, bytes]:
     return documents
 
 
+def _compiler(machine: Machine) -> dict[str, str]:
+    """The compiler of sotto's own code. Debian has compiled the bundled archives."""
+    return {"type": "application", "name": "gcc",
+            "version": output(machine.compiler, "-dumpfullversion"),
+            "description": output(machine.compiler, "--version").splitlines()[0]}
+
+
 def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
     """Scanners find Debian's advisories by the source package."""
     components: list[dict[str, object]] = [
@@ -196,7 +203,8 @@ def sbom(machine: Machine, release: str, debian: str = "12") -> bytes:
                     f"?{query}"})
     return json.dumps({
         "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
-        "metadata": {"component": {"type": "application", "name": "sotto", "version": release}},
+        "metadata": {"component": {"type": "application", "name": "sotto", "version": release},
+                     "tools": {"components": [_compiler(machine)]}},
         "components": components}, indent=2).encode() + b"\n"
 
 

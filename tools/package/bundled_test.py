@@ -48,6 +48,14 @@ class Sbom(unittest.TestCase):
             {"SrcName": "openssl", "SrcEpoch": "1", "SrcVersion": "3.0.2",
              "SrcRelease": "1~deb12u2"})
 
+    @mock.patch.object(bundled, "IN_IMAGE", ())
+    def test_it_names_the_compiler(self):
+        compiler, = json.loads(bundled.sbom(machine.native(), "1.0"))["metadata"]["tools"][
+            "components"]
+        self.assertEqual(compiler["name"], "gcc")
+        self.assertRegex(compiler["version"], r"^\d+\.\d+\.\d+$")
+        self.assertIn(compiler["version"], compiler["description"])
+
 
 class BuildFlags(unittest.TestCase):
     def test_only_a_native_build_folds_identical_code(self):

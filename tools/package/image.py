@@ -15,7 +15,7 @@ import time
 from typing import Iterable, Mapping
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from package import archive, build, elf  # noqa: E402
+from package import archive, build, elf, stamp  # noqa: E402
 from package.machine import Machine, native, output  # noqa: E402
 from package.prefix import Entry, PrefixError  # noqa: E402
 
@@ -78,7 +78,7 @@ class Image:
     """An OCI layout with one image for each architecture that is added."""
 
     def __init__(self, tag: str) -> None:
-        self._tag, self._time = tag, int(time.time())
+        self._tag, self._time = tag, stamp.source_time(build.ROOT)
         self._blobs: list[Entry] = []
         self._manifests: list[dict[str, object]] = []
         self._docker_entries: dict[str, dict[str, object]] = {}  # by architecture

@@ -162,6 +162,7 @@ class Version(unittest.TestCase):
         folder = tempfile.TemporaryDirectory(prefix="sotto-version-")
         self.addCleanup(folder.cleanup)
         self.root = folder.name
+        self.enterContext(unittest.mock.patch.dict(os.environ, SOURCE_DATE_EPOCH=""))
         os.mkdir(os.path.join(self.root, "gossip"))
         shutil.copy(os.path.join(ROOT, "gossip/version.h"), os.path.join(self.root, "gossip"))
 
@@ -181,7 +182,11 @@ class Version(unittest.TestCase):
         os.remove(self.root + "/gossip/version.h")
         self.assertEqual(stamp.commit(self.root), commit + ".changed")
 
-    def test_it_rises_with_each_build(self):
+    def commit_at(self, seconds, *options):
+        with unittest.mock.patch.dict(os.environ, GIT_COMMITTER_DATE=f"{seconds} +0200"):
+            self.git("commit", "--quiet", "--allow-empty", "-m", str(seconds), *options)
+
+    def test_it_rises_with_each_commit_and_each_build_of_a_modified_tree(self):
         self.git("init", "--quiet")
         self.git("add", ".")
         changed = os.path.join(self.root, "new")
@@ -189,23 +194,33 @@ class Version(unittest.TestCase):
         told = []
 
         def build():
-            now = time.gmtime(next(seconds))
-            with unittest.mock.patch.object(staging.time, "gmtime", return_value=now):
-                told.append(staging.version(self.root))
+            with unittest.mock.patch.object(staging.time, "time", return_value=next(seconds)):
+                return staging.version(self.root)
 
-        for subject in range(11):
-            self.git("commit", "--quiet", "--allow-empty", "-m", str(subject))
-            build()
-            build()
+        for _ in range(11):
+            self.commit_at(next(seconds))
+            told.append(build())
+            self.assertEqual(build(), told[-1])
             with open(changed, "w", encoding="utf-8"):
-                build()
+                told += [build(), build()]
             os.unlink(changed)
-            build()
-            for reason in "abc":
-                self.git("commit", "--quiet", "--allow-empty", "--amend", "-m", reason)
-                build()
+            self.commit_at(next(seconds), "--amend")
+            told.append(build())
         for older, newer in zip(told, told[1:]):
             subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=True)
+
+    def test_the_time_comes_from_the_variable_the_commit_or_the_archive(self):
+        os.utime(self.root + "/gossip/version.h", (0, 1_600_000_000))
+        self.assertEqual(stamp.source_time(self.root), 1_600_000_000)
+        self.git("init", "--quiet")
+        self.commit_at(1_700_000_000)
+        self.assertEqual(stamp.source_time(self.root), 1_700_000_000)
+        os.environ["SOURCE_DATE_EPOCH"] = "1800000000"
+        self.assertEqual(stamp.source_time(self.root), 1_800_000_000)
+        self.assertRegex(staging.version(self.root), r"\.20270115080000\.\w+\.changed$")
+        os.environ["SOURCE_DATE_EPOCH"] = "yesterday"
+        with self.assertRaisesRegex(prefix.PrefixError, "SOURCE_DATE_EPOCH"):
+            stamp.source_time(self.root)
 
     def test_without_all_commits_it_has_to_be_given(self):
         with self.assertRaises(prefix.PrefixError) as caught:

@@ -11,7 +11,7 @@ import subprocess
 import time
 from email.utils import formatdate
 
-from package import build, bundled, contents, elf, prefix, python_wheel
+from package import build, bundled, contents, elf, prefix, python_wheel, stamp
 from package.machine import Machine, is_debian_12, output
 
 TEMPLATE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "debian")
@@ -49,7 +49,8 @@ def _told(*command: str, cwd: str | None = None) -> str:
 def version(root: str) -> str:
     """Returns a version like "0.1.0+git284.20260114093000.1f0c5a2".
 
-    The version increases with each commit and with each build.
+    The version increases with each commit. A modified tree has the current time in place of the
+    commit's, so that apt installs each new build.
     """
     release = ".".join(map(str, contents.version(root)))
     try:
@@ -63,7 +64,9 @@ def version(root: str) -> str:
     except (OSError, subprocess.CalledProcessError) as error:
         raise prefix.PrefixError("PACKAGE_NO_COMMIT", f"git could not identify the commit: {error}",
                                  f"give --version, {release}+1 for instance") from error
-    built = time.strftime("%Y%m%d%H%M%S", time.gmtime())
+    uses_clock = changed and not os.environ.get("SOURCE_DATE_EPOCH")
+    seconds = time.time() if uses_clock else stamp.source_time(root)
+    built = time.strftime("%Y%m%d%H%M%S", time.gmtime(seconds))
     return f"{release}+git{count}.{built}.{commit}{'.changed' if changed else ''}"
 
 
@@ -141,7 +144,8 @@ def _stage_web(place: str, built: str) -> None:
 
 
 def _write_debian(folder: str, number: str, maintainer: str, libraries: list[str]) -> None:
-    shutil.copytree(TEMPLATE, folder)
+    # dpkg lowers later times to the changelog's, but would keep the earlier times of a checkout.
+    shutil.copytree(TEMPLATE, folder, copy_function=shutil.copy)
     os.chmod(f"{folder}/rules", 0o755)
     shutil.copy(os.path.join(build.ROOT, "cmd/sottod/sottod.service"),
                 f"{folder}/sotto.sottod.service")
@@ -165,7 +169,7 @@ sotto ({number}) stable; urgency=medium
 
   * See CHANGELOG.md in this directory.
 
- -- {maintainer}  {formatdate()}
+ -- {maintainer}  {formatdate(stamp.source_time(build.ROOT))}
 """.encode())
 
 

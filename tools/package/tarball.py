@@ -7,9 +7,8 @@ import glob
 import gzip
 import os
 import re
-import time
 
-from package import archive, build, image, staging
+from package import archive, build, image, staging, stamp
 from package.machine import Machine
 from package.prefix import Entry
 
@@ -68,6 +67,6 @@ def write(path: str, machine: Machine, staged: str) -> None:
     entries.append(Entry("share/sotto/files", listing.encode()))
     top = os.path.basename(path).removesuffix(".tar.gz")
     data = archive.tar((entry._replace(path=f"{top}/{entry.path}") for entry in entries),
-                       int(time.time()))
+                       stamp.source_time(build.ROOT))
     with open(path, "wb") as file:
         file.write(gzip.compress(data, 6, mtime=0))
