@@ -294,6 +294,25 @@ class Links(unittest.TestCase):
         for place, name in (("a/b.cc", "As"), ("a/c.cc", "Ask")):
             self.assertTrue(messages("ARCHITECTURE.md", row.format(place, name), read=read))
 
+    def test_the_review_guide_names_only_what_exists(self):
+        files = {"a/b.cc": "// Gone() {\nint Probe::Ask(int a,\n   int b) {\n  Called();\n}\n",
+                 "tests/a/BUILD.bazel": "", "tests/models/a.pv": "",
+                 "tests/a/c/b_test.cc": "TEST_F(A, Holds) {\n// TEST(A, Gone) {\n"}
+
+        def read(path):
+            if path not in files:
+                raise FileNotFoundError(2, "", path)
+            return files[path]
+
+        page = ("| x | `a/b.cc` `Probe::Ask` | `//tests/a:c/b_test` `Holds` | `a.pv` |\n"
+                "| y | `a/b.cc` | 5 |\n")
+        guide = "docs/internals/review-guide.md"
+        self.assertEqual(messages(guide, page, read=read), [])
+        for old, new in (("Probe::Ask", "Gone"), ("Probe::Ask", "Called"), ("Holds", "Gone"),
+                         ("b.cc", "c.cc"), ("b_test", "c_test"), ("a:c/", "a/c:"), ("a.pv", "b.pv"),
+                         ("5", "50"), ("y", "y " * 1200)):
+            self.assertTrue(messages(guide, page.replace(old, new, 1), read=read), new)
+
 
 class Counts(unittest.TestCase):
     def test_cases_are_counted_by_result(self):

@@ -5,7 +5,7 @@
 import os
 import re
 
-from house import doc_links, message_searches
+from house import doc_links, message_searches, review_guide
 
 LINE_COLUMNS_MAX = 100
 FUNCTION_LINES_MAX = 70
@@ -268,6 +268,8 @@ def check(path, text, core=frozenset(), exists=os.path.exists, read=_read):
         findings += doc_links.check(path, text, exists, read)
     if path == "ARCHITECTURE.md":
         findings += _map(text, read)
+    if path == review_guide.PATH:
+        findings += review_guide.check(text, read)
     for number, line in enumerate(text.split("\n"), 1):
         if re.search(r"(?<![\w.])/(root|work|home/(?!you/)\w+)/\w", line):
             findings.append((number, "a path of one machine"))
