@@ -69,6 +69,7 @@ KeyStartup KeyStartupOf(const NodeFiles& files, const std::string& cluster, cons
   KeyStartup start;
   AgentConfig& config = start.config;
   config.node = {cluster, name, {}, state->folder()};
+  config.tls.cert = files.cert;
   config.encryption.kek = files.kek;
   config.store.url = StoreUrlIn(state->folder(), files.state, files.store);
   config.store.password = files.store_password;

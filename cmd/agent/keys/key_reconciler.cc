@@ -582,6 +582,7 @@ void KeyReconciler::UpdateIdentity() const {
   if (options_.identity == nullptr) return;
   IdentityEvidence evidence;
   evidence.cas = env_.Trust()->authorities();
+  if (evidence.cas.size() > IdentityEvidence::kCasMax) evidence.cert_pem = env_.Tls().cert_pem;
   for (const KeyId id : parts_.keyring.lineage().ids()) evidence.keys.insert(id);
   for (const auto& [generation, id] : parts_.keyring.removed()) evidence.keys.insert(id);
   evidence.keys.insert(parts_.keyring.ring().sealing);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <functional>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -13,6 +14,7 @@
 #include "cmd/agent/keys/keyring/key_lineage.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "cmd/agent/settings.h"
+#include "crypto/pki/validity.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/clock.h"
@@ -30,9 +32,7 @@
 namespace sotto {
 namespace {
 
-// The row has room for 80 CAs. One node's bundle must not displace those of the others.
-constexpr int kRowCasMax = 80;
-constexpr size_t kNodeCasMax = 24;
+constexpr int kRowCasMax = 80;  // all that the row has room for
 constexpr int64_t kSightingAgeMaxMs = 86'400'000;
 constexpr int64_t kDeniedPauseMs = 60'000;
 // A running member writes its row at least this often.
@@ -42,6 +42,26 @@ absl::Status OtherClusterError(const SqlTransaction& transaction, const std::str
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
                     absl::StrCat(transaction.where(), " holds the rows of another cluster: ", why,
                                  ". This host takes no key from it and writes nothing"));
+}
+
+std::set<uint64_t> CountedCas(const IdentityEvidence& evidence) {
+  std::set<uint64_t> counted;
+  for (const CertificateRef& ca : evidence.cas) counted.insert(ShortDigest(ca->PublicKeyDer()));
+  if (counted.size() <= IdentityEvidence::kCasMax) return counted;
+  while (counted.size() > IdentityEvidence::kCasMax) counted.erase(counted.begin());
+  auto chain = Certificate::AllFromPem(evidence.cert_pem).value_or(std::vector<CertificateRef>());
+  // A host that joins, or a new replica, has no certificate from sotto's CA yet.
+  std::ranges::remove_copy_if(evidence.cas, std::back_inserter(chain),
+                              [](const CertificateRef& ca) { return IsOutside(*ca); });
+  for (size_t i = 0; i < chain.size(); ++i) {
+    const std::string issuer = chain[i]->IssuerText();
+    for (const CertificateRef& ca : evidence.cas) {
+      if (ca->SubjectText() != issuer) continue;
+      counted.insert(ShortDigest(ca->PublicKeyDer()));
+      if (std::ranges::count(chain, ca) == 0) chain.push_back(ca);
+    }
+  }
+  return counted;
 }
 
 size_t CountListedCas(const stored_identity::Row& row, const std::set<uint64_t>& cas) {
@@ -82,6 +102,7 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
     pem = ReadPemSource(config.tls.ca).value_or("");
   IdentityEvidence evidence;
   evidence.cas = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
+  evidence.cert_pem = ReadPemSource(config.tls.cert).value_or("");
   // A retired CA remains evidence, because the rows can be older than the rotation.
   const auto current = Certificate::AllFromPem(EffectiveCaPem(state_dir, config.node.cluster, pem));
   if (current.ok()) evidence.cas.insert(evidence.cas.end(), current->begin(), current->end());
@@ -121,11 +142,8 @@ ClusterIdentity::ClusterIdentity(const AgentConfig& config, IdentityEvidence evi
 
 void ClusterIdentity::SetEvidence(IdentityEvidence evidence) {
   const std::lock_guard lock(mutex_);
-  if (evidence.cas != evidence_.cas) {
-    cas_.clear();
-    for (const CertificateRef& ca : evidence.cas) cas_.insert(ShortDigest(ca->PublicKeyDer()));
-    while (cas_.size() > kNodeCasMax) cas_.erase(cas_.begin());
-  }
+  if (evidence.cas != evidence_.cas || evidence.cert_pem != evidence_.cert_pem)
+    cas_ = CountedCas(evidence);
   evidence_ = std::move(evidence);
 }
 

@@ -24,7 +24,12 @@ namespace sotto {
 
 // What a host knows about its cluster, apart from the id.
 struct IdentityEvidence {
+  // One node's bundle must not displace those of the others in the database. Of a larger one, this
+  // many CAs count, and also those of the node's own chain.
+  static constexpr size_t kCasMax = 24;
+
   std::vector<CertificateRef> cas;  // empty: unknown
+  std::string cert_pem;             // the node's own chain; only needed above kCasMax
   std::set<KeyId> keys;             // current and former ones; empty for a new host
   uint64_t generation = 0;          // the highest that it has used
   bool has_own_row = false;

@@ -3,21 +3,26 @@
 
 #include <gmock/gmock.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/table_repair.h"
 #include "cmd/agent/keys/key_startup.h"
 #include "crypto/pki/authority.h"
+#include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "store/discovery.h"
+#include "store/files/file_rules.h"
 #include "store/open_store.h"
 #include "tests/support/raw_sqlite.h"
 #include "tests/support/status_matchers.h"
 #include "tests/support/temp_dir.h"
+#include "tests/support/test_pki.h"
 
 namespace sotto {
 namespace {
@@ -47,6 +52,7 @@ class ClusterIdentityTest : public testing::Test {
     config.node = {host.cluster, host.name, {}, folder_.File(host.name)};
     config.store.url = Url(file);
     config.store.create = true;
+    config.tls.cert = folder_.File(host.name + ".crt");
     return config;
   }
   // Returns the error code.
@@ -176,6 +182,29 @@ TEST_F(ClusterIdentityTest, AMoveMayRenumberTheNewestKeyButNotReturnToAnOlderOne
   ASSERT_EQ(Start(mover, "new"), "");
   create("restored", next);
   EXPECT_EQ(Start(mover, "restored"), "KEY_ROLLBACK");
+}
+
+TEST_F(ClusterIdentityTest, TheOwnChainCountsInALargeBundle) {
+  const TestPki pki("k");
+  const auto digest = [](const PemPair& ca) {
+    return ShortDigest(Certificate::FromPem(ca.certificate_pem).value()->PublicKeyDer());
+  };
+  std::vector<PemPair> roots;
+  for (int i = 0; i < 30; ++i)
+    roots.push_back(pki.Make({.organization = absl::StrCat("root", i), .is_ca = true}));
+  // The CAs with the highest digests count anyway.
+  const PemPair& root = *std::ranges::min_element(roots, {}, digest);
+  const PemPair issuing = pki.Make({.issuer = &root, .organization = "issuing", .is_ca = true});
+  std::string bundle = issuing.certificate_pem;
+  for (const PemPair& one : roots) bundle += one.certificate_pem;
+  const std::string leaf = pki.Make({.issuer = &issuing}).certificate_pem;
+  for (const std::string first : {"small", "large"}) {
+    Host small{first + "1", root.certificate_pem}, large{first + "2", bundle};
+    SOTTO_ASSERT_OK(AtomicWrite(folder_.File(large.name + ".crt"), leaf, 0644));
+    EXPECT_EQ(Start(first == "small" ? small : large, first), "");
+    EXPECT_EQ(Start(first == "small" ? large : small, first), "") << first;
+    EXPECT_EQ(Start(large, "live"), kForeign);
+  }
 }
 
 TEST_F(ClusterIdentityTest, SurvivesCaReplacements) {
