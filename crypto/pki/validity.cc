@@ -14,6 +14,7 @@
 #include "crypto/pki/eviction.h"
 #include "crypto/pki/vouching.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/escape.h"
 
 namespace sotto {
 namespace {
@@ -110,8 +111,8 @@ class ValidityChecker {
           ". Replace the CA");
       fix = ca_guide_;
     }
-    findings_.push_back(
-        {level, item.kind, std::string(code), std::move(text), std::move(fix), item.is_outside});
+    findings_.push_back({level, item.kind, std::string(code), ReadableName(text), ReadableName(fix),
+                         item.is_outside});
   }
 
   // Whether the node's own certificate stands under this name, and under no other authority of it

@@ -129,6 +129,23 @@ std::string Escape(std::string_view text) { return EscapeWith(text, {}); }
 
 std::string EscapeToAscii(std::string_view text) { return EscapeWith(text, {.only_ascii = true}); }
 
+std::string ReadableName(std::string_view text) {
+  std::string decoded;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const std::string_view next = text[i] == '\\' ? text.substr(i + 1, 2) : "";
+    uint8_t byte = 0;
+    std::from_chars(next.data(), next.data() + next.size(), byte, 16);
+    if (byte >= 0x80) {
+      decoded += static_cast<char>(byte);
+      i += 2;
+    } else {
+      decoded += text[i];
+      if (next.starts_with('\\')) decoded += text[++i];  // an escaped backslash
+    }
+  }
+  return Escape(decoded);
+}
+
 std::string EscapeTsv(std::string_view text) {
   std::string field = EscapeWith(text, {.double_backslash = true});
   if (ActsInSheet(text)) field.insert(field.begin(), '\\');

@@ -19,6 +19,10 @@ std::string Escape(std::string_view text);
 // The same for a terminal of which only ASCII can be expected: all above it as \u00e4.
 std::string EscapeToAscii(std::string_view text);
 
+// As Escape, for a text with certificate names. These have each byte above ASCII as \C3 (RFC 2253),
+// which is decoded first.
+std::string ReadableName(std::string_view text);
+
 // A field of a tab-separated line, from which a program gets `text` back: as Escape, a backslash
 // doubled. What a spreadsheet would compute (=1+1) or take for the start of a quoted field begins
 // with a backslash more; before any other character a backslash means that character.

@@ -60,6 +60,7 @@ def troubled(node):
     data["/v1/reach"]["findings"] = [{"from": "gw-2", "to": "web-1", "what": "tcp_only",
                                       "text": "UDP gets no reply", "fix": "allow UDP port 7950"}]
     data["/v1/leases"] = leases("ok", "vip", "gw-2", True, "waiting")
+    data["/v1/certs/members"][0]["issuer"] = r"CN=M\C3\BCller\E2\80\AE"
     keys = data["/v1/keys/status"]
     keys["next"] = {"generation": 5, "id": NEW_KEY}
     keys["security"]["unmet"] = [{"code": "KEY_EXPOSED", "message": "old-1 has the active key"}]
@@ -272,7 +273,7 @@ class ViewsTest(SiteTest):
         page.expect(".steps", "Installed 3 of 4", "Active 0 of 4", "removed on this node")
         page.expect("#keys tr", "web-10 not installed", f"gw-2 installed {NEW_KEY}", "web-2 dead")
         page.expect("#unmet", "old-1 has the active key")
-        page.expect("#certificates tr", "gw-1 alive issuer")
+        page.expect("#certificates tr", r"gw-1 alive issuer CN=Müller\E2\80\AE")
         page.expect("#evictions", "gw-1 reports that it evicted old-1")
         page.expect("#key-history", "activate")
 

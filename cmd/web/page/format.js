@@ -50,6 +50,14 @@ export function nameList(names, limit = 4) {
   return names.slice(0, limit).join(", ") + (more > 0 ? ` and ${count(more)} more` : "");
 }
 
+// A certificate's name has each byte above ASCII as \C3. Invisible characters keep that form.
+export const readableName = (name) =>
+  name?.replace(/\\\\|\\[C-F][0-9A-F](?:\\[89AB][0-9A-F])+/g, (escaped) => {
+    const bytes = Uint8Array.from(escaped.split("\\").slice(1), (hex) => parseInt(hex, 16));
+    const letter = new TextDecoder().decode(bytes);
+    return /^[^\p{C}\p{Z}\p{DI}\u2800\ufffd]$/u.test(letter) ? letter : escaped;
+  });
+
 // One argument of a command that the user may paste into a shell.
 export function shellWord(text) {
   return /^[\w.:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

@@ -3,7 +3,7 @@
 import {keyProblems} from "./assess.js";
 import {byLevel} from "./levels.js";
 import {h} from "./dom.js";
-import {NONE, count, date, dateTime, duration, nameList, plural, sentence, words}
+import {NONE, count, date, dateTime, duration, nameList, plural, readableName, sentence, words}
   from "./format.js";
 import {now, part} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
@@ -128,7 +128,7 @@ function certificatesCard() {
       ...rows.some((row) => row.group) ? [{title: "Group", class: "wide", sort: (row) => row.group,
         cell: (row) => row.group ?? muted(NONE)}] : [],
       {title: "Issued by", class: "wider wrap", sort: (row) => row.issuer,
-        cell: (row) => row.issuer},
+        cell: (row) => readableName(row.issuer)},
       {title: "Renews from", class: "wide", sort: (row) => row.renewal,
         cell: (row) => (row.renewal === row.not_after ? "by its CA" : date(row.renewal))},
       {title: "Expires", sort: (row) => row.not_after,

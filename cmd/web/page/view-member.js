@@ -2,7 +2,7 @@
 
 import {history, lineChart, timeline} from "./charts.js";
 import {h} from "./dom.js";
-import {NONE, dateTime, duration, roundTrip, sentence, shellWord} from "./format.js";
+import {NONE, dateTime, duration, readableName, roundTrip, sentence, shellWord} from "./format.js";
 import {href} from "./router.js";
 import {every, isLiving, lastEvent, members, now, part, partError, resource} from "./store.js";
 import {eventList, fetchEvents} from "./view-events.js";
@@ -36,7 +36,7 @@ function securityCard(member) {
   const holder = part("keys")?.members.find((one) => one.name === member.name);
   return card({id: "certificate", title: "Certificate and key"}, facts([
     ["Expires", expiryDate(member.name, member.certificate_not_after)],
-    certificate && ["Issued by", certificate.issuer],
+    certificate && ["Issued by", readableName(certificate.issuer)],
     certificate?.ca_key && ["Has the CA key", certificate.ca_key],
     ["SHA-256", mono(member.certificate_sha256)],
     ["Active key", [mono(holder?.sealing_id), " ",

@@ -54,6 +54,14 @@ std::string ReadTsv(std::string_view field) {
   return out;
 }
 
+TEST(Escape, DecodesOnlyThePrintablePartOfACertificateName) {
+  EXPECT_EQ(ReadableName(R"(CN=M\C3\BCller\, \E6\97\A5)"), "CN=M\xc3\xbcller\\, \xe6\x97\xa5");
+  EXPECT_EQ(ReadableName(R"(\E2\80\AE \C2\9B \C3)"), R"(\u202e \u009b \xc3)");
+  for (const char* same : {R"(\1B[2J\0A)", R"(\\C3\\BC)", R"(a\)", R"(\C)", R"(\u202e)"}) {
+    EXPECT_EQ(ReadableName(same), same);
+  }
+}
+
 TEST(Escape, ShowsWhatActsOrHides) {
   const std::string_view plain = "plain \xc3\xa4 \xe2\x82\xac \xf0\x9f\x90\xa7 c:\\new e\xcc\x81";
   EXPECT_EQ(Escape(plain), plain);

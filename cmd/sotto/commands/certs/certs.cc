@@ -226,7 +226,8 @@ void PrintCertificate(std::ostream& out, const json::object& one) {
     label.resize(14, ' ');
     const bool is_time = key == "valid_s";
     if (is_time) label.replace(2, 7, "valid  ");
-    out << label << Escape(is_time ? HumanDuration(value.to_number<double>()) : PlainOf(value))
+    const std::string text = is_time ? HumanDuration(value.to_number<double>()) : PlainOf(value);
+    out << label << (key == "subject" || key == "issuer" ? ReadableName(text) : Escape(text))
         << '\n';
   }
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <string>
 
 #include "cmd/api/client/older_daemons.h"
@@ -13,10 +14,16 @@ namespace {
 std::optional<int64_t> RevokedAt(const CertificateRow& row) { return row.revoked_unix_s; }
 std::optional<int64_t> RevokedAt(const api::MemberCertificate&) { return std::nullopt; }
 
-// People see only the day of a time.
-Field DayField(const char* name, const RowText& time) {
+Field NameField(const char* title, const RowText& name) {
   return {
-      .name = name, .text = [time](size_t row) { return time(row).substr(0, 10); }, .raw = time};
+      .name = title, .text = [name](size_t row) { return ReadableName(name(row)); }, .raw = name};
+}
+
+// People see only the day, unless the expiry is less than two days from now.
+std::string UntilText(const api::Certificate& row) {
+  const std::string& time = row.not_after;  // "2026-11-22T14:03:00Z"
+  if (time.size() < 16 || std::abs(row.valid_s) >= 2 * 86'400) return time.substr(0, 10);
+  return time.substr(0, 10) + " " + time.substr(11, 5) + " UTC";
 }
 
 std::string ValidText(const api::Certificate& row, std::optional<int64_t> revoked_unix_s) {
@@ -63,9 +70,9 @@ std::string IssuersLine(const std::vector<api::MemberCertificate>& rows) {
 ListView CertificatesView(const std::vector<CertificateRow>& rows) {
   ListView view;
   view.fields = {{"USE", Cells(rows, &api::Certificate::use)},
-                 {"SUBJECT", Cells(rows, &api::Certificate::subject)},
+                 NameField("SUBJECT", Cells(rows, &api::Certificate::subject)),
                  ValidField(rows),
-                 DayField("UNTIL", Cells(rows, &api::Certificate::not_after)),
+                 {"UNTIL", Cells(rows, UntilText), Cells(rows, &api::Certificate::not_after)},
                  {"KEY", Cells(rows, &api::Certificate::key)},
                  {"FILE", Cells(rows, &CertificateRow::file)},
                  {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
@@ -90,9 +97,9 @@ ListView MemberCertificatesView(const std::vector<api::MemberCertificate>& rows)
   view.fields = {{"NODE", Cells(rows, marked_name), Cells(rows, &api::MemberCertificate::member)},
                  {"STATE", Cells(rows, &api::MemberCertificate::state)},
                  ValidField(rows),
-                 DayField("UNTIL", Cells(rows, &api::Certificate::not_after)),
+                 {"UNTIL", Cells(rows, UntilText), Cells(rows, &api::Certificate::not_after)},
                  {"RENEWAL", Cells(rows, renewal), Cells(rows, &api::MemberCertificate::renewal)},
-                 {"ISSUER", Cells(rows, &api::Certificate::issuer)},
+                 NameField("ISSUER", Cells(rows, &api::Certificate::issuer)),
                  {.name = "KEY", .text = Cells(rows, &api::Certificate::key), .wide = true},
                  {.name = "SERIAL", .text = Cells(rows, &api::Certificate::serial), .wide = true},
                  {.name = "SHA256", .text = Cells(rows, &api::Certificate::sha256), .wide = true},
