@@ -257,6 +257,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.cluster.run("n1", "reload")
         text = wait_for("the warning", lambda: self.warnings("n1").get("CERT_NOT_ACCEPTED"))
         self.assertIn("by n2,", text)
+        self.assertIn("a slow clock rejects a new certificate", text)
         self.configure("n2", {"sync.tls.members": PATTERN})
         self.cluster.run("n2", "reload")
         wait_for("the warning ends", lambda: not self.warnings("n1"))

@@ -276,6 +276,13 @@ void AddNotAccepted(const AgentStatus& s, Notes& notes) {
   if (peers.empty()) return;
   notes.push_back(
       findings::kCertNotAccepted.NoteAbout({s.node}, NameList({peers.begin(), peers.end()})));
+  const auto is_new = [&s](const CertificateSummary& one) {
+    return one.vouches && s.unix_ms / 1000 - one.not_before_unix_s < 86'400;
+  };
+  if (std::ranges::none_of(s.certificates, is_new)) return;
+  notes.back().text +=
+      ". If this began with a renewal, synchronize the clocks instead, because a member with a "
+      "slow clock rejects a new certificate as not yet valid";
 }
 
 // A peer that gave up, or a line that broke, has not been refused. A frame in a stream that does
@@ -321,9 +328,11 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
     notes.push_back(findings::kEvictedByPeer.Note(revoked->peer, findings::RejoinAdvice(s.node)));
   }
-  notes.push_back(
-      findings::kPeersRefused.HarmlessIf(!is_alone || !is_rejected)
-          .Note(counts, last->peer, MayNeedRejoin(s, notes) ? findings::RejoinAdvice(s.node) : ""));
+  std::string advice = MayNeedRejoin(s, notes) ? findings::RejoinAdvice(s.node) : "";
+  if (by_code.contains(codes::kCertNotYetValid))
+    advice += ". By this host's clock, a certificate was not yet valid. Synchronize the clocks";
+  notes.push_back(findings::kPeersRefused.HarmlessIf(!is_alone || !is_rejected)
+                      .Note(counts, last->peer, advice));
 }
 
 void AddViews(const AgentStatus& s, Notes& notes) {

@@ -187,6 +187,21 @@ TEST_F(FindingListTest, OneHostWithAnOldKeyLeavesTheOthersHealthy) {
   EXPECT_THAT(Lines(), ElementsAre("PEERS_REFUSED"));
 }
 
+TEST_F(FindingListTest, BothSidesOfACertificateThatIsNotYetValidNameTheClock) {
+  status_.refusals = {{.code = "CERT_NOT_YET_VALID", .peer = "n1"}};
+  EXPECT_THAT(DiagnoseAgent(status_).at(0).text, HasSubstr("By this host's clock"));
+
+  status_.refusals = {{.code = "TLS_REFUSED", .peer = "10.0.0.1:7950", .peer_name = "n1"}};
+  CertificateSummary& own = status_.certificates.emplace_back();
+  own.use = "node";
+  own.vouches = true;
+  own.not_after_unix_s = 90 * 86'400;
+  ASSERT_EQ(DiagnoseAgent(status_).at(0).code, "CERT_NOT_ACCEPTED");
+  EXPECT_THAT(DiagnoseAgent(status_).at(0).text, HasSubstr("clock"));
+  own.not_before_unix_s = -2 * 86'400;
+  EXPECT_THAT(DiagnoseAgent(status_).at(0).text, testing::Not(HasSubstr("clock")));
+}
+
 TEST_F(FindingListTest, ASplitExplainsTheWarningsOfARestoredMajority) {
   status_.refusals = {{.code = "KEY_MISMATCH", .peer = "issuer"}};
   Warn("NO_ISSUER");
