@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/utf16.h"
 
 namespace sotto::internal {
@@ -22,6 +23,17 @@ constexpr size_t kLabelCharsMax = 64;
 absl::Status Damaged(size_t line, std::string_view what) {
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kPemDamaged,
                     absl::StrCat("line ", line, ": ", std::string(what)));
+}
+
+absl::Status NeedsConversion(std::string_view container) {
+  return AdvisedError(
+      absl::StatusCode::kInvalidArgument, codes::kPemDamaged,
+      container == "PKCS7"
+          ? "the file is in PKCS #7 format (.p7b). Convert it with `openssl pkcs7 -print_certs -in "
+            "FILE -out NEW`, and add `-inform DER` if the file is binary"
+          : "the file is in PKCS #12 format (.pfx, .p12). Convert it with `openssl pkcs12 -nodes "
+            "-in FILE -out NEW`, which writes the certificates and the key. Add `-nokeys -cacerts` "
+            "for a CA file, and `-legacy` if openssl reports an unsupported algorithm");
 }
 
 // The label of the marker at `at`; empty where the marker is cut off.
@@ -98,6 +110,10 @@ void PemText::Split(std::string_view text) {
                                                " that begins here is truncated"));
       return;
     }
+    if (label == "PKCS7" || label == "PKCS12") {
+      status_ = NeedsConversion(label);
+      return;
+    }
     if (!IsKnown(label)) {
       status_ = Damaged(line_of(begin), absl::StrCat("a PEM block of type \"", std::string(label),
                                                      "\" is not supported here"));
@@ -120,6 +136,18 @@ std::string PemText::Contents() const {
     if (told.size() == 4) break;
   }
   return text;
+}
+
+std::string_view ContainerLabel(std::string_view der) {
+  // Both start with the OID of a PKCS #7 content type. PKCS #12 has its version, 3, before that.
+  const size_t oid = der.substr(0, 32).find("\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07");
+  if (oid == std::string_view::npos) return "";
+  return der.find("\x02\x01\x03") < oid ? "PKCS12" : "PKCS7";
+}
+
+absl::Status WithCode(const absl::Status& status, std::string_view code) {
+  const auto make = HasOwnAdvice(status) ? AdvisedError : CodedError;
+  return make(status.code(), code, MessageOf(status));
 }
 
 absl::Status DamagedPemBlock(const PemBlock& block, std::string_view why) {
@@ -150,6 +178,8 @@ absl::StatusOr<std::string> DecodePemBlock(const PemBlock& block) {
   OPENSSL_cleanse(text.data(), text.size());
   if (size < 0) return DamagedPemBlock(block, "characters are missing");
   der.resize(static_cast<size_t>(size) - padding);
+  // A Windows CA writes PKCS #7 under the label CERTIFICATE.
+  if (!ContainerLabel(der).empty()) return NeedsConversion(ContainerLabel(der));
   return der;
 }
 

@@ -53,11 +53,17 @@ class PemText {
   absl::Status status_;
 };
 
-// The DER of a block; the caller wipes that of a key. PEM_DAMAGED: it is no base64.
+// "PKCS7" or "PKCS12" if `der` starts like such a file, which sotto does not read. Otherwise empty.
+std::string_view ContainerLabel(std::string_view der);
+
+// The DER of a block; the caller wipes that of a key. PEM_DAMAGED: it is no base64, or a container.
 absl::StatusOr<std::string> DecodePemBlock(const PemBlock& block);
 
 // Its message, for an error under another code.
 inline std::string MessageOf(const absl::Status& status) { return std::string(status.message()); }
+
+// The same error under `code`. It keeps its own advice.
+absl::Status WithCode(const absl::Status& status, std::string_view code);
 
 // PEM_DAMAGED for what lies in `block`, whose DER makes no sense.
 absl::Status DamagedPemBlock(const PemBlock& block, std::string_view why);

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/pem_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/utf16.h"
@@ -196,6 +197,7 @@ DerValue TakeDerValue(std::string_view* bytes) {
 std::string_view DerLabel(std::string_view bytes) {
   constexpr uint8_t kInteger = 0x02, kOid = 0x06, kUtcTime = 0x17, kGeneralizedTime = 0x18;
   constexpr uint8_t kSequence = 0x30;
+  if (const std::string_view label = internal::ContainerLabel(bytes); !label.empty()) return label;
   DerValue whole = TakeDerValue(&bytes);
   if (whole.tag != kSequence || !bytes.empty()) return "";
   DerValue first = TakeDerValue(&whole.content);
