@@ -29,6 +29,7 @@
 #include "cmd/http/web_tls.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
@@ -37,6 +38,7 @@
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"
+#include "store/files/typed_path.h"
 #include "store/open_store.h"
 #include "store/schema.h"
 #include "store/sql/host_lookup.h"
@@ -243,13 +245,18 @@ class Checker {
   void CheckHttpTls() {
     const Config::Http& http = config_.http;
     if (http.bind.empty() || http.tls_cert.empty() || http.tls_key.empty()) return;
+    // ReadFile would accept env:NAME, but the server does not.
+    if (const absl::Status typed = CheckTypedPath(http.tls_key); !typed.ok())
+      return AddStatus("http.tls.key", typed);
     std::optional<std::string> key = ReadFile("http.tls.key", http.tls_key, true);
     if (!key) return;
     WipeText(&*key);
     // MakeWebTls would refuse root a key that belongs to the service's user.
     if (ServiceOwner(config_).value_or(0) != 0) return;
     const auto context = MakeWebTls("file:" + http.tls_cert, "file:" + http.tls_key);
-    if (!context.ok()) return AddStatus("http.tls.cert", context.status());
+    const bool is_of_key = DetailOf(context.status(), ErrorDetail::kTlsSetting) == "key";
+    if (!context.ok())
+      return AddStatus(is_of_key ? "http.tls.key" : "http.tls.cert", context.status());
     if (const auto note = HttpsExpiryNote(http.tls_cert, ServedDates(**context), now_)) {
       Add(FindingLevel::kNote, "http.tls.cert", note->code, note->text, "");
     }

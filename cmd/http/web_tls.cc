@@ -12,6 +12,7 @@
 #include "crypto/pki/pem_text.h"
 #include "crypto/pki/tls_handshake_internal.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
@@ -85,8 +86,9 @@ absl::StatusOr<internal::EvpPkeyPtr> ReadKey(const std::string& source) {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes pem, ReadSecretPem(source));
   absl::StatusOr<internal::EvpPkeyPtr> key =
       internal::PrivateKeyFromPem({reinterpret_cast<const char*>(pem.view().data()), pem.size()});
-  if (!key.ok()) return InvalidTls(source, internal::MessageOf(key.status()));
-  return key;
+  if (key.ok()) return key;
+  return WithDetail(InvalidTls(source, internal::MessageOf(key.status())), ErrorDetail::kTlsSetting,
+                    "key");
 }
 
 std::string LastOpenSslReason() {
