@@ -6,8 +6,10 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
@@ -15,6 +17,8 @@
 #include "crypto/pki/validity.h"
 #include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
+#include "gossip/base/escape.h"
 #include "store/files/secret_source.h"
 
 namespace sotto {
@@ -24,10 +28,39 @@ constexpr std::string_view kCa = "sync.tls.ca";
 constexpr std::string_view kCert = "sync.tls.cert";
 constexpr std::string_view kKey = "sync.tls.key";
 constexpr std::string_view kCrl = "sync.tls.crl";
+// A system's bundle has more than 100 roots, and a company has a few.
+constexpr size_t kPrivateCasMax = 24;
 
 bool IsReadableByOthers(const std::string& path) {
   struct stat info {};
   return !IsVariableSource(path) && stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
+}
+
+// Why "{name}" does not fit the DNS name `own`, whose first label is `label` in any case.
+std::string OwnNameFix(const Config& config, const std::vector<std::string>& names,
+                       const std::string& own, const std::string& label) {
+  const std::string wanted = absl::AsciiStrToLower(own.substr(4));
+  const std::string text = "dns:{name}" + wanted.substr(label.size());
+  if (wanted == label) {
+    return "{name} needs a domain after it, because any team can get a certificate for a bare "
+           "name. Get a certificate with this node's name in a domain of this cluster.";
+  }
+  std::string fix;
+  if (config.node.name != label) {
+    fix = absl::StrCat("{name} cannot have ",
+                       config.node.name.size() > label.size() ? "a dot" : "capitals",
+                       ", so set node.name = \"", label, "\". ");
+  }
+  if (own.substr(4) != wanted) {
+    absl::StrAppend(&fix, own.substr(4), " has capitals, so get a certificate for ", wanted, ". ");
+  }
+  const MemberPattern pattern = MemberPattern::Parse(text).value_or(MemberPattern());
+  for (const std::string& name : names) {
+    if (pattern.NodeNameOf({&name, 1}, "").value_or(label) == label) continue;
+    absl::StrAppend(&fix, "{name} also matches ", name.substr(4),
+                    ", so get a certificate without that name. ");
+  }
+  return absl::StrCat(fix, "Every node needs sync.tls.members = \"", text, "\"");
 }
 
 class CertificateChecker {
@@ -43,14 +76,14 @@ class CertificateChecker {
   }
 
  private:
-  void Add(FindingLevel level, std::string_view key, std::string_view code, std::string message,
-           std::string fix) {
+  void Add(FindingLevel level, std::string_view key, std::string_view code,
+           std::string_view message, std::string fix) {
     findings_.push_back(
-        {level, std::string(code), std::string(key), std::move(message), std::move(fix)});
+        {level, std::string(code), std::string(key), ReadableName(message), std::move(fix)});
   }
   void AddStatus(std::string_view key, const absl::Status& status, std::string fix) {
     Add(FindingLevel::kError, key, ErrorCode(status), std::string(status.message()),
-        std::move(fix));
+        HasOwnAdvice(status) ? "" : std::move(fix));
   }
   std::string Reissue() const {
     if (PolicyOf(config_).signs_own_certificate)
@@ -67,8 +100,21 @@ class CertificateChecker {
   std::string IdentityFix(const Certificate& certificate) const {
     // A sotto URI would override the pattern.
     const std::vector<std::string> names = AlternativeNamesOf(certificate);
-    const MemberPattern pattern =
-        HasSottoUri(names) ? MemberPattern() : SuggestPattern(names, config_.node.name);
+    if (HasSottoUri(names)) return Reissue();
+    const std::string& node = config_.node.name;
+    const MemberPattern pattern = SuggestPattern(names, node);
+    const std::string label = absl::AsciiStrToLower(node.substr(0, node.find('.')));
+    const std::string expected = absl::StrReplaceAll(config_.tls.members, {{"{name}", label}});
+    std::string own;
+    for (const std::string& name : names) {
+      const std::string lower = absl::AsciiStrToLower(name);
+      if (label == "localhost" || !(lower + ".").starts_with("dns:" + label + ".")) continue;
+      // The other nodes may already use the configured pattern, so it should stay.
+      if (lower == expected) return OwnNameFix(config_, names, name, label);
+      if (name.size() > own.size()) own = name;
+    }
+    if (!own.empty() && (pattern.empty() || pattern.is_shared()))
+      return OwnNameFix(config_, names, own, label);
     if (pattern.empty()) return Reissue();
     return absl::StrCat("On every node, set sync.tls.members = \"", pattern.Text(), "\"",
                         pattern.is_shared()
@@ -85,7 +131,11 @@ class CertificateChecker {
         /*generation=*/1, nullptr, "", config_.tls.members);
     if (made.ok()) {
       trust_ = *std::move(made);
-      return;
+      if (trust_->authorities().size() <= kPrivateCasMax) return;
+      return Add(FindingLevel::kWarning, kCa, codes::kConfigOutOfRange,
+                 absl::StrCat(config_.tls.ca, " has ", trust_->authorities().size(),
+                              " CAs, like a bundle of public roots. Each can certify members"),
+                 "Set sync.tls.ca to a file with only the CAs that sign this cluster's nodes.");
     }
     const std::string code = ErrorCode(made.status());
     AddStatus(code.starts_with("CRL_") ? kCrl : kCa, made.status(),
@@ -125,7 +175,10 @@ class CertificateChecker {
       Add(FindingLevel::kError, kCert, code,
           absl::StrCat(defect.message(),
                        code == codes::kCertUntrusted ? "; " + HeldText(*pair) : ""),
-          code == codes::kCertNoIdentity ? IdentityFix(certificate) : Reissue());
+          code == codes::kCertNoIdentity ? IdentityFix(certificate)
+          : code == codes::kCertUntrusted && HasOutsideCa()
+              ? "Put the intermediates into sync.tls.cert, and the root into sync.tls.ca."
+              : Reissue());
     }
     const auto identity = MemberIdentityOf(certificate, *trust_, config_.node.name);
     if (identity.ok() && identity->name != config_.node.name) {
@@ -151,9 +204,14 @@ class CertificateChecker {
       held.push_back(authority->SubjectText());
     }
     const bool has_name = std::find(held.begin(), held.end(), issuer) != held.end();
-    return absl::StrCat(config_.tls.ca, " contains ",
-                        has_name ? issuer + ", but its key did not sign this certificate"
-                                 : absl::StrJoin(held, " and "));
+    std::string text =
+        absl::StrCat(config_.tls.ca, " contains ",
+                     has_name ? issuer + ", but its key did not sign this certificate"
+                              : absl::StrJoin(held, " and "));
+    if (has_name || top->IsSelfIssued() || !HasOutsideCa()) return text;
+    return absl::StrCat(text, ". If ", issuer,
+                        " is an intermediate CA, append it as PEM: ", "cat INTERMEDIATE.crt >>",
+                        config_.tls.cert);
   }
 
   // Certificates are for everybody to read, and their files are copied about.

@@ -761,7 +761,13 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   const auto missing =
       std::find_if(result.findings.begin(), result.findings.end(),
                    [](const auto& one) { return one.code == codes::kConfigMissing; });
-  if (wants_file && !has_file && missing != result.findings.end()) {
+  if (!wants_file || has_file || missing == result.findings.end()) return result;
+  if (!result.config.tls.members.empty() && result.config.gossip.bind.empty()) {
+    missing->fix =
+        "In a pod or another replica, set node.replica (SOTTO_NODE__REPLICA=true), which chooses "
+        "gossip.bind. On a permanent host, leave it off and set gossip.bind "
+        "(SOTTO_GOSSIP__BIND=auto).";
+  } else {
     missing->fix =
         absl::StrCat(path, " does not exist. Name another file with --config or ",
                      "SOTTO_CONFIG, or set up this host with `sotto init` or `sotto join`.");

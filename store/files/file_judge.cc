@@ -113,10 +113,16 @@ absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
                                    ", who could replace the secret in it"));
   }
   if ((info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0) {
+    // The kubelet creates an emptyDir like this. One in memory also has the sticky bit.
+    const bool may_be_empty_dir = info.st_uid == 0 && (info.st_mode & 0777) == 0777;
     return CodedError(
         absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
         absl::StrCat(folder, ": other users can write to this directory (", ModeText(info.st_mode),
-                     ") and replace the secret in it. Run: chmod go-w ", folder));
+                     ") and replace the secret in it. ",
+                     may_be_empty_dir ? "If it is a pod's emptyDir, set `medium: Memory`, and run "
+                                        "the writing container as the same user. Otherwise run"
+                                      : "Run",
+                     ": chmod go-w ", folder));
   }
   return absl::OkStatus();
 }
