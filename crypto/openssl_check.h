@@ -1,4 +1,4 @@
-// Detects that another library, usually BoringSSL, has replaced OpenSSL's symbols in this program.
+// Detects that OpenSSL and BoringSSL have replaced each other's symbols in this program.
 // Such a program links, but crashes when it passes one library's objects to the other.
 //
 // Threads: any. Errors: CRYPTO_FAILED.
@@ -11,6 +11,10 @@ namespace sotto {
 
 // Each way to start a node calls this before it uses OpenSSL.
 absl::Status CheckLinkedOpenSsl();
+
+// Call it with the dlopen handle of a database client, before its first use. False if the client
+// needs OpenSSL, but would call the functions of sotto's BoringSSL.
+bool PrepareClientTls(void* client);
 
 }  // namespace sotto
 

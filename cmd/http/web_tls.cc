@@ -113,7 +113,7 @@ absl::StatusOr<std::shared_ptr<ssl::context>> MakeWebTls(const std::string& cert
   SSL_CTX_set_min_proto_version(raw, TLS1_2_VERSION);
   SSL_CTX_set_cipher_list(raw, kCiphers);
   SSL_CTX_set_options(raw, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
-  internal::DisableCertificateCompression(raw);
+  internal::AdjustTlsDefaults(raw);
   bool is_accepted = SSL_CTX_use_certificate(raw, leaf->get()) == 1 &&
                      SSL_CTX_use_PrivateKey(raw, secret.get()) == 1;
   for (const internal::X509Ptr& one : chain) {

@@ -67,6 +67,8 @@ struct FreeX509Stack {
 };
 // A stack that owns itself and none of the certificates in it.
 using X509StackView = std::unique_ptr<STACK_OF(X509), FreeX509Stack>;
+// The libraries count in different types.
+inline int CountOf(const STACK_OF(X509) * stack) { return static_cast<int>(sk_X509_num(stack)); }
 
 // The longest chain that is looked at: leaf, three intermediates and the root (see kVerifyDepth).
 inline constexpr int kChainMax = 8;

@@ -6,12 +6,16 @@
 
 namespace sotto::internal {
 
-// Keeps OpenSSL 3.2 and later from decompressing an unauthenticated peer's input.
-void DisableCertificateCompression(SSL_CTX* context);
+// For every TLS context. Keeps OpenSSL 3.2 and later from decompressing an unauthenticated peer's
+// input, and lets BoringSSL accept a peer with an Ed25519 or P-521 key.
+void AdjustTlsDefaults(SSL_CTX* context);
 
-// Requires TLS 1.3, prefers post-quantum key exchange, and disables certificate compression.
+// Requires TLS 1.3, prefers post-quantum key exchange, and calls AdjustTlsDefaults.
 // False if OpenSSL refuses a setting.
 bool ConfigureHandshake(SSL_CTX* context);
+
+// For streams between members: prefers AES-256, and allows no early data. False as above.
+bool SetMemberCiphers(SSL_CTX* context);
 
 }  // namespace sotto::internal
 

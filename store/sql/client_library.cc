@@ -5,8 +5,9 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "crypto/openssl_exit.h"
+#include "crypto/openssl_check.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "store/sql/mysql_sql.h"
 #include "store/sql/postgres_sql.h"
 
@@ -42,8 +43,17 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakePostgresDriver(StoreUrl, SecretBy
 // RTLD_NOW reports an unresolved symbol here, instead of terminating the process at its first call.
 ClientLibrary::ClientLibrary(const char* file, const char* package)
     : file_(file), package_(package), handle_(dlopen(file, RTLD_NOW | RTLD_LOCAL)) {
-  if (handle_ == nullptr) Fail(LinkerError());
-  KeepOpenSslAtExit();  // the client may be the first to use OpenSSL
+  if (handle_ == nullptr) {
+    Fail(LinkerError());
+  } else if (!PrepareClientTls(handle_)) {
+    status_ = AdvisedError(
+        absl::StatusCode::kNotFound, codes::kDbClientMissing,
+        absl::StrCat("the database client library ", file,
+                     " needs OpenSSL, and would crash because this program exports BoringSSL's "
+                     "symbols. Link BoringSSL statically, and with -Wl,--exclude-libs,ALL if that "
+                     "is not enough. In Bazel, set linkstatic = True on a cc_test "
+                     "(docs/boringssl.md#databases)"));
+  }
 }
 
 void* ClientLibrary::Address(const char* name) {

@@ -12,7 +12,8 @@
 //
 // A library is never unloaded.
 // Threads: LoadOnce is thread-safe, and its result is immutable.
-// NOT_FOUND DB_CLIENT_MISSING: the library is missing, damaged or too old.
+// NOT_FOUND DB_CLIENT_MISSING: the library is missing, damaged or too old, or it clashes with
+// BoringSSL.
 #ifndef SOTTO_STORE_SQL_CLIENT_LIBRARY_H_
 #define SOTTO_STORE_SQL_CLIENT_LIBRARY_H_
 

@@ -13,6 +13,7 @@
 #include <string>
 #include <utility>
 
+#include "crypto/pki/certificate_internal.h"
 #include "gossip/base/guest.h"
 #include "tests/crypto/free_guest.h"
 #include "tests/support/status_matchers.h"
@@ -112,6 +113,21 @@ TEST_F(GuestChannelTest, AHostWithTheWrongKeyReceivesNoMessage) {
     const absl::Status heard = host.ok() ? (*host)->Read().status() : host.status();
     EXPECT_THAT(heard, HasCode("GUEST_CUT"));
   }
+}
+
+// MakeHostKey makes what 0.8.0 stored: a certificate that may only sign certificates.
+TEST_F(GuestChannelTest, TheHostPresentsItsStoredKeyForSigning) {
+  auto host = std::async(std::launch::async,
+                         [&] { return GuestChannel::Accept(Take(0), host_key_, In(seconds(30))); });
+  const FreeGuest guest(Take(1));
+  const std::string der = guest.HostCertificate();
+  SOTTO_ASSERT_OK(host.get());
+  const auto shown =
+      Certificate::FromDer({reinterpret_cast<const uint8_t*>(der.data()), der.size()});
+  SOTTO_ASSERT_OK(shown);
+  EXPECT_NE(X509_get_key_usage((*shown)->native().x509.get()) & KU_DIGITAL_SIGNATURE, 0u);
+  EXPECT_EQ((*shown)->PublicKeyDer(),
+            (*Certificate::FromPem(host_key_.certificate_pem))->PublicKeyDer());
 }
 
 TEST_F(GuestChannelTest, ASilentPeerTimesOut) {
