@@ -3,7 +3,7 @@
 all_parts=(default extended packaging lint tooling)
 all_parts+=(packages includes optimised asan tsan simulation fuzz)
 all_parts+=(robustness autoscaling leases portable kubernetes embedding toolchains debian13 consul)
-all_parts+=(databases sites soak renewal previous mutations)
+all_parts+=(databases sites soak renewal previous mutations boringssl)
 
 # The set of tools/setup that a part needs.
 packages_of() {
@@ -268,6 +268,12 @@ check_embedding() {
 
 check_toolchains() {
   step "current compilers and libraries" 7200 tests/examples/current_libraries.py
+}
+
+# SOTTO_BORINGSSL names a directory with a current BoringSSL. The default is Debian 13's old copy.
+check_boringssl() {
+  step "BoringSSL in place of OpenSSL" 7200 tests/compatibility/boringssl.py \
+    ${SOTTO_BORINGSSL:+"$SOTTO_BORINGSSL"}
 }
 
 # Runs on a clone of the last commit. Bazel cannot tell the compilers of two releases apart, so the

@@ -87,7 +87,7 @@ jobs:
       matrix:
         part: [asan, tsan, fuzz, simulation, leases, includes, optimised, packages, autoscaling,
                portable, kubernetes, embedding, toolchains, debian13, consul, robustness,
-               databases, sites, soak, renewal, previous, mutations]
+               databases, sites, soak, renewal, previous, mutations, boringssl]
     steps:
       - *install-git
       - *checkout
