@@ -140,8 +140,9 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   };
   const std::lock_guard lock(parts.leave_mutex);
   std::shared_future<bool>& deletion = parts.row_deletion;
+  // At the thread limit, the deletion is deferred until FinishLeave or a reset waits for it.
   if (!deletion.valid() || deletion.wait_for(std::chrono::seconds(0)) == std::future_status::ready)
-    deletion = std::async(std::launch::async, delete_row);
+    deletion = std::async(std::launch::async | std::launch::deferred, delete_row);
   return deletion;
 }
 

@@ -487,7 +487,10 @@ absl::Status AgentParts::Start(const AgentHost& host,
 AgentParts::~AgentParts() {
   if (timer_loop) timer_loop->Stop();
   if (leases) leases->Stop();
-  if (events == nullptr) return;  // the start failed before the node ran
+  if (events == nullptr) {  // the start failed before the node ran
+    step_threads.Stop();
+    return;
+  }
   events->Unsubscribe();
   {
     const std::lock_guard reporting(report_mutex);

@@ -17,6 +17,7 @@
 #include "cmd/server/start_checks.h"
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/thread_name.h"
 #include "store/files/node_state.h"
@@ -57,20 +58,32 @@ ServerCore::~ServerCore() {
 
 absl::Status ServerCore::Start() {
   if (options_.handle_signals) stop_wait_.CatchSignals();
+  absl::Status status = CatchThreadLimit([this] { return StartParts(); });
+  if (status.ok() || service_events_ == nullptr) return status;
+  // These parts use the agent from their own threads.
+  process_.OnStartFailed();
+  agent_->admin().CancelCommands();
+  api_.reset();
+  services_->Stop(/*for_restart=*/true);
+  return status;
+}
+
+absl::Status ServerCore::StartParts() {
   SOTTO_RETURN_IF_ERROR(StartAgent());
   BeginServices();
   process_.AfterAgentStart(*agent_);
   StartApi();
+  if (own_io_) {
+    loop_thread_ = std::thread([this] {
+      NameThread("sotto-server");
+      io_.run();  // the agent's timer keeps it running
+    });
+  }
   LogReady();
   // After the agent's first tick, which is already waiting on this loop.
   boost::asio::post(io_, [this] {
     Tick();
     WaitForTick();
-  });
-  if (!own_io_) return absl::OkStatus();
-  loop_thread_ = std::thread([this] {
-    NameThread("sotto-server");
-    io_.run();
   });
   return absl::OkStatus();
 }

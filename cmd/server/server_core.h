@@ -63,6 +63,7 @@ class ServerCore {
   void Finish(bool for_restart);
 
  private:
+  absl::Status StartParts();
   absl::Status StartAgent();
   AgentOptions OptionsOfAgent();
   void ConfigureTags(NodeOptions& node, const LogSink& log);

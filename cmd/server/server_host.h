@@ -35,6 +35,7 @@ class ProcessHooks {
   // How many files the server may open. By default, the program keeps half of its limit.
   virtual size_t DescriptorBudget() const;
   virtual void DescribeListeners(LogRecord* /*ready*/) const {}
+  virtual void OnStartFailed() {}  // after AfterAgentStart, while the agent still exists
 
   // These run on the server's loop.
   virtual void OnTimer() {}  // every 5 s

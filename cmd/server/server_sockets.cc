@@ -105,11 +105,13 @@ std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBacke
   options.real_values = RealValuesOf(config_);
   options.view_socket = std::move(view_);
   options.app_socket = std::move(app_);
-  options.monitor_listener = std::exchange(monitor_listener_, -1);
+  options.monitor_listener = monitor_listener_;
   options.monitor_hosts = monitor_hosts_;
   if (monitor_tls_) options.monitor_tls = [this] { return monitor_tls_->context(); };
   options.service_discovery = config_.http.service_discovery;
-  return std::make_unique<AdminServer>(std::move(options), std::move(admin_), backend, events);
+  auto api = std::make_unique<AdminServer>(std::move(options), std::move(admin_), backend, events);
+  monitor_listener_ = -1;  // not earlier, because the constructor throws at the thread limit
+  return api;
 }
 
 void ServerSockets::AddNotes(std::vector<HealthNote>* notes) {

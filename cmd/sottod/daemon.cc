@@ -12,6 +12,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,6 +31,7 @@
 #include "cmd/sottod/lookup_servers.h"
 #include "cmd/sottod/process.h"
 #include "cmd/sottod/start_guard.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/node_state.h"
 
@@ -59,6 +61,11 @@ void ReleaseFreeMemory() {
 #endif
 }
 
+// At the thread limit, `work` runs on the calling thread, and signals wait for it.
+void RunOnThreadOrNow(std::thread* thread, const std::function<void()>& work) {
+  if (!StartThread(thread, work).ok()) work();
+}
+
 class Daemon final : private ProcessHooks {
  public:
   Daemon(const ConfigResult& loaded, std::shared_ptr<DaemonLog> log, EndGuard* guard,
@@ -76,6 +83,7 @@ class Daemon final : private ProcessHooks {
   void AfterAgentStart(Agent& agent) override;
   size_t DescriptorBudget() const override { return open_files_ - lookups_.ReservedDescriptors(); }
   void DescribeListeners(LogRecord* ready) const override { lookups_.Describe(ready); }
+  void OnStartFailed() override { lookups_.Stop(); }
   void OnTimer() override;
   void OnMembersChanged() override { lookups_.OnMembersChanged(); }
   void OnSummaryChanged(const std::string& summary) override { NotifyStatus(summary); }
@@ -208,7 +216,7 @@ void Daemon::BeginReload() {
   reload_wanted_ = true;
   if (reloading_.exchange(true)) return;
   if (reloader_.joinable()) reloader_.join();  // it is at its end
-  reloader_ = std::thread([this] {
+  RunOnThreadOrNow(&reloader_, [this] {
     do {
       while (reload_wanted_.exchange(false)) server_->Reload().IgnoreError();  // logged
       reloading_ = false;
@@ -226,7 +234,7 @@ void Daemon::EndForRestart() {
     io_.stop();
   };
   if (server_->core().CanRestartAtOnce()) return end();
-  leaver_ = std::thread(end);
+  RunOnThreadOrNow(&leaver_, end);
 }
 
 void Daemon::BeginLeave() {
@@ -235,7 +243,7 @@ void Daemon::BeginLeave() {
       VipMonitor::kHandoverTimeout + ServerCore::kLeaveFlushTimeout + kLeaveTimeout + kEndLimit,
       kExitFailed);
   NotifyStopping();
-  leaver_ = std::thread([this] {
+  RunOnThreadOrNow(&leaver_, [this] {
     server_->Leave(kLeaveTimeout).IgnoreError();  // logged
     io_.stop();
   });

@@ -3,8 +3,9 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <system_error>
 #include <utility>
+
+#include "gossip/base/start_thread.h"
 
 namespace sotto {
 
@@ -26,9 +27,7 @@ void EndGuard::Arm(std::chrono::milliseconds limit, int exit_code) {
   exit_code_ = exit_code;
   changed_.notify_all();
   if (thread_.joinable()) return;
-  try {
-    thread_ = std::thread([this] { Run(); });
-  } catch (const std::system_error&) {
+  if (!StartThread(&thread_, [this] { Run(); }).ok()) {
     // No thread is to be had: the kernel ends the process, without last words.
     alarm(static_cast<unsigned>(std::chrono::ceil<std::chrono::seconds>(limit).count()));
   }

@@ -1,5 +1,7 @@
 #include "cmd/sottod/lookup_servers.h"
 
+#include <unistd.h>
+
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -11,6 +13,7 @@
 #include "cmd/sottod/dns/zone_source.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -98,13 +101,12 @@ void LookupServers::RetryDns() {
   const Config::Dns& config = config_.dns;
   if (dns_ != nullptr || config.bind.empty()) return;
   auto server = OpenDns(config);
-  if (server.ok() && *server != nullptr) {
-    dns_ = *std::move(server);
-    StartDns();
-    LogStarted("dns", config.bind);
-    return;
-  }
-  LogNotStarted("dns", config.bind, server.status());
+  if (!server.ok() || *server == nullptr) return LogNotStarted("dns", config.bind, server.status());
+  dns_ = *std::move(server);
+  const absl::Status started = CatchThreadLimit([this] { StartDns(); });
+  if (started.ok()) return LogStarted("dns", config.bind);
+  dns_.reset();
+  LogNotStarted("dns", config.bind, started);
 }
 
 void LookupServers::StartConsul(int listener) {
@@ -125,8 +127,10 @@ void LookupServers::RetryConsul() {
   if (consul_ != nullptr || config.bind.empty()) return;
   const absl::StatusOr<int> listener = OpenConsul(config);
   if (listener.value_or(-1) < 0) return LogNotStarted("consul", config.bind, listener.status());
-  StartConsul(*listener);
-  LogStarted("consul", config.bind);
+  const absl::Status started = CatchThreadLimit([&] { StartConsul(*listener); });
+  if (started.ok()) return LogStarted("consul", config.bind);
+  close(*listener);
+  LogNotStarted("consul", config.bind, started);
 }
 
 // `status` is OK if the only obstacle is that this host does not have the address.

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <future>
+#include <stdexcept>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +19,7 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -102,8 +104,12 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& se
   SOTTO_ASSIGN_OR_RETURN(const int listener, OpenHttpListener(settings.bind));
   WebSettings bound = settings;
   bound.bind.port = PortOf(listener);
-  return std::unique_ptr<WebServer>(new WebServer(
-      std::make_unique<Impl>(std::move(bound), std::move(secret), once, std::move(tls), listener)));
+  try {
+    return std::unique_ptr<WebServer>(new WebServer(std::make_unique<Impl>(
+        std::move(bound), std::move(secret), once, std::move(tls), listener)));
+  } catch (const std::runtime_error&) {  // from std::thread, or from Asio's thread pool
+    return ThreadLimitError();
+  }
 }
 
 absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Start(const WebSettings& settings) {

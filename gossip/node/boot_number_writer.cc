@@ -2,11 +2,10 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/post.hpp>
-#include <boost/asio/thread_pool.hpp>
 #include <utility>
 
 #include "gossip/base/coded_error.h"
-#include "gossip/base/thread_name.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/node/node_context.h"
 
 namespace sotto {
@@ -25,20 +24,17 @@ absl::Status CallPersist(const std::function<absl::Status(uint32_t)>& persist, u
 BootNumberWriter::BootNumberWriter(NodeContext& context, Persist persist)
     : context_(context), persist_(std::move(persist)) {}
 
-BootNumberWriter::~BootNumberWriter() = default;
-
 void BootNumberWriter::Perform(const PersistBoot& action) {
   const uint32_t number = action.boot_number;
   if (!persist_) return context_.protocol().HandleBootPersisted(SteadyNow(), number);
-  if (!thread_) thread_ = std::make_unique<boost::asio::thread_pool>(1);
   const auto report =
       context_.IfRunning([this, number](const absl::Status& status) { OnWritten(number, status); });
   // The thread never holds the parts: if it were their last owner, it would have to join itself.
-  boost::asio::post(*thread_, [persist = persist_, number, report, executor = context_.executor()] {
-    NameThread("sotto-disk");
-    boost::asio::post(executor,
-                      [report, status = CallPersist(persist, number)] { report(status); });
-  });
+  const auto finish = [report, executor = context_.executor()](const absl::Status& status) {
+    boost::asio::post(executor, [report, status] { report(status); });
+  };
+  const auto write = [persist = persist_, number, finish] { finish(CallPersist(persist, number)); };
+  if (!thread_.Post(write)) finish(ThreadLimitError());
 }
 
 void BootNumberWriter::OnWritten(uint32_t number, const absl::Status& status) {
@@ -52,8 +48,6 @@ void BootNumberWriter::OnWritten(uint32_t number, const absl::Status& status) {
   context_.RunActions();
 }
 
-void BootNumberWriter::Stop() {
-  if (thread_) thread_->join();
-}
+void BootNumberWriter::Stop() { thread_.Join(); }
 
 }  // namespace sotto

@@ -1,20 +1,16 @@
 // Calls NodeOptions::persist_boot on a thread of its own, and reports the result to the protocol.
 //
-// Ownership: refers to the context. The thread starts with the first write.
+// Ownership: refers to the context. The thread starts on demand.
 // Threads: the node's strand. Errors: a failed write is logged.
 #ifndef SOTTO_GOSSIP_NODE_BOOT_NUMBER_WRITER_H_
 #define SOTTO_GOSSIP_NODE_BOOT_NUMBER_WRITER_H_
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 
 #include "absl/status/status.h"
+#include "gossip/base/worker_pool.h"
 #include "gossip/protocol/action.h"
-
-namespace boost::asio {
-class thread_pool;
-}
 
 namespace sotto {
 
@@ -26,7 +22,6 @@ class BootNumberWriter {
 
   // If `persist` is null, every write succeeds at once.
   BootNumberWriter(NodeContext& context, Persist persist);
-  ~BootNumberWriter();
 
   void Perform(const PersistBoot& action);
   // Waits for the writes in progress.
@@ -37,7 +32,7 @@ class BootNumberWriter {
 
   NodeContext& context_;
   const Persist persist_;
-  std::unique_ptr<boost::asio::thread_pool> thread_;
+  WorkerPool thread_{"sotto-disk", 1};
 };
 
 }  // namespace sotto

@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/start_thread.h"
 #include "store/sql/sql_internal.h"
 
 namespace sotto {
@@ -68,12 +69,18 @@ absl::StatusOr<std::vector<std::string>> LookUpHost(const std::string& host,
                                                     const std::string& where, SqlTime deadline) {
   if (IsIp(host)) return std::vector<std::string>{host};
   const auto question = std::make_shared<Question>();
-  std::thread([question, host] {
+  const auto resolve = [question, host] {
     Answer answer = ResolveHost(host);
     const std::lock_guard<std::mutex> lock(question->mutex);
     question->answer = std::move(answer);
     question->done.notify_all();
-  }).detach();
+  };
+  std::thread resolver;
+  if (!StartThread(&resolver, resolve).ok()) {
+    return internal::DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where,
+                             std::string(ThreadLimitError().message()));
+  }
+  resolver.detach();
   std::unique_lock<std::mutex> lock(question->mutex);
   if (!question->done.wait_until(lock, deadline, [&] { return question->answer.has_value(); })) {
     return internal::DbTimeout(where, absl::StrCat("resolving the host name ", host));

@@ -15,7 +15,6 @@
 #include <functional>
 #include <mutex>
 #include <optional>
-#include <system_error>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -27,6 +26,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/sql/libmariadb.h"
@@ -258,11 +258,7 @@ class SocketWatchdog {
  public:
   // The socket is duplicated, because libmariadb may close its descriptor at any time.
   SocketWatchdog(int socket, SqlTime deadline) : socket_(fcntl(socket, F_DUPFD_CLOEXEC, 0)) {
-    try {
-      if (socket_.ok()) thread_ = std::thread([this, deadline] { Watch(deadline); });
-    } catch (const std::system_error&) {
-      // Handled below.
-    }
+    if (socket_.ok()) StartThread(&thread_, [this, deadline] { Watch(deadline); }).IgnoreError();
     // Out of threads or descriptors: fail this attempt instead of risking a hang.
     if (!thread_.joinable()) shutdown(socket, SHUT_RDWR);
   }

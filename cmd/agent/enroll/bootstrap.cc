@@ -30,6 +30,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/guest.h"
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/worker_pool.h"
 #include "gossip/network/udp_transport.h"
@@ -75,8 +76,7 @@ class WaitingListener final : public WaitingIssuer {
       SOTTO_ASSIGN_OR_RETURN(sockets_.emplace_back(), ListenAt(address));
     }
     if (!stop_.Open()) return absl::InternalError("cannot create a pipe");
-    thread_ = std::thread([this] { AcceptUntilStopped(); });
-    return absl::OkStatus();
+    return StartThread(&thread_, [this] { AcceptUntilStopped(); });
   }
 
   bool AwaitRequest(std::chrono::milliseconds timeout) override {

@@ -10,7 +10,6 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <memory>
-#include <system_error>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +17,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
@@ -48,11 +48,7 @@ class ExchangeWatch {
     if (error) return;
     const SegmentWatch::Handlers handlers{[this] { has_stalled_ = true; }};
     std::make_shared<SegmentWatch>(socket_, handlers)->ExpectInput(patience);
-    try {
-      thread_ = std::thread([this] { io_.run(); });
-    } catch (const std::system_error&) {
-      // An ordinary path needs no watch.
-    }
+    StartThread(&thread_, [this] { io_.run(); }).IgnoreError();  // an ordinary path needs no watch
   }
   ~ExchangeWatch() { Stop(); }
 

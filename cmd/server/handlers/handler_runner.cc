@@ -19,6 +19,7 @@
 #include "cmd/server/text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/protocol/said.h"
 
 namespace sotto {
@@ -74,12 +75,12 @@ class HandlerRunner::Worker {
   Worker(HandlerConfig config, LogSink log, uint64_t number)
       : config_(std::move(config)), log_(std::move(log)) {
     stats_.worker = number;
-    thread_ = std::thread([this] { Run(); });
+    EnsureThread().IgnoreError();  // each event tries again
   }
 
   ~Worker() {
     Stop();
-    thread_.join();
+    if (thread_.joinable()) thread_.join();
   }
 
   void Stop() {
@@ -96,7 +97,9 @@ class HandlerRunner::Worker {
                        [&](const std::string& trigger) { return TriggerMatches(trigger, what); });
   }
 
+  // The runner's mutex must be held.
   void Offer(const Job& job) {
+    if (const absl::Status status = EnsureThread(); !status.ok()) return Finish(status, "");
     std::unique_lock lock(mutex_);
     if (jobs_.size() < static_cast<size_t>(config_.queue)) {
       jobs_.push_back(job);
@@ -122,6 +125,10 @@ class HandlerRunner::Worker {
   }
 
  private:
+  absl::Status EnsureThread() {
+    return thread_.joinable() ? absl::OkStatus() : StartThread(&thread_, [this] { Run(); });
+  }
+
   void Run() {
     pthread_setname_np(pthread_self(), "sotto-handler");
     while (auto job = Next()) {

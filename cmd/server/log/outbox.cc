@@ -9,11 +9,11 @@
 #include <deque>
 #include <mutex>
 #include <string_view>
-#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/thread_name.h"
 
 namespace sotto {
@@ -89,11 +89,8 @@ void Outbox::Put(std::string text) {
 
 void Outbox::BeginThread() {
   if (state_->thread.joinable() || state_->items.empty()) return;
-  try {
-    state_->thread = std::thread([shared = state_] { Run(shared); });
-  } catch (const std::system_error&) {
-    // The system grants none at the moment: the text waits for the next one, or for Flush.
-  }
+  // Without a thread, the text waits for the next one, or for Flush.
+  StartThread(&state_->thread, [shared = state_] { Run(shared); }).IgnoreError();
 }
 
 bool Outbox::Flush(std::chrono::milliseconds limit) {

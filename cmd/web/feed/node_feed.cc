@@ -79,7 +79,7 @@ const std::vector<NodeFeed::Source>& NodeFeed::Sources() {
 }
 
 NodeFeed::NodeFeed(const std::vector<std::string>& sockets, std::function<void()> on_update)
-    : on_update_(std::move(on_update)) {
+    : NodeFeed(std::move(on_update)) {
   for (const std::string& socket : sockets) {
     Node& node = nodes_.emplace_back();
     node.number = nodes_.size() - 1;

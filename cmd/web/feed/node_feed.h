@@ -75,6 +75,8 @@ class NodeFeed {
     std::vector<std::thread> threads;
   };
 
+  // After this constructor, the destructor joins the first threads if a later one cannot start.
+  explicit NodeFeed(std::function<void()> on_update) : on_update_(std::move(on_update)) {}
   static const std::vector<Source>& Sources();
   void Poll(Node* node, Lane lane);
   bool IsEarlierRelease(const Node& node, int minor) const;

@@ -4,6 +4,7 @@
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <boost/system/system_error.hpp>
 #include <chrono>
 #include <exception>
 #include <memory>
@@ -14,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/node/joiner.h"
 #include "gossip/node/stream/dialer.h"
@@ -128,6 +130,13 @@ awaitable<absl::StatusOr<StreamTarget>> SyncDriver::Resolve(std::string contact)
     co_return target;
   }
   const auto resolver = std::make_shared<tcp::resolver>(context_.executor());
+  // Asio starts a thread for its first lookup. Under co_await, a failure would end the event loop.
+  try {
+    resolver->async_resolve("", "0", tcp::resolver::numeric_service, [](auto&&...) {});
+  } catch (const boost::system::system_error&) {
+    co_return CodedError(absl::StatusCode::kUnavailable, codes::kContactNotResolved,
+                         absl::StrCat(contact, ": ", ThreadLimitError().message()));
+  }
   const auto timer = std::make_shared<asio::steady_timer>(context_.executor(), kResolveTimeout);
   timer->async_wait([resolver](const error_code& cancelled) {
     if (!cancelled) resolver->cancel();
