@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <condition_variable>
 #include <cstdlib>
@@ -57,6 +58,8 @@ constexpr char kAuthPlugins[] =
 constexpr char kClearTextPlugin[] = "mysql_clear_password";
 // CR_PLUGIN_NOT_ALLOWED.
 constexpr unsigned kPluginNotAllowed = 5010;
+// CR_VERSION_ERROR, as on the port of MySQL's X protocol.
+constexpr unsigned kProtocolMismatch = 2007;
 
 struct ErrorRow {
   unsigned number;
@@ -287,6 +290,14 @@ class SocketWatchdog {
   bool is_done_ = false;
   std::thread thread_;
 };
+
+// Waits for the server's first bytes, and leaves them unread. Returns nullopt if the connection
+// fails. libmariadb would take the text of another protocol for a huge length, and wait for more.
+std::optional<bool> GreetsInOtherProtocol(int socket, SqlTime deadline) {
+  if ((internal::PollUntil(socket, POLLIN, -1, deadline) & POLLERR) != 0) return std::nullopt;
+  std::array<char, 3> length{};  // little-endian; a greeting is far below 64 KiB
+  return recv(socket, length.data(), length.size(), MSG_PEEK | MSG_DONTWAIT) > 0 && length[2] != 0;
+}
 
 using MysqlResult = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
 
@@ -586,6 +597,7 @@ class MysqlDriver : public SqlDriver {
     SetOptions(handle.get(), place);
     std::string password(password_.view().begin(), password_.view().end());
     MYSQL* connected = nullptr;
+    std::optional<bool> is_other_protocol;  // unset until the greeting
     const bool in_time = handle.Drive(
         [&] {
           return lib_.mysql_real_connect_start(
@@ -596,12 +608,24 @@ class MysqlDriver : public SqlDriver {
         },
         [&](int got) {
           handshake.OnProgress();
+          const my_socket socket = lib_.mysql_get_socket(handle.get());
+          if (!is_other_protocol.has_value()) {
+            // Only the wait for a TCP connection is sure to end before the greeting is read.
+            is_other_protocol =
+                got == MYSQL_WAIT_WRITE ? GreetsInOtherProtocol(socket, deadline) : false;
+            if (is_other_protocol == true) shutdown(socket, SHUT_RDWR);
+            if (LeftUntil(deadline) > milliseconds(0)) handshake.OnProgress();
+          }
           std::optional<SocketWatchdog> watchdog;
-          if (url_.tls) watchdog.emplace(lib_.mysql_get_socket(handle.get()), deadline);
+          if (url_.tls) watchdog.emplace(socket, deadline);
           return lib_.mysql_real_connect_cont(&connected, handle.get(), got);
         },
         deadline);
     WipeText(&password);
+    if (is_other_protocol == true ||
+        (in_time && lib_.mysql_errno(handle.get()) == kProtocolMismatch)) {
+      return internal::DbOtherProtocol(url_.display, "its greeting is not MySQL's");
+    }
     if (!in_time || LeftUntil(deadline) == milliseconds(0)) {
       return internal::DbTimeout(url_.display, "connecting");
     }

@@ -141,6 +141,11 @@ constexpr WordsRow kWords[] = {
     {"Connection reset", absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
 };
 
+// libpq has no code for a first answer that is not PostgreSQL's.
+constexpr std::string_view kOtherProtocolWords[] = {"invalid response to SSL negotiation",
+                                                    "unencrypted data after SSL response",
+                                                    "expected authentication request from server"};
+
 // "FATAL:  28P01: password authentication failed …" stands somewhere in a verbose message.
 std::string_view StateIn(std::string_view text) {
   constexpr size_t kStateBytes = 5;
@@ -602,6 +607,10 @@ class PostgresDriver : public SqlDriver {
 
   absl::Status Refused(PGconn* conn) const {
     const std::string text = lib_.PQerrorMessage(conn);
+    for (const std::string_view words : kOtherProtocolWords) {
+      if (text.find(words) == text.npos) continue;
+      return internal::DbOtherProtocol(url_.display, FirstLine(text));
+    }
     const absl::Status status = ConnectError(text, url_.display);
     if (ErrorCode(status) == codes::kDbTlsFailed) {
       const size_t after_host = std::min(text.find("SSL"), text.size());

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/retry.h"
 #include "store/sql/sql.h"
 
@@ -48,6 +49,15 @@ inline absl::Status MarkIfHandshakeBroke(absl::Status failure, std::string_view 
     if (reason.find(refusal) != reason.npos) return failure;
   }
   return MarkTemporary(std::move(failure));
+}
+
+// A wrong port is a mistake in the configuration, and no outage.
+inline absl::Status DbOtherProtocol(std::string_view where, std::string_view detail) {
+  return WithContext(AdvisedError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed,
+                                  absl::StrCat("the port answers in another protocol (",
+                                               std::string(detail),
+                                               "). Check the scheme, host and port in store.url")),
+                     where);
 }
 
 inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {
