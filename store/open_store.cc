@@ -57,8 +57,19 @@ absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
   return absl::StrCat("/proc/self/fd/", copy.get());
 }
 
-// Precedes "env:NAME" in a password source whose variable holds a whole URL.
-constexpr std::string_view kUrlPasswordPrefix = "the URL in ";
+// The meaning of StoreOptions::password, which is text because its header is installed.
+struct PasswordSource {
+  static constexpr std::string_view kUrlPrefix = "the URL in ";
+
+  static PasswordSource Parse(std::string_view text) {
+    const bool is_url = text.starts_with(kUrlPrefix);
+    return {text.substr(is_url ? kUrlPrefix.size() : 0), is_url};
+  }
+  std::string Text() const { return std::string(holds_url ? kUrlPrefix : "").append(secret); }
+
+  std::string_view secret;  // as in secret_source.h
+  bool holds_url = false;   // the secret is a whole URL that contains the password
+};
 
 // Returns the password, and stores the rest in `url`.
 absl::StatusOr<SecretBytes> ReadUrlVariable(std::string_view source, std::string* url) {
@@ -135,24 +146,24 @@ absl::Status ResolveStoreUrl(std::string* url, std::string* password, bool has_p
   const std::string source = *url;
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes in_url, ReadUrlVariable(source, url));
   if (in_url.empty()) return absl::OkStatus();
+  const PasswordSource from_url{.secret = source, .holds_url = true};
   if (has_password_file || !password->empty()) {
     return AdvisedError(
         absl::StatusCode::kInvalidArgument, codes::kConfigContradiction,
-        absl::StrCat("the URL in ", source, " has a password. Remove store.password",
+        absl::StrCat(from_url.Text(), " has a password. Remove store.password",
                      has_password_file ? "_file" : ""));
   }
-  *password = std::string(kUrlPasswordPrefix) + source;
+  *password = from_url.Text();
   return absl::OkStatus();
 }
 
 absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
-  const std::string_view source = options.password;
-  if (source.empty()) return SecretBytes();
+  if (options.password.empty()) return SecretBytes();
+  const PasswordSource source = PasswordSource::Parse(options.password);
   std::string url;
   absl::StatusOr<SecretBytes> password =
-      source.starts_with(kUrlPasswordPrefix)
-          ? ReadUrlVariable(source.substr(kUrlPasswordPrefix.size()), &url)
-          : ReadSecretSource(source, kStorePasswordBytesMax, options.also_owner);
+      source.holds_url ? ReadUrlVariable(source.secret, &url)
+          : ReadSecretSource(source.secret, kStorePasswordBytesMax, options.also_owner);
   if (!password.ok()) return WithContext(password.status(), "the database password");
   if (std::ranges::count(password->view(), 0) == 0) return password;
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kSecretEmpty,
