@@ -36,12 +36,15 @@ size_t CountPemMarkers(std::string_view text) {
   return count;
 }
 
-// The client libraries take a path and read only plain PEM. Any other file gets a converted copy in
-// memory. They open the path for each connection, so the copy lasts as long as the process.
+// The client libraries take a path and read only plain PEM. A variable or any other file gets a
+// copy in memory. They open the path for each connection, so the copy lasts as long as the process.
 absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string saved, ReadPlainFile(path));
-  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemFile(path));
-  if (CountPemMarkers(saved) == CountPemMarkers(pem)) return path;
+  const bool is_file = !IsVariableSource(path);
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, is_file ? ReadPemFile(path) : ReadPemSource(path));
+  if (is_file) {
+    SOTTO_ASSIGN_OR_RETURN(const std::string saved, ReadPlainFile(path));
+    if (CountPemMarkers(saved) == CountPemMarkers(pem)) return path;
+  }
   static std::mutex mutex;
   static auto* const copies = new std::map<std::string, Descriptor>();
   const std::lock_guard lock(mutex);
@@ -134,6 +137,10 @@ class ReloadingDriver : public SqlDriver {
 absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
                                                             const StoreOptions& options) {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes password, ReadStorePassword(options));
+  if (url.tls && !url.names_ca && !options.ca.empty()) {
+    SOTTO_RETURN_IF_ERROR(WithContext(ReadPemSource(options.ca).status(), "store.ca"));
+    url.ca_file = options.ca;
+  }
   auto driver = std::make_unique<ReloadingDriver>(std::move(url), options);
   SOTTO_RETURN_IF_ERROR(driver->Load(password));
   return driver;

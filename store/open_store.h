@@ -41,6 +41,8 @@ struct StoreOptions {
   // A strict deadline is not extended for a far server. Unset: strict unless `deadline` has its
   // default value.
   std::optional<bool> is_deadline_strict = std::nullopt;
+  // The server's CA, as a path or "env:NAME". It applies if the URL uses TLS and names no CA.
+  std::string ca = {};
 };
 
 // If `url` is "env:NAME", replaces it with the URL in that variable, without its password. If there

@@ -45,6 +45,7 @@ struct AgentConfig {
     bool create = false;
     Duration poll = Duration::Seconds(10);
     std::string when_down = "cached";  // or "refuse"
+    std::string ca = {};               // a path or "env:NAME"; a CA in `url` overrides it
   };
   struct Discovery {
     // With a store on a server, a join token turns this on, and the configuration file's default is

@@ -51,6 +51,7 @@ StoreOptions StoreOptionsOf(const AgentConfig& config, std::optional<uid_t> also
   StoreOptions options;
   options.create = config.store.create;
   options.also_owner = also_owner;
+  options.ca = config.store.ca;
   options.password = config.store.password_file.empty()
                          ? config.store.password
                          : absl::StrCat("file:", config.store.password_file);

@@ -82,7 +82,7 @@ std::string Absolute(const std::string& path, const std::string& folder) {
 // The settings that name a file to read, and may get a password by mistake.
 bool NamesInputFile(const KeySpec& spec) {
   return spec.type == ValueType::kPath &&
-         (spec.key.find(".tls.") != spec.key.npos || spec.key == "store.password_file");
+         (spec.key.find(".tls.") != spec.key.npos || spec.key.starts_with("store."));
 }
 
 bool MustHideSource(const std::string& source, bool is_valid) {

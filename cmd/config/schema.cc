@@ -318,6 +318,10 @@ constexpr KeySpec kSchema[] = {
     Key<&Config::store, &Store::password>("store.password", kText, "",
                                           "alternative source of the database password: "
                                           "credential:NAME or env:NAME, never the password itself"),
+    Key<&Config::store, &Store::ca>(
+        "store.ca", kPath, "",
+        "CA certificates that verify the database server, as a file or env:NAME; a CA in store.url "
+        "overrides it; default: the system's CAs"),
     Key<&Config::store, &Store::create>(
         "store.create", kBool, "false",
         "create the SQLite file and the Systems table if they do not exist"),
@@ -547,6 +551,7 @@ const KeySpec* FindKey(std::string_view key) {
 }
 
 bool TakesPemVariable(const KeySpec& spec) {
+  if (spec.key == "store.ca") return true;
   return spec.key.starts_with("sync.tls.") && spec.type == kPath && spec.key != "sync.tls.crl";
 }
 

@@ -232,6 +232,7 @@ class ServerUrl {
         return Invalid(absl::StrCat(name, " must be an absolute path"));
       }
       out_.ca_file = is_system ? SystemCaBundle() : value;
+      out_.names_ca = true;
     } else if (name == "connect_timeout") {
       int seconds = 0;
       const auto read = std::from_chars(value.data(), value.data() + value.size(), seconds);

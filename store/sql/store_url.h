@@ -52,6 +52,7 @@ struct StoreUrl {
   std::vector<std::pair<std::string, std::string>> for_libpq;  // as they are
   std::string display;              // without user and parameters, but with the socket
   bool is_deadline_strict = false;  // from StoreOptions
+  bool names_ca = false;            // otherwise `ca_file` is the default
 };
 
 // INVALID_ARGUMENT STORE_URL_INVALID, with what is wrong and what would be right.

@@ -338,7 +338,7 @@ absl::Status CompleteOptions(AgentOptions* options) {
   // These files are read again later, when the program may have changed its directory.
   const std::string here = std::filesystem::current_path(error).string();
   for (std::string* path : {&config.tls.ca, &config.tls.cert, &config.tls.key, &config.tls.crl,
-                            &config.store.password_file}) {
+                            &config.store.password_file, &config.store.ca}) {
     if (!error && !IsVariableSource(*path)) *path = JoinTypedPath(here, *path);
   }
   if (HasOwnCertificates(*options)) {

@@ -36,13 +36,14 @@ struct StoreCommandFlags {
   std::string from, to, password_from, password_to, cluster;
 };
 
-absl::StatusOr<std::shared_ptr<Database>> Open(const std::string& url,
+absl::StatusOr<std::shared_ptr<Database>> Open(const Context& context, const std::string& url,
                                                const std::string& password_file, bool create,
-                                               std::chrono::milliseconds deadline, bool is_strict) {
+                                               std::chrono::milliseconds deadline) {
   StoreOptions options;
   options.create = create;
   options.deadline = deadline;
-  options.is_deadline_strict = is_strict;
+  options.is_deadline_strict = context.TimeoutOr(0) > 0;
+  options.ca = ConfiguredStoreCa(context.flags().config, url);
   SetPasswordFile(password_file, &options);
   SetFileOwner(url, &options);
   return OpenDatabase(url, options);
@@ -73,10 +74,8 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
                             const std::string& to) {
   const auto limit =
       std::chrono::milliseconds(static_cast<int64_t>(context.TimeoutOr(kCopySeconds) * 1000));
-  SOTTO_ASSIGN_OR_RETURN(const auto source, Open(from, flags.password_from, /*create=*/false, limit,
-                                                 context.TimeoutOr(0) > 0));
-  SOTTO_ASSIGN_OR_RETURN(const auto target, Open(to, flags.password_to, /*create=*/true, limit,
-                                                 context.TimeoutOr(0) > 0));
+  SOTTO_ASSIGN_OR_RETURN(const auto source, Open(context, from, flags.password_from, /*create=*/false, limit));
+  SOTTO_ASSIGN_OR_RETURN(const auto target, Open(context, to, flags.password_to, /*create=*/true, limit));
   if (flags.cluster.empty())
     SOTTO_RETURN_IF_ERROR(CheckOwnCluster(context, cluster, *source, /*is_named=*/true));
   Progress progress(context);

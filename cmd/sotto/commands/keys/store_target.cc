@@ -66,6 +66,12 @@ void SetFileOwner(const std::string& url, StoreOptions* options) {
   if (path.ok()) options->also_owner = FolderOwner(FolderOf(*path));
 }
 
+std::string ConfiguredStoreCa(const std::string& config_path, const std::string& url) {
+  const Config::Store store = LoadConfig({config_path, SottoEnvironment(), {}}).config.store;
+  const auto hosts = ParseStoreUrl(store.url).value_or(StoreUrl()).hosts;
+  return hosts.empty() || hosts == ParseStoreUrl(url).value_or(StoreUrl()).hosts ? store.ca : "";
+}
+
 std::string LocalActor() { return "uid " + std::to_string(getuid()); }
 
 absl::Status CheckClusterName(const std::string& name) {
@@ -116,7 +122,10 @@ absl::StatusOr<StoreTarget> StoreTargetOf(const Context& context, const StoreFla
   if (!flags.kek_active.empty()) settings.active = flags.kek_active;
   KekLoader loader;
   SOTTO_ASSIGN_OR_RETURN(target.policy.keks, loader.Load(settings));
-  if (!flags.store.empty()) target.url = flags.store;
+  if (!flags.store.empty()) {
+    target.url = flags.store;
+    target.options.ca = ConfiguredStoreCa(context.flags().config, target.url);
+  }
   if (!flags.cluster.empty()) target.cluster = flags.cluster;
   SOTTO_RETURN_IF_ERROR(CheckClusterName(target.cluster));
   target.url = WholeStoreUrl(target.url);

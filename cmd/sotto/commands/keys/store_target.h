@@ -51,6 +51,8 @@ absl::Status CheckOwnCluster(const Context& context, const std::string& cluster,
 std::string WholeStoreUrl(const std::string& url);
 void SetPasswordFile(const std::string& password_file, StoreOptions* options);
 void SetFileOwner(const std::string& url, StoreOptions* options);
+// store.ca for a `url` from the command line. Empty if the configuration names another server.
+std::string ConfiguredStoreCa(const std::string& config_path, const std::string& url);
 
 // "uid 0": who acts, in a history.
 std::string LocalActor();

@@ -24,6 +24,7 @@
 #include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
+#include "cmd/sotto/commands/keys/store_target.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/commands/setup/tarball/install_script.h"
@@ -271,6 +272,7 @@ absl::Status WriteFirstConfig(const FirstConfig& first, const std::string& path,
     SOTTO_RETURN_IF_ERROR(MakeFolders(params.state_dir, 0700));
     StoreOptions options;
     options.create = true;
+    options.ca = ConfiguredStoreCa(path, url);
     std::string holder = params.password_file;  // a file that the service's user may own
     if (!holder.empty()) options.password = "file:" + holder;
     if (parsed.dialect == SqlDialect::kSqlite) {

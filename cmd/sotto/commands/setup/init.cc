@@ -163,6 +163,7 @@ absl::StatusOr<std::shared_ptr<Database>> CheckStoreUnused(const HostPlace& plac
   const absl::StatusOr<std::string> file = SqlitePath(url);
   if (url.empty() || has_run_as_issuer || (file.ok() && !FileExists(*file))) return nullptr;
   StoreOptions options;
+  options.ca = ConfiguredStoreCa(place.config, url);
   SetPasswordFile(password_file, &options);
   SetFileOwner(url, &options);
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database, OpenDatabase(url, options));
