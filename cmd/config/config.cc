@@ -178,6 +178,7 @@ class Loader {
     // What a file that was not read would have set is unknown: to complain about it hides the one
     // thing that is wrong.
     if (!is_unread_) CheckAll();
+    ReportDoubts();
     Shorten(&result_.findings);
     Show();
     if (!url_password_.empty()) config().store.password = url_password_;
@@ -202,6 +203,21 @@ class Loader {
     CheckHandlers();
     for (ConfigFinding& finding : CheckServiceList(config().services)) {
       result_.findings.push_back(std::move(finding));
+    }
+  }
+
+  // A value in quotes can be valid, such as a log file's name. It then gets only a warning.
+  void ReportDoubts() {
+    std::vector<ConfigFinding>& all = result_.findings;
+    for (const auto& [spec, setting] : chosen_) {
+      if (setting.doubt.empty()) continue;
+      const auto found = std::ranges::find(all, setting.origin, &ConfigFinding::where);
+      if (found != all.end()) {
+        found->message += "; " + setting.doubt;
+      } else {
+        all.push_back({FindingLevel::kWarning, codes::kConfigOutOfRange, setting.origin,
+                       absl::StrCat(std::string(spec->key), ": ", setting.doubt), ""});
+      }
     }
   }
 
@@ -723,9 +739,9 @@ Environment SottoEnvironment() {
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
     const std::string_view text = *entry;
     const size_t equals = text.find('=');
-    if (!text.starts_with("SOTTO_") || equals == std::string_view::npos) continue;
+    if (equals == std::string_view::npos) continue;
     const std::string name(text.substr(0, equals));
-    if (name.find("__") != std::string::npos || name == kDropInsVariable) {
+    if ((name.starts_with("SOTTO_") && name.find("__") != name.npos) || name == kDropInsVariable) {
       env[name] = std::string(text.substr(equals + 1));
     } else if (!SettingMeantBy(name).empty()) {
       env[name] = "";

@@ -130,8 +130,8 @@ struct ConfigResult {
 
 using Environment = std::map<std::string, std::string>;
 // The variables of this process that are settings: SOTTO_SECTION__KEY, and without their values
-// those that miss one by underscores. Others that begin with SOTTO_ are not copied: one of them may
-// be a secret.
+// those that nearly name one (SettingMeantBy). Others that begin with SOTTO_ are not copied: one of
+// them may be a secret.
 Environment SottoEnvironment();
 
 struct ConfigSources {

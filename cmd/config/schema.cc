@@ -526,9 +526,7 @@ absl::Status CheckText(const KeySpec& spec, const std::string& text) {
     return OutOfRange(
         absl::StrCat("the value has ", text.size(), " bytes; the maximum is ", kTextBytesMax));
   }
-  if (text.ends_with('\r')) {
-    return OutOfRange("the value ends with a carriage return; its source has Windows line endings");
-  }
+  if (text.ends_with('\r')) return OutOfRange(EnvFileDoubt(text));
   if (HasControlCharacter(text)) return OutOfRange("the value contains a control character");
   if (text.starts_with(' ') || text.ends_with(' ')) {
     return OutOfRange("the value starts or ends with a space");

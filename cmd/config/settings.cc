@@ -24,6 +24,7 @@ namespace {
 
 // Deeper tables than any key has are refused by name; this bounds what is looked at.
 constexpr size_t kWordBytesMax = 200;
+constexpr char kVariableMark[] = "\xEF\xBB\xBF";  // the byte-order mark of an env file
 
 // A name from outside, fit for a terminal.
 std::string Shown(std::string_view text) {
@@ -356,11 +357,22 @@ void AddText(const KeySpec& spec, std::string_view text, const std::string& wher
              Settings* result) {
   const absl::StatusOr<Value> value = ParseValue(spec, text);
   const absl::Status status = value.ok() ? CheckValue(spec, *value) : value.status();
+  // A list drops a carriage return, and CheckValue names the one in a text.
+  const std::string doubt = value.ok() && text.ends_with('\r') ? "" : EnvFileDoubt(text);
   if (!status.ok()) {
     result->findings.push_back(BadValue(spec, status, where));
+    if (!doubt.empty()) result->findings.back().message += "; " + doubt;
   } else {
-    result->settings.push_back({&spec, *value, where, ""});
+    result->settings.push_back({&spec, *value, where, "", doubt});
   }
+}
+
+ConfigFinding IgnoredVariable(const std::string& name, const std::string& meant) {
+  const bool has_mark = name.starts_with(kVariableMark);
+  return {FindingLevel::kWarning, codes::kConfigUnknownKey, Shown(name),
+          absl::StrCat("this environment variable is ignored, because its name ",
+                       has_mark ? "starts with a byte-order mark" : "does not start with SOTTO_"),
+          has_mark ? "Save the env file as UTF-8 without that mark." : "Rename it to " + meant + "."};
 }
 
 // A token is longer than any name, and must not appear in a finding or in the log.
@@ -404,7 +416,8 @@ std::string SettingMeantBy(std::string_view variable) {
     text.erase(std::remove(text.begin(), text.end(), '_'), text.end());
     return absl::AsciiStrToUpper(text);
   };
-  const std::string wanted = letters(std::string(variable));
+  const std::string wanted = letters(absl::StrReplaceAll(std::string(variable), {{kVariableMark, ""}}));
+  if (!wanted.starts_with("SOTTO")) return "";
   for (const KeySpec& spec : ConfigSchema()) {
     const std::string name = EnvironmentName(spec.key);
     if (letters(name) == wanted && name != variable) return name;
@@ -416,7 +429,12 @@ Settings ReadEnvironment(const Environment& env) {
   constexpr std::string_view kPrefix = "SOTTO_";
   Settings result;
   for (const auto& [name, text] : env) {
-    if (!name.starts_with(kPrefix)) continue;
+    if (!name.starts_with(kPrefix)) {
+      if (const std::string meant = SettingMeantBy(name); !meant.empty()) {
+        result.findings.push_back(IgnoredVariable(name, meant));
+      }
+      continue;
+    }
     const std::string tail = name.substr(kPrefix.size());
     const std::string key = absl::AsciiStrToLower(absl::StrReplaceAll(tail, {{"__", "."}}));
     if (const KeySpec* spec = FindKey(key)) {

@@ -17,6 +17,7 @@ struct Setting {
   Value value;         // of the spec's type, inside its range
   std::string origin;  // as ConfigFinding::where
   std::string folder;  // that relative paths are taken from; empty: the working folder
+  std::string doubt = {};  // from EnvFileDoubt
 };
 
 struct Settings {
@@ -31,7 +32,8 @@ struct Settings {
 Settings ReadToml(std::string_view bytes, const std::string& name);
 // SOTTO_SECTION__KEY. Other names without two underscores after the prefix belong to the tools.
 Settings ReadEnvironment(const Environment& env);
-// "SOTTO_GOSSIP__BIND" for SOTTO_GOSSIP_BIND, which misses it by underscores; else empty.
+// "SOTTO_GOSSIP__BIND" for SOTTO_GOSSIP_BIND, which misses it by underscores. Letter case and a
+// byte-order mark are also ignored. Empty if no setting is meant.
 std::string SettingMeantBy(std::string_view variable);
 // --set section.key=value.
 Settings ReadOverrides(const std::vector<std::pair<std::string, std::string>>& overrides);

@@ -8,6 +8,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -73,6 +74,15 @@ bool LooksLikeSecret(std::string_view text) {
   return IsBase64Key(text) || IsBase64Key(text.substr(text.find_first_of(":=") + 1));
 }
 
+std::string EnvFileDoubt(std::string_view value) {
+  if (value.ends_with('\r')) {
+    return "the value ends with a carriage return; its source has Windows line endings";
+  }
+  const bool is_quoted = value.size() > 1 && (value.starts_with('"') || value.starts_with('\'')) &&
+                         value.front() == value.back();
+  return is_quoted ? "the quotes around the value are part of it. Remove them" : "";
+}
+
 bool MustHidePath(const std::string& path) {
   const std::string_view typed = TypedPart(path);
   struct stat info {};
@@ -82,6 +92,9 @@ bool MustHidePath(const std::string& path) {
 
 absl::Status CheckTypedPath(const std::string& path) {
   if (!MustHidePath(path)) return absl::OkStatus();
+  if (const std::string doubt = EnvFileDoubt(TypedPart(path)); !doubt.empty()) {
+    return AdvisedError(absl::StatusCode::kNotFound, codes::kFileMissing, "no such file; " + doubt);
+  }
   if (TypedPart(path).starts_with("env:")) {
     return CodedError(absl::StatusCode::kNotFound, codes::kFileMissing,
                       "env:NAME does not work here. Give the path of a file");

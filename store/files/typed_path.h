@@ -21,6 +21,9 @@ inline constexpr char kSecretInValue[] =
 // "name=" may come first. A path that starts in an existing directory is never base64.
 bool LooksLikeSecret(std::string_view text);
 
+// Names the carriage return or the quotes that an env file left in `value`. Empty if it has none.
+std::string EnvFileDoubt(std::string_view value);
+
 // Whether `path` names no file, and the part that the user typed may be a secret.
 bool MustHidePath(const std::string& path);
 // NOT_FOUND FILE_MISSING without the path, if MustHidePath.
