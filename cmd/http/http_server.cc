@@ -25,6 +25,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/http/http_wire_internal.h"
@@ -138,7 +139,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
         has_room_(has_room),
         stream_(std::move(socket), door->tls ? door->tls() : nullptr),
         buffer_(kReadBufferBytes),
-        comment_timer_(shared->io) {
+        timer_(shared->io) {
     if (has_room_) door_->sessions.insert(this);
     if (!has_room_) ++door_->turned_away;
   }
@@ -173,6 +174,8 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   int socket() override { return stream_.plain().socket().native_handle(); }
 
  private:
+  void Handshake(size_t bytes_read);
+  void EndInputAfter(std::chrono::milliseconds limit);
   void Read();
   void ReadRequest();
   // Parses the input that has arrived, which saves a turn of the event loop. Incomplete input is no
@@ -188,6 +191,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   size_t SendAtOnce();
   void OnAnswered(bool keep_alive);
   void Close();
+  void EndOutput();
   void Cut();
   void WriteStream();
   void WaitForComment();
@@ -205,23 +209,49 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   bool keep_alive_ = false;
   bool is_head_ = false;  // the response is sent without its body
   bool is_watched_ = false;
+  bool is_closing_ = false;
   std::optional<std::chrono::steady_clock::time_point> waits_since_;  // for a request or EOF
   std::optional<std::chrono::steady_clock::time_point> unfinished_since_;
   std::optional<Busy> busy_;
 
   std::shared_ptr<HttpStream> events_;  // null unless the session is streaming
-  asio::steady_timer comment_timer_;
+  asio::steady_timer timer_;  // for a stream's comments, or for EndInputAfter
   bool writing_ = false;
   std::string out_;
-  char ignored_[256];
+  char scratch_[256];  // the start of a TLS handshake, or discarded input
 };
 
 void Session::Begin() {
   if (!stream_.is_secure()) return Read();
   waits_since_ = std::chrono::steady_clock::now();
   stream_.plain().expires_after(has_room_ ? door_->limits.deadline : kPartingTime);
-  stream_.async_handshake([self = shared_from_this()](error_code error) {
-    if (!error) self->Read();
+  stream_.plain().async_read_some(asio::buffer(scratch_),
+                                  [self = shared_from_this()](error_code error, size_t bytes) {
+                                    if (!error) self->Handshake(bytes);
+                                  });
+}
+
+void Session::Handshake(size_t bytes_read) {
+  // An HTTP method starts with a capital letter, and a TLS record never does.
+  if (absl::ascii_isupper(static_cast<unsigned char>(scratch_[0]))) {
+    stream_.SkipTls();
+    return Refuse(400, codes::kApiBadRequest, "this port serves only HTTPS; use https://");
+  }
+  stream_.async_handshake(asio::buffer(scratch_, bytes_read),
+                          [self = shared_from_this()](error_code error, size_t) {
+                            if (!error) self->Read();
+                          });
+}
+
+// The stream's own deadline would close the socket without close_notify. This ends the input
+// earlier, so that the pending read fails and calls Close().
+void Session::EndInputAfter(std::chrono::milliseconds limit) {
+  timer_.expires_after(limit);
+  timer_.async_wait([weak = weak_from_this()](error_code error) {
+    const auto self = weak.lock();
+    if (!error && self && (self->waits_since_ || self->unfinished_since_)) {
+      shutdown(self->socket(), SHUT_RD);
+    }
   });
 }
 
@@ -230,7 +260,9 @@ void Session::Read() {
   parser_->header_limit(HttpServer::kHeaderBytesMax);
   parser_->body_limit(UINT64_MAX);  // until the target is known
   waits_since_ = std::chrono::steady_clock::now();
-  stream_.plain().expires_after(has_room_ ? door_->limits.deadline : kPartingTime);
+  const std::chrono::milliseconds limit = has_room_ ? door_->limits.deadline : kPartingTime;
+  stream_.plain().expires_after(stream_.is_secure() ? limit + kPartingTime : limit);
+  if (stream_.is_secure()) EndInputAfter(limit);
   if (buffer_.size() > 0) return ReadRequest();  // a pipelined request
   // Read the first bytes separately, to record when the request began to arrive.
   const asio::mutable_buffer first = buffer_.prepare(kFirstReadBytes);
@@ -429,21 +461,28 @@ void Session::RefuseAtStop() {
                   unfinished_since_ || (first_byte_ != nullptr && *first_byte_ != '\0'));
 }
 
-// Drains the input first. Closing with unread input sends a reset, which can discard the response.
 void Session::Close() {
-  error_code ignored;
-  stream_.plain().socket().shutdown(asio::socket_base::shutdown_send, ignored);
   door_->streams.erase(this);
   door_->waits.erase(this);
   parser_.reset();
   waits_since_ = std::chrono::steady_clock::now();
+  if (std::exchange(is_closing_, true)) return;
+  if (!stream_.is_secure()) return EndOutput();
+  stream_.plain().expires_after(kPartingTime);
+  stream_.async_shutdown([self = shared_from_this()](error_code) { self->EndOutput(); });
+}
+
+// Drains the input first. Closing with unread input sends a reset, which can discard the response.
+void Session::EndOutput() {
+  error_code ignored;
+  stream_.plain().socket().shutdown(asio::socket_base::shutdown_send, ignored);
   if (is_watched_) return;
   stream_.plain().expires_after(kPartingTime);
   WatchForEnd();
 }
 
 void Session::Cut() {
-  comment_timer_.cancel();
+  timer_.cancel();
   stream_.plain().close();
 }
 
@@ -479,11 +518,11 @@ void Session::Pump() {
   if (events_ == nullptr) return;  // reserved, but not started
   const HttpStream::State state = events_->state();
   if (state == HttpStream::State::kBroken) return Cut();
-  if (writing_) return;
+  if (writing_ || is_closing_) return;
   out_ = events_->Take();
   if (!out_.empty()) return WriteStream();
   if (state == HttpStream::State::kOpen) return;
-  comment_timer_.cancel();
+  timer_.cancel();
   Close();
 }
 
@@ -501,10 +540,10 @@ void Session::WriteStream() {
 
 // Sends periodic comments, so that the client and proxies know that the stream is alive.
 void Session::WaitForComment() {
-  comment_timer_.expires_after(door_->limits.comment_interval);
-  comment_timer_.async_wait([weak = weak_from_this()](error_code error) {
+  timer_.expires_after(door_->limits.comment_interval);
+  timer_.async_wait([weak = weak_from_this()](error_code error) {
     const auto self = weak.lock();
-    if (error || !self) return;
+    if (error || !self || self->is_closing_) return;
     if (!self->writing_) {
       self->out_ = ": still here\n\n";
       self->WriteStream();
@@ -516,11 +555,12 @@ void Session::WaitForComment() {
 // Reads and discards input, to detect when the client disconnects.
 void Session::WatchForEnd() {
   is_watched_ = true;
-  stream_.async_read_some(asio::buffer(ignored_),
-                          [self = shared_from_this()](error_code error, size_t) {
-                            if (!error) return self->WatchForEnd();
-                            self->Cut();
-                          });
+  const auto on_read = [self = shared_from_this()](error_code error, size_t) {
+    if (!error) return self->WatchForEnd();
+    self->Cut();
+  };
+  if (is_closing_) return stream_.plain().async_read_some(asio::buffer(scratch_), on_read);
+  stream_.async_read_some(asio::buffer(scratch_), on_read);
 }
 
 // ---- listeners ----------------------------------------------------------------------------------

@@ -3,6 +3,8 @@
 #ifndef SOTTO_CMD_HTTP_HTTP_WIRE_INTERNAL_H_
 #define SOTTO_CMD_HTTP_HTTP_WIRE_INTERNAL_H_
 
+#include <openssl/ssl.h>
+
 #include <boost/asio/generic/stream_protocol.hpp>
 #include <boost/asio/ssl/context.hpp>
 #include <boost/asio/ssl/stream_base.hpp>
@@ -30,30 +32,41 @@ class HttpWire {
     }
   }
 
-  bool is_secure() const { return tls_.has_value(); }
+  bool is_secure() const { return tls_ && !skips_tls_; }
+  // Instead of the handshake: the connection is plain from now on.
+  void SkipTls() { skips_tls_ = true; }
   Plain& plain() { return tls_ ? tls_->next_layer() : *plain_; }
   executor_type get_executor() { return plain().get_executor(); }
 
-  // Must be the first operation on a TLS connection.
+  // Must be the first operation on a TLS connection. `first` was already read from plain().
   template <typename Handler>
-  void async_handshake(Handler&& handler) {
-    tls_->async_handshake(boost::asio::ssl::stream_base::server, std::forward<Handler>(handler));
+  void async_handshake(boost::asio::const_buffer first, Handler&& handler) {
+    tls_->async_handshake(boost::asio::ssl::stream_base::server, first,
+                          std::forward<Handler>(handler));
+  }
+  // Sends close_notify, and does not wait for the client's. Only plain() can be read afterwards.
+  template <typename Handler>
+  void async_shutdown(Handler&& handler) {
+    SSL* const ssl = tls_->native_handle();
+    SSL_set_shutdown(ssl, SSL_get_shutdown(ssl) | SSL_RECEIVED_SHUTDOWN);
+    tls_->async_shutdown(std::forward<Handler>(handler));
   }
   template <typename Buffers, typename Handler>
   void async_read_some(const Buffers& buffers, Handler&& handler) {
-    if (tls_) return tls_->async_read_some(buffers, std::forward<Handler>(handler));
-    plain_->async_read_some(buffers, std::forward<Handler>(handler));
+    if (is_secure()) return tls_->async_read_some(buffers, std::forward<Handler>(handler));
+    plain().async_read_some(buffers, std::forward<Handler>(handler));
   }
   template <typename Buffers, typename Handler>
   void async_write_some(const Buffers& buffers, Handler&& handler) {
-    if (tls_) return tls_->async_write_some(buffers, std::forward<Handler>(handler));
-    plain_->async_write_some(buffers, std::forward<Handler>(handler));
+    if (is_secure()) return tls_->async_write_some(buffers, std::forward<Handler>(handler));
+    plain().async_write_some(buffers, std::forward<Handler>(handler));
   }
 
  private:
   const std::shared_ptr<boost::asio::ssl::context> context_;
   std::optional<Plain> plain_;
   std::optional<boost::beast::ssl_stream<Plain>> tls_;
+  bool skips_tls_ = false;
 };
 
 }  // namespace sotto
