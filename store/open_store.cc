@@ -155,10 +155,9 @@ absl::Status ResolveStoreUrl(std::string* url, std::string* password, bool has_p
   if (in_url.empty()) return absl::OkStatus();
   const PasswordSource from_url{.secret = source, .holds_url = true};
   if (has_password_file || !password->empty()) {
-    return AdvisedError(
-        absl::StatusCode::kInvalidArgument, codes::kConfigContradiction,
-        absl::StrCat(from_url.Text(), " has a password. Remove store.password",
-                     has_password_file ? "_file" : ""));
+    return AdvisedError(absl::StatusCode::kInvalidArgument, codes::kConfigContradiction,
+                        absl::StrCat(from_url.Text(), " has a password. Remove store.password",
+                                     has_password_file ? "_file" : ""));
   }
   *password = from_url.Text();
   return absl::OkStatus();
@@ -169,7 +168,8 @@ absl::StatusOr<SecretBytes> ReadStorePassword(const StoreOptions& options) {
   const PasswordSource source = PasswordSource::Parse(options.password);
   std::string url;
   absl::StatusOr<SecretBytes> password =
-      source.holds_url ? ReadUrlVariable(source.secret, &url)
+      source.holds_url
+          ? ReadUrlVariable(source.secret, &url)
           : ReadSecretSource(source.secret, kStorePasswordBytesMax, options.also_owner);
   if (!password.ok()) return WithContext(password.status(), "the database password");
   if (std::ranges::count(password->view(), 0) == 0) return password;

@@ -573,8 +573,8 @@ std::string NearestKey(std::string_view key) {
   size_t best_distance = std::numeric_limits<size_t>::max();
   for (const std::string_view candidate : candidates) {
     size_t distance = EditDistance(key, candidate);
-    // The right word in the wrong section counts as one slip.
-    if (ParentOf(key) != ParentOf(candidate)) {
+    // The right word in the wrong section counts as one slip. A stray "ca" means the cluster's.
+    if (ParentOf(key) != ParentOf(candidate) && candidate != "store.ca") {
       distance = std::min(distance, EditDistance(LeafOf(key), LeafOf(candidate)) + 1);
     }
     const bool is_near = distance <= 1 + LeafOf(candidate).size() / 4;

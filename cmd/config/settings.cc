@@ -369,10 +369,11 @@ void AddText(const KeySpec& spec, std::string_view text, const std::string& wher
 
 ConfigFinding IgnoredVariable(const std::string& name, const std::string& meant) {
   const bool has_mark = name.starts_with(kVariableMark);
-  return {FindingLevel::kWarning, codes::kConfigUnknownKey, Shown(name),
-          absl::StrCat("this environment variable is ignored, because its name ",
-                       has_mark ? "starts with a byte-order mark" : "does not start with SOTTO_"),
-          has_mark ? "Save the env file as UTF-8 without that mark." : "Rename it to " + meant + "."};
+  return {
+      FindingLevel::kWarning, codes::kConfigUnknownKey, Shown(name),
+      absl::StrCat("this environment variable is ignored, because its name ",
+                   has_mark ? "starts with a byte-order mark" : "does not start with SOTTO_"),
+      has_mark ? "Save the env file as UTF-8 without that mark." : "Rename it to " + meant + "."};
 }
 
 // A token is longer than any name, and must not appear in a finding or in the log.
@@ -416,7 +417,8 @@ std::string SettingMeantBy(std::string_view variable) {
     text.erase(std::remove(text.begin(), text.end(), '_'), text.end());
     return absl::AsciiStrToUpper(text);
   };
-  const std::string wanted = letters(absl::StrReplaceAll(std::string(variable), {{kVariableMark, ""}}));
+  const std::string wanted =
+      letters(absl::StrReplaceAll(std::string(variable), {{kVariableMark, ""}}));
   if (!wanted.starts_with("SOTTO")) return "";
   for (const KeySpec& spec : ConfigSchema()) {
     const std::string name = EnvironmentName(spec.key);

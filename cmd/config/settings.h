@@ -14,9 +14,9 @@ namespace sotto {
 
 struct Setting {
   const KeySpec* spec = nullptr;
-  Value value;         // of the spec's type, inside its range
-  std::string origin;  // as ConfigFinding::where
-  std::string folder;  // that relative paths are taken from; empty: the working folder
+  Value value;             // of the spec's type, inside its range
+  std::string origin;      // as ConfigFinding::where
+  std::string folder;      // that relative paths are taken from; empty: the working folder
   std::string doubt = {};  // from EnvFileDoubt
 };
 

@@ -215,7 +215,7 @@ class Session final : public HttpCall, public std::enable_shared_from_this<Sessi
   std::optional<Busy> busy_;
 
   std::shared_ptr<HttpStream> events_;  // null unless the session is streaming
-  asio::steady_timer timer_;  // for a stream's comments, or for EndInputAfter
+  asio::steady_timer timer_;            // for a stream's comments, or for EndInputAfter
   bool writing_ = false;
   std::string out_;
   char scratch_[256];  // the start of a TLS handshake, or discarded input
@@ -237,8 +237,9 @@ void Session::Handshake(size_t bytes_read) {
     stream_.SkipTls();
     return Refuse(400, codes::kApiBadRequest, "this port serves only HTTPS; use https://");
   }
+  // Beast 1.81 declares this handler without the byte count, but calls it with one.
   stream_.async_handshake(asio::buffer(scratch_, bytes_read),
-                          [self = shared_from_this()](error_code error, size_t) {
+                          [self = shared_from_this()](error_code error, size_t = 0) {
                             if (!error) self->Read();
                           });
 }

@@ -58,8 +58,6 @@ constexpr char kAuthPlugins[] =
 constexpr char kClearTextPlugin[] = "mysql_clear_password";
 // CR_PLUGIN_NOT_ALLOWED.
 constexpr unsigned kPluginNotAllowed = 5010;
-// CR_VERSION_ERROR, as on the port of MySQL's X protocol.
-constexpr unsigned kProtocolMismatch = 2007;
 
 struct ErrorRow {
   unsigned number;
@@ -295,8 +293,10 @@ class SocketWatchdog {
 // fails. libmariadb would take the text of another protocol for a huge length, and wait for more.
 std::optional<bool> GreetsInOtherProtocol(int socket, SqlTime deadline) {
   if ((internal::PollUntil(socket, POLLIN, -1, deadline) & POLLERR) != 0) return std::nullopt;
-  std::array<char, 3> length{};  // little-endian; a greeting is far below 64 KiB
-  return recv(socket, length.data(), length.size(), MSG_PEEK | MSG_DONTWAIT) > 0 && length[2] != 0;
+  // A greeting is far below 64 KiB. After its header comes the version, 10, or 0xff for an error.
+  std::array<uint8_t, 5> head{};
+  return recv(socket, head.data(), head.size(), MSG_PEEK | MSG_DONTWAIT) == std::ssize(head) &&
+         (head[2] != 0 || (head[4] != 10 && head[4] != 0xff));
 }
 
 using MysqlResult = std::unique_ptr<MYSQL_RES, decltype(&::mysql_free_result)>;
@@ -622,8 +622,7 @@ class MysqlDriver : public SqlDriver {
         },
         deadline);
     WipeText(&password);
-    if (is_other_protocol == true ||
-        (in_time && lib_.mysql_errno(handle.get()) == kProtocolMismatch)) {
+    if (is_other_protocol == true) {
       return internal::DbOtherProtocol(url_.display, "its greeting is not MySQL's");
     }
     if (!in_time || LeftUntil(deadline) == milliseconds(0)) {

@@ -53,11 +53,11 @@ inline absl::Status MarkIfHandshakeBroke(absl::Status failure, std::string_view 
 
 // A wrong port is a mistake in the configuration, and no outage.
 inline absl::Status DbOtherProtocol(std::string_view where, std::string_view detail) {
-  return WithContext(AdvisedError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed,
-                                  absl::StrCat("the port answers in another protocol (",
-                                               std::string(detail),
-                                               "). Check the scheme, host and port in store.url")),
-                     where);
+  return WithContext(
+      AdvisedError(absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed,
+                   absl::StrCat("the port answers in another protocol (", std::string(detail),
+                                "). Check the scheme, host and port in store.url")),
+      where);
 }
 
 inline absl::Status DbPasswordMissing(std::string_view where, const std::string& user) {

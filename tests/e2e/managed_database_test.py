@@ -1,6 +1,7 @@
 """What managed databases do: URLs with sslmode=require, long login tokens, and cut handshakes."""
 
 import os
+import pathlib
 import unittest
 
 import login_mock
@@ -12,6 +13,56 @@ from waiting import Failure
 
 class MysqlTokenTest(mysql_token_cases.TokenLogins):
     pass
+
+
+class MockServerTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        self.cluster.create("a")
+
+    def run_sottod(self, url, *flags, **environment):
+        return self.cluster.execute([*self.cluster.argv("a"), *flags],
+                                    {"SOTTO_STORE__URL": url, **environment})
+
+    def test_a_port_of_another_protocol_is_a_wrong_configuration(self):
+        mysql, mysql_x = b"J\0\0\0\x0a8.0.36\0", b"\x05\0\0\0\x0b\x08\x05\x1a\0"
+        smtp = b"220 mail ESMTP\r\n"
+        for scheme, query, answer in (
+                ("postgres", "", mysql), ("postgres", "?sslmode=disable", smtp),
+                ("mysql", "", smtp), ("mysql", "?ssl-mode=DISABLED", mysql_x)):
+            with self.subTest(scheme + query), \
+                    login_mock.serving(login_mock.answering(answer)) as port:
+                for flags in [], ["--check"]:
+                    done = self.run_sottod(f"{scheme}://sotto@localhost:{port}/app{query}", *flags)
+                    self.assertIn("another protocol", " ".join(done.stderr.split()))
+                    self.assertEqual(done.returncode, os.EX_CONFIG)
+
+    def test_a_silent_or_closing_port_is_an_outage(self):
+        for scheme in "postgres", "mysql":
+            for serve in login_mock.answering(b""), lambda connection: None:
+                with login_mock.serving(serve) as port:
+                    url = f"{scheme}://sotto@localhost:{port}/app?connect_timeout=1"
+                    done = self.run_sottod(url, "--check")
+                self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_store_ca_verifies_a_mysql_server(self):
+        folder = pathlib.Path(self.cluster.folder)
+        for name in "right", "other":
+            mysql_token_cases.create_certificate(folder / name)
+        logs_in = "DB_AUTH_FAILED"  # the mock rejects each login after the handshake
+        for ca, host, query, expected in (
+                ("right.crt", "localhost", "", logs_in),
+                ("env:PEM", "localhost", "", logs_in),
+                ("missing.crt", "localhost", f"?ssl-ca={folder}/right.crt", logs_in),
+                ("missing.crt", "localhost", "", "store.ca: "),
+                ("other.crt", "localhost", "", "DB_TLS_UNTRUSTED"),
+                ("right.crt", "localhost", f"?ssl-ca={folder}/other.crt", "DB_TLS_UNTRUSTED"),
+                ("right.crt", "127.0.0.2", "", "DB_TLS_WRONG_NAME")):
+            with self.subTest(ca=ca, host=host, query=query), \
+                    login_mock.serving(login_mock.MysqlTokenLogin(f"{folder}/right"), host) as port:
+                done = self.run_sottod(f"mysql://sotto@{host}:{port}/app{query}", "--check",
+                                       SOTTO_STORE__CA=ca, PEM=(folder / "right.crt").read_text())
+                self.assertIn(expected, done.stderr)
 
 
 class PostgresTest(unittest.TestCase):
@@ -27,6 +78,23 @@ class PostgresTest(unittest.TestCase):
             self.cluster.init("a", "--store", f"{address}?sslmode=require", *flags[-2:])
         self.cluster.init("b", "--store", f"{self.server.url}&sslmode=require", *flags[-2:])
         self.cluster.run("b", "keys", "verify")
+
+    def test_store_ca_serves_the_daemon_and_the_commands(self):
+        url, _, ca = self.server.url.partition("?sslrootcert=")
+        password = self.server.store_flags()[-2:]
+        self.cluster.environment.update(SOTTO_STORE__CA="env:PEM", PEM=pathlib.Path(ca).read_text())
+        self.cluster.init("a", "--store", url, *password)
+        self.cluster.host("b").environment["SOTTO_STORE__CA"] = ca
+        self.cluster.join("b", self.cluster.invite("a"), *password)
+        self.cluster.wait_for_members()
+        export = ("--config", self.cluster.config("b"), "keys", "export", *password, "--to")
+        self.cluster.local("b", *export, "configured.key")
+        self.cluster.local("b", *export, "typed.key", "--store", url)
+        with self.assertRaisesRegex(Failure, "DB_TLS_UNTRUSTED"):
+            self.cluster.local("b", *export, "system.key", "--store", f"{url}?sslrootcert=system")
+        self.cluster.host("b").environment["SOTTO_STORE__URL"] = "postgres://sotto@127.0.0.1:1/app"
+        with self.assertRaisesRegex(Failure, "DB_TLS_UNTRUSTED"):
+            self.cluster.local("b", *export, "other.key", "--store", url)
 
     def test_a_token_of_16_kib_works_and_can_be_replaced(self):
         self.server.use_token(16384)

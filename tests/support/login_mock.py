@@ -79,6 +79,16 @@ def refusing_tls_version(cut: Callable[[socket.socket], None]) -> Callable[[sock
     return serve
 
 
+def answering(data: bytes) -> Callable[[socket.socket], None]:
+    """Sends `data` at once, and waits until the client closes the connection."""
+    def serve(connection: socket.socket) -> None:
+        connection.sendall(data)
+        while connection.recv(65536):
+            pass
+
+    return serve
+
+
 def require_mysql_tls(connection: socket.socket) -> None:
     """Rejects a login without TLS with error 3159, as require_secure_transport does."""
     _greet(connection, True, b"mysql_native_password")

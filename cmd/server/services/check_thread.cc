@@ -1,9 +1,9 @@
 #include "cmd/server/services/check_thread.h"
 
-#include <system_error>
 #include <utility>
 
 #include "cmd/server/services/probe.h"
+#include "gossip/base/start_thread.h"
 #include "gossip/base/thread_name.h"
 
 namespace sotto {
@@ -11,16 +11,13 @@ namespace sotto {
 CheckThread::CheckThread(Step step, std::unique_ptr<CheckThread> previous)
     : previous_(std::move(previous)) {
   if (previous_ != nullptr) previous_->Stop();
-  try {
-    thread_ = std::thread([this, run = std::move(step)] {
-      NameThread("sotto-check");
-      previous_.reset();
-      while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_);
-      has_ended_ = true;
-    });
-  } catch (const std::system_error&) {
+  const absl::Status started = StartThread(&thread_, [this, run = std::move(step)] {
+    NameThread("sotto-check");
+    previous_.reset();
+    while (!is_stopped_) AwaitDescriptor(-1, 0, run(*this), stop_);
     has_ended_ = true;
-  }
+  });
+  if (!started.ok()) has_ended_ = true;
 }
 
 CheckThread::~CheckThread() {

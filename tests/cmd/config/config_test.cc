@@ -394,6 +394,10 @@ TEST(LoadConfig, GuessesEveryMisspeltKey) {
   }
 }
 
+TEST(LoadConfig, ACaInTheWrongSectionMeansTheClustersCa) {
+  EXPECT_EQ(NearestKey("sync.ca"), "sync.tls.ca");
+}
+
 // Each key, given a value of the wrong type, is refused in its own words; and each finds its way
 // from the environment and back out as TOML.
 TEST(LoadConfig, KnowsTheTypeOfEveryKey) {

@@ -181,6 +181,45 @@ TEST_F(VariableSourcesTest, AKeyOfAnyFormIsHiddenAfterAPrefix) {
   EXPECT_THAT(ReadPemSource("env:Hunter2").status().ToString(), Not(HasSubstr("Hunter2")));
 }
 
+TEST_F(VariableSourcesTest, AnErrorNamesWhatAnEnvFileLeftInAValue) {
+  for (const char* name : {"SOTTO_HTTP__SERVICE_DISCOVERY", "SOTTO_ROTATION__FRAMES_MAX",
+                           "SOTTO_STORE__POLL", "SOTTO_LOG__LEVEL", "SOTTO_NODE__CLUSTER"}) {
+    for (const char* value : {"\"1\"", "'1'"}) {
+      EXPECT_THAT(LoadWith({{name, value}}).status().ToString(), HasSubstr("quotes")) << name;
+    }
+    EXPECT_THAT(LoadWith({{name, "x\r"}}).status().ToString(), HasSubstr("carriage")) << name;
+  }
+  for (const char* name : {"SOTTO_STORE__URL", "SOTTO_STORE__PASSWORD", "SOTTO_ENCRYPTION__KEK",
+                           "SOTTO_STORE__PASSWORD_FILE", "SOTTO_SYNC__TLS__CA"}) {
+    for (const char* value : {"\"Hunter2\"", "\"postgres://me:Hunter2@localhost/app\""}) {
+      const std::string output = Output(LoadWith({{name, value}}));
+      EXPECT_THAT(output, HasSubstr("quotes")) << name;
+      EXPECT_THAT(output, Not(HasSubstr("Hunter2"))) << name;
+    }
+  }
+  EXPECT_THAT(ReadPemSource("\"/run/ca.crt\"").status().ToString(), HasSubstr("quotes"));
+}
+
+TEST_F(VariableSourcesTest, AValueThatWorksIsNotRefused) {
+  const ConfigResult quoted = LoadWith({{"SOTTO_LOG__FILE", "\"sotto.log\""}});
+  SOTTO_EXPECT_OK(quoted.status());
+  EXPECT_EQ(CountFindings(quoted.findings, FindingLevel::kWarning), 1u);
+  EXPECT_TRUE(LoadWith({{"SOTTO_NODE__TAGS", "a=\"b\"\r"}}).findings.empty());
+}
+
+TEST_F(VariableSourcesTest, ANameInLowerCaseOrAfterAByteOrderMarkGetsAWarning) {
+  SetVariable("sotto_store__password", "Hunter2");
+  SetVariable("\xEF\xBB\xBFSOTTO_LOG__LEVEL", "debug");
+  SetVariable("sotto_other__program", "1");
+  const ConfigResult loaded = LoadWith(SottoEnvironment());
+  SOTTO_EXPECT_OK(loaded.status());
+  EXPECT_EQ(loaded.OriginOf("log.level"), "default");
+  EXPECT_EQ(SottoEnvironment()["sotto_store__password"], "");
+  ASSERT_EQ(loaded.findings.size(), 2u);
+  EXPECT_THAT(loaded.findings[0].fix, HasSubstr("SOTTO_STORE__PASSWORD"));
+  EXPECT_THAT(loaded.findings[1].message, HasSubstr("byte-order mark"));
+}
+
 TEST_F(VariableSourcesTest, ALongPathWithCapitalsIsNoKey) {
   const std::string tail =
       "/Users/JohnSmith/Library/CloudStorage/OneDrive/Projects/ShopService/Deploy/Staging/State";

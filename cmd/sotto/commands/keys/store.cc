@@ -74,8 +74,10 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
                             const std::string& to) {
   const auto limit =
       std::chrono::milliseconds(static_cast<int64_t>(context.TimeoutOr(kCopySeconds) * 1000));
-  SOTTO_ASSIGN_OR_RETURN(const auto source, Open(context, from, flags.password_from, /*create=*/false, limit));
-  SOTTO_ASSIGN_OR_RETURN(const auto target, Open(context, to, flags.password_to, /*create=*/true, limit));
+  SOTTO_ASSIGN_OR_RETURN(const auto source,
+                         Open(context, from, flags.password_from, /*create=*/false, limit));
+  SOTTO_ASSIGN_OR_RETURN(const auto target,
+                         Open(context, to, flags.password_to, /*create=*/true, limit));
   if (flags.cluster.empty())
     SOTTO_RETURN_IF_ERROR(CheckOwnCluster(context, cluster, *source, /*is_named=*/true));
   Progress progress(context);

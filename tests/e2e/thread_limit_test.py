@@ -1,0 +1,93 @@
+"""At the system's limit on threads, a program reports an error or continues. It never aborts."""
+
+import os
+import pathlib
+import random
+import signal
+import unittest
+
+from local_cluster import BUILT, Cluster, Host, free_port, skip_without_root, temporary_directory
+from source_tree import BIN, program
+from waiting import LIMIT_S, wait_for
+
+HANDLER = '[[handler]]\non = "user_event:{0}"\nrun = ["/usr/bin/touch", "{1}/{0}"]\n'
+
+
+class ThreadLimitTest(unittest.TestCase):
+    def setUp(self):
+        skip_without_root()
+        self.cluster = self.enterContext(Cluster(self.enterContext(temporary_directory())))
+        # The limit counts all threads of a user, and does not apply to root. The capability lets
+        # that user run the programs of the build.
+        user = random.randrange(40_000, 60_000)
+        os.chown(self.cluster.folder, user, user)
+        self.as_user = ("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups",
+                        "--inh-caps=+dac_override", "--ambient-caps=+dac_override",
+                        "--pdeathsig=keep")
+        self.cluster.place("a", Host(prefix=self.as_user))
+        self.cluster.init("a", start=False)
+
+    def add_handler(self, event):
+        with open(self.cluster.config("a"), "a", encoding="utf-8") as config:
+            config.write(HANDLER.format(event, self.cluster.folder))
+
+    def set_limit(self, threads):
+        done = self.cluster.execute([*self.as_user, "prlimit", f"--pid={self.cluster.pid('a')}",
+                                     f"--nproc={threads}:"])
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def raise_limit_until_it_runs(self, argv, is_running, exit_code, environment=None):
+        errors = ""
+        for threads in range(1, 40):
+            name = f"limit{threads}"
+            process = self.cluster.spawn(
+                name, [*self.as_user, "prlimit", f"--nproc={threads}", *argv], environment)
+            wait_for("an exit or a start", lambda: process.poll() is not None or is_running(name),
+                     details=self.cluster.log_tails)
+            process.terminate()
+            if process.wait(LIMIT_S) == 0:
+                return self.assertIn("PROCESS_START_FAILED", errors)
+            errors += self.cluster.log(name)
+            self.assertEqual(process.returncode, exit_code, self.cluster.log(name))
+        return self.fail(errors)
+
+    def raise_limit_of_node(self, argv, exit_code):
+        self.add_handler("first")
+        self.raise_limit_until_it_runs(
+            argv, lambda name: self.cluster.alive("a") or "ready" in self.cluster.log(name).split(),
+            exit_code,
+            {"SOTTO_DISCOVERY__ENABLED": "true", "SOTTO_GOSSIP__JOIN": f"localhost:{free_port()}",
+             **{f"SOTTO_{part}__BIND": str(free_port()) for part in ("HTTP", "DNS", "CONSUL")}})
+
+    def test_a_start_of_sottod_asks_for_a_retry(self):
+        self.raise_limit_of_node([BUILT.sottod, "--config", self.cluster.config("a")],
+                                 os.EX_TEMPFAIL)
+
+    def test_an_embedded_start_returns_an_error(self):
+        self.raise_limit_of_node([str(BIN.parent / "docs/examples/daemon/catalogd"),
+                                  self.cluster.config("a"), str(self.cluster.home("a"))], 1)
+
+    def test_a_start_of_the_web_ui_fails_with_an_error(self):
+        config = pathlib.Path(self.cluster.folder, "web.toml")
+        config.write_text(f'[web]\nbind = "127.0.0.1:{free_port()}"\nnodes = ["none.sock"]\n')
+        self.raise_limit_until_it_runs([program("sotto-web"), "--config", str(config)],
+                                       lambda name: "is listening" in self.cluster.log(name), 1)
+
+    def test_a_reload_adds_a_handler_that_runs_later(self):
+        self.cluster.start("a")
+        self.set_limit(1)
+        self.add_handler("second")
+        self.cluster.send_signal("a", signal.SIGHUP)
+        # The log's thread still runs, because it has just reported the start.
+        wait_for("the reload", lambda: "reloaded" in self.cluster.log("a"),
+                 details=self.cluster.log_tails)
+        self.set_limit(100)
+        self.cluster.run("a", "event", "second")
+        wait_for("the handler", pathlib.Path(self.cluster.folder, "second").exists,
+                 details=self.cluster.log_tails)
+
+    def test_a_stop_is_clean(self):
+        for how in signal.SIGUSR1, signal.SIGTERM:
+            self.cluster.start("a")
+            self.set_limit(1)
+            self.assertEqual(self.cluster.stop("a", how), 0, self.cluster.log("a"))
