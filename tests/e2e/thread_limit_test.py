@@ -36,7 +36,7 @@ class ThreadLimitTest(unittest.TestCase):
                                      f"--nproc={threads}:"])
         self.assertEqual(done.returncode, 0, done.stderr)
 
-    def raise_limit_until_it_runs(self, argv, is_running, exit_code, environment=None):
+    def raise_limit_until_it_runs(self, argv, is_running, exit_codes, environment=None):
         errors = ""
         for threads in range(1, 40):
             name = f"limit{threads}"
@@ -48,30 +48,31 @@ class ThreadLimitTest(unittest.TestCase):
             if process.wait(LIMIT_S) == 0:
                 return self.assertIn("PROCESS_START_FAILED", errors)
             errors += self.cluster.log(name)
-            self.assertEqual(process.returncode, exit_code, self.cluster.log(name))
+            self.assertIn(process.returncode, exit_codes, self.cluster.log(name))
         return self.fail(errors)
 
-    def raise_limit_of_node(self, argv, exit_code):
+    def raise_limit_of_node(self, argv, exit_codes):
         self.add_handler("first")
         self.raise_limit_until_it_runs(
-            argv, lambda name: self.cluster.alive("a") or "ready" in self.cluster.log(name).split(),
-            exit_code,
+            argv, lambda name: self.cluster.alive("a"), exit_codes,
             {"SOTTO_DISCOVERY__ENABLED": "true", "SOTTO_GOSSIP__JOIN": f"localhost:{free_port()}",
              **{f"SOTTO_{part}__BIND": str(free_port()) for part in ("HTTP", "DNS", "CONSUL")}})
 
     def test_a_start_of_sottod_asks_for_a_retry(self):
         self.raise_limit_of_node([BUILT.sottod, "--config", self.cluster.config("a")],
-                                 os.EX_TEMPFAIL)
+                                 [os.EX_TEMPFAIL])
 
     def test_an_embedded_start_returns_an_error(self):
+        # The API can answer just before the start fails, which then passes the signal on.
         self.raise_limit_of_node([str(BIN.parent / "docs/examples/daemon/catalogd"),
-                                  self.cluster.config("a"), str(self.cluster.home("a"))], 1)
+                                  self.cluster.config("a"), str(self.cluster.home("a"))],
+                                 [1, -signal.SIGTERM])
 
     def test_a_start_of_the_web_ui_fails_with_an_error(self):
         config = pathlib.Path(self.cluster.folder, "web.toml")
         config.write_text(f'[web]\nbind = "127.0.0.1:{free_port()}"\nnodes = ["none.sock"]\n')
         self.raise_limit_until_it_runs([program("sotto-web"), "--config", str(config)],
-                                       lambda name: "is listening" in self.cluster.log(name), 1)
+                                       lambda name: "is listening" in self.cluster.log(name), [1])
 
     def test_a_reload_adds_a_handler_that_runs_later(self):
         self.cluster.start("a")
