@@ -82,9 +82,11 @@ class PostgresTest(unittest.TestCase):
     def test_store_ca_serves_the_daemon_and_the_commands(self):
         url, _, ca = self.server.url.partition("?sslrootcert=")
         password = self.server.store_flags()[-2:]
-        self.cluster.environment.update(SOTTO_STORE__CA="env:PEM", PEM=pathlib.Path(ca).read_text())
+        self.cluster.environment["PEM"] = pathlib.Path(ca).read_text()
+        for name, source in ("a", "env:PEM"), ("b", ca):
+            (self.cluster.home(name) / "conf.d").mkdir(parents=True)
+            (self.cluster.home(name) / "conf.d/store.toml").write_text(f'store.ca = "{source}"\n')
         self.cluster.init("a", "--store", url, *password)
-        self.cluster.host("b").environment["SOTTO_STORE__CA"] = ca
         self.cluster.join("b", self.cluster.invite("a"), *password)
         self.cluster.wait_for_members()
         export = ("--config", self.cluster.config("b"), "keys", "export", *password, "--to")
