@@ -573,7 +573,7 @@ std::string NearestKey(std::string_view key) {
   size_t best_distance = std::numeric_limits<size_t>::max();
   for (const std::string_view candidate : candidates) {
     size_t distance = EditDistance(key, candidate);
-    // The right word in the wrong section counts as one slip. A stray "ca" means the cluster's.
+    // The right word in the wrong section counts as one slip. A misplaced "ca" means sync.tls.ca.
     if (ParentOf(key) != ParentOf(candidate) && candidate != "store.ca") {
       distance = std::min(distance, EditDistance(LeafOf(key), LeafOf(candidate)) + 1);
     }

@@ -358,7 +358,8 @@ void AddText(const KeySpec& spec, std::string_view text, const std::string& wher
   const absl::StatusOr<Value> value = ParseValue(spec, text);
   const absl::Status status = value.ok() ? CheckValue(spec, *value) : value.status();
   // A list drops a carriage return, and CheckValue names the one in a text.
-  const std::string doubt = value.ok() && text.ends_with('\r') ? "" : EnvFileDoubt(text);
+  if (value.ok() && text.ends_with('\r')) text.remove_suffix(1);
+  const std::string doubt = EnvFileDoubt(text);
   if (!status.ok()) {
     result->findings.push_back(BadValue(spec, status, where));
     if (!doubt.empty()) result->findings.back().message += "; " + doubt;

@@ -19,7 +19,6 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
-#include "gossip/base/start_thread.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -107,8 +106,9 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& se
   try {
     return std::unique_ptr<WebServer>(new WebServer(std::make_unique<Impl>(
         std::move(bound), std::move(secret), once, std::move(tls), listener)));
-  } catch (const std::runtime_error&) {  // from std::thread, or from Asio's thread pool
-    return ThreadLimitError();
+  } catch (const std::runtime_error& error) {  // from std::thread or Asio
+    return CodedError(absl::StatusCode::kUnavailable, codes::kProcessStartFailed,
+                      absl::StrCat("cannot start the threads of the web UI: ", error.what()));
   }
 }
 

@@ -80,7 +80,7 @@ std::string EnvFileDoubt(std::string_view value) {
   }
   const bool is_quoted = value.size() > 1 && (value.starts_with('"') || value.starts_with('\'')) &&
                          value.front() == value.back();
-  return is_quoted ? "the quotes around the value are part of it. Remove them" : "";
+  return is_quoted ? "the value includes its quotes. Remove them" : "";
 }
 
 bool MustHidePath(const std::string& path) {

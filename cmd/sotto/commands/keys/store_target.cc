@@ -69,7 +69,8 @@ void SetFileOwner(const std::string& url, StoreOptions* options) {
 std::string ConfiguredStoreCa(const std::string& config_path, const std::string& url) {
   const Config::Store store = LoadConfig({config_path, SottoEnvironment(), {}}).config.store;
   const auto hosts = ParseStoreUrl(store.url).value_or(StoreUrl()).hosts;
-  return hosts.empty() || hosts == ParseStoreUrl(url).value_or(StoreUrl()).hosts ? store.ca : "";
+  const auto typed = ParseStoreUrl(url).value_or(StoreUrl()).hosts;
+  return hosts.empty() || std::ranges::find_first_of(hosts, typed) != hosts.end() ? store.ca : "";
 }
 
 std::string LocalActor() { return "uid " + std::to_string(getuid()); }
