@@ -20,6 +20,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
+#include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
 #include "store/files/typed_path.h"
 
@@ -228,12 +229,6 @@ absl::StatusOr<KekRef> ReadVariable(const std::string& name, const KekSettings& 
                  absl::StrCat("the environment variable ", name), settings.allow_weak);
 }
 
-// The block that the process was started with holds the value: /proc shows it until it is wiped.
-void TakeOut(const std::string& name) {
-  if (char* const value = std::getenv(name.c_str())) explicit_bzero(value, strlen(value));
-  unsetenv(name.c_str());
-}
-
 absl::StatusOr<KekRingRef> RingOfOne(absl::StatusOr<KekRef> kek, const KekSettings& settings) {
   if (!kek.ok()) return kek.status();
   if (!settings.active.empty()) {
@@ -296,7 +291,7 @@ absl::StatusOr<KekRingRef> KekLoader::Load(const KekSettings& settings) {
     return RingOfOne(taken_, settings);
   }
   SOTTO_ASSIGN_OR_RETURN(KekRingRef ring, LookAtKeks(settings));
-  TakeOut(source->name);
+  EraseVariable(source->name);
   variable_ = source->name;
   taken_ = ring->active();
   return ring;

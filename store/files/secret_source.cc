@@ -1,6 +1,10 @@
 #include "store/files/secret_source.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <cstring>
 #include <map>
@@ -13,6 +17,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/descriptor.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -25,6 +30,8 @@ namespace {
 constexpr size_t kNameBytesMax = 255;
 // Room for a byte-order mark and line ends around a secret that is as long as it may be.
 constexpr size_t kLineEndBytes = 64;
+
+std::atomic<bool> erases_database_passwords = false;
 
 struct Source {
   std::string_view kind;  // "file", "credential", "env"
@@ -77,9 +84,7 @@ absl::StatusOr<SecretBytes> VariableValue(const std::string& name, bool erase) {
     SecretBytes copy(std::span(reinterpret_cast<const uint8_t*>(value), size));
     if (!erase) return copy;
     (*taken)[name] = std::move(copy);
-    // unsetenv moves pointers alone: the bytes would stay, and in /proc/<pid>/environ as well.
-    explicit_bzero(value, size);
-    unsetenv(name.c_str());
+    EraseVariable(name);
   }
   const auto found = taken->find(name);
   if (found == taken->end()) {
@@ -163,6 +168,19 @@ void EraseVariableSource(std::string_view source) {
   if (!parsed.ok() || parsed->kind != "env") return;
   VariableValue(parsed->name, /*erase=*/true).IgnoreError();  // a read reports a missing variable
 }
+
+void EraseVariable(const std::string& name) {
+  if (!erases_database_passwords && (name == "PGPASSWORD" || name == "MYSQL_PWD")) return;
+  // unsetenv leaves the bytes in memory and in /proc/<pid>/environ. The kernel overwrites them,
+  // because a constant string from putenv then causes an error instead of a crash.
+  if (char* value = getenv(name.c_str())) {
+    const Descriptor zeros(open("/dev/zero", O_RDONLY | O_CLOEXEC));
+    for (ssize_t count = 0; (count = read(zeros.get(), value, strlen(value))) > 0;) value += count;
+  }
+  unsetenv(name.c_str());
+}
+
+void EraseDatabasePasswordsToo() { erases_database_passwords = true; }
 
 absl::StatusOr<std::string> ReadPemSource(const std::string& source) {
   if (!IsVariableSource(source)) {

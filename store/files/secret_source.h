@@ -3,7 +3,7 @@
 //   file        read under the rules for secrets (file_rules.h)
 //   credential  a file of that name in $CREDENTIALS_DIRECTORY, where systemd puts LoadCredential=
 //   env         a variable; it is taken out of the environment as it is read, so that no child
-//               inherits it, and kept for later reads by this process
+//               inherits it, and kept for later reads by this process; see EraseVariable
 // What an editor or Windows puts around a secret is left out (secret_text.h). Threads: call with
 // "env:" before the process has threads that read the environment. Blocking on the disk.
 #ifndef SOTTO_STORE_FILES_SECRET_SOURCE_H_
@@ -39,6 +39,11 @@ inline bool IsVariableSource(std::string_view source) { return source.starts_wit
 absl::StatusOr<SecretBytes> ReadVariableSource(std::string_view source);
 // If `source` is a variable, removes it from the environment and keeps a copy for later reads.
 void EraseVariableSource(std::string_view source);
+// Removes the variable, and wipes its value unless that is in read-only memory. It leaves
+// PGPASSWORD and MYSQL_PWD alone, because an embedding program's own connections read them.
+void EraseVariable(const std::string& name);
+// For sotto's own programs: EraseVariable() also erases those two from now on.
+void EraseDatabasePasswordsToo();
 
 // PEM from a path or from "env:NAME". A variable may spell its line breaks as \n, or be in base64.
 // The codes of ReadVariableSource, and those of ReadPemFile or ReadSecretText.

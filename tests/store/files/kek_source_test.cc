@@ -310,6 +310,15 @@ TEST(KekVariable, IsTakenOutOnceItIsRead) {
   EXPECT_EQ(seen, id + " " + id + " gone wiped KEK_VARIABLE_MISSING kept " + IdOf(Counting(32, 5)));
 }
 
+TEST(KekVariable, MayBeAConstantFromPutenv) {
+  const std::string seen = InChild([] {
+    putenv(const_cast<char*>("TEST_KEK=AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="));
+    const std::string code = ErrorCode(KekLoader().Load({.source = "env:TEST_KEK"}).status());
+    return code + (getenv("TEST_KEK") == nullptr ? "gone" : "there");
+  });
+  EXPECT_EQ(seen, "gone");
+}
+
 TEST(KekVariable, EveryBadOneHasItsCode) {
   const std::string seen = InChild([] {
     std::string out = Look("env:TEST_KEK") + " ";

@@ -71,6 +71,22 @@ TEST(SecretSource, TakesAVariableOutOfTheEnvironment) {
   EXPECT_THAT(Read("env:SOTTO_TEST_EMPTY"), HasCode("SECRET_EMPTY"));
 }
 
+TEST(SecretSource, ErasesAConstantFromPutenv) {
+  ASSERT_EQ(putenv(const_cast<char*>("SOTTO_TEST_CONSTANT=word")), 0);
+  EXPECT_THAT(Read("env:SOTTO_TEST_CONSTANT"), IsOkAndHolds(Eq("word")));
+  EXPECT_EQ(getenv("SOTTO_TEST_CONSTANT"), nullptr);
+}
+
+TEST(SecretSource, LeavesThePasswordsOfTheDatabaseClients) {
+  for (const std::string name : {"PGPASSWORD", "MYSQL_PWD"}) {
+    ASSERT_EQ(setenv(name.c_str(), "word", 1), 0);
+    EXPECT_THAT(Read("env:" + name), IsOkAndHolds(Eq("word")));
+    EXPECT_STREQ(getenv(name.c_str()), "word");
+    unsetenv(name.c_str());
+    EXPECT_THAT(Read("env:" + name), IsOkAndHolds(Eq("word")));
+  }
+}
+
 TEST(SecretSource, ReadsACredential) {
   unsetenv("CREDENTIALS_DIRECTORY");
   EXPECT_THAT(Read("credential:sql"), HasCode("SECRET_MISSING"));
