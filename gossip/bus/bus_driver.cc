@@ -22,6 +22,12 @@ using std::chrono::milliseconds;
 constexpr Duration kBurstGap = Duration::Micros(10);
 constexpr milliseconds kSendTimeoutMax = std::chrono::seconds(30);
 constexpr size_t kNotifiedNamesMax = 4;
+// A process can join, publish and end within this time, because its first Publish() waits no longer
+// for a silent member.
+constexpr Duration kPauseWithGap = bus::kFirstPublishWait.floor;
+// A node with subscriptions steps at least this often. The protocol's timers can be too far apart
+// to show such a pause.
+constexpr Duration kPauseCheckEvery = Duration::Millis(500);
 // A longer wait could overflow a clock.
 constexpr milliseconds kWaitMax = std::chrono::hours(365 * 24);
 
@@ -178,9 +184,13 @@ BusDriver::BusDriver(BusHost& host, std::string name, std::shared_ptr<std::recur
 absl::Status BusDriver::PublishBatch(std::string_view topic,
                                      std::span<const std::string_view> payloads) {
   SOTTO_RETURN_IF_ERROR(fork_.Check());
+  const std::lock_guard lock(*lock_);
+  if (std::exchange(is_finished_, false) && !is_stopped_) {
+    Machine().RevokeEndMarks();
+    Step();
+  }
   SOTTO_RETURN_IF_ERROR(ValidateTopic(topic));
   SOTTO_RETURN_IF_ERROR(CheckPayloads(payloads));
-  const std::lock_guard lock(*lock_);
   if (is_stopped_) return NodeStopped();
   if (!membership_.ok()) return membership_;
   if (is_leaving_) return NodeHasLeft();
@@ -582,17 +592,43 @@ void BusDriver::UpdateMembership() {
   if (status.ok()) ReportGap({}, GapReason::kOverflow);
 }
 
+void BusDriver::Finish() {
+  if (fork_.InChild()) return;
+  const std::lock_guard lock(*lock_);
+  // The leave may already have refused a message.
+  if (!is_leaving_) is_finished_ = true;
+}
+
 void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status)> done) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return done(NodeStopped());
   is_leaving_ = true;
-  std::function<bool()> is_flushed = FlushCondition();
-  if (!membership_.ok() || timeout.count() <= 0 || is_flushed()) return done(absl::OkStatus());
-  waiters_[next_waiter_++] = {
-      std::move(is_flushed),
-      [this, done = std::move(done)] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); },
-      true, MovingDeadline(bus::kDrainWait, timeout)};
+  const Instant end = Deadline(timeout);
+  ContinueLeave(FlushCondition(), bus::kDrainWait, end, [this, end, done = std::move(done)] {
+    SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); });
+  });
+}
+
+void BusDriver::ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
+                              std::function<void()> then) {
+  const milliseconds timeout((end - host_.Now()).millis());
+  if (!membership_.ok() || timeout.count() <= 0 || condition()) return then();
+  waiters_[next_waiter_++] = {std::move(condition), std::move(then), true,
+                              MovingDeadline(wait, timeout)};
   StepLater();
+}
+
+void BusDriver::SendEndMarks(Instant end, const std::function<void()>& then) {
+  if (is_stopped_ || !membership_.ok() || !is_finished_) return then();
+  Machine().AppendEndMarks();
+  Step();
+  const auto have_arrived = [this] { return machine_.AreEndMarksAcknowledged(); };
+  ContinueLeave(have_arrived, bus::kEndMarkWait, end, [this, end, then, have_arrived] {
+    if (is_stopped_ || is_finished_ || have_arrived()) return then();
+    // A subscriber may have the mark but not its revocation, so all get a gap by gossip.
+    Perform(bus::NotifyUnreachable{});
+    ContinueLeave(have_arrived, bus::kEndMarkWait, end, then);
+  });
 }
 
 void BusDriver::OnLeft() {
@@ -631,9 +667,17 @@ void BusDriver::OnMembersChanged() {
 void BusDriver::OnEvent(const Event& event) {
   const std::lock_guard lock(*lock_);
   OnMembersChanged();
+  // With an outage tolerance, a node that was cut off sees no member die and return.
+  if (event.kind == EventKind::kReconnected) ReportGap({}, GapReason::kOverflow);
   if (is_stopped_ || event.kind != EventKind::kNameConflict) return;
   has_name_conflict_ = host_.Membership().standing().name_conflict;
   UpdateMembership();
+}
+
+// This node never learns of a publisher that came and went while it was paused.
+void BusDriver::OnPause(Duration lasted) {
+  const std::lock_guard lock(*lock_);
+  if (lasted >= kPauseWithGap) ReportGap({}, GapReason::kOverflow);
 }
 
 // A prefix pattern ends with `*`, so only a rule's prefix that covers all of it can match.
@@ -791,6 +835,8 @@ void BusDriver::Step() {
     UpdateJoinState();
   }
   Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
+  OnPause(now_ - std::exchange(last_step_, now_) - kPauseCheckEvery);
+  if (!topics_.empty()) next = std::min(next, now_ + kPauseCheckEvery);
   PerformActions();
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();

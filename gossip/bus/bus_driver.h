@@ -79,6 +79,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
                                                                SubscribeOptions options) override;
   std::vector<std::string> Subscribers(std::string_view topic) override;
   TopicStats Stats() override;
+  void Finish() override;
   // See bus::Machine.
   std::vector<std::string> UnreachableMembers();
   std::vector<std::string> TooOldMembers();
@@ -95,8 +96,10 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnStateReady(bool is_ready);
   void OnRulesChanged();
   void OnQuery(const ReceivedQuery& query);
-  // Refuses publishers from now on, and flushes for up to `timeout` or kDrainWait. Then it calls
-  // `done` under the node lock, with an error only if the node has stopped.
+  // The process did not run for this long. Step() detects the pauses that the node's clock shows.
+  void OnPause(Duration lasted);
+  // Refuses publishers from now on, flushes, and sends the end marks after Finish(), all within
+  // `timeout`. Then it calls `done` under the node lock. Only a stop of the node is an error.
   void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
   void OnLeft();
   void SetEvicted(bool is_evicted);
@@ -141,6 +144,10 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   bool LacksSubscribers();
   // Holds once everything that was published before this call is acknowledged.
   std::function<bool()> FlushCondition();
+  // A step of the leave. `then` runs when `condition` holds, after `wait`, at `end`, or at a stop.
+  void ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
+                     std::function<void()> then);
+  void SendEndMarks(Instant end, const std::function<void()>& then);
   // Steps at once after a pause, and later during a burst, so that the burst forms batches.
   void StepSoon();
   void StepLater();
@@ -179,6 +186,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since
   Instant now_;
   Instant last_call_;
+  Instant last_step_;
   std::optional<Instant> expects_members_until_;
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;
@@ -187,6 +195,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   bool is_stepping_ = false;
   bool is_step_due_ = false;
   bool is_state_ready_ = false;
+  bool is_finished_ = false;  // no publish has followed Finish()
   bool is_leaving_ = false;
   bool has_left_ = false;
   bool is_evicted_ = false;

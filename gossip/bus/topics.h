@@ -74,7 +74,8 @@ struct SubscribeOptions {
 };
 
 // Destroy it to unsubscribe, on any thread. No callback follows. The destructor waits for a running
-// callback, unless it is called from that one.
+// callback, unless it is called from that one. It discards unread items without a gap notice;
+// docs/topics.md shows how to drain them first.
 class TopicSubscription {
  public:
   virtual ~TopicSubscription() = default;
@@ -137,6 +138,16 @@ class Topics {
   // The members that a message would go to now, sorted. This node is included if it subscribes.
   virtual std::vector<std::string> Subscribers(std::string_view topic) = 0;
   virtual TopicStats Stats() = 0;
+
+  // Promises that this process has published everything. Call it before Leave(). A subscriber that
+  // has got all messages then gets no gap for the leave. A crash still causes one.
+  // Do not call it if a change is unpublished, for example because a Publish() has failed.
+  // It only records the promise, and Leave() tells the subscribers. It has no effect once Leave()
+  // has begun. A later Publish() or PublishBatch() works as usual and cancels the promise, even if
+  // it is refused. So does a publish through the admin API.
+  // A Publish() after the leave has ended can cause no gap: nothing reaches the subscribers then.
+  // Stop all writers first.
+  virtual void Finish() {}
 };
 
 }  // namespace sotto

@@ -201,6 +201,7 @@ void NodeCore::CheckSuspended(const ClockReading& reading) {
   const Duration lasted = clocks_.TakeSuspended(reading);
   if (lasted == Duration()) return;
   context_.protocol().HandleSuspended(SteadyNow(), lasted);
+  parts_->bus.driver().OnPause(lasted);
   RunActions();
 }
 

@@ -77,6 +77,7 @@ class LoggedTopics final : public Topics {
     return inner_->Subscribers(topic);
   }
   TopicStats Stats() override { return inner_->Stats(); }
+  void Finish() override { inner_->Finish(); }
 
  private:
   const std::shared_ptr<Topics> inner_;

@@ -368,6 +368,20 @@ TEST_F(LimitedClusterTest, APublisherThatLearnsOfAWiderRuleLateCausesAGap) {
   EXPECT_EQ(polled->Take(0s).value().items.at(0).kind, TopicItem::kGap);
 }
 
+TEST_F(LimitedClusterTest, AFinishedLeaveIsAGapOnlyIfThePublisherWithholdsATopic) {
+  const auto leave_is_a_gap = [this](uint32_t node, const char* topic) {
+    const auto polled = cluster_.topics(0).Subscribe(topic, nullptr).value();
+    cluster_.RunFor(3s);
+    EXPECT_TRUE(polled->Take(0s).ok());
+    cluster_.topics(node).Finish();
+    cluster_.Leave(node);
+    cluster_.RunFor(3s);
+    return !polled->Take(0s).value().items.empty();
+  };
+  EXPECT_FALSE(leave_is_a_gap(2, "own"));
+  EXPECT_TRUE(leave_is_a_gap(1, "other"));
+}
+
 TEST_F(LimitedClusterTest, AnUnmodifiedWorkerReportsTheRuleAndRecovers) {
   const auto lease = Request(0, "own");
   const auto polled = cluster_.topics(0).Subscribe("own", nullptr).value();

@@ -217,7 +217,18 @@ TEST_F(SimTopicsTest, ASubscriptionOutlastsAFalseDeath) {
   ASSERT_TRUE(cluster_.RunUntil([&] { return cluster_.Agreed(); }, 60s));
   ASSERT_TRUE(Publish(0, "x").ok());
   cluster_.RunFor(1s);
-  EXPECT_EQ(Lines{"n0:x"}, Read(*subscription));
+  EXPECT_EQ((Lines{":overflow", "n0:x"}), Read(*subscription));
+}
+
+TEST_F(SimTopicsTest, APauseOfLessThanASecondIsNoGap) {
+  const auto subscription = Subscribe(1);
+  for (int i = 0; i < 20; ++i) {
+    cluster_.Pause(1);
+    cluster_.RunFor(970ms);
+    cluster_.Resume(1);
+    cluster_.RunFor(5s + 70ms * i);
+  }
+  EXPECT_EQ(Lines{}, Read(*subscription));
 }
 
 TEST_F(SimTopicsTest, AFullQueueGivesBackPressureAndThenRoom) {
@@ -366,6 +377,116 @@ TEST_F(SimTopicsTest, ALeaveDeliversWhatWasAcceptedAndEndsTheSubscriptions) {
   EXPECT_EQ(Lines{":not_member"}, Read(*own));
   EXPECT_TRUE(absl::IsCancelled(own->Take(0ms).status()));
   EXPECT_EQ("NODE_NOT_READY", ErrorCode(cluster_.topics(0).Subscribe("t", nullptr).status()));
+}
+
+// n0 has called Finish(), and n1 subscribes.
+class FinishedTopicsTest : public SimTopicsTest {
+ protected:
+  void SetUp() override {
+    SimTopicsTest::SetUp();
+    subscription_ = Subscribe(1);
+    cluster_.RunFor(15s);
+    cluster_.topics(0).Finish();
+  }
+
+  Lines ReadLater() {
+    cluster_.RunFor(30s);
+    return Read(*subscription_);
+  }
+
+  bool HasLeft() const { return cluster_.StateAt(0, "n0") == MemberState::kLeft; }
+
+  std::unique_ptr<TopicSubscription> subscription_;
+};
+
+TEST_F(FinishedTopicsTest, ALeaveIsNoGap) {
+  cluster_.Leave(0);
+  cluster_.Leave(0);
+  EXPECT_EQ(Lines{}, ReadLater());
+  EXPECT_EQ(MemberState::kLeft, cluster_.StateAt(1, "n0"));
+}
+
+TEST_F(FinishedTopicsTest, ALeaveDeliversAFullQueueWithoutAGap) {
+  const size_t count = Fill();
+  cluster_.topics(0).Finish();
+  cluster_.Leave(0);
+  EXPECT_EQ(Lines(count, "n0:" + std::string(100, 'x')), ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, AJobCanFinishBeforeItKnowsTheSubscribers) {
+  cluster_.Restart(0);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.topics(0).Finish();
+  cluster_.Leave(0);
+  EXPECT_EQ((Lines{"n0:sender_restarted", "n0:x"}), ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, ALaterPublishCancelsThePromise) {
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.Leave(0);
+  cluster_.topics(0).Finish();  // too late
+  EXPECT_EQ((Lines{"n0:x", "n0:sender_gone"}), ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, ARefusedPublishRevokesTheMark) {
+  cluster_.Leave(0);
+  EXPECT_EQ("NODE_NOT_READY", ErrorCode(Publish(0, "x")));
+  EXPECT_EQ(Lines{"n0:sender_gone"}, ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, ARevocationCanFollowTheAnnouncement) {
+  cluster_.Leave(0);
+  while (cluster_.StateAt(1, "n0") != MemberState::kLeft) cluster_.RunFor(100us);
+  EXPECT_FALSE(Publish(0, "x").ok());
+  EXPECT_EQ(Lines{"n0:sender_gone"}, ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, GossipReplacesARevocationThatIsStuck) {
+  const auto slow = Subscribe(2);
+  cluster_.Pause(2);
+  cluster_.Leave(0);
+  cluster_.RunFor(100ms);
+  cluster_.Partition({{0}, {1}});
+  EXPECT_FALSE(Publish(0, "x").ok());
+  cluster_.Resume(2);
+  EXPECT_EQ(Lines{"n0:sender_unreachable"}, ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, ACrashAfterTheMarkIsAGap) {
+  const auto slow = Subscribe(2);
+  cluster_.Pause(2);
+  cluster_.Leave(0);
+  cluster_.RunFor(100ms);
+  cluster_.Crash(0);
+  cluster_.Resume(2);
+  EXPECT_EQ(Lines{"n0:sender_gone"}, ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, AnUndeliveredMessageIsAGapAndAddsNoWait) {
+  cluster_.Partition({{0}, {1}});
+  ASSERT_TRUE(Publish(0, "lost").ok());
+  cluster_.topics(0).Finish();
+  cluster_.Leave(0);
+  cluster_.RunFor(2'001ms);
+  EXPECT_TRUE(HasLeft());
+  EXPECT_EQ(Lines{"n0:sender_gone"}, ReadLater());
+}
+
+TEST_F(FinishedTopicsTest, AFrozenSubscriberDelaysTheLeaveByHalfASecond) {
+  cluster_.Pause(1);
+  cluster_.Leave(0);
+  cluster_.RunFor(499ms);
+  EXPECT_FALSE(HasLeft());
+  cluster_.RunFor(2ms);
+  EXPECT_TRUE(HasLeft());
+}
+
+TEST_F(FarTopicsTest, AFinishedLeaveIsNoGap) {
+  ASSERT_TRUE(Publish(0, "x").ok());
+  cluster_.topics(0).Finish();
+  cluster_.Leave(0);
+  cluster_.RunFor(30s);
+  EXPECT_EQ(Lines{"n0:x"}, Read(*far_));
 }
 
 TEST_F(SimTopicsTest, StateServicesAndEventsHoldAtAStartAndALeave) {

@@ -67,6 +67,8 @@ void TopicRoutes::TryPublish(const StateAdmin& state,
   Topics& topics = state.node->topics();
   HttpCall& call = *publication->call;
   std::unique_lock lock(publish_mutex_);
+  // An empty batch publishes nothing, but cancels the promise of Topics::Finish().
+  if (is_refusing_) topics.PublishBatch(publication->topic, {}).IgnoreError();
   const absl::Status status = is_refusing_
                                   ? CodedError(absl::StatusCode::kFailedPrecondition,
                                                codes::kNodeNotReady, "sottod is stopping")

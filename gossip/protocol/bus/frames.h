@@ -45,9 +45,9 @@ struct Batch {
   std::vector<uint32_t> sizes{};
   std::string data{};  // the payloads, concatenated
   // Answers a new subscription: how long before it arrived the sender last published to `topic`.
-  // In such a batch, `topic` is the subscription's pattern.
+  // In such a batch, `topic` is the subscription's pattern. Without a topic, it is an end mark.
   std::optional<Duration> last_published{};
-  // Only a receiver that subscribes to a prefix gets these two.
+  // Only a receiver that subscribes to a prefix gets these two. An end mark also has `interest`.
   std::string topics{};   // for each message, one byte of length and the topic
   uint64_t interest = 0;  // the version of the receiver's Interest that selected the messages
 

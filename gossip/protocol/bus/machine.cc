@@ -85,7 +85,7 @@ void Machine::SetStatus(Peer& peer, Peer::Status status) {
     if (std::exchange(peer.has_missed, false)) ReportGap(peer, GapReason::kOverflow);
     return;
   }
-  ReportGap(peer, GapReason::kSenderGone);
+  if (!peer.has_left || !peer.in.has_ended) ReportGap(peer, GapReason::kSenderGone);
   EndStream(peer, peer.out.stream.id);
   if (!peer.out.log.empty()) peer.out.log.Skip(now_);
   Finish(peer, peer.out.sends.FailAll(), "the member is not alive");
@@ -255,6 +255,8 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
   if (batch->sequence < in.next_batch) return;
   const bool has_hole = batch->sequence > in.next_batch;
   in.next_batch = batch->sequence + 1;
+  // The announcement of a leave can overtake the revocation of its end mark.
+  if (std::exchange(in.has_ended, false) && peer.has_left) ReportGap(peer, GapReason::kSenderGone);
   // Only a living sender's death is reported, so only its messages can be followed by a gap.
   if (peer.status != Peer::kLiving) {
     peer.has_missed = true;
@@ -262,6 +264,9 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
   }
   if (has_hole) ReportGap(peer, GapReason::kOverflow);
   const std::string& topic = batch->topic;
+  // A sender that has not seen the latest subscription may have left out messages for it.
+  in.has_ended =
+      batch->last_published && topic.empty() && batch->interest == subscriptions_.version();
   if (const auto age = batch->last_published; age && subscriptions_.contains(topic)) {
     // Messages that were in flight for an earlier subscription can also precede a loss.
     if (subscriptions_.MayPrecede(topic, now_, *age) || peer.heard_topics.contains(topic)) {
@@ -353,6 +358,33 @@ void Machine::Publish(std::string_view topic, std::span<const std::string_view> 
   for (Peer* peer : publisher_.Publish(now_, topic, payloads)) {
     if (peer->takes_messages()) Activate(*peer);
   }
+}
+
+void Machine::AppendEndMarks() {
+  for (auto& [boot_id, peer] : peers_) {
+    const Interest& interest = peer.in.interest;
+    if (!peer.takes_messages() || interest.topics.empty() || !peer.out.log.empty()) continue;
+    // A limited member may already know a wider rule, and would miss the withheld messages.
+    if (!std::ranges::all_of(interest.topics, std::bind_front(&Peer::MayUse, &peer))) continue;
+    if (std::exchange(peer.out.has_end_mark, true)) continue;
+    peer.out.log.AppendEndMark(now_, interest.version);
+    Activate(peer);
+  }
+}
+
+void Machine::RevokeEndMarks() {
+  for (auto& [boot_id, peer] : peers_) {
+    if (!peer.out.has_end_mark) continue;
+    peer.out.log.AppendEndMark(now_, 0);
+    Activate(peer);
+  }
+}
+
+bool Machine::AreEndMarksAcknowledged() const {
+  return std::ranges::all_of(active_, [](const auto& entry) {
+    const Peer& peer = *entry.second;
+    return !peer.out.has_end_mark || !peer.takes_messages() || peer.out.log.empty();
+  });
 }
 
 void Machine::Receive(Peer& peer, Ack ack) {

@@ -129,6 +129,11 @@ class Machine {
   // The member whose queue is full, or null if the topic has room.
   const std::string* FindBlocker(std::string_view topic) const;
   void Publish(std::string_view topic, std::span<const std::string_view> payloads);
+  // Tells each subscriber that has acknowledged all messages that no more follow.
+  void AppendEndMarks();
+  void RevokeEndMarks();
+  // This includes their revocations.
+  bool AreEndMarksAcknowledged() const;
   std::vector<std::string> Subscribers(std::string_view topic) const;
   Position CurrentPosition() const;
   bool IsAcknowledged(const Position& position) const;

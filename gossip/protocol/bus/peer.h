@@ -56,6 +56,7 @@ struct Outbound {
   bool has_published = false;  // this node has queued a topic message for the peer
   Instant heartbeat_at;        // when the last one was written
   bool was_interest_written = false;
+  bool has_end_mark = false;  // this node has queued one for the peer
 };
 
 // The stream that the peer dials. Its end resets every field.
@@ -67,7 +68,8 @@ struct InboundStream {
 // What this node receives from the peer. A new session of the peer resets every field.
 struct Inbound {
   InboundStream stream;
-  bool is_idle = false;  // it has sent nothing for kIdleTimeout; only set while unlisted
+  bool is_idle = false;    // it has sent nothing for kIdleTimeout; only set while unlisted
+  bool has_ended = false;  // its latest batch was a valid end mark
   Instant quiet_since;
   Instant ack_at = Instant::Never();
   size_t unacknowledged_bytes = 0;

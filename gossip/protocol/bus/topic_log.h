@@ -28,6 +28,9 @@ class TopicLog {
   void AppendFrom(Instant now, const TopicLog& other,
                   const std::function<bool(std::string_view)>& is_wanted);
   void AppendLastPublished(Instant now, std::string_view topic, Duration age);
+  // No message follows. `interest` is the version of the member's Interest that this node knows.
+  // Version 0 revokes the mark.
+  void AppendEndMark(Instant now, uint64_t interest);
   // Drops the oldest batches until at most `bytes_max` or a single batch is left.
   void Trim(size_t bytes_max);
   // Drops all batches and leaves a hole, even if there were none.

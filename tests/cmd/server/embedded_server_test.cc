@@ -504,6 +504,26 @@ TEST_F(EmbeddedServer, AHundredRestartsWithWaitingClientsLeaveNothingBehind) {
   EXPECT_LE(CountEntries("/proc/self/fd"), descriptors);
 }
 
+TEST_F(EmbeddedServer, APublishThatTheApiRefusesCancelsFinish) {
+  SOTTO_ASSERT_OK(Start());
+  SOTTO_ASSERT_OK(lab_->AddNode({.name = "peer"}));
+  const auto peer = Server::Start({.config_file = lab_->File(1, "sottod.toml")});
+  SOTTO_ASSERT_OK(peer);
+  ASSERT_TRUE(lab_->WaitAgree(All(), All(), Seconds(30)));
+  std::atomic<bool> is_gone = false;
+  const auto on_item = [&](const TopicItem& item) {
+    if (item.kind == item.kGap && item.reason == GapReason::kSenderGone) is_gone = true;
+  };
+  const auto subscription = (*peer)->agent().cluster().topics().Subscribe("news", on_item);
+  ASSERT_TRUE(Eventually([&] { return !node().topics().Subscribers("news").empty(); }));
+
+  node().topics().Finish();
+  SOTTO_ASSERT_OK(server_->PrepareRestart(Seconds(30)));  // the API now refuses, as during a leave
+  EXPECT_THAT(Post("/v1/topics/news", "a").body, HasSubstr("NODE_NOT_READY"));
+  SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
+  EXPECT_TRUE(Eventually([&] { return is_gone.load(); }));
+}
+
 // The program holds its mutex while it reads the metrics, and its callbacks take that mutex.
 class BlockedCallback : public EmbeddedServer {
  protected:
