@@ -168,6 +168,7 @@ check_simulation() {
     "tools/sim --scenario=state_chaos --seed=$seed --seeds=2000 | sed '/^ok /d'"
   SIM_SEEDS=2000 tests "the agent, 2,000 seeds" 1800 "${flags[@]}" //tests/sim/agent:seeds_test
   SIM_SEEDS=5000 tests "the bus, 5,000 seeds" 1800 "${flags[@]}" //tests/sim:bus_sim_test
+  SIM_SEEDS=500 tests "2,000 leaves" 1800 "${flags[@]}" //tests/sim:sim_topic_losses_test
 }
 
 check_mutations() { step "mutations in the agent simulation" 10800 tests/sim/agent/mutate.py; }
@@ -257,6 +258,8 @@ check_kubernetes() {
 
 check_embedding() {
   tests "the CLI operates embedded servers" 3600 --config=manual //tests/embedding:operation_test
+  tests "30 replicas are replaced" 3600 --config=manual //tests/embedding:deploy_test \
+    --test_env=DEPLOY_REPLACEMENTS=30 --test_env=DEPLOY_MINUTES=0,2,3,4
   step "missing libraries, and libraries in another prefix" 900 tests/examples/system_libraries.py
   step "from a git URL: the README, Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
     tests/examples/from_git.py

@@ -45,9 +45,17 @@ absl::StatusOr<std::string> Catalog::Get(const std::string& key) {
 
 absl::Status Catalog::Set(const std::string& key, const std::string& value) {
   // Write first, so that a node which reloads the key gets the new value.
-  if (absl::Status status = database_.Write(key, value); !status.ok()) return status;
-  Invalidate(key);  // this node's own message would arrive after Set returns
-  return cluster_.topics().Publish(kTopic, key, std::chrono::seconds(1));
+  absl::Status status = database_.Write(key, value);
+  if (status.ok()) {
+    Invalidate(key);  // this node's own message would arrive after Set returns
+    status = cluster_.topics().Publish(kTopic, key, std::chrono::seconds(1));
+  }
+  if (!status.ok()) has_failed_set_ = true;
+  return status;
+}
+
+void Catalog::Finish() {
+  if (!has_failed_set_) cluster_.topics().Finish();
 }
 
 absl::Status Catalog::Tick() {

@@ -8,6 +8,7 @@
 
 #include <sotto/agent.h>
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -30,6 +31,9 @@ class Catalog {
   absl::Status Set(const std::string& key, const std::string& value);
   // Call it once a second. It expires old values, and runs the job if this node holds the lock.
   absl::Status Tick();
+  // Call it after the last Set(), and before the node leaves. The other nodes then keep their
+  // caches, unless an invalidation was lost.
+  void Finish();
 
  private:
   struct Entry {
@@ -46,6 +50,7 @@ class Catalog {
 
   sotto::Cluster& cluster_;
   Database& database_;
+  std::atomic<bool> has_failed_set_ = false;
 
   std::mutex mutex_;  // guards the next three members
   std::map<std::string, Entry> cache_;

@@ -51,9 +51,11 @@ absl::Status RunCatalog(sotto::Server& server, Database& database) {
   sotto::Cluster& cluster = server.agent().cluster();
   const auto catalog = Catalog::Start(cluster, database);
   if (!catalog.ok()) return catalog.status();
-  const auto requests = ServeRequests(cluster, **catalog);
-
-  while (!server.WaitForStop(std::chrono::seconds(1))) PrintIfError((*catalog)->Tick());
+  {
+    const auto requests = ServeRequests(cluster, **catalog);
+    while (!server.WaitForStop(std::chrono::seconds(1))) PrintIfError((*catalog)->Tick());
+  }
+  (*catalog)->Finish();  // no request can write any more
   return absl::OkStatus();
 }
 
