@@ -28,6 +28,8 @@ constexpr Duration kPauseWithGap = bus::kFirstPublishWait.floor;
 // A node with subscriptions steps at least this often. The protocol's timers can be too far apart
 // to show such a pause.
 constexpr Duration kPauseCheckEvery = Duration::Millis(500);
+// After a pause, the members can take this node for dead until its refutation has spread.
+constexpr Duration kSecondGapAfter = Duration::Seconds(5);
 // A longer wait could overflow a clock.
 constexpr milliseconds kWaitMax = std::chrono::hours(365 * 24);
 
@@ -677,7 +679,9 @@ void BusDriver::OnEvent(const Event& event) {
 // This node never learns of a publisher that came and went while it was paused.
 void BusDriver::OnPause(Duration lasted) {
   const std::lock_guard lock(*lock_);
-  if (lasted >= kPauseWithGap) ReportGap({}, GapReason::kOverflow);
+  if (lasted < kPauseWithGap || topics_.empty()) return;
+  ReportGap({}, GapReason::kOverflow);
+  second_gap_at_ = host_.Now() + kSecondGapAfter;
 }
 
 // A prefix pattern ends with `*`, so only a rule's prefix that covers all of it can match.
@@ -836,6 +840,10 @@ void BusDriver::Step() {
   }
   Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
   OnPause(now_ - std::exchange(last_step_, now_) - kPauseCheckEvery);
+  if (now_ >= second_gap_at_) {
+    second_gap_at_ = Instant::Never();
+    ReportGap({}, GapReason::kOverflow);
+  }
   if (!topics_.empty()) next = std::min(next, now_ + kPauseCheckEvery);
   PerformActions();
   // The rest waits for the next step, so that the node's other work runs in between.

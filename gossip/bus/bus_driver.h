@@ -187,6 +187,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   Instant now_;
   Instant last_call_;
   Instant last_step_;
+  Instant second_gap_at_ = Instant::Never();  // of the last pause
   std::optional<Instant> expects_members_until_;
   // Set by the first use. Until then the bus keeps no member list and no timer.
   std::optional<BootId> boot_id_;

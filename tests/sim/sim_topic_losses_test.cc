@@ -220,7 +220,8 @@ std::string RunPublisherAtResume(uint64_t seed) {
 }
 
 TEST(TopicLossesTest, APublisherThatLeavesRightAfterThePauseLosesNothingSilently) {
-  const SeedRange seeds = SeedsFromEnvironment(20);
+  // Seed 430 loses its message without the second gap of a pause.
+  const SeedRange seeds = SeedsFromEnvironment(20, 420);
   for (uint64_t seed = seeds.first; seed < seeds.end(); ++seed) {
     EXPECT_EQ(RunPublisherAtResume(seed), "") << "SIM_SEED=" << seed;
   }

@@ -218,6 +218,8 @@ TEST_F(SimTopicsTest, ASubscriptionOutlastsAFalseDeath) {
   ASSERT_TRUE(Publish(0, "x").ok());
   cluster_.RunFor(1s);
   EXPECT_EQ((Lines{":overflow", "n0:x"}), Read(*subscription));
+  cluster_.RunFor(60s);
+  EXPECT_EQ(Lines{":overflow"}, Read(*subscription));
 }
 
 TEST_F(SimTopicsTest, APauseOfLessThanASecondIsNoGap) {
