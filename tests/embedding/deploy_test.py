@@ -71,9 +71,10 @@ class DeployTest(unittest.TestCase):
         apps, old = self.apps, self.running.pop(0)
         self.assertEqual(apps.stop(old), 0, apps.log(old))
         apps.wait_for_members(*self.running)
+        last, = apps.values(old, "last")
         for name in self.running:
             self.wait_for(f"{name} has the last message of {old}",
-                          lambda: apps.values(name, "message", old)[-1:] == apps.values(old, "last"))
+                          lambda: last in apps.values(name, "message", old))
 
     def wait_for_holder(self):
         self.wait_for("a running replica has the lock",

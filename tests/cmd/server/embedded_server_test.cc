@@ -519,7 +519,7 @@ TEST_F(EmbeddedServer, APublishThatTheApiRefusesCancelsFinish) {
 
   node().topics().Finish();
   SOTTO_ASSERT_OK(server_->PrepareRestart(Seconds(30)));  // the API now refuses, as during a leave
-  EXPECT_THAT(Post("/v1/topics/news", "a").body, HasSubstr("NODE_NOT_READY"));
+  EXPECT_EQ(Post("/v1/topics/news", "a").status, 503);
   SOTTO_ASSERT_OK(server_->Leave(Seconds(30)));
   EXPECT_TRUE(Eventually([&] { return is_gone.load(); }));
 }
