@@ -474,10 +474,10 @@ TEST_F(FinishedTopicsTest, AnUndeliveredMessageIsAGapAndAddsNoWait) {
   EXPECT_EQ(Lines{"n0:sender_gone"}, ReadLater());
 }
 
-TEST_F(FinishedTopicsTest, AFrozenSubscriberDelaysTheLeaveByHalfASecond) {
+TEST_F(FinishedTopicsTest, AFrozenSubscriberDelaysTheLeaveBy400Milliseconds) {
   cluster_.Pause(1);
   cluster_.Leave(0);
-  cluster_.RunFor(499ms);
+  cluster_.RunFor(399ms);
   EXPECT_FALSE(HasLeft());
   cluster_.RunFor(2ms);
   EXPECT_TRUE(HasLeft());

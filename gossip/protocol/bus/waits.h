@@ -44,7 +44,7 @@ inline constexpr Wait kFirstPublishWait{Duration::Seconds(1), kStartTrips};
 // A node that leaves waits for its published messages to be acknowledged.
 inline constexpr Wait kDrainWait{Duration::Seconds(2), kStartTrips + kOpenTrips};
 // After Topics::Finish(), it then waits for its end marks to be acknowledged.
-inline constexpr Wait kEndMarkWait{Duration::Millis(500), kOpenTrips};
+inline constexpr Wait kEndMarkWait{Duration::Millis(400), kOpenTrips};
 
 }  // namespace sotto::bus
 
