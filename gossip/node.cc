@@ -335,7 +335,10 @@ absl::Status Node::Leave(std::chrono::milliseconds timeout) {
     const Instant deadline = SteadyNow() + timeout;
     parts.bus.driver().BeginLeave(drain, [&parts, deadline, done](const absl::Status& status) {
       if (!status.ok()) return done(status);
-      parts.commands.Leave(std::chrono::milliseconds((deadline - SteadyNow()).millis()), done);
+      const std::chrono::milliseconds left((deadline - SteadyNow()).millis());
+      parts.commands.Leave(left, [&parts, deadline, done](const absl::Status& result) {
+        parts.bus.driver().AwaitRevocation(deadline, [done, result] { done(result); });
+      });
     });
   });
 }

@@ -188,6 +188,7 @@ absl::Status BusDriver::PublishBatch(std::string_view topic,
   SOTTO_RETURN_IF_ERROR(fork_.Check());
   const std::lock_guard lock(*lock_);
   if (std::exchange(is_finished_, false) && !is_stopped_) {
+    is_revoked_ = is_leaving_;
     Machine().RevokeEndMarks();
     Step();
   }
@@ -605,6 +606,7 @@ void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return done(NodeStopped());
   is_leaving_ = true;
+  if (!membership_.ok()) return done(absl::OkStatus());
   const Instant end = Deadline(timeout);
   ContinueLeave(FlushCondition(), bus::kDrainWait, end, [this, end, done = std::move(done)] {
     SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); });
@@ -614,7 +616,7 @@ void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status
 void BusDriver::ContinueLeave(std::function<bool()> condition, bus::Wait wait, Instant end,
                               std::function<void()> then) {
   const milliseconds timeout((end - host_.Now()).millis());
-  if (!membership_.ok() || timeout.count() <= 0 || condition()) return then();
+  if (timeout.count() <= 0 || condition()) return then();
   waiters_[next_waiter_++] = {std::move(condition), std::move(then), true,
                               MovingDeadline(wait, timeout)};
   StepLater();
@@ -624,13 +626,17 @@ void BusDriver::SendEndMarks(Instant end, const std::function<void()>& then) {
   if (is_stopped_ || !membership_.ok() || !is_finished_) return then();
   Machine().AppendEndMarks();
   Step();
-  const auto have_arrived = [this] { return machine_.AreEndMarksAcknowledged(); };
-  ContinueLeave(have_arrived, bus::kEndMarkWait, end, [this, end, then, have_arrived] {
-    if (is_stopped_ || is_finished_ || have_arrived()) return then();
-    // A subscriber may have the mark but not its revocation, so all get a gap by gossip.
-    Perform(bus::NotifyUnreachable{});
-    ContinueLeave(have_arrived, bus::kEndMarkWait, end, then);
-  });
+  ContinueLeave([this] { return machine_.AreEndMarksAcknowledged(); }, bus::kEndMarkWait, end,
+                [this, end, then] { AwaitRevocation(end, then); });
+}
+
+void BusDriver::AwaitRevocation(Instant end, const std::function<void()>& then) {
+  const std::lock_guard lock(*lock_);
+  const auto has_arrived = [this] { return machine_.AreEndMarksAcknowledged(); };
+  if (is_stopped_ || !std::exchange(is_revoked_, false) || has_arrived()) return then();
+  // A subscriber may have only the mark. All get a gap by gossip, unless this node has left.
+  Perform(bus::NotifyUnreachable{});
+  ContinueLeave(has_arrived, bus::kEndMarkWait, end, then);
 }
 
 void BusDriver::OnLeft() {

@@ -101,6 +101,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   // Refuses publishers from now on, flushes, and sends the end marks after Finish(), all within
   // `timeout`. Then it calls `done` under the node lock. Only a stop of the node is an error.
   void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
+  // If a refused publish has revoked the end marks, waits briefly for that. Then it calls `then`.
+  void AwaitRevocation(Instant end, const std::function<void()>& then);
   void OnLeft();
   void SetEvicted(bool is_evicted);
   void ExpectMembersFor(std::chrono::milliseconds time);  // see Node
@@ -197,6 +199,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   bool is_step_due_ = false;
   bool is_state_ready_ = false;
   bool is_finished_ = false;  // no publish has followed Finish()
+  bool is_revoked_ = false;   // the leave has yet to wait for a revocation
   bool is_leaving_ = false;
   bool has_left_ = false;
   bool is_evicted_ = false;

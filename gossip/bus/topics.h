@@ -142,11 +142,13 @@ class Topics {
   // Promises that this process has published everything. Call it before Leave(). A subscriber that
   // has got all messages then gets no gap for the leave. A crash still causes one.
   // Do not call it if a change is unpublished, for example because a Publish() has failed.
-  // It only records the promise, and Leave() tells the subscribers. It has no effect once Leave()
+  // It only records the promise, and Leave() tells the subscribers. Do not call it after Leave()
   // has begun. A later Publish() or PublishBatch() works as usual and cancels the promise, even if
   // it is refused. So does a publish through the admin API.
-  // A Publish() after the leave has ended can cause no gap: nothing reaches the subscribers then.
-  // Stop all writers first.
+  // Stop all writers first, because that has two limits. Once the node has begun to announce its
+  // leave, a refused Publish() causes a gap only at the subscribers that it reaches directly within
+  // Leave()'s short last wait. Do not expect a gap from a Publish() after the leave has ended,
+  // because nothing waits for it to reach the subscribers.
   virtual void Finish() {}
 };
 

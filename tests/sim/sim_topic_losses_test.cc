@@ -130,7 +130,9 @@ class LeaveRun {
     cluster_.Leave(node);
     Wait(20ms);
     const bool is_announced = cluster_.StateAt(node, cluster_.Name(node)) == MemberState::kLeft;
-    if (!is_announced && rng_.Chance(1, 5)) ledger_.Publish(node, "t");
+    // After the announcement, only the stream can carry a revocation.
+    const bool has_link = fault == kNone || fault == kDelay || fault == kPause || fault == kReset;
+    if ((has_link || !is_announced) && rng_.Chance(1, 5)) ledger_.Publish(node, "t");
     if (fault == kReset) cluster_.BreakStreams(rng_.Chance(1, 2) ? node : reader);
     if (fault == kCrash) cluster_.Crash(node);
     Wait(rng_.Chance(1, 2) ? 500ms : 8'000ms);

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
+#include <chrono>
 #include <future>
 #include <memory>
 #include <string>
@@ -170,6 +171,38 @@ TEST_F(NodeTopicsTest, AFrozenMemberGetsAGapAndTheOthersEverything) {
   EXPECT_TRUE(Eventually([&] { return frozen.next == published_; }));
   EXPECT_GT(frozen.gaps, 0u);
   c.reset();
+  loop.join();
+}
+
+TEST_F(NodeTopicsTest, ALeaveWaitsForAPublishThatItRefusesDuringTheAnnouncement) {
+  using Clock = std::chrono::steady_clock;
+  boost::asio::io_context io(1);
+  NodeOptions options = Patient("b");
+  options.io = &io;
+  auto b = Start(std::move(options));
+  std::thread loop([&] { io.run(); });
+  Tally tally;
+  Subscribe(*b, tally);
+  std::promise<void> thaw;
+  boost::asio::post(io, [&] { thaw.get_future().wait(); });  // this prolongs the announcement
+  a_->topics().Finish();
+  auto returned_at = std::async(std::launch::async, [&] {
+    EXPECT_TRUE(a_->Leave(seconds(30)).ok());
+    return Clock::now();
+  });
+  EXPECT_TRUE(Eventually([&] { return a_->View()->standing.leaving; }));
+  EXPECT_FALSE(a_->topics().Publish("t", "0", seconds(0)).ok());
+  Clock::time_point announcing_at;  // stays zero if this thread has missed the announcement
+  EXPECT_TRUE(Eventually([&] {
+    const Clock::time_point now = Clock::now();
+    if (a_->View()->standing.left) return true;
+    announcing_at = now;
+    return false;
+  }));
+  EXPECT_GE(returned_at.get() - announcing_at, std::chrono::milliseconds(400));
+  thaw.set_value();
+  EXPECT_TRUE(Eventually([&] { return tally.gaps > 0; }));
+  b.reset();
   loop.join();
 }
 
