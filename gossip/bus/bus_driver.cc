@@ -602,13 +602,14 @@ void BusDriver::Finish() {
   if (!is_leaving_) is_finished_ = true;
 }
 
-void BusDriver::BeginLeave(milliseconds timeout, std::function<void(absl::Status)> done) {
+void BusDriver::BeginLeave(milliseconds timeout, const std::function<void(absl::Status)>& done) {
   const std::lock_guard lock(*lock_);
   if (is_stopped_) return done(NodeStopped());
   is_leaving_ = true;
   if (!membership_.ok()) return done(absl::OkStatus());
-  const Instant end = Deadline(timeout);
-  ContinueLeave(FlushCondition(), bus::kDrainWait, end, [this, end, done = std::move(done)] {
+  // A frozen subscriber can use up the flush's time, and the others still need their marks.
+  const Instant end = Deadline(std::min(timeout, kWaitMax) * 3 / 2);
+  ContinueLeave(FlushCondition(), bus::kDrainWait, Deadline(timeout), [this, end, done] {
     SendEndMarks(end, [this, done] { done(is_stopped_ ? NodeStopped() : absl::OkStatus()); });
   });
 }

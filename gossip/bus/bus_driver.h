@@ -98,9 +98,9 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   void OnQuery(const ReceivedQuery& query);
   // The process did not run for this long. Step() detects the pauses that the node's clock shows.
   void OnPause(Duration lasted);
-  // Refuses publishers from now on, flushes, and sends the end marks after Finish(), all within
-  // `timeout`. Then it calls `done` under the node lock. Only a stop of the node is an error.
-  void BeginLeave(std::chrono::milliseconds timeout, std::function<void(absl::Status)> done);
+  // Refuses publishers from now on, and flushes within `timeout`. The end marks may take half as
+  // long again. Then it calls `done` under the node lock. Only a stop of the node is an error.
+  void BeginLeave(std::chrono::milliseconds timeout, const std::function<void(absl::Status)>& done);
   // If a refused publish has revoked the end marks, waits briefly for that. Then it calls `then`.
   void AwaitRevocation(Instant end, const std::function<void()>& then);
   void OnLeft();

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/testing/sim_cluster.h"
+#include "gossip/testing/sim_cluster_bus.h"
 
 namespace sotto {
 namespace {
@@ -481,6 +482,48 @@ TEST_F(FinishedTopicsTest, AFrozenSubscriberDelaysTheLeaveBy400Milliseconds) {
   EXPECT_FALSE(HasLeft());
   cluster_.RunFor(2ms);
   EXPECT_TRUE(HasLeft());
+}
+
+// For the inputs that SimCluster cannot give. The drivers get only the events that a test passes.
+class BusInputsTest : public SimTopicsTest {
+ protected:
+  void SetUp() override {
+    world_.StartAll();
+    world_.RunFor(Duration::Seconds(30));
+    for (const uint32_t node : {0u, 1u, 2u}) bus_.Start(node);
+    subscription_ = bus_.At(1).Subscribe("t", nullptr, {}).value();
+    other_ = bus_.At(2).Subscribe("t", nullptr, {}).value();
+    world_.RunFor(Duration::Seconds(20));
+    Read(*subscription_);
+  }
+
+  Lines ReadAfter(EventKind kind) {
+    Event event;
+    event.kind = kind;
+    bus_.At(1).OnEvent(event);
+    world_.RunFor(Duration::Millis(100));
+    return Read(*subscription_);
+  }
+
+  sim::World world_{sim::WorldOptions{.nodes = 3}};
+  testing::SimBus bus_{world_, bus::Limits{}};
+  std::unique_ptr<TopicSubscription> subscription_, other_;
+};
+
+TEST_F(BusInputsTest, AFrozenSubscriberLeavesTimeForTheMarksOfTheOthers) {
+  world_.Pause(2);
+  ASSERT_TRUE(bus_.At(0).Publish("t", "x", 0ms).ok());
+  bus_.At(0).Finish();
+  bus_.At(0).BeginLeave(1s, [this](const absl::Status&) {
+    bus_.BreakStreams(0);  // a mark that is still on its way comes too late
+    world_.After(Duration(), [this] {
+      bus_.Stop(0);
+      world_.Leave(0);
+    });
+  });
+  world_.RunFor(Duration::Seconds(2));
+  ASSERT_EQ(MemberState::kLeft, world_.StateAt(1, world_.name(0)));
+  EXPECT_EQ(Lines{world_.name(0) + ":x"}, ReadAfter(EventKind::kLeft));
 }
 
 TEST_F(FarTopicsTest, AFinishedLeaveIsNoGap) {
