@@ -676,9 +676,17 @@ void BusDriver::OnMembersChanged() {
 void BusDriver::OnEvent(const Event& event) {
   const std::lock_guard lock(*lock_);
   OnMembersChanged();
-  // With an outage tolerance, a node that was cut off sees no member die and return.
-  if (event.kind == EventKind::kReconnected) ReportGap({}, GapReason::kOverflow);
-  if (is_stopped_ || event.kind != EventKind::kNameConflict) return;
+  if (is_stopped_) return;
+  is_isolated_ |= event.kind == EventKind::kIsolated;
+  is_minority_ |= event.kind == EventKind::kMinority;
+  // With an outage tolerance, a node that is cut off does not declare the other members dead.
+  if (event.kind == EventKind::kReconnected) {
+    const Standing standing = host_.Membership().standing();
+    bool has_ended = !standing.isolated && std::exchange(is_isolated_, false);
+    has_ended |= !standing.minority && std::exchange(is_minority_, false);
+    if (has_ended) ReportGap({}, GapReason::kOverflow);
+  }
+  if (event.kind != EventKind::kNameConflict) return;
   has_name_conflict_ = host_.Membership().standing().name_conflict;
   UpdateMembership();
 }

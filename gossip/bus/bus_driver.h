@@ -203,6 +203,8 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   bool is_leaving_ = false;
   bool has_left_ = false;
   bool is_evicted_ = false;
+  bool is_isolated_ = false;
+  bool is_minority_ = false;
   bool has_name_conflict_ = false;
   absl::Status membership_;  // why this node is no longer a member, or OK
   std::atomic<bool> has_awaited_start_{false};

@@ -526,6 +526,16 @@ TEST_F(BusInputsTest, AFrozenSubscriberLeavesTimeForTheMarksOfTheOthers) {
   EXPECT_EQ(Lines{world_.name(0) + ":x"}, ReadAfter(EventKind::kLeft));
 }
 
+TEST_F(BusInputsTest, OnlyTheEndOfIsolationOrMinorityIsAGap) {
+  EXPECT_EQ(Lines{}, ReadAfter(EventKind::kSendsRefused));
+  EXPECT_EQ(Lines{}, ReadAfter(EventKind::kReconnected));
+  for (const EventKind kind : {EventKind::kIsolated, EventKind::kMinority}) {
+    EXPECT_EQ(Lines{}, ReadAfter(kind));
+    EXPECT_EQ(Lines{":overflow"}, ReadAfter(EventKind::kReconnected));
+    EXPECT_EQ(Lines{}, ReadAfter(EventKind::kReconnected));
+  }
+}
+
 TEST_F(FarTopicsTest, AFinishedLeaveIsNoGap) {
   ASSERT_TRUE(Publish(0, "x").ok());
   cluster_.topics(0).Finish();
