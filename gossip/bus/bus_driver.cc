@@ -22,13 +22,13 @@ using std::chrono::milliseconds;
 constexpr Duration kBurstGap = Duration::Micros(10);
 constexpr milliseconds kSendTimeoutMax = std::chrono::seconds(30);
 constexpr size_t kNotifiedNamesMax = 4;
-// A process can join, publish and end within this time, because its first Publish() waits no longer
-// for a silent member.
+// A process needs about this long to join, publish and end, because its first Publish() waits at
+// most this long for a silent member.
 constexpr Duration kPauseWithGap = bus::kFirstPublishWait.floor;
 // A node with subscriptions steps at least this often. The protocol's timers can be too far apart
-// to show such a pause.
+// to show such a pause. The part of a pause before the next timer goes unnoticed.
 constexpr Duration kPauseCheckEvery = Duration::Millis(500);
-// After a pause, the members can take this node for dead until its refutation has spread.
+// After a pause, the members can consider this node dead until its refutation has spread.
 constexpr Duration kSecondGapAfter = Duration::Seconds(5);
 // A longer wait could overflow a clock.
 constexpr milliseconds kWaitMax = std::chrono::hours(365 * 24);
@@ -854,12 +854,11 @@ void BusDriver::Step() {
     UpdateJoinState();
   }
   Instant next = std::min(Machine().Step(), expects_members_until_.value_or(Instant::Never()));
-  OnPause(now_ - std::exchange(last_step_, now_) - kPauseCheckEvery);
+  if (now_ >= wake_at_) OnPause(now_ - std::exchange(wake_at_, Instant::Never()));
   if (now_ >= second_gap_at_) {
     second_gap_at_ = Instant::Never();
     ReportGap({}, GapReason::kOverflow);
   }
-  if (!topics_.empty()) next = std::min(next, now_ + kPauseCheckEvery);
   PerformActions();
   // The rest waits for the next step, so that the node's other work runs in between.
   if (WriteStreams()) StepLater();
@@ -871,6 +870,10 @@ void BusDriver::Step() {
     return is_met;
   });
   is_stepping_ = false;
+  // Until the node has started, the embedder's event loop may not be running.
+  if (!topics_.empty() && host_.Membership().own_alive()) {
+    next = wake_at_ = std::clamp(std::min(next, wake_at_), now_, now_ + kPauseCheckEvery);
+  }
   if (next != Instant::Never()) host_.WakeAt(next);
 }
 

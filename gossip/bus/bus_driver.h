@@ -188,7 +188,7 @@ class BusDriver final : public Topics, public std::enable_shared_from_this<BusDr
   size_t unread_bytes_ = 0;  // an upper bound: the last measurement plus what was pushed since
   Instant now_;
   Instant last_call_;
-  Instant last_step_;
+  Instant wake_at_ = Instant::Never();        // a much later step shows a pause
   Instant second_gap_at_ = Instant::Never();  // of the last pause
   std::optional<Instant> expects_members_until_;
   // Set by the first use. Until then the bus keeps no member list and no timer.

@@ -163,6 +163,7 @@ std::string RunUnseenPublisher(uint64_t seed) {
   Rng rng(seed);
   const bool is_paused = seed % 4 != 0;
   testing::SimOptions options{.nodes = 4, .seed = seed};
+  // With the slower profiles, a running node does not notice the shortest cuts, and gets no gap.
   if (is_paused && seed % 3 != 0) {
     options.protocol = seed % 3 == 1 ? ProtocolOptions::Lan() : ProtocolOptions::Wan();
   }

@@ -234,6 +234,30 @@ TEST_F(SimTopicsTest, APauseOfLessThanASecondIsNoGap) {
   EXPECT_EQ(Lines{}, Read(*subscription));
 }
 
+TEST_F(SimTopicsTest, ABusyNodeNoticesAPauseOfJustOverASecond) {
+  const auto subscription = Subscribe(1);
+  ASSERT_TRUE(Publish(0, "x").ok());
+  while (cluster_.topics(1).Stats().received == 0) cluster_.RunFor(1ms);
+  cluster_.Pause(1);  // the timer of its acknowledgement is running
+  cluster_.RunFor(1'050ms);
+  cluster_.Resume(1);
+  cluster_.RunFor(100ms);
+  EXPECT_EQ((Lines{"n0:x", ":overflow"}), Read(*subscription));
+}
+
+TEST_F(SimTopicsTest, AnIdleNodeNoticesEveryPauseOfOneAndAHalfSeconds) {
+  const auto subscription = Subscribe(1);
+  for (int i = 0; i < 10; ++i) {
+    cluster_.RunFor(10s + 70ms * i);
+    Read(*subscription);
+    cluster_.Pause(1);
+    cluster_.RunFor(1'500ms);
+    cluster_.Resume(1);
+    cluster_.RunFor(100ms);
+    EXPECT_NE(Lines{}, Read(*subscription));
+  }
+}
+
 TEST_F(SimTopicsTest, AFullQueueGivesBackPressureAndThenRoom) {
   const auto subscription = Subscribe(1);
   const size_t count = Fill();

@@ -206,6 +206,21 @@ TEST_F(NodeTopicsTest, ALeaveWaitsForAPublishThatItRefusesDuringTheAnnouncement)
   loop.join();
 }
 
+TEST_F(NodeTopicsTest, ALateStartOfTheEmbeddersLoopIsNoPause) {
+  boost::asio::io_context io(1);
+  NodeOptions options = Options("b");
+  options.io = &io;
+  auto b = Start(std::move(options));
+  const auto first = b->topics().Subscribe("t", nullptr).value();
+  const auto second = b->topics().Subscribe("u", nullptr).value();
+  std::this_thread::sleep_for(std::chrono::milliseconds(1'600));  // the program initialises
+  io.poll();
+  EXPECT_EQ(0u, b->topics().Stats().gaps);
+  std::thread loop([&] { io.run(); });
+  b.reset();
+  loop.join();
+}
+
 TEST_F(NodeTopicsTest, ASubscriptionOutlivesItsNode) {
   const auto subscription = a_->topics().Subscribe("t", nullptr).value();
   EXPECT_EQ(TopicItem::kReady, subscription->Take(seconds(20)).value().items.at(0).kind);
