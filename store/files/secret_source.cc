@@ -1,10 +1,12 @@
 #include "store/files/secret_source.h"
 
-#include <fcntl.h>
+#include <sys/random.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
+#include <cerrno>
 #include <cstdlib>
 #include <cstring>
 #include <map>
@@ -17,7 +19,6 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
-#include "gossip/base/descriptor.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -171,11 +172,12 @@ void EraseVariableSource(std::string_view source) {
 
 void EraseVariable(const std::string& name) {
   if (!erases_database_passwords && (name == "PGPASSWORD" || name == "MYSQL_PWD")) return;
-  // unsetenv leaves the bytes in memory and in /proc/<pid>/environ. The kernel overwrites them,
-  // because a constant string from putenv then causes an error instead of a crash.
-  if (char* value = getenv(name.c_str())) {
-    const Descriptor zeros(open("/dev/zero", O_RDONLY | O_CLOEXEC));
-    for (ssize_t count = 0; (count = read(zeros.get(), value, strlen(value))) > 0;) value += count;
+  // unsetenv leaves the bytes in memory and in /proc/<pid>/environ. A constant string from putenv
+  // is read-only, so the kernel tries one byte first. libc's getrandom may write in user space.
+  if (char* value = getenv(name.c_str()); value != nullptr && *value != '\0') {
+    const size_t size = strlen(value);
+    const bool has_failed = syscall(SYS_getrandom, value, 1UL, GRND_NONBLOCK) < 0;
+    if (!has_failed || errno != EFAULT) explicit_bzero(value, size);
   }
   unsetenv(name.c_str());
 }

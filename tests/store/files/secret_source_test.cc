@@ -1,6 +1,7 @@
 #include "store/files/secret_source.h"
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -75,6 +76,19 @@ TEST(SecretSource, ErasesAConstantFromPutenv) {
   ASSERT_EQ(putenv(const_cast<char*>("SOTTO_TEST_CONSTANT=word")), 0);
   EXPECT_THAT(Read("env:SOTTO_TEST_CONSTANT"), IsOkAndHolds(Eq("word")));
   EXPECT_EQ(getenv("SOTTO_TEST_CONSTANT"), nullptr);
+}
+
+TEST(SecretSource, WipesAVariableWithoutAFreeDescriptor) {
+  static char entry[] = "SOTTO_TEST_WIPED=word";
+  ASSERT_EQ(putenv(entry), 0);
+  const char* const value = getenv("SOTTO_TEST_WIPED");
+  rlimit limit{};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &limit), 0);
+  const rlimit none{0, limit.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  EraseVariable("SOTTO_TEST_WIPED");
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &limit), 0);
+  EXPECT_EQ(std::string(value, 4), std::string(4, '\0'));
 }
 
 TEST(SecretSource, LeavesThePasswordsOfTheDatabaseClients) {
