@@ -21,6 +21,7 @@
 #include "cmd/sotto/vip/command.h"
 #include "cmd/version.h"
 #include "gossip/base/error_codes.h"
+#include "store/files/secret_source.h"
 #include "store/files/typed_path.h"
 #include "store/sql/client_variables.h"
 
@@ -426,6 +427,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
     return context.Fail(context.NotConfirmed());
   }
   if (!RunsUserCommand(*verb)) ClearDatabaseVariables();
+  EraseDatabasePasswordsToo();
   if (run != nullptr) return (*run)();
   if (verb == &root) {
     context.out() << HelpOf(root, context);

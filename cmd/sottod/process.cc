@@ -21,6 +21,7 @@
 #include "cmd/service_manager.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/subprocess.h"
+#include "store/files/secret_source.h"
 #include "store/sql/client_variables.h"
 
 #if GOOGLE_PROTOBUF_VERSION < 4022000
@@ -45,6 +46,7 @@ bool HardenProcess() {
   std::signal(SIGCHLD, SIG_DFL);
   IgnoreOpenSslConfig();
   ClearDatabaseVariables();
+  EraseDatabasePasswordsToo();
   return InitSecureHeap();
 }
 

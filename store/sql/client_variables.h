@@ -8,17 +8,13 @@
 #include <cstdlib>
 #include <initializer_list>
 
-#include "store/files/secret_source.h"
-
 namespace sotto {
 
-// PGPASSWORD and MYSQL_PWD are erased later, and only if a setting names them.
 inline void ClearDatabaseVariables() {
   for (const char* name : {"PGSERVICE", "PGSERVICEFILE", "PGDATESTYLE", "PGTZ", "PGGEQO",
                            "LIBMYSQL_PLUGINS", "MARIADB_PLUGIN_DIR"}) {
     unsetenv(name);
   }
-  EraseDatabasePasswordsToo();
 }
 
 }  // namespace sotto
