@@ -7,6 +7,7 @@ deploy at which the key commands must work. The long run has 30 and 0,2,3,4.
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import time
@@ -82,7 +83,8 @@ class DeployTest(unittest.TestCase):
 
     def check_items(self, name):
         # An overloaded machine can pause a replica for long enough to cause a gap.
-        excused = [["*", "overflow"]] if 'paused"' in self.apps.log(name) else []
+        pauses = re.findall(r"(\d+) ms (?:late|suspended)", self.apps.log(name))
+        excused = [["*", "overflow"]] if any(int(ms) >= 1000 for ms in pauses) else []
         latest = {}
         for index, (kind, *words) in enumerate(self.apps.lines(name)):
             is_settled = index >= self.settled[name]
