@@ -132,7 +132,7 @@ class Machine {
   // Tells each subscriber that has acknowledged all messages that no more follow.
   void AppendEndMarks();
   void RevokeEndMarks();
-  // This includes their revocations.
+  // Whether all marks and revocations are acknowledged.
   bool AreEndMarksAcknowledged() const;
   std::vector<std::string> Subscribers(std::string_view topic) const;
   Position CurrentPosition() const;
