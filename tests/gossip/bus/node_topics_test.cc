@@ -213,9 +213,10 @@ TEST_F(NodeTopicsTest, ALateStartOfTheEmbeddersLoopIsNoPause) {
   auto b = Start(std::move(options));
   const auto first = b->topics().Subscribe("t", nullptr).value();
   const auto second = b->topics().Subscribe("u", nullptr).value();
-  std::this_thread::sleep_for(std::chrono::milliseconds(1'600));  // the program initialises
+  const auto has_gap = [&] { return b->topics().Stats().gaps > 0; };
+  EXPECT_FALSE(Eventually(has_gap, std::chrono::milliseconds(1'600)));  // the program initialises
   io.poll();
-  EXPECT_EQ(0u, b->topics().Stats().gaps);
+  EXPECT_FALSE(has_gap());
   std::thread loop([&] { io.run(); });
   b.reset();
   loop.join();
