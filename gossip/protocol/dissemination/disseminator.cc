@@ -199,7 +199,7 @@ void Disseminator::SendToStale(const StatementRef& to, MemberEntry& member) {
 void Disseminator::OnWantOwner(MemberEntry& from, std::string_view name) {
   const MemberEntry* member = members_.Find(name);
   const StatementRef owner = member ? members_.StatementOf(*member) : nullptr;
-  if (!owner) return;
+  if (!owner || members_.IsUnconfirmed(*member)) return;
   if (!from.limits.Edit().wants.Take(ctx_.now, kWants)) {
     ++ctx_.counters.ignored;
     return;

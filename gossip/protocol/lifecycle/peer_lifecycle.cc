@@ -27,7 +27,8 @@ bool PeerLifecycle::Apply(const StatementRef& statement, const MemberEntry* sour
   const StatementRef previous = member->row.owner();
   const MergeResult result = members_.Apply(*member, statement);
   if (result == MergeResult::kOwner) {
-    quiet = quiet || (!previous && sync_.join().LeavesGossipToOthers(*member, source));
+    quiet = quiet || members_.IsResuming() ||
+            (!previous && sync_.join().LeavesGossipToOthers(*member, source));
     if (statement->kind == StatementKind::kLeave) {
       OnLeave(*member, quiet);
     } else {

@@ -151,6 +151,13 @@ MergeResult Membership::Apply(MemberEntry& member, const StatementRef& statement
   return result;
 }
 
+void Membership::OnPause(Duration late) {
+  // Replicas keep a tombstone for 3 minutes, whatever this node's own settings are.
+  const ProtocolOptions& options = ctx_.options;
+  const Duration kept = std::min({options.keep_left, options.keep_dead, Duration::Minutes(3)});
+  if (late > kept / 2) resumed_ = ctx_.now + options.gossip_interval;
+}
+
 void Membership::AdoptAlive(MemberEntry& member, const StatementRef& alive) {
   const BootId& boot_id = alive->alive->boot_id;
   if (&member != &own_ && (!member.alive || member.alive->alive->boot_id != boot_id)) {

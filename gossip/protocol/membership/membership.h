@@ -96,6 +96,17 @@ class Membership {
   StatementRef StatementOf(const MemberEntry& member) const;
   Voters CountVoters() const;
 
+  // ---- after a long pause of this process
+  // A member may have stopped during the pause, and the others may have dropped its tombstone.
+  // Passing on its Alive would revive it there.
+  void OnPause(Duration late);
+  // Whether packets from before the end of such a pause may still be waiting in the socket.
+  bool IsResuming() const { return ctx_.now < resumed_; }
+  // Whether another member has not answered since such a pause.
+  bool IsUnconfirmed(const MemberEntry& member) const {
+    return &member != &own_ && member.state != MemberState::kLeft && member.answered < resumed_;
+  }
+
   // ---- rows
   // Whether `accuser` may create a row for a name that has not announced itself.
   bool MayIntroduce(std::string_view accuser) const;
@@ -156,6 +167,7 @@ class Membership {
   std::map<uint32_t, std::string> unlisted_;  // row number to the accuser that introduced it
   Duration longest_round_trip_;               // of the living members
   const MemberEntry* farthest_ = nullptr;     // the member that has it
+  Instant resumed_;
   size_t suspects_ = 0;
   size_t dead_shown_ = 0;
   std::function<bool(const Statement&)> is_ephemeral_;

@@ -24,11 +24,11 @@ SyncTable BuildSyncTable(const Membership& members, const LocalState& self) {
       if (StatementRef own = members.StatementOf(*member)) {
         table.statements.push_back(std::move(own));
       }
-    } else if (member->IsLiving()) {
+    } else if (member->IsLiving() && !members.IsUnconfirmed(*member)) {
       table.statements.push_back(member->row.owner());
       const auto& accusations = member->row.accusations();
       table.statements.insert(table.statements.end(), accusations.begin(), accusations.end());
-    } else if (member->listed && member->state == MemberState::kDead &&
+    } else if (member->listed && (member->IsLiving() || member->state == MemberState::kDead) &&
                table.dead_names.size() < kDeadNamesMax) {
       table.dead_names.push_back(member->name);
     }

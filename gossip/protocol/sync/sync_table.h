@@ -14,7 +14,8 @@
 namespace sotto {
 
 // The statements of all living members, and the names of the dead. A node that has not announced
-// itself lists its own name last among the dead, to get its tombstone if one exists.
+// itself lists its own name last among the dead, to get its tombstone if one exists. For the same
+// reason, a member that is unconfirmed after a long pause is listed among the dead.
 SyncTable BuildSyncTable(const Membership& members, const LocalState& self);
 
 // A client's reply to a server that sent `theirs`, or `ids` in place of the statements.

@@ -1,0 +1,40 @@
+// A member stops while another one is frozen, and the others drop its tombstone. The frozen member
+// must not bring it back when it resumes.
+#include "gossip/testing/world.h"
+#include "gtest/gtest.h"
+
+namespace sotto::sim {
+namespace {
+
+TEST(Regress, AResumedNodeRevivesNoStoppedMember) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    WorldOptions options{.scenario = "revival_after_a_pause", .seed = seed, .nodes = 5};
+    options.protocol.show_left = options.protocol.show_dead = Duration::Minutes(1);
+    options.protocol.keep_left = options.protocol.keep_dead = Duration::Minutes(3);
+    World world(options);
+    world.StartAll();
+    ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(15), "start")) << world.Report();
+    const uint32_t frozen = 3, stopped = 4;
+    world.Pause(frozen);
+    world.RunFor(Duration::Minutes(1));
+    if (seed % 2 == 0) world.Leave(stopped);
+    world.RunFor(Duration::Seconds(5));
+    world.Crash(stopped);
+    world.RunFor(Duration::Minutes(5));
+    world.Watch([&](uint32_t node, const Event& event) {
+      EXPECT_TRUE(node == frozen || event.member != world.name(stopped))
+          << "seed " << seed << ": " << ToString(event.kind);
+    });
+    world.Resume(frozen);
+    world.RunFor(Duration::Minutes(1));
+    for (uint32_t node = 0; node < frozen; ++node) {
+      EXPECT_EQ(world.StateAt(node, world.name(frozen)), MemberState::kAlive);
+      EXPECT_EQ(world.StateAt(frozen, world.name(node)), MemberState::kAlive);
+    }
+    // It passes on the members that have answered since.
+    EXPECT_EQ(world.core(frozen).MakeSyncTable().statements.size(), 4U);
+  }
+}
+
+}  // namespace
+}  // namespace sotto::sim
