@@ -11,6 +11,7 @@
 #include "crypto/kek/envelope.h"
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/systems_rows.h"
@@ -591,7 +592,18 @@ absl::StatusOr<SystemsKey> KeyInSystems(const KeyRows& rows, std::string_view cl
   // What stands in both was accepted before, whatever the policy says by now.
   const KeyRow* active = rows.active();
   if (active != nullptr && rows.value == active->value) return SystemsKey{nullptr, active};
-  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, ParseClusterKey(rows.value, cluster, open));
+  absl::StatusOr<ClusterKeyRef> parsed = ParseClusterKey(rows.value, cluster, open);
+  if (const std::string code = ErrorCode(parsed.status());
+      active != nullptr && (code == codes::kKeyBadLength || code == codes::kKeyBadBase64 ||
+                            code == codes::kKeyEmpty || code == codes::kKeyWeak)) {
+    return AdvisedError(
+        parsed.status().code(), code,
+        absl::StrCat("the row ", rows.row,
+                     " of the table Systems has an invalid key: ", parsed.status().message(),
+                     ". UPDATE the row with the output of `openssl rand -base64 32`, or run `sotto "
+                     "keys rotate --now`, which also destroys all older keys"));
+  }
+  SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, std::move(parsed));
   const KeyRow* known = rows.Find(key->id());
   if (known == nullptr) return SystemsKey{std::move(key), nullptr};
   const std::string name =

@@ -224,6 +224,9 @@ TEST_F(KeyTableConformance, ChangesNothingForAValueThatIsNoKey) {
     EXPECT_EQ(States(), "1:ACTIVE ");
     EXPECT_EQ(Value(), value);
   }
+  SetValue("AAEC");
+  EXPECT_THAT(std::string(Table().Prepare(policy_, {}).status().message()),
+              testing::ContainsRegex("ClusterEncryptionKey.*Systems.*UPDATE.*rotate --now"));
   // The step that mends it.
   const auto key = ParseClusterKey(kKeyA, kCluster, policy_);
   SOTTO_ASSERT_OK(Table().Restore(policy_, std::vector<KeyTable::HeldKey>{{*key}}, 1, "uid 0"));
