@@ -127,16 +127,46 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int
   return out;
 }
 
+// How long a leave waits for the members' answers, and a replica's stop for the database.
+constexpr std::chrono::milliseconds kLeaveNoticeTime{500};
+
+// Sends a query about this node's leave, and waits for the answers for at most `patience`.
+// Returns whether a member has answered or none is live. A later answer still sets the result.
+std::shared_ptr<const std::atomic<bool>> SendLeaveNotice(AgentEnv& env, QueryParams query,
+                                                         std::chrono::milliseconds patience,
+                                                         bool awaits_all) {
+  const Instant end = env.Now() + Duration::Millis(patience.count());
+  const std::shared_ptr<const NodeView> view = env.View();
+  const auto is_answered = std::make_shared<std::atomic<bool>>(CountLive(*view) <= 1);
+  const auto is_over = std::make_shared<std::atomic<bool>>(false);
+  const auto on_reply = [=, self = OwnNameIn(*view)](const QueryReply& reply) {
+    if (reply.from != self) *is_answered = true;
+  };
+  query.acks = false;
+  query.timeout = 4 * kLeaveNoticeTime;
+  query.timeout = ExtendedTimeout(*view, query);
+  if (env.StartQuery(query, on_reply, [=](const QuerySummary&) { *is_over = true; }).ok()) {
+    while (!*is_over && (awaits_all || !*is_answered) && env.Now() < end) {
+      if (!env.Sleep(std::chrono::milliseconds(5))) break;
+    }
+  }
+  return is_answered;
+}
+
+void LogKeptRow(const AgentParts& parts, const absl::Status& status) {
+  if (status.ok()) return;
+  parts.log({LogLevel::kWarn,
+             "key_row_not_removed",
+             {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+}
+
 // Without its row, no rotation waits for this node. A database error does not fail the leave.
 // The result says whether the row is gone. A repeated leave joins a deletion that still runs.
 std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   const auto delete_row = [&parts] {
     const absl::Status status = parts.keys->DeleteOwnRow();
-    if (status.ok()) return true;
-    parts.log({LogLevel::kWarn,
-               "key_row_not_removed",
-               {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
-    return false;
+    LogKeptRow(parts, status);
+    return status.ok();
   };
   const std::lock_guard lock(parts.leave_mutex);
   std::shared_future<bool>& deletion = parts.row_deletion;
@@ -153,12 +183,40 @@ bool AgentAdmin::PrepareReset() {
   return parts_.hosts->AnnounceReset();
 }
 
+absl::Status AgentAdmin::LeaveForStop(
+    std::chrono::milliseconds timeout,
+    const std::function<absl::Status(std::chrono::milliseconds)>& leave) {
+  AgentEnv& env = *parts_.env;
+  // After a name conflict, the row belongs to the other process.
+  const Standing standing = env.View()->standing;
+  if (PolicyOf(parts_.config).peers_return || standing.name_conflict || standing.left)
+    return leave(timeout);
+  timeout = std::max(timeout, std::chrono::milliseconds(0));
+  const std::chrono::milliseconds patience = std::min(kLeaveNoticeTime, timeout / 4);
+  const int64_t begun_ms = env.SteadyMs();
+  SendLeaveNotice(env, parts_.hosts->ResetQuery(), patience, /*awaits_all=*/true);
+  const absl::Status status = leave(timeout - std::chrono::milliseconds(env.SteadyMs() - begun_ms));
+  if (status.ok() || absl::IsDeadlineExceeded(status))
+    LogKeptRow(parts_, parts_.keys->MarkOwnRowLeft(patience));
+  return status;
+}
+
+// With an SQLite file, the members have no row to delete, so one answer is enough.
+std::shared_ptr<const std::atomic<bool>> AgentAdmin::AnnounceLeave(
+    std::chrono::milliseconds timeout) {
+  AgentEnv& env = *parts_.env;
+  if (!PolicyOf(parts_.config).peers_return) env.Tell(parts_.hosts->ResetQuery()).IgnoreError();
+  const std::chrono::milliseconds patience(MemberWaitMs(env, kLeaveNoticeTime.count(), 2));
+  return SendLeaveNotice(env, AgentQuery(kLeavingTopic, ""), std::min(patience, timeout / 4),
+                         /*awaits_all=*/IsServerStore(parts_.config));
+}
+
 absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds timeout,
                                                       bool is_reset) {
   const bool is_reset_confirmed = is_reset && PrepareReset();
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + timeout;
-  parts_.keys->probe().AnnounceLeave();
+  const auto is_answered = AnnounceLeave(timeout);
   // Stored first, so that the node does not rejoin after a crash during the leave.
   parts_.hosts->MarkLeft(true);
   const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
@@ -183,7 +241,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
   const std::shared_future<bool> is_deleted = BeginRowDeletion(parts_);
   const Clock::time_point until = std::max(deadline, Clock::now() + timeout / 16);
   const bool is_known = is_reset || is_deleted.wait_until(until) == std::future_status::ready;
-  return LeaveOutcome{!unheard, is_reset_confirmed, !is_known || !is_deleted.get()};
+  return LeaveOutcome{!unheard, is_reset_confirmed, !is_known || !is_deleted.get(), *is_answered};
 }
 
 void AgentAdmin::FinishLeave() {

@@ -7,8 +7,10 @@
 #ifndef SOTTO_CMD_AGENT_AGENT_ADMIN_H_
 #define SOTTO_CMD_AGENT_AGENT_ADMIN_H_
 
+#include <atomic>
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -86,6 +88,12 @@ class AgentAdmin final : public ClusterAdmin {
   // Leaves the cluster, and keeps the next start from contacting the former peers.
   // Unless `is_reset`, it does not wait for the database beyond `timeout`.
   absl::StatusOr<LeaveOutcome> LeaveForGood(std::chrono::milliseconds timeout, bool is_reset);
+  // Agent::Leave. A replica also tells the members to forget it, and marks its row as left.
+  // `leave` announces the leave within the given time.
+  absl::Status LeaveForStop(std::chrono::milliseconds timeout,
+                            const std::function<absl::Status(std::chrono::milliseconds)>& leave);
+  // The part of LeaveForGood before the leave. The result can still turn true during the leave.
+  std::shared_ptr<const std::atomic<bool>> AnnounceLeave(std::chrono::milliseconds timeout);
   // Waits for the database work that LeaveForGood has left running, if any.
   void FinishLeave();
   // The part of a reset before the leave. It deletes the CA key, and tells the members not to wait

@@ -27,6 +27,7 @@
 #include "cmd/agent/settings.h"
 #include "cmd/agent/ticker_internal.h"
 #include "crypto/secure_random.h"
+#include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -68,7 +69,9 @@ absl::Status OpenRosterAndKeys(bool accept_rollback, AgentParts& parts) {
   SOTTO_ASSIGN_OR_RETURN(KekRingRef keks, parts.kek_loader.Load(KekSettingsOf(config)));
   SOTTO_ASSIGN_OR_RETURN(KeyOptions options, OpenKeys(start, std::move(keks)));
   parts.database = options.database;
-  parts.host_roster = std::make_unique<Roster>(RosterOptionsOf(config, start.peers, start.unix_ms));
+  Roster::Options roster = RosterOptionsOf(config, start.peers, start.unix_ms);
+  roster.database = ShortDigest(parts.database->display_url());
+  parts.host_roster = std::make_unique<Roster>(std::move(roster));
   parts.keys = std::make_shared<KeyReconciler>(std::move(options), parts.env, &parts.roster(),
                                                &parts.key_scheduler);
   return absl::OkStatus();
@@ -375,7 +378,11 @@ absl::Status AgentParts::Connect() {
   queries->RegisterForLimited(
       KnownHosts::kTopic,
       [this](const std::string&, const std::string& body) { return hosts->Report(body); });
-  const auto on_reset = std::bind_front(&KnownHosts::AnswerReset, hosts.get());
+  const auto on_reset = [this](const std::string& from, const std::string& body) {
+    std::string answer = hosts->AnswerReset(from, body);
+    if (!answer.empty()) keys->probe().NoteLeaving(from);
+    return answer;
+  };
   queries->Register(KnownHosts::kResetTopic, on_reset);
   queries->RegisterForLimited(KnownHosts::kResetTopic, on_reset);
   ServeChangeReports(env, queries.get());

@@ -26,9 +26,10 @@ class CaAdmin;
 class LeaseDriver;
 
 struct LeaveOutcome {
-  bool is_heard = false;      // a member confirmed the leave
+  bool is_heard = false;      // the node finished announcing the leave in time
   bool is_forgotten = false;  // the members confirmed a reset
   bool keeps_row = false;     // the node could not delete its member row from the database
+  bool is_answered = true;    // false: the node listed live members, and none of them answered
 };
 
 class ClusterAdmin {

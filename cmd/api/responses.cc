@@ -151,7 +151,8 @@ SOTTO_MESSAGE(Reach, "", SOTTO_FIELD(members),
 SOTTO_MESSAGE(Joined, "", SOTTO_FIELD(answered));
 
 SOTTO_MESSAGE(Left, "", SOTTO_FIELD(heard), SOTTO_FIELD(forgotten, kOmitIfEmpty),
-              SOTTO_FIELD(keeps_row, kOmitIfEmpty), SOTTO_FIELD(warnings, kOmitIfEmpty));
+              SOTTO_FIELD(keeps_row, kOmitIfEmpty), SOTTO_FIELD(warnings, kOmitIfEmpty),
+              SOTTO_FIELD(answered, kOptional));
 
 SOTTO_MESSAGE(Forgotten, "", SOTTO_FIELD(name), SOTTO_FIELD(announced, kOptional));
 
@@ -214,10 +215,11 @@ SOTTO_MESSAGE(KeyStatus, "", SOTTO_FIELD(cluster), SOTTO_FIELD(store),
               SOTTO_FIELD(retire_after_s, 0, {.minimum = 0}), SOTTO_FIELD(blocked, kNullIfEmpty),
               SOTTO_FIELD(remark, kNullIfEmpty | kOptional), SOTTO_FIELD(key_agreed),
               SOTTO_FIELD(security, kOmitIfEmpty), SOTTO_FIELD(notes, kOmitIfEmpty),
-              SOTTO_FIELD(obstacle, kOmitIfEmpty));
+              SOTTO_FIELD(obstacle, kOmitIfEmpty), SOTTO_FIELD(would_lock_out, kOmitIfEmpty));
 
 SOTTO_MESSAGE(PreparedKey, "", SOTTO_FIELD(key, kInline), SOTTO_FIELD(active),
-              SOTTO_FIELD(kek, kNullIfEmpty), SOTTO_FIELD(resumed));
+              SOTTO_FIELD(kek, kNullIfEmpty), SOTTO_FIELD(resumed),
+              SOTTO_FIELD(removed_early, kOmitIfEmpty, kKeyId));
 
 SOTTO_MESSAGE(KeyStep, "", SOTTO_FIELD(generation));
 

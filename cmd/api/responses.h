@@ -366,6 +366,7 @@ struct Left {
   bool forgotten = false;
   bool keeps_row = false;
   Warnings warnings{};
+  bool answered = true;  // false: the node listed live members, and none of them answered
   static const Type& Describe();
 };
 
@@ -467,7 +468,7 @@ struct KeyHolder {
   std::string held_id;
   std::string sealing_id;
   std::string trouble;                // the error code that keeps it from a newer key
-  std::optional<double> seen_s;       // the age of this information
+  std::optional<double> seen_s;       // since it last reported its keys or went down
   bool in_store = false;              // it uses the daemon's database
   bool answered = false;              // it has just reported its keys
   std::optional<uint64_t> key_drops;  // frames that it dropped because of a key, since it started
@@ -511,9 +512,10 @@ struct KeyStatus {
   Error blocked;
   Error remark;  // a warning to read before the key is changed
   bool key_agreed = false;
-  std::optional<KeySecurity> security;  // absent in earlier releases
-  std::vector<Error> notes = {};        // about the Systems row
-  Error obstacle = {};                  // what would refuse the command in `dry_run`
+  std::optional<KeySecurity> security;         // absent in earlier releases
+  std::vector<Error> notes = {};               // about the Systems row
+  Error obstacle = {};                         // what would refuse the command in `dry_run`
+  std::optional<Strings> would_lock_out = {};  // the hosts that are down and need an old key
   static const Type& Describe();
 };
 
@@ -522,6 +524,7 @@ struct PreparedKey {
   KeyName active;
   std::string kek;
   bool resumed = false;
+  Strings removed_early = {};  // the retired keys that made room for it
   static const Type& Describe();
 };
 

@@ -613,8 +613,8 @@ absl::Status KeyTable::Acknowledge(const KeyMember& member) {
   });
 }
 
-absl::Status KeyTable::Record(std::span<const KeyMember> members) {
-  return database_->Transact(SqlMode::kLocked, [&](SqlTransaction& transaction) -> absl::Status {
+absl::Status KeyTable::Record(std::span<const KeyMember> members, std::optional<SqlTime> deadline) {
+  const auto update = [&](SqlTransaction& transaction) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
     for (const KeyMember& member : members) {
       const auto number = [](const std::optional<uint64_t>& value) {
@@ -631,7 +631,9 @@ absl::Status KeyTable::Record(std::span<const KeyMember> members) {
             member.last_seen_ms, member.last_seen_ms + kSkewMs}}));
     }
     return absl::OkStatus();
-  });
+  };
+  return deadline ? database_->Transact(SqlMode::kLocked, update, *deadline)
+                  : database_->Transact(SqlMode::kLocked, update);
 }
 
 absl::StatusOr<bool> KeyTable::ForgetMember(std::string_view name) {

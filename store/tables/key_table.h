@@ -172,7 +172,7 @@ class KeyTable {
   absl::Status Acknowledge(const KeyMember& member);
   // The same by somebody else, who has a signed answer of it: never adds a row, since a member
   // without one does not share this store.
-  absl::Status Record(std::span<const KeyMember> members);
+  absl::Status Record(std::span<const KeyMember> members, std::optional<SqlTime> deadline = {});
   // It left or was forgotten: nobody waits for it any more. Whether it had a row.
   absl::StatusOr<bool> ForgetMember(std::string_view name);
 

@@ -246,6 +246,7 @@ class ReplicasTest(unittest.TestCase):
                 keys.add(self.stored_key())
             stop(old, old + 1, old + 2, old + 3)
         self.assertEqual(len(keys), 3)
+        self.assertNotRegex(self.sotto(5, "keys", "status"), r"\bp[012]\b")
         self.sotto(3, "keys", "verify")
         self.sotto(3, "wait", "--healthy")
         for pod in 3, 4, 5:
@@ -369,7 +370,8 @@ class ReplicasTest(unittest.TestCase):
         self.timers = {}
         self.launch(0, 1)
         self.meet(0, 1)
-        self.pods.stop("p1")
+        self.pods.kill("p1")
+        self.meet(0)
         self.age_member_rows()
         self.launch(2)
         self.meet(0, 2)

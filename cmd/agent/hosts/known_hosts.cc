@@ -263,20 +263,28 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
   return result;
 }
 
-bool KnownHosts::AnnounceReset() {
+QueryParams KnownHosts::ResetQuery() const {
   const std::shared_ptr<const NodeView> view = env_.View();
   hosts::Reset message;
+  for (const MemberInfo& member : view->members) {
+    if (member.is_self) message.set_boot(member.incarnation.boot_number());
+  }
+  QueryParams query = AgentQuery(kResetTopic, message.SerializeAsString());
+  query.timeout = std::chrono::seconds(1);
+  return query;
+}
+
+bool KnownHosts::AnnounceReset() {
+  const std::shared_ptr<const NodeView> view = env_.View();
   std::set<std::string> silent;
   bool can_pass_on = false, is_understood = true;
   for (const MemberInfo& member : view->members) {
-    if (member.is_self) message.set_boot(member.incarnation.boot_number());
     if (member.is_self || !IsLiving(member.state)) continue;
     silent.insert(member.name);
     can_pass_on |= !IsLimitedMember(*view, member);
   }
   for (int attempt = 0; attempt < kResetAttemptsMax && !silent.empty(); ++attempt) {
-    const AgentEnv::Answers answers =
-        env_.AskAgents(kResetTopic, message.SerializeAsString()).value_or(AgentEnv::Answers());
+    const AgentEnv::Answers answers = env_.Ask(ResetQuery()).value_or(AgentEnv::Answers());
     for (const auto& [member, answer] : answers) {
       if (silent.erase(member) > 0) is_understood &= answer == kResetConfirmed;
     }

@@ -87,7 +87,7 @@ void Roster::Parse(const std::string& body) {
   }
 }
 
-void Roster::ParseMark(const std::string& mark, Host* host) {
+void Roster::ParseMark(const std::string& mark, Host* host) const {
   host->is_ephemeral |= mark == "ephemeral";
   host->was_declared_dead |= mark == "dead";
   host->is_awaited |= mark == "live";
@@ -99,13 +99,16 @@ void Roster::ParseMark(const std::string& mark, Host* host) {
     if (key == "returned") host->returned_unix_ms = time;
     if (key == "died") host->died_unix_ms = time;
   }
+  if (key == "database" && value == absl::StrCat(options_.database))
+    host->row_boot = host->last_boot;
   if (key != "at") return;
   if (const auto address = ParseEndpoint(value); address.ok()) host->left_from.push_back(*address);
 }
 
-void Roster::AppendMarks(const Host& host, std::string* text) {
+void Roster::AppendMarks(const Host& host, std::string* text) const {
   if (host.state == State::kLive || host.is_awaited) *text += " live";
   if (host.last_boot != host.asked_boot) absl::StrAppend(text, " boot=", host.last_boot);
+  if (host.row_boot == host.last_boot) absl::StrAppend(text, " database=", options_.database);
   if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
   if (host.is_unreported) *text += " unreported";
   if (host.was_declared_dead && host.died_unix_ms > 0) {
@@ -261,6 +264,10 @@ void Roster::See(const MemberInfo& member, Host& host) {
   // Gossip about a recent death reaches a restarted node as a suspicion.
   if (host.was_declared_dead && host.boot == 0 && member.state == MemberState::kSuspect) return;
   host.boot = std::max<uint32_t>(member.incarnation.boot_number(), 1);
+  if (const auto row = rows_.find(member.name);
+      host.last_boot == 0 && row != rows_.end() && row->second) {
+    host.row_boot = host.boot;
+  }
   host.last_boot = host.boot;
   host.is_awaited = host.is_unreported = host.is_unverified = false;
   host.left_from.clear();
@@ -326,6 +333,29 @@ void Roster::NoteAnswer(const std::string& name, bool takes_keys) {
   if (host == hosts_.end()) return;
   host->second.keys = takes_keys ? Keys::kTakes : Keys::kTakesNone;
   host->second.asked_boot = host->second.boot;
+}
+
+// A missing row changes nothing, because a process cannot change its database. A live host with an
+// outdated row may have moved to another database before it started.
+void Roster::NoteRows(std::map<std::string, bool> rows) {
+  const std::lock_guard lock(mutex_);
+  rows_ = std::move(rows);
+  for (const auto& [name, is_current] : rows_) {
+    const auto found = hosts_.find(name);
+    if (found == hosts_.end()) continue;
+    Host& host = found->second;
+    if (host.state == State::kLive) host.row_boot.reset();
+    if (is_current) host.row_boot = host.last_boot;
+  }
+}
+
+std::set<std::string> Roster::DownInDatabase() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.state != State::kLive && host.row_boot == host.last_boot) names.insert(name);
+  }
+  return names;
 }
 
 bool Roster::Forget(const std::string& name) {

@@ -48,6 +48,8 @@ class Roster {
     std::function<int64_t()> unix_ms = [] { return int64_t{0}; };
     // A sole replica may never meet a member, so after this time it acts as if it had.
     std::optional<Duration> settles_alone_after = {};
+    // Identifies this node's database. What NoteRows learned about another one is discarded.
+    uint64_t database = 0;
   };
 
   struct Census {
@@ -104,6 +106,10 @@ class Roster {
               const std::map<std::string, int64_t>& ephemeral_s = {});
   // A member with another store answered whether it receives keys from members.
   void NoteAnswer(const std::string& name, bool takes_keys);
+  // These hosts have a row in this node's database. The value says whether the row is up to date.
+  void NoteRows(std::map<std::string, bool> rows);
+  // The hosts that are not live, and whose last process kept such a row up to date.
+  std::set<std::string> DownInDatabase() const;
   // Returns whether the host was counted.
   bool Forget(const std::string& name);
   // The member is being reset. Update forgets it when this process of it has left or died.
@@ -178,9 +184,10 @@ class Roster {
         false;  // not stored; `returned_unix_ms` is the start of its current live period
     int64_t absent_ms = 0;
     int64_t readmitted_ms = 0;  // the eviction of this name that the host is known to be newer than
-    int64_t returned_unix_ms = 0;  // when this node last saw it become live
-    uint32_t asked_boot = 0;       // the boot number at which `keys` was determined
-    uint32_t last_boot = 0;        // as `boot`, but stored
+    int64_t returned_unix_ms = 0;      // when this node last saw it become live
+    uint32_t asked_boot = 0;           // the boot number at which `keys` was determined
+    uint32_t last_boot = 0;            // as `boot`, but stored
+    std::optional<uint32_t> row_boot;  // the last boot that used this node's database
     uint32_t boot = 0;  // not stored; 0: the member table has not shown it since this start
   };
 
@@ -191,8 +198,8 @@ class Roster {
   };
 
   void Parse(const std::string& body);
-  static void ParseMark(const std::string& mark, Host* host);
-  static void AppendMarks(const Host& host, std::string* text);
+  void ParseMark(const std::string& mark, Host* host) const;
+  void AppendMarks(const Host& host, std::string* text) const;
   void DeclareDead(Host& host, int64_t dead_ms) const;
   int64_t DeadMs(const Host& host) const;
   void AddTombstone(const std::string& name, const Host& host, uint32_t boot,
@@ -216,6 +223,7 @@ class Roster {
   std::map<std::string, Tombstone> tombstones_;
   std::map<std::string, NameHistory> histories_;  // of the names with a revocation
   std::map<std::string, Newcomer> newcomers_;
+  std::map<std::string, bool> rows_;  // of the last NoteRows, for hosts that are met after it
   std::set<std::string> gone_;
   std::map<std::string, std::pair<uint32_t, BootId>> resetting_;  // with the boot number and id
   std::set<std::string> reset_hosts_;

@@ -46,7 +46,7 @@ struct KeyHolderView {
   // The same as it says itself: numbers differ from store to store, ids do not.
   std::optional<KeyId> held_id, sealing_id;
   std::string trouble;                // the code that keeps it from taking a newer key; or empty
-  std::optional<double> seen_s_ago;   // since its record was written, or it answered
+  std::optional<double> seen_s_ago;   // since it wrote its row, answered or went down
   bool in_store = false;              // it has a row in this store
   bool answered = false;              // the record is what it has just said, not the row
   std::optional<uint64_t> key_drops;  // frames it has dropped for a key reason since its start
@@ -77,6 +77,8 @@ struct KeyOverview {
 
   std::vector<HealthNote> notes = {};  // about the Systems row
   absl::Status obstacle = {};          // the result of CheckRotation, if it was requested
+  // The hosts that are down and need an old key to return. Nothing without the database.
+  std::optional<std::vector<std::string>> would_lock_out = {};
 };
 
 struct PrepareOrder {
@@ -95,8 +97,9 @@ struct PrepareOutcome {
   KeyId id;
   uint64_t active_generation = 0;
   KeyId active_id;
-  std::string kek;       // that wraps it; or empty
-  bool resumed = false;  // it was prepared before
+  std::string kek;                        // that wraps it; or empty
+  bool resumed = false;                   // it was prepared before
+  std::vector<KeyId> removed_early = {};  // the retired keys that made room for it
 };
 
 struct ActivateOrder {

@@ -1,12 +1,14 @@
 #include "cmd/agent/keys/key_hosts.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <tuple>
 #include <utility>
 
 #include "cmd/agent/hosts/name_cursor.h"
 #include "cmd/agent/hosts/roster_inputs.h"
+#include "gossip/base/error_codes.h"
 
 namespace sotto {
 
@@ -30,6 +32,15 @@ absl::Status KeyHosts::Observe(const KeyRows& rows, Roster::Census* census) {
   absl::Status status = parts_.sharing.Note(*view, rows, now_ms, is_gone);
   const auto is_live = [&](const std::string& name) { return census->live.contains(name); };
   if (std::ranges::any_of(known_at_start_, is_live)) has_met_known_host_ = true;
+  std::map<std::string, bool> is_current;
+  for (const KeyMember& row : rows.seen_members()) {
+    if (parts_.sharing.is_file()) break;
+    // If hosts have several databases, a row may have come with a copy.
+    const bool is_own =
+        parts_.sharing.mode() == DatabaseMode::kShared || parts_.sharing.MayRecord(row);
+    is_current[row.name] = is_own && parts_.sharing.IsFresh(row, now_ms);
+  }
+  parts_.roster.NoteRows(std::move(is_current));
   status.Update(parts_.roster.Save());
   return status;
 }
@@ -48,12 +59,18 @@ StoreSharing KeyHosts::Sharing(bool for_operator) const {
   return out;
 }
 
+// A replica that has started again may not have rewritten its row yet.
+bool KeyHosts::IsEvictedOrStopped(const KeyMember& row) const {
+  if (row.name == parts_.settings.node) return false;
+  return parts_.roster.IsEvicted(row.name) ||
+         (row.trouble == codes::kLeft && !parts_.roster.Get().live.contains(row.name));
+}
+
 std::set<std::string> KeyHosts::Uncounted(const ClusterRows& rows) const {
   std::set<std::string> names = parts_.sharing.Get().apart;
   names.merge(parts_.roster.Gone());
   for (const KeyMember& row : rows.members) {
-    if (row.name != parts_.settings.node && parts_.roster.IsEvicted(row.name))
-      names.insert(row.name);
+    if (IsEvictedOrStopped(row)) names.insert(row.name);
   }
   return names;
 }
@@ -61,8 +78,7 @@ std::set<std::string> KeyHosts::Uncounted(const ClusterRows& rows) const {
 void KeyHosts::DropUncounted(ClusterRows* rows) const {
   const std::set<std::string> gone = parts_.roster.Gone();
   std::erase_if(rows->members, [&](const KeyMember& row) {
-    return gone.contains(row.name) || parts_.sharing.IsApart(row.name) ||
-           (row.name != parts_.settings.node && parts_.roster.IsEvicted(row.name));
+    return gone.contains(row.name) || parts_.sharing.IsApart(row.name) || IsEvictedOrStopped(row);
   });
 }
 
@@ -76,6 +92,14 @@ std::vector<std::string> KeyHosts::Down(const ClusterRows& rows) const {
     if (!uncounted.contains(row.name)) down.insert(row.name);
   }
   return {down.begin(), down.end()};
+}
+
+std::set<std::string> KeyHosts::InDatabase(const ClusterRows& rows) const {
+  std::set<std::string> names = parts_.roster.DownInDatabase();
+  std::erase_if(names, [&](const std::string& name) { return parts_.sharing.IsApart(name); });
+  if (parts_.sharing.mode() != DatabaseMode::kShared) return names;
+  for (const KeyMember& row : rows.members) names.insert(row.name);
+  return names;
 }
 
 bool KeyHosts::SeesMajority() const {

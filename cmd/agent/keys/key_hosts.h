@@ -37,18 +37,24 @@ class KeyHosts {
   absl::Status Observe(const KeyRows& rows, Roster::Census* census);
   // What the sharing watch and the roster know. `for_operator`: as SharingWatch::GetForOrder.
   StoreSharing Sharing(bool for_operator = false) const;
-  // Removes the rows of hosts that use another store, were evicted, or were forgotten.
+  // Removes the rows of hosts that use another store, were evicted or were forgotten, and those of
+  // replicas that have stopped.
   void DropUncounted(ClusterRows* rows) const;
   // The hosts that DropUncounted removes from `rows`.
   std::set<std::string> Uncounted(const ClusterRows& rows) const;
   // The known hosts that are not live, sorted: they crashed, are cut off, or stopped cleanly.
   std::vector<std::string> Down(const ClusterRows& rows) const;
+  // The hosts that can read a new key from this node's database server: those that kept a row up
+  // to date until they went down, and in the mode kShared also those in `rows`.
+  std::set<std::string> InDatabase(const ClusterRows& rows = {}) const;
   // Whether most known members are live.
   bool SeesMajority() const;
   // Whether a host from before this start has been live since.
   bool has_met_known_host() const { return has_met_known_host_; }
 
  private:
+  bool IsEvictedOrStopped(const KeyMember& row) const;
+
   const Parts parts_;
   const std::vector<std::string> known_at_start_ = parts_.roster.Down();
   std::atomic<bool> has_met_known_host_{false};

@@ -39,6 +39,8 @@ constexpr int64_t kRowsWithinMs = 3'000;
 constexpr int64_t kImportWithinMs = 4'000;
 // The status reports a refusal for this long.
 constexpr int64_t kMismatchMs = 600'000;
+// A running member writes its row at its first poll after this time.
+constexpr double kRowRefreshS = 60;
 
 std::string KekText(const std::string& value) {
   const std::optional<KekId> kek = WrappingKekOf(value);
@@ -92,6 +94,16 @@ bool HasUnseenUpdate(const KeyOperations::Parts& parts, const KeyRows& rows) {
       KeyInSystems(rows, parts.keyring.cluster(), parts.keyring.policy());
   if (!found.ok() || found->known == nullptr) return true;
   return found->known->state != KeyState::kActive && !found->known->automatic;
+}
+
+// For a member that is not alive. It ran after its last report, until its state changed. This node
+// may have learned of that change late, but a running member would have written its row again.
+double SecondsSinceSeen(const KeyOperations::Parts& parts, const MemberInfo& member,
+                        const KeyHolderView& holder) {
+  const double changed_s = static_cast<double>((parts.env.Now() - member.since).millis()) / 1e3;
+  const double reported_s = holder.seen_s_ago.value_or(changed_s);
+  const double refresh_s = kRowRefreshS + static_cast<double>(parts.settings.poll.count()) / 1e3;
+  return std::min(reported_s, std::max(changed_s, holder.in_store ? reported_s - refresh_s : 0));
 }
 
 }  // namespace
@@ -186,6 +198,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   } else if (rows.ok()) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
+    DescribeDownHosts(*rows, &out);
     out.next_rotation_ms = NextRotationAt(*rows, parts_.settings.rotation);
     AddObstacles(*rows, report, &out);
   } else {
@@ -345,10 +358,26 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
     for (const KekId& kek : claim->keks) holder.keks.push_back(ToString(kek));
   }
   for (const std::string& name : parts_.hosts.Down(rows)) holders[name];
+  for (const MemberInfo& member : view->members) {
+    if (member.state == MemberState::kAlive || !holders.contains(member.name)) continue;
+    holders[member.name].seen_s_ago = SecondsSinceSeen(parts_, member, holders[member.name]);
+  }
   for (auto& [name, holder] : holders) {
     holder.name = name;
     out->members.push_back(std::move(holder));
   }
+}
+
+// A host that has left this database and has no row there plays no part in a key change.
+void KeyOperations::DescribeDownHosts(const ClusterRows& rows, KeyOverview* out) const {
+  const std::set<std::string> in_database = parts_.hosts.InDatabase();
+  const std::set<std::string> left = parts_.roster.Get().left;
+  std::erase_if(out->members, [&](const KeyHolderView& member) {
+    return !member.in_store && in_database.contains(member.name) && left.contains(member.name);
+  });
+  for (KeyHolderView& member : out->members) member.in_store |= in_database.contains(member.name);
+  const std::set<std::string> names = parts_.cleanup.WouldLockOut(rows);
+  out->would_lock_out.emplace(names.begin(), names.end());
 }
 
 // ---- the steps ----------------------------------------------------------------------------------
@@ -379,7 +408,8 @@ absl::StatusOr<ClusterRows> KeyOperations::ReadShared(KeyTable& table) const {
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared& prepared,
-                                                       KeyTable& table, Instant deadline) {
+                                                       const KeyRows& before, KeyTable& table,
+                                                       Instant deadline) {
   SOTTO_ASSIGN_OR_RETURN(const ClusterRows rows, table.Read());
   PrepareOutcome out;
   out.generation = prepared.generation;
@@ -392,6 +422,10 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
     out.active_id = row.id;
   }
   if (const KeyRow* next = rows.Find(out.generation)) out.kek = KekText(next->value);
+  for (const KeyRow& key : before.keys) {
+    const bool was_kept = key.state == KeyState::kRetired && key.retire_at_ms > table.Now();
+    if (was_kept && rows.FindLive(key.id) == nullptr) out.removed_early.push_back(key.id);
+  }
   Ask(rows, /*is_news=*/true, deadline);
   return out;
 }
@@ -434,7 +468,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
       IsNewestKeyStale(parts_, rows)
           ? parts_.driver.Replace(*table, order.actor, order.skip)
           : parts_.driver.Prepare(*table, {nullptr, order.automatic, order.actor}));
-  return Describe(prepared, *table, deadline);
+  return Describe(prepared, rows, *table, deadline);
 }
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
@@ -454,7 +488,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& ord
   AdmitReaders(*table, deadline, &rows);
   SOTTO_ASSIGN_OR_RETURN(const KeyTable::Prepared prepared,
                          parts_.driver.Replace(*table, order.actor, order.skip));
-  return Describe(prepared, *table, deadline);
+  return Describe(prepared, rows, *table, deadline);
 }
 
 absl::Status KeyOperations::ActivateKey(const ActivateOrder& order) {
@@ -493,9 +527,11 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
   std::vector<std::string> known = parts_.hosts.Down(rows);
   for (LivingMember& member : parts_.survey.Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
+  const std::set<std::string> in_database = parts_.hosts.InDatabase();
   for (const std::string& name : known) {
     const bool counts = name != parts_.settings.node && rows.FindMember(name) == nullptr;
-    if (!counts || absl::c_linear_search(order.lock_out, name)) continue;
+    if (!counts || in_database.contains(name) || absl::c_linear_search(order.lock_out, name))
+      continue;
     const auto answer = answers.find(name);
     const KeyRow* sealing =
         answer == answers.end() ? nullptr : rows.FindLive(answer->second.claim.sealing_id);

@@ -66,8 +66,8 @@ class KeyOperations final : public KeyAdmin {
   // Whether a rotation without a leak may start. It can read `rows` again.
   absl::Status CheckPlannedRotation(KeyTable& table, const std::vector<std::string>& skip,
                                     Instant deadline, ClusterRows* rows);
-  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, KeyTable& table,
-                                          Instant deadline);
+  absl::StatusOr<PrepareOutcome> Describe(const KeyTable::Prepared& prepared, const KeyRows& before,
+                                          KeyTable& table, Instant deadline);
   void AddUnmet(const ClusterRows& rows, KeyOverview* out) const;
   void AddObstacles(const ClusterRows& rows, const KeyReport& report, KeyOverview* out) const;
   void AddKeys(const ClusterRows& rows, bool removed, KeyOverview* out) const;
@@ -75,6 +75,7 @@ class KeyOperations final : public KeyAdmin {
   absl::StatusOr<ClusterRows> ReadShared(KeyTable& table) const;
   KeyAnswers Heard(const NodeView& view);
   void AddMembers(const ClusterRows& rows, KeyOverview* out);
+  void DescribeDownHosts(const ClusterRows& rows, KeyOverview* out) const;
   absl::Status CheckUnsharedNeed(const ClusterRows& rows, const RemoveOrder& order) const;
   absl::Status TryRemove(KeyTable& table, const RemoveOrder& order);
   absl::Status CheckNotSplit() const;

@@ -561,6 +561,17 @@ absl::Status KeyReconciler::DeleteOwnRow() {
   return table->ForgetMember(options_.node).status();
 }
 
+absl::Status KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
+  const SqlTime deadline = std::chrono::steady_clock::now() + timeout;
+  if (parts_.store.is_down()) return Report().status;
+  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
+  const MutexLock lock(row_mutex_);
+  has_left_ = true;
+  KeyMember row = parts_.keyring.Ack(table->Now());
+  row.trouble = codes::kLeft;
+  return table->Record({&row, 1}, deadline);
+}
+
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {
   const bool was_apart = parts_.sharing.Forget(name);
   const bool had_report = parts_.shared_rows.Forget(name);

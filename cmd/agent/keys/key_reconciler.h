@@ -64,6 +64,9 @@ class KeyReconciler {
   std::set<KeyId> FormerKeys() const;
   // This node leaves the cluster: its row is deleted and not written again.
   absl::Status DeleteOwnRow();
+  // This replica has stopped: its row gets the code LEFT and is not written again. Only a running
+  // member deletes that row, because a cluster without rows counts as a former cluster.
+  absl::Status MarkOwnRowLeft(std::chrono::milliseconds timeout);
   // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
   // anything.
   absl::StatusOr<bool> Forget(const std::string& name);

@@ -164,7 +164,8 @@ Answer PostLeave(const Call& call, const api::LeaveRequest& request) {
       std::min(timeout / 2, std::chrono::milliseconds((SteadyNanos() - start_ns) / 1'000'000));
   SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome left, call.backend.Leave(timeout, request.reset));
   return Respond(api::kPostLeave, CurrentObserver(call.backend),
-                 {left.is_heard, left.is_forgotten, left.keeps_row, ToApiWarnings(warnings)});
+                 {left.is_heard, left.is_forgotten, left.keeps_row, ToApiWarnings(warnings),
+                  left.is_answered});
 }
 
 Answer PostForget(const Call& call, const api::NameRequest& request) {

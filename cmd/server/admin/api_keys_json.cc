@@ -140,7 +140,8 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
                      .blocked = ErrorOf(keys.blocked),
                      .remark = ErrorOf(keys.remark),
                      .security = SecurityOf(keys),
-                     .obstacle = ErrorOf(keys.obstacle)};
+                     .obstacle = ErrorOf(keys.obstacle),
+                     .would_lock_out = keys.would_lock_out};
   for (const KeyRowView& key : keys.keys) {
     const api::KeyName name{key.generation, ToString(key.id)};
     if (key.state == "active") {
@@ -162,11 +163,14 @@ std::string KeyStatusJson(const Observer& observer, const KeyOverview& keys) {
 }
 
 std::string KeyPrepareJson(const Observer& observer, const PrepareOutcome& outcome) {
+  api::Strings removed;
+  for (const KeyId id : outcome.removed_early) removed.push_back(ToString(id));
   return Respond(api::kPostKeyPrepare, observer,
                  {.key = {outcome.generation, ToString(outcome.id)},
                   .active = {outcome.active_generation, ToString(outcome.active_id)},
                   .kek = outcome.kek,
-                  .resumed = outcome.resumed});
+                  .resumed = outcome.resumed,
+                  .removed_early = removed});
 }
 
 std::string KeyHistoryJson(const Observer& observer, const std::vector<KeyEvent>& rows) {

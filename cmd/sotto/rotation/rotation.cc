@@ -172,6 +172,7 @@ bool Rotation::Open() {
   record_.to = prepared->key;
   record_.kek = prepared->kek;
   record_.resumed = prepared->resumed;
+  record_.removed_early = prepared->removed_early;
   view_->Begin(record_);
   view_->StepDone(Step::kPrepare, StepSeconds(), record_);
   return !pause_->interrupted() || Stop(RotationEnd::kInterrupted);

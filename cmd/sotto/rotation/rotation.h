@@ -66,6 +66,7 @@ struct RotationRecord {
   std::string kek;       // that wraps the new key in the store; or empty
   std::string remark;    // what the user is to know of the store: "CODE: …"; or empty
   bool resumed = false;  // the key was already prepared
+  std::vector<std::string> removed_early;  // the retired keys that made room for it
   bool activated = false;
   bool removed = false;
   bool automatic = false;         // the daemons finish the rotation without this program

@@ -46,8 +46,10 @@ std::string AgeText(const KeyHolder& member) {
 }
 
 // How a host that is down gets the key.
-std::string NeedText(const KeyHolder& member, const RotationRecord& record) {
-  if (member.held.value_or(0) >= record.to.generation) return "already has the new key";
+std::string NeedText(const KeyHolder& member, const RotationRecord& record, bool is_status) {
+  if (is_status && !member.held) return "has not reported its keys";
+  if (member.held.value_or(0) >= record.to.generation)
+    return is_status ? "has the active key" : "already has the new key";
   if (HasLeftSharedStore(member)) return "reads the new key from the database if it returns";
   if (member.in_store) return "reads the new key from the database when it returns";
   if (record.removed && record.kek.empty()) return "is locked out and must rejoin with a token";
@@ -434,7 +436,8 @@ std::string StepText(Step step, const RotationRecord& record) {
   const std::string to = record.to.id, from = record.from.id;
   if (step == Step::kPrepare) {
     const std::string kek = record.kek.empty() ? "" : ", encrypted with KEK " + record.kek;
-    return (record.resumed ? "new key already stored" : "new key stored") + kek;
+    return (record.resumed ? "new key already stored" : "new key stored") + kek +
+           RemovedEarlyText(record.removed_early);
   }
   if (step == Step::kRetire) {
     if (record.from.generation == 0) return "there is no older key to retire";
@@ -463,6 +466,12 @@ std::string StepText(Step step, const RotationRecord& record) {
   return text;
 }
 
+std::string RemovedEarlyText(const std::vector<std::string>& ids) {
+  if (ids.empty()) return "";
+  return "; the key ring was full, so the retired key" + std::string(ids.size() == 1 ? " " : "s ") +
+         JoinWords(ids) + (ids.size() == 1 ? " was" : " were") + " removed early";
+}
+
 std::string OwnRetentionText(const std::vector<std::string>& names) {
   return "Warning: " + JoinNames(names) + (names.size() == 1 ? " keeps its" : " keep their") +
          " own rotation.retire_after. --retire-after reaches a separate database only if both "
@@ -482,14 +491,15 @@ std::string AbsentCountsText(const std::vector<const NodeProgress*>& nodes) {
          (left == 0 ? "" : ", " + Number(left) + (left == 1 ? " has left" : " have left"));
 }
 
-std::string DownHostsText(const RotationRecord& record) {
+std::string DownHostsText(const RotationRecord& record, bool is_status) {
   std::string text;
   for (const bool left : {false, true}) {
     std::vector<const NodeProgress*> nodes = record.progress.Of(Kind::kAbsent);
     std::erase_if(nodes,
                   [&](const auto* node) { return HasLeftSharedStore(node->member) != left; });
-    for (const auto& [need, names] :
-         Grouped(nodes, [&](const NodeProgress& node) { return NeedText(node.member, record); })) {
+    for (const auto& [need, names] : Grouped(nodes, [&](const NodeProgress& node) {
+           return NeedText(node.member, record, is_status);
+         })) {
       const bool is_one = names.size() == 1;
       text += (text.empty() ? "" : " ") + JoinNames(names);
       text += !left ? Is(names.size()) + "down. " : is_one ? " has left. " : " have left. ";
@@ -529,20 +539,23 @@ json::object RotationJson(const RotationRecord& record) {
     for (const NodeProgress* node : record.progress.Of(kind)) out.emplace_back(node->member.name);
     return out;
   };
-  return {{"cluster", record.cluster},
-          {"from", key(record.from)},
-          {"to", key(record.to)},
-          {"resumed", record.resumed},
-          {"seconds", std::round(record.seconds * 1000) / 1000},
-          {"known", record.progress.nodes.size()},
-          {"living", record.progress.living},
-          {"absent", names(Kind::kAbsent)},
-          {"skipped", names(Kind::kSkipped)},
-          {"key_drops", record.key_drops},
-          {"key_drops_members", record.key_drops_members},
-          {"removed", record.removed},
-          {"retire_at",
-           record.retire_at.empty() ? json::value(nullptr) : json::value(record.retire_at)}};
+  json::object out{{"cluster", record.cluster},
+                   {"from", key(record.from)},
+                   {"to", key(record.to)},
+                   {"resumed", record.resumed},
+                   {"seconds", std::round(record.seconds * 1000) / 1000},
+                   {"known", record.progress.nodes.size()},
+                   {"living", record.progress.living},
+                   {"absent", names(Kind::kAbsent)},
+                   {"skipped", names(Kind::kSkipped)},
+                   {"key_drops", record.key_drops},
+                   {"key_drops_members", record.key_drops_members},
+                   {"removed", record.removed},
+                   {"retire_at", record.retire_at.empty() ? json::value(nullptr)
+                                                          : json::value(record.retire_at)}};
+  const std::vector<std::string>& removed = record.removed_early;
+  if (!removed.empty()) out["removed_early"] = json::array(removed.begin(), removed.end());
+  return out;
 }
 
 Complaint RotationComplaint(const RotationRecord& record, const RotationOrder& order) {

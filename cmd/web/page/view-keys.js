@@ -84,7 +84,7 @@ function rotationCard(keys) {
     {title: "Progress", sort: (row) => row.label, cell: (row) => badge(row.level, row.label)},
     {title: "Newest installed key", class: "wide", cell: (row) => mono(row.held_id ?? row.held)},
     {title: "Active key", cell: (row) => mono(row.sealing_id ?? row.sealing)},
-    {title: "Reported", class: "number wide", sort: (row) => row.seen_s,
+    {title: "Last seen", class: "number wide", sort: (row) => row.seen_s,
       cell: (row) => (row.seen_s === null ? NONE : `${duration(row.seen_s)} ago`)}]}));
 }
 

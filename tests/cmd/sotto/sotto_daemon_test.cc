@@ -281,6 +281,18 @@ TEST(Commands, AMemberMayBeCalledAsAVerbIs) {
   EXPECT_EQ(RunSotto({"--target", dir.File("s"), "members", "show", "ls"}).exit, 0);
 }
 
+TEST(Commands, ALeaveWarnsOnlyIfNoMemberAnswered) {
+  TempDir dir;
+  FakeDaemon daemon(dir.File("s"));
+  for (const std::string field : {R"(,"answered":false)", R"(,"answered":true)", ""})
+    daemon.Answer("POST /v1/leave", Envelope("leave", R"({"heard":true)" + field + "}"));
+  for (const bool warns : {true, false, false}) {
+    const RunResult result = RunSotto({"--target", dir.File("s"), "--yes", "leave"});
+    EXPECT_EQ(result.exit, 0);
+    EXPECT_EQ(Has(result.err, "no member answered"), warns) << result.err;
+  }
+}
+
 TEST(Commands, AnUnheardGoodbyeIsExit3) {
   TempDir dir;
   FakeDaemon daemon(dir.File("s"));

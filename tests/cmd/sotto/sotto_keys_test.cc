@@ -638,6 +638,42 @@ TEST_F(Keys, StatusSaysAtItsDeadlineWhoIsMissing) {
   EXPECT_THAT(result.err, HasSubstr("still waiting for gw-2 to receive key 41d0-77be"));
 }
 
+TEST_F(Keys, APollThatTheDeadlineCutsShortDoesNotBlameTheDaemon) {
+  daemon_->Answer(kAsk, StatusOf({.next = 13}));
+  daemon_->AnswerStream(kAsk, {}, /*stays_open=*/true);
+  const auto wait = [this] { return Ask({"status", "--wait", "--timeout", "1s"}).err; };
+  EXPECT_THAT(wait(), HasSubstr("still waiting for gw-2 to receive"));
+  daemon_->Answer("GET /v1/keys/status", StatusOf({.next = 13}));
+  EXPECT_THAT(wait(), HasSubstr("still waiting for gw-2 to receive")) << "even the first poll";
+}
+
+TEST_F(Keys, ADryRunTakesTheLockedOutHostsFromTheDaemon) {
+  json::value status = json::parse(StatusWithALeftHost({}));
+  for (const json::array& names : {json::array(), json::array{"never-met"}}) {
+    status.at("data").as_object()["would_lock_out"] = names;
+    daemon_->Answer(std::string(kAsk) + "&dry_run=now", json::serialize(status));
+    EXPECT_THAT(Ask({"rotate", "--dry-run", "--now"}).out,
+                HasSubstr(names.empty() ? "destroy all older keys" : "lock out never-met ("));
+  }
+}
+
+TEST_F(Keys, StatusNamesEveryHostThatItCounts) {
+  daemon_->Answer(kAsk, StatusOf({}));
+  EXPECT_THAT(Ask({"status"}).out, HasSubstr("gw-3 is down. It has the active key."));
+}
+
+TEST_F(Keys, AKeyThatWasRemovedEarlyIsNamed) {
+  json::value prepared = json::parse(Prepared(false));
+  prepared.at("data").as_object()["removed_early"] = json::array{"0000-0009"};
+  for (int call = 0; call < 2; ++call)
+    daemon_->Answer("POST /v1/keys/prepare", json::serialize(prepared));
+  AnswerARotation();
+  EXPECT_THAT(Ask({"prepare"}).out, HasSubstr("retired key 0000-0009 was removed early"));
+  const RunResult result = Ask({"rotate", "-o", "json", "--progress", "plain"});
+  EXPECT_THAT(result.err, HasSubstr("retired key 0000-0009 was removed early"));
+  EXPECT_EQ(json::parse(result.out).at("data").at("removed_early"), json::array{"0000-0009"});
+}
+
 TEST_F(Keys, AnAnswerWithoutTheDatabaseIsSaidToBeIncomplete) {
   std::string partial = kKeysJson;
   partial.replace(partial.find("\"complete\":true"), 15, "\"complete\":false");

@@ -626,7 +626,7 @@ TEST(ReadOnlyMember, LosesItsRowAfterALeaveButNotAfterAStop) {
       Wait(world, 40);
       ASSERT_NE(a.node->Rows()->FindMember(d.name), nullptr);
       d.node->Run([&] {
-        if (leaves) AgentOf(d).keys->probe().AnnounceLeave();
+        if (leaves) AgentOf(d).admin.AnnounceLeave(std::chrono::seconds(5));
       });
       SayGoodbye(*d.node);
       d.node = nullptr;

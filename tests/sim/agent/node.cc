@@ -18,6 +18,7 @@ namespace {
 AgentConfig ConfigOf(const World& world, const Host& host) {
   AgentConfig config;
   config.node = {kCluster, host.name, {}, host.directory};
+  config.node.replica = world.has_replicas;
   config.tls = {host.directory + "/ca.crt", host.directory + "/node.crt",
                 host.directory + "/node.key", ""};
   config.gossip.join = host.seeds;

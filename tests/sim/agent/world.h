@@ -197,6 +197,7 @@ struct World {
   int64_t restored_ms = 0;
   int64_t notice_after_ms = 0;          // a later read of the table must notice a restored login
   bool has_key_cache = false;           // for the nodes that start from now on
+  bool has_replicas = false;            // the same
   std::map<KeyId, size_t> manual_keys;  // written by SQL, with the index of the host
   bool may_lie_destroy = false;         // the liar also orders keys destroyed
   bool has_discovery = true;            // as in Layout

@@ -63,13 +63,16 @@ SharingWatch::SharingWatch(Options options)
   mode_ = DatabaseModeOf(options_.kind, !apart_.names().empty());
 }
 
+bool SharingWatch::IsFresh(const KeyMember& row, int64_t now_ms) const {
+  return std::abs(now_ms - row.last_seen_ms) <= kRowFreshMs + 2 * options_.poll.count();
+}
+
 RowSays SharingWatch::Judge(const MemberInfo& member, const KeyMember* row, int64_t now_ms) const {
   if (row == nullptr) return RowSays::kNone;
   const bool has_moved = first_rows_.HasMoved(*row);
   // Who has written into a server may be cut off from it since.
   if (options_.kind == DatabaseKind::kLocalServer && has_moved) return RowSays::kShared;
-  const int64_t fresh_ms = kRowFreshMs + 2 * options_.poll.count();
-  if (std::abs(now_ms - row->last_seen_ms) > fresh_ms) return RowSays::kStale;
+  if (!IsFresh(*row, now_ms)) return RowSays::kStale;
   return has_moved || !IsElsewhere(member) ? RowSays::kShared : RowSays::kUnsure;
 }
 

@@ -61,6 +61,8 @@ class SharingWatch {
   // Whether the row of a member may be written by others, from its word. On a server that may be
   // each host's own only once the member was seen to write it, since a row that moves proves that.
   bool MayRecord(const KeyMember& row) const;
+  // Whether the row is as recent as that of a running member.
+  bool IsFresh(const KeyMember& row, int64_t now_ms) const;
   // It is gone for good. Whether it was kept as one with another store.
   bool Forget(std::string_view name);
 

@@ -20,7 +20,6 @@ constexpr char kProbeFound[] = "yes", kProbeMissing[] = "no";
 constexpr std::chrono::seconds kProbeReadTime{1};
 constexpr int64_t kProbeAnswerMs = 2'000;
 constexpr std::chrono::milliseconds kProbeReplicaLag{500};
-constexpr int64_t kLeaveNoticeMs = 500;
 // A member that can write gets this long to write its own row.
 constexpr int64_t kProbePauseMinMs = 2'000;
 constexpr int64_t kProbePauseMaxMs = 600'000;
@@ -136,14 +135,6 @@ bool StoreProbe::AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant 
   return false;
 }
 
-void StoreProbe::AnnounceLeave() const {
-  if (parts_.sharing.is_file()) return;
-  QueryParams query = AgentQuery(kLeavingTopic, "");
-  query.timeout = std::chrono::milliseconds(MemberWaitMs(parts_.env, kLeaveNoticeMs, 2));
-  query.acks = false;
-  parts_.env.Ask(query).IgnoreError();  // the node also tries to delete the row itself
-}
-
 void StoreProbe::NoteLeaving(const std::string& name) {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   const auto member = std::ranges::find(view->members, name, &MemberInfo::name);
@@ -152,7 +143,8 @@ void StoreProbe::NoteLeaving(const std::string& name) {
     const MutexLock lock(mutex_);
     leaving_[name] = member->incarnation.boot_number();
   }
-  parts_.scheduler.Wake(KeyWake::kHint);
+  // That step still sees the row, and so learns that the member used this database.
+  parts_.scheduler.Wake(KeyWake::kAsked);
 }
 
 void StoreProbe::DropLeftRows(const KeyRows& rows, KeyTable& table) {
@@ -163,6 +155,8 @@ void StoreProbe::DropLeftRows(const KeyRows& rows, KeyTable& table) {
   }
   if (leaving.empty()) return;
   const std::shared_ptr<const NodeView> view = parts_.env.View();
+  // Replicas that stop together must not delete the cluster's last row.
+  if (view->standing.leaving || view->standing.left) return;
   std::erase_if(leaving, [&](const auto& entry) {
     const auto member = std::ranges::find(view->members, entry.first, &MemberInfo::name);
     const bool is_listed = member != view->members.end();

@@ -65,10 +65,8 @@ class StoreProbe {
   // answers, and returns whether a member has passed.
   bool AdmitReaders(const ClusterRows& rows, KeyTable& table, Instant deadline);
 
-  // Asks the members to delete this node's row once it has left. Gossip alone does not tell
-  // `sotto leave` from a clean stop, which keeps the row.
-  void AnnounceLeave() const;
-  // Handles that request. It does not block.
+  // Deletes the member's row once it has left. Gossip alone does not tell `sotto leave` from a
+  // host's clean stop, which keeps the row. It does not block.
   void NoteLeaving(const std::string& name);
 
  private:

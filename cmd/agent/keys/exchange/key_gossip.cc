@@ -327,6 +327,9 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
   }
   claim.takes_keys = parts_.sharing.mode() != DatabaseMode::kShared;
   claim.down = parts_.roster.Down();
+  // A member that never met such a host could not tell that it needs no old key.
+  const std::set<std::string> in_database = parts_.hosts.InDatabase();
+  std::erase_if(claim.down, [&](const std::string& name) { return in_database.contains(name); });
   claim.has_schedule = parts_.settings.rotation.interval_ms > 0;
   parts_.shared_rows.Describe(&claim);
   parts_.ledger.Describe(&claim);

@@ -74,6 +74,19 @@ std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
   return down;
 }
 
+std::set<std::string> LeakCleanup::WouldLockOut(const ClusterRows& rows) const {
+  std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
+  // A member may have met a later process of the host, which had another database.
+  for (const auto& [member, answer] : parts_.survey.Answers()) {
+    for (const std::string& name : answer.claim.down) {
+      if (rows.FindMember(name) == nullptr) in_database.erase(name);
+    }
+  }
+  std::set<std::string> names = DownAnywhere(rows);
+  std::erase_if(names, [&](const std::string& name) { return in_database.contains(name); });
+  return names;
+}
+
 std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
   const KeyAnswers answers = parts_.survey.Answers();
   const auto is_safe = [&](const KeyRow* key) {
@@ -89,11 +102,7 @@ std::vector<std::string> LeakCleanup::Needing(const ClusterRows& rows) const {
     const KeyMember* row = rows.FindMember(name);
     return row != nullptr && row->sealing && is_safe(rows.Find(*row->sealing));
   };
-  std::set<std::string> known = DownAnywhere(rows);
-  // A host that shares the database server reads the new key there when it returns.
-  if (parts_.sharing.mode() == DatabaseMode::kShared) {
-    std::erase_if(known, [&](const std::string& name) { return rows.FindMember(name) != nullptr; });
-  }
+  std::set<std::string> known = WouldLockOut(rows);
   for (LivingMember& member : parts_.survey.Living(rows)) known.insert(std::move(member.name));
   std::vector<std::string> names(known.begin(), known.end());
   const std::optional<std::set<std::string>> lock_out = parts_.ledger.LockOutConsent();
@@ -118,12 +127,11 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   for (LivingMember& member : parts_.survey.Living(rows)) asked.insert(std::move(member.name));
   std::vector<std::string> down = parts_.hosts.Down(rows);
   // A member that has left and shares the database finds the order there if it returns.
-  if (parts_.sharing.mode() == DatabaseMode::kShared) {
-    const std::set<std::string> left = parts_.roster.Get().left;
-    std::erase_if(down, [&](const std::string& name) {
-      return left.contains(name) && rows.FindMember(name) != nullptr;
-    });
-  }
+  const std::set<std::string> left = parts_.roster.Get().left;
+  const std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
+  std::erase_if(down, [&](const std::string& name) {
+    return left.contains(name) && in_database.contains(name);
+  });
   {
     const MutexLock lock(mutex_);
     for (const std::string& name : down) {
@@ -233,10 +241,10 @@ void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                         const ClusterRows& rows) {
   std::set<std::string> known = parts_.roster.Get().live;
+  const std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
   for (std::string& name : parts_.hosts.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.
-    if (parts_.sharing.mode() != DatabaseMode::kShared || rows.FindMember(name) == nullptr)
-      known.insert(std::move(name));
+    if (!in_database.contains(name)) known.insert(std::move(name));
   }
   std::set<KeyId> destroyed;
   {

@@ -57,6 +57,8 @@ class LeakCleanup {
   // The hosts that are down, as this node or a member knows. A member that joined later has never
   // seen them.
   std::set<std::string> DownAnywhere(const ClusterRows& rows) const;
+  // Of those, the hosts that cannot read a new key from the database.
+  std::set<std::string> WouldLockOut(const ClusterRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const ClusterRows& rows) const;
   // The members of this version that have not confirmed this node's orders, sorted: the live ones,

@@ -129,8 +129,9 @@ int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
   const std::vector<std::string> waiting = NamesOfKind(progress, NodeProgress::Kind::kWaiting);
   const std::vector<std::string> skipped = NamesOfKind(progress, NodeProgress::Kind::kSkipped);
   std::vector<std::string> lacking = absent;
-  // A host that shares the database reads the new key there when it returns.
+  // An older daemon sends no list. A host that shares the database reads the new key there.
   std::erase_if(lacking, [&](const std::string& name) { return status->Find(name)->in_store; });
+  lacking = status->would_lock_out.value_or(lacking);
   lacking.insert(lacking.end(), skipped.begin(), skipped.end());
   const std::string obstacle = (is_checked ? ObstacleOf : GuessObstacle)(*status, order, waiting);
   const int64_t grace = order.now ? 0 : order.retire_after_s.value_or(status->retire_after_s);

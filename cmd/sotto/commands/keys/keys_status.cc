@@ -169,9 +169,11 @@ std::string AbsenceText(const KeyStatus& status) {
   }
   // The pending line then says which hosts may be locked out.
   if (status.security && status.security->has_leaked_keys) return "";
-  // A host that has not reported its keys may have the active one.
-  std::erase_if(nodes, [](const NodeProgress& node) { return !node.member.held; });
-  return DownHostsText(record);
+  // The text names every host that ReachText counts.
+  for (NodeProgress& node : nodes) {
+    if (!node.member.living) node.kind = NodeProgress::Kind::kAbsent;
+  }
+  return DownHostsText(record, /*is_status=*/true);
 }
 
 bool IsDatabaseError(const api::Store& store) { return store.code.starts_with("DB_"); }
@@ -333,21 +335,37 @@ int WaitForKeys(Context& context, ApiClient& client) {
   const double begin = pause.Now();
   const auto elapsed = [&] { return pause.Now() - begin; };
   Progress progress(context);
+  std::vector<std::string> pending;
+  absl::Status last;
   while (true) {
-    client.set_timeout_s(std::clamp(timeout_s - elapsed(), 0.05, kQueryTimeoutS));
-    const auto envelope = client.Call(api::kGetKeyStatus, {.ask = true});
-    std::vector<std::string> pending;
+    const double limit_s = std::clamp(timeout_s - elapsed(), 0.05, kQueryTimeoutS);
+    client.set_timeout_s(limit_s);
+    auto envelope = client.Call(api::kGetKeyStatus, {.ask = true});
+    // A poll waits for silent members. If the deadline cuts it short, sottod is not at fault.
+    const bool is_cut_short =
+        limit_s < kQueryTimeoutS && ErrorCode(envelope.status()) == codes::kDaemonTimeout;
+    if (is_cut_short && !pending.empty()) {
+      progress.End();
+      return DeadlinePassed(context, timeout_s, pending, last);
+    }
+    if (is_cut_short) {
+      client.set_timeout_s(kPollInterval);
+      auto unasked = client.Call(api::kGetKeyStatus);
+      if (unasked.ok()) envelope = std::move(unasked);
+    }
+    last = envelope.status();
     if (envelope.ok()) {
       pending = Pending(ReadKeyStatus(*envelope), ProgressModeOf(context) == ProgressMode::kJson);
+      if (pending.empty() && is_cut_short) pending = {"the members to answer"};
       if (pending.empty()) {
         progress.End();
         return ShowStatus(context, client, *envelope);
       }
-    } else if (!MayPass(envelope.status())) {
+    } else if (!MayPass(last)) {
       progress.End();
-      return context.Fail(envelope.status());
+      return context.Fail(last);
     } else {
-      pending.push_back("sottod on " + client.socket_path());
+      pending = {"sottod on " + client.socket_path()};
     }
     json::array missing;
     for (const std::string& phrase : pending) missing.emplace_back(phrase);
@@ -357,7 +375,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
     if (in_time && pause.Sleep(kPollInterval)) continue;
     progress.End();
     return pause.interrupted() ? Interrupted(context, elapsed(), pending)
-                               : DeadlinePassed(context, timeout_s, pending, envelope.status());
+                               : DeadlinePassed(context, timeout_s, pending, last);
   }
 }
 

@@ -54,7 +54,8 @@ int RunPrepare(Context& context) {
   const int exit =
       PrintDone(context, *envelope,
                 "Key " + KeyText(key) + (data.resumed ? " is already PREPARED" : " is PREPARED") +
-                    (kek.empty() ? "" : ", encrypted with KEK " + kek));
+                    (kek.empty() ? "" : ", encrypted with KEK " + kek) +
+                    RemovedEarlyText(data.removed_early));
   NoteWrapped(context,
               "Next, run `sotto keys status --wait`, then `sotto keys activate " + key.id + "`.");
   return exit;

@@ -44,6 +44,10 @@ int RunLeave(Context& context, bool may_stop_locks) {
                     (heard ? " left the cluster."
                            : " announced that it is leaving, but no member confirmed it.") +
                     (is_embedded ? "" : " sottod is stopping."));
+  if (!envelope->data.answered) {
+    context.Note("Warning: no member answered, so the members may list " + node +
+                 " as dead. If they do, run `sotto forget " + node + "` on a member.");
+  }
   context.Note(is_embedded
                    ? "The node can rejoin when its program starts again. To remove it for "
                      "good, stop the program and use `sotto reset`. Then run `sotto forget " +
@@ -61,8 +65,9 @@ void AddLeave(Verb& root) {
                       "The node keeps its files. The systemd service no longer starts at boot, "
                       "until you start it to rejoin. To remove the node for good, use "
                       "`sotto reset` instead. If the node has already left, also run "
-                      "`sotto forget NAME` on a member. The exit status is 3 if no member "
-                      "confirmed the leave.");
+                      "`sotto forget NAME` on a member. The command warns if no member answered. "
+                      "The exit status is 3 only if the node could not finish announcing the "
+                      "leave within --timeout.");
   const auto may_stop_locks = std::make_shared<bool>();
   AddStopLocksFlag(verb, may_stop_locks.get());
   verb.Example("sotto leave --yes", "Leave without a confirmation prompt")
