@@ -179,6 +179,11 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     const bool is_told = delay != ephemeral_s.end();
     if (member.is_self && is_told) is_self_ephemeral_ = delay->second > 0;
     if (member.is_self) continue;
+    // A node that has just started can receive the Leave of a host that it never met. Only the
+    // members that met the host know whether it still counts.
+    const bool has_only_leave =
+        member.state == MemberState::kLeft && member.owner && member.claims->addresses.empty();
+    if (has_only_leave && !hosts_.contains(member.name)) continue;
     if (const auto at = admitted.find(member.name);
         at != admitted.end() && IsRevokedLocked(member.name) &&
         histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {

@@ -328,8 +328,10 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   const KeyAnswers heard = Heard(*view);
   for (const MemberInfo& member : view->members) {
+    const bool is_unmet =
+        member.state == MemberState::kLeft && !member.is_self && !census.Knows(member.name);
     const bool is_gone =
-        member.state == MemberState::kForgotten || census.gone.contains(member.name);
+        member.state == MemberState::kForgotten || census.gone.contains(member.name) || is_unmet;
     if (is_gone && !holders.contains(member.name)) continue;
     KeyHolderView& holder = holders[member.name];
     holder.state = member.state;
