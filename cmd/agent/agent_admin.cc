@@ -24,6 +24,7 @@
 #include "cmd/agent/eviction/evictor.h"
 #include "cmd/agent/findings/database.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/agent/keys/key_notes.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/limited_groups.h"
@@ -39,7 +40,6 @@
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
-#include "store/schema.h"
 
 namespace sotto {
 namespace {
@@ -55,9 +55,24 @@ std::string MarkOfSigner(const Certificate& certificate,
   return absl::StrCat(" ", absl::BytesToHexString(absl::string_view(name)));
 }
 
-HealthNote DiscoveryNote(const absl::Status& status) {
-  return findings::kDiscoveryFailed.Note(
-      Describe(status), findings::DiscoveryAdvice(ErrorCode(status), IsNotAllowed(status)));
+HealthNote DiscoveryNote(const absl::Status& status, const AgentConfig& config) {
+  if (ErrorCode(status) != codes::kDbPermission)
+    return findings::kDiscoveryFailed.NoteOfError(status);
+  return findings::kDiscoveryDenied.NoteOfError(
+      status, PolicyOf(config).peers_return
+                  ? ". To run without discovery, set discovery.enabled = false"
+                  : "");
+}
+
+// The certificates in use say more than the settings, and a reload can change them.
+int RunningSetup(const AgentConfig& config, const std::vector<CertificateSummary>& certificates) {
+  int setup = (ConfiguredSetup(config) & ~NodeSetup::kCompanyCertificate) | NodeSetup::kEmbedded;
+  std::set<bool> kinds_of_ca;
+  for (const CertificateSummary& one : certificates) {
+    if (one.use == "node" && one.is_outside) setup |= NodeSetup::kCompanyCertificate;
+    if (one.use == "ca") kinds_of_ca.insert(one.is_outside);
+  }
+  return kinds_of_ca.size() > 1 ? setup | NodeSetup::kBothCas : setup;
 }
 
 // Discovery's findings are skipped while the database is down.
@@ -65,7 +80,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
   std::vector<HealthNote> notes;
   if (parts.discovery != nullptr && is_store_ok) {
     const absl::Status status = parts.discovery->Report();
-    if (!status.ok()) notes.push_back(DiscoveryNote(status));
+    if (!status.ok()) notes.push_back(DiscoveryNote(status, parts.config));
     const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
     if (!addresses.empty()) notes.push_back(findings::kReplicasUnreached.Note(NameList(addresses)));
   }
@@ -409,6 +424,7 @@ AgentStatus AgentAdmin::Status() const {
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
+  out.setup = RunningSetup(parts_.config, out.certificates);
   if (parts_.tls_watch) parts_.tls_watch->AddNotes(&out.lasting_notes);
   for (HealthNote& note :
        KeyNotes(parts_.keys->settings(), parts_.keys->keyring(), report, *out.view, &out.unmet)) {

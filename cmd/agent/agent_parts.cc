@@ -13,6 +13,7 @@
 #include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/ca_rotator.h"
 #include "cmd/agent/certs/issuer.h"
+#include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
 #include "cmd/agent/enroll/preshared_token.h"
 #include "cmd/agent/events/change_report.h"
@@ -231,7 +232,9 @@ absl::Status CreateNode(FirstContacts contacts, const std::function<void(NodeOpt
   options.has_database_locks = UsesDatabaseLocks(config);
   options.on_lease_datagram = std::bind_front(&LeaseService::Receive, parts.leases.get());
   // This calls KeyThread::Begin, which gives node_env the node before the first key step.
-  SOTTO_ASSIGN_OR_RETURN(parts.node, Node::Start(std::move(options)));
+  auto node = Node::Start(std::move(options));
+  if (!node.ok()) return InTlsSettings(node.status());
+  parts.node = *std::move(node);
   if (has_hints && !PolicyOf(config).peers_return) {
     // DiscoveryKeeper corrects this when it first reads the rows.
     parts.node->ExpectMembersFor(std::chrono::milliseconds(config.discovery.interval.millis()) *

@@ -67,6 +67,7 @@ struct AgentStatus {
   std::set<std::string> ephemeral;  // filled only while a voter has failed
   std::set<KeyId> former_keys;
   NodePolicy policy{};
+  int setup = 0;  // bits of NodeSetup. An agent counts as embedded; sottod clears that bit.
 };
 
 // Whether the refusal is a key mismatch, and this node still lacks the peer's key.

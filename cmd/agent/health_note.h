@@ -17,6 +17,7 @@ struct HealthNote {
   std::string text;                       // for people; the wording can change
   std::vector<std::string> members = {};  // the members that it is about, if they are known
   std::string subject = {};               // the lock or service that it is about, if any
+  std::string error = {};  // the code of the error that it passes on, whose advice then applies
 };
 
 // One line of the list that `sotto status` shows for the whole cluster.

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "crypto/pki/member_pattern.h"
 #include "store/sql/store_url.h"
 #include "store/tables/local_server.h"
@@ -20,6 +21,13 @@ NodePolicy PolicyOf(const AgentConfig& config) {
           .signs_own_certificate = has_ca_key,
           .shares_identity = IsSharedIdentity(config.tls.members),
           .ca_guide = has_ca_key ? kReplicaCaGuide : ""};
+}
+
+int ConfiguredSetup(const AgentConfig& config) {
+  return (IsReplica(config) ? NodeSetup::kReplica : 0) |
+         (config.tls.members.empty() ? 0 : NodeSetup::kCompanyCertificate) |
+         (IsServerStore(config) ? NodeSetup::kServerStore : 0) |
+         (UsesDatabaseLocks(config) ? NodeSetup::kDatabaseLocks : 0);
 }
 
 std::optional<uid_t> ServiceOwner(const AgentConfig& config) {

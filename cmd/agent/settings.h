@@ -40,6 +40,8 @@ struct NodePolicy {
   const char* ca_guide = "";  // the page to follow if no command can replace the CA
 };
 NodePolicy PolicyOf(const AgentConfig& config);
+// The bits of NodeSetup (findings/setup_advice.h) that the settings imply.
+int ConfiguredSetup(const AgentConfig& config);
 
 // When running as root, returns the state directory's owner, who may also own secret files. Returns
 // nullopt for other users, or if the directory is missing.

@@ -8,13 +8,11 @@ constexpr CodeInfo kCaPages[] = {
     {"CA_EXPIRED", "The cluster's CA has expired.",
      "Members reject each other's certificates, and the CA cannot sign new ones.",
      "Check this host's clock. If it is right, run sotto ca rotate --compromised on one host, and "
-     "rejoin the others with sotto invite NAME and sotto join TOKEN --new-ca. "
-     "Identical replicas follow docs/replicas.md instead."},
+     "rejoin the others with sotto invite NAME and sotto join TOKEN --new-ca."},
     {"CA_EXPIRES_SOON", "The cluster's CA expires in less than three years.",
      "No certificate is valid for longer than its CA. When the CA expires, every member is "
      "isolated.",
-     "Run sotto ca rotate on an issuer. "
-     "Identical replicas follow docs/replicas.md instead."},
+     "Run sotto ca rotate on an issuer."},
     {"CA_REJOIN_PENDING", "Some hosts have not rejoined since the CA was compromised.",
      "sotto ca rotate --compromised changes one host only. The others trust the stolen CA and use "
      "the old cluster key until they rejoin.",

@@ -36,7 +36,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "
      "access it.",
      "Create the group, and add sottod's user to it. Put admin.app_socket in a separate directory "
-     "owned by sottod's user. Then restart sottod."},
+     "owned by sottod's user. Then restart the node."},
     {"ADMIN_SOCKET_UNUSABLE", "sottod cannot create the admin socket.",
      "A file that is not a socket exists at that path, or the directory is not writable.",
      "Check the directory with `ls -l /run/sotto`. Remove the conflicting file, or change "
@@ -119,8 +119,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "Retry the command. Check why sottod stopped with `journalctl -u sottod -n 20`."},
     {"DAEMON_TIMEOUT", "sottod accepted the connection but did not respond in time.",
      "The process is suspended, overloaded or hung, or --timeout is too short.",
-     "Retry with a longer timeout, for example `sotto --timeout 30s status`. Check the log with "
-     "`journalctl -u sottod -n 20`."},
+     "Retry with a longer timeout, for example `sotto --timeout 30s status`. Read the node's log. "
+     "For sottod under systemd, run `journalctl -u sottod -n 20`."},
     {"DAEMON_UNREACHABLE", "sotto cannot connect to sottod on the admin socket.",
      "sottod is not running, or it uses a different admin.socket.",
      "Check `systemctl status sottod`. To select a socket, use `sotto --target "
@@ -139,10 +139,11 @@ constexpr CodeInfo kDaemonPages[] = {
      "Retry on an idle host. If the demo fails again, report a bug and include its output."},
     {"DISCOVERY_FAILED",
      "This node cannot read or write the ClusterDiscovery table in the database.",
-     "The database user probably lacks privileges on the table. Known members are not affected, "
-     "but this node and new nodes cannot find each other without gossip.join.",
-     "Run `GRANT SELECT, INSERT, UPDATE, DELETE ON ClusterDiscovery TO USER` for the user in "
-     "store.url. Alternatively, list seed nodes in gossip.join and set discovery.enabled = false."},
+     "The database is unreachable or read-only, or its user lacks privileges on the table. Known "
+     "members are not affected, but this node and new nodes cannot find each other without "
+     "gossip.join.",
+     "Repair the database error that `sotto status` names. If this node has a read-only role on "
+     "purpose, list seed nodes in gossip.join and set discovery.enabled = false."},
     {"FORGET_SELF", "A node cannot forget itself.",
      "The name given to `sotto forget` is this node's own name.",
      "To remove this node, run `sotto leave` here, or stop it and run `sotto forget NAME` on "
@@ -154,7 +155,7 @@ constexpr CodeInfo kDaemonPages[] = {
     {"HTTP_HOST_REFUSED", "The Host header of the HTTP request does not match this node.",
      "The request used a proxy or a DNS name that is not in http.hosts. This check protects "
      "against DNS rebinding attacks.",
-     "Use the node's IP address, or add the name to http.hosts and restart sottod."},
+     "Use the node's IP address, or add the name to http.hosts and restart the node."},
     {"INTERNAL", "An internal error occurred.", "This is a bug in sotto.",
      "Report the bug and include the surrounding log lines."},
     {"ISOLATED", "This node receives no traffic from other members, or no replies to its probes.",
@@ -192,8 +193,8 @@ constexpr CodeInfo kDaemonPages[] = {
     {"LOG_LINES_LOST", "sottod dropped some log lines.",
      "The reader of its log output is not keeping up, or the disk that holds log.file is full. "
      "sottod logs the number of dropped lines when it can write again.",
-     "Check free space with `df -h`. `ls -l /proc/$(pidof sottod)/fd/2` shows where standard "
-     "error goes."},
+     "Check free space with `df -h`. `ls -l /proc/PID/fd/2` shows where standard error goes, and "
+     "`sotto status` shows the PID."},
     {"LOG_UNWRITABLE", "sottod cannot open the log file for writing.",
      "log.file is a directory, or sottod may not write there. The packaged systemd unit makes "
      "most of the file system read-only.",
@@ -215,8 +216,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "node.name and certificate."},
     {"NODE_UNRESPONSIVE", "The gossip thread of sottod is not responding.",
      "The host is overloaded, or sottod has a bug.",
-     "Check the load with `uptime`. If it is normal, run `systemctl restart sottod` and report a "
-     "bug."},
+     "Check the load with `uptime`. If it is normal, report a bug and restart the node. For sottod "
+     "under systemd, run `systemctl restart sottod`."},
     {"NOT_ANNOUNCED", "This node has not announced itself to the cluster yet.",
      "No seed node is reachable, another process uses this node's name, or sottod cannot write "
      "its state file.",

@@ -33,7 +33,7 @@ constexpr CodeInfo kFramesPages[] = {
      "Compare `sotto version` on the nodes."},
     {"died", "This node declared a member dead.",
      "The member did not answer probes and did not refute the suspicion in time.",
-     "Run `systemctl status sottod` on that member's host."},
+     "Read that member's log. For sottod under systemd, run `systemctl status sottod` there."},
     {"events_missed", "Some user events did not reach this node.",
      "The node was cut off or too slow, and the members keep only the most recent events.",
      "Reload whatever those events keep up to date, such as a cache."},

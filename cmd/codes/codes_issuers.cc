@@ -38,7 +38,7 @@ constexpr CodeInfo kIssuersPages[] = {
     {"RENEWAL_BLOCKED", "A change of CA is waiting for members that do not trust the new CA.",
      "Those members would reject every certificate of the new CA, so the issuer signs none.",
      "Check the TCP connection to the named members with sotto ping. If you changed the CA files "
-     "by hand, add the new CA to sync.tls.ca there and run systemctl reload sottod"},
+     "by hand, add the new CA to sync.tls.ca there and run sotto reload"},
     {"RENEWAL_FAILED", "A renewed certificate could not be signed, stored or loaded.",
      "The disk is full or read-only, or renewed.pem in the state directory is damaged. The daemon "
      "keeps trying.",

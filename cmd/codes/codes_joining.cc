@@ -109,8 +109,7 @@ constexpr CodeInfo kJoiningPages[] = {
     {"NO_ISSUER", "This node cannot issue certificates.",
      "It is not an issuer: it does not have the CA private key.",
      "Run the command on an issuer, usually the host where `sotto init` ran. To make this node an "
-     "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`. "
-     "Identical replicas follow docs/replicas.md instead."},
+     "issuer, run `sotto issuer add --recovery FILE` or `sotto issuer add --ca-dir DIR`."},
     {"RENEWAL_REFUSED", "This node rejected a renewed certificate.",
      "The new certificate is for another node, or it expires no later than the current one. "
      "A node also refuses a certificate until it has stored the new CA.",
@@ -123,7 +122,8 @@ constexpr CodeInfo kJoiningPages[] = {
     {"START_FAILED", "The configuration was written, but sottod did not start.",
      "Common causes are a port that is in use, an unreachable database, and a file that sottod's "
      "user cannot read.",
-     "Check the log with `journalctl -u sottod -n 20`, and run `sotto config check`."},
+     "Run `sotto config check`, and read the node's log. For sottod under systemd, run `journalctl "
+     "-u sottod -n 20`."},
     {"STORE_PASSWORD_MISSING", "This host needs the password of the cluster's database.",
      "The cluster key is stored on a database server, and join tokens do not contain passwords.",
      "Run the same `sotto join` command with --password-file FILE. The token is still valid for "

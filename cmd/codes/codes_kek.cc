@@ -64,8 +64,7 @@ constexpr CodeInfo kKekPages[] = {
      "The new KEK was not copied to them, they were not reloaded, or they are not responding. "
      "Without it they cannot decrypt the cluster keys and would miss the next rotation.",
      "List the members with `sotto kek check`. On each, add the new KEK next to the old one and "
-     "run `systemctl reload sottod`. To continue without a member, use `sotto kek rekey --skip "
-     "NAME`."},
+     "run `sotto reload`. To continue without a member, use `sotto kek rekey --skip NAME`."},
     {"KEK_NO_CREDENTIALS",
      "encryption.kek refers to a systemd credential, but this process received no credentials.",
      "The unit has no LoadCredential= line, or the program was not started by systemd.",
@@ -96,7 +95,7 @@ constexpr CodeInfo kKekPages[] = {
     {"KEY_CACHE_MISSING", "The state directory has no key cache to use while the database is down.",
      "sottod caches keys only if a key-encryption key (KEK) is configured or store.when_down is "
      "\"cached-plain\", and only after it has read the database once.",
-     "Restore access to the database, verify it with `sotto config check`, and start sottod "
+     "Restore access to the database, verify it with `sotto config check`, and start the node "
      "again."},
     {"KEY_CACHE_OTHER_NODE", "The key cache belongs to another node or cluster and was ignored.",
      "The state directory was copied, or node.name or node.cluster was changed.",
@@ -104,7 +103,7 @@ constexpr CodeInfo kKekPages[] = {
      "reachable."},
     {"KEY_CACHE_TOO_OLD", "The key cache is more than 7 days old and was ignored.",
      "This node has not read the database for that long, or its clock is wrong.",
-     "Check the clock, restore access to the database, and start sottod again."},
+     "Check the clock, restore access to the database, and start the node again."},
     {"KEY_CACHE_UNWRITABLE", "sottod cannot write the key cache in the state directory.",
      "The disk is full, or the directory is read-only or owned by another user. sottod keeps "
      "running, but its next start needs the database.",
@@ -139,8 +138,8 @@ constexpr CodeInfo kKekPages[] = {
      "someone wrote an old value to it.",
      "Running nodes repair the table automatically. If the error lasts, check that only one server "
      "in store.url is writable, and run `sotto keys verify --repair` on a running node. If none is "
-     "running and the restore was intended, set SOTTO_ACCEPT_ROLLBACK as each node's error says, "
-     "or start each node once with `sottod --accept-rollback`."},
+     "running and the restore was intended, set SOTTO_ACCEPT_ROLLBACK as each node's error says. "
+     "For sottod, one start with --accept-rollback works too."},
 };
 
 }  // namespace

@@ -30,7 +30,7 @@ constexpr CodeInfo kKeysPages[] = {
      "server.",
      "Run `apt install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
      "On RHEL, the packages are libpq and mariadb-connector-c. The container image has neither; "
-     "build one from the Containerfile. Then start sottod again."},
+     "build one from the Containerfile. Then start the node again."},
     {"DB_CONFLICT", "A database transaction failed repeatedly because of concurrent changes.",
      "Several nodes or tools are writing the same rows, or two transactions deadlocked.",
      "Retry. If the error persists, look for a client that keeps a transaction open."},
@@ -278,7 +278,8 @@ constexpr CodeInfo kKeysPages[] = {
     {"NO_SECURE_HEAP", "sottod could not lock the memory that holds its keys.",
      "The locked memory limit is too low. sottod works normally, but keys could be written to "
      "swap.",
-     "Raise the limit with `ulimit -l`, or set LimitMEMLOCK=1M in the systemd unit."},
+     "Raise the memlock limit of the process, for example with `ulimit -l`. Under systemd, set "
+     "LimitMEMLOCK=1M in its unit."},
     {"PEER_KEY_BAD", "A member announced an insecure X25519 public key (a low-order point).",
      "The member is faulty or compromised.",
      "Find the member in the log, and evict it with `sotto evict NAME`."},
@@ -318,9 +319,9 @@ constexpr CodeInfo kKeysPages[] = {
      "Save the file again as UTF-8."},
     {"SECRET_MISSING", "A configured secret was not found.",
      "The environment variable is not set, or systemd did not pass a credential with that name.",
-     "Set the variable for the process that reports this. Under systemd, check the Environment= "
-     "and LoadCredential= lines with `systemctl cat sottod`. Or store the secret in a file with "
-     "mode 0600."},
+     "Set the variable for the process that reports this. Or store the secret in a file with mode "
+     "0600. For sottod under systemd, check the Environment= and LoadCredential= lines with "
+     "`systemctl cat sottod`."},
     {"SECRET_READABLE", "Other users can access a file that contains a secret.",
      "The file's mode grants permissions to its group or to others.",
      "Run `chmod 0600 PATH`. For a Kubernetes Secret, set the volume's defaultMode to 0400 and "
@@ -342,12 +343,13 @@ constexpr CodeInfo kKeysPages[] = {
     {"STATE_IN_USE", "Another process is using this state directory.",
      "sottod or a program that embeds sotto is running, or two configurations have the same "
      "node.state_dir.",
-     "Check `systemctl status sottod`, or stop the embedding program. Give each daemon its own "
-     "node.state_dir."},
+     "Stop the other process, or give each node its own node.state_dir. For sottod under systemd, "
+     "check `systemctl status sottod`."},
     {"STATE_OTHER_NODE", "The state directory belongs to another node or cluster.",
      "The directory was copied, or node.name or node.cluster was changed.",
-     "Give this node its own node.state_dir. If you renamed the node intentionally, delete the "
-     "file node.state in that directory."},
+     "If you renamed the node, keep its node.state_dir, which has its keys. Stop the node, delete "
+     "only the file node.state there, and start it. Then run `sotto forget` with its former name. "
+     "If the directory belongs to another node, give this node its own."},
     {"STATE_UNREADABLE", "sottod cannot read the node's state file.",
      "Another user owns the file, or the file is world-writable.",
      "Check `ls -l /var/lib/sotto`. Fix the owner with `chown -R sotto: /var/lib/sotto`, and set "
@@ -368,7 +370,7 @@ constexpr CodeInfo kKeysPages[] = {
     {"STORE_MOVED", "The cluster's keys have moved to another database.",
      "`sotto store copy` was run, but this node or command still uses the old database. If the "
      "copy was interrupted, neither database accepts key changes.",
-     "Set store.url to the new database and restart sottod. To finish an interrupted copy, run "
+     "Set store.url to the new database and restart the node. To finish an interrupted copy, run "
      "the same `sotto store copy` command again."},
     {"STORE_NOT_EMPTY", "The destination database already contains data for this cluster.",
      "A node generated a key in that database, or keys were copied there earlier. Two sets of "

@@ -89,7 +89,7 @@ constexpr CodeInfo kRotationPages[] = {
     {"KEY_SELF_TEST", "A key failed its encrypt-and-decrypt self-test.",
      "The OpenSSL library is broken, or the host's memory is faulty. The key's value cannot cause "
      "this.",
-     "Restart sottod. If the error persists, test the hardware and check `openssl version -a`."},
+     "Restart the node. If the error persists, test the hardware and check `openssl version -a`."},
     {"KEY_SPLIT", "Members reach each other, but use different cluster keys.",
      "Some hosts missed `sotto keys rotate --now`, or were restored from a backup with an old key. "
      "They stay locked out, even if they are the majority.",
@@ -116,8 +116,8 @@ constexpr CodeInfo kRotationPages[] = {
      "--yes-lock-out NAME."},
     {"KEY_TABLE_EMPTY", "The ClusterKeys table has no rows for this cluster yet.",
      "No node has started with this database since the table was created, or the rows were lost.",
-     "Start sottod on one node. It copies the key from the Systems table. Running nodes write lost "
-     "rows back automatically."},
+     "Start one node. It copies the key from the Systems table. Running nodes write lost rows back "
+     "automatically."},
     {"KEY_TABLE_MALFORMED", "The ClusterKeys or ClusterMembers table contains an invalid row.",
      "The table was edited manually or only partly restored from a backup. sotto does not change "
      "keys until the row is fixed.",

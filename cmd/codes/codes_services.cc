@@ -13,7 +13,7 @@ constexpr CodeInfo kServicePages[] = {
      "configuration file."},
     {"DAEMON_TOO_OLD", "The running sottod is too old for this command.",
      "The daemon was not upgraded, or was not restarted after the upgrade.",
-     "Compare the versions with `sotto version`. Upgrade sottod, then restart it."},
+     "Compare the versions with `sotto version`. Upgrade the node, then restart it."},
     {"SERVICE_DRAINING", "A service instance on this node is drained.",
      "An operator ran `sotto services drain`. The flag survives restarts.",
      "Run `sotto services undrain ID` to serve the instance again. Only `undrain --all` ends the "
@@ -43,7 +43,7 @@ constexpr CodeInfo kServicePages[] = {
     {"SERVICE_STALE", "This node serves instances of members that it cannot reach.",
      "Their ports accept connections, but their health is unknown. This node reaches half of the "
      "members or fewer, or no live member has a passing instance of that service or tag.",
-     "Repair the network, or start sottod on those members. If a member is gone for good, run "
+     "Repair the network, or start the node on those members. If a member is gone for good, run "
      "`sotto forget NAME`. To turn this off for a service, list it in catalog.never_stale."},
     {"SERVICE_STARTING", "A new or undrained instance has not passed its health check yet.",
      "An instance is served after `rise` successful checks, or after the first report to a TTL "
@@ -55,8 +55,8 @@ constexpr CodeInfo kServicePages[] = {
     {"STATE_FILE_DAMAGED", "A file in this node's state directory was damaged or missing.",
      "The node started without the file's content. It renames a damaged file to NAME.corrupt. For "
      "a missing file, it creates an empty NAME.corrupt.",
-     "If the file is unreadable, repair its owner and mode, and restart sottod. Otherwise do what "
-     "`sotto status` advises, then delete the .corrupt file."},
+     "If the file is unreadable, repair its owner and mode, and restart the node. Otherwise do "
+     "what `sotto status` advises, then delete the .corrupt file."},
     {"STATE_KEY_INVALID", "The state key is invalid.",
      "A key has 1 to 128 characters: letters, digits and any of . _ : / -",
      "Choose another key, and put other text in the value."},

@@ -52,16 +52,16 @@ constexpr CodeInfo kTrustPages[] = {
      "members reject it until it has a valid certificate.",
      "Check the clocks on both nodes. Then run `sotto invite NAME` on an issuer and `sotto join "
      "TOKEN` on the expired host. Without an issuer, run `sotto certs issue NAME --renew --dir "
-     "DIR`, install both files, and run `systemctl reload sottod`. For a company certificate, get "
-     "a new one from its CA."},
+     "DIR`, install both files, and run `sotto reload`. For a company certificate, get a new one "
+     "from its CA."},
     {"CERT_EXPIRES_SOON",
      "A certificate expires within 60 days, or is short-lived and near the end of its lifetime.",
      "Automatic renewal needs an issuer, which is a member with the CA private key. The cluster "
      "has no issuer, or none has been reachable since the renewal was due.",
      "Start an issuer, or run `sotto issuer add --recovery FILE` on one member. With a CA "
-     "directory, use `sotto issuer add --ca-dir DIR`. To renew "
-     "manually, run `sotto certs issue NAME --renew --dir DIR`, install both files, and reload "
-     "sottod. For a company certificate, check the tool that renews it. For a CA certificate, see "
+     "directory, use `sotto issuer add --ca-dir DIR`. To renew manually, run `sotto certs issue "
+     "NAME --renew --dir DIR`, install both files, and run `sotto reload`. For a company "
+     "certificate, check the tool that renews it. For a CA certificate, see "
      "docs/ca-replacement.md."},
     {"CERT_HOLDS_KEY", "A certificate file also contains a private key.",
      "The certificate and key were saved in one file. Certificate files are often copied or "
@@ -151,7 +151,7 @@ constexpr CodeInfo kTrustPages[] = {
     {"CONTACTS_EXHAUSTED", "This node has reached its limit of seed addresses.",
      "A client keeps adding addresses with `sotto join` or the API. One reachable seed node is "
      "enough.",
-     "Put the seed nodes that you need in gossip.join, and restart sottod."},
+     "Put the seed nodes that you need in gossip.join, and restart the node."},
     {"CONTACT_IS_SELF", "The seed address is this node's own address.",
      "A node cannot join through itself. In gossip.join this is harmless, so all nodes can share "
      "one list.",

@@ -12,7 +12,8 @@ constexpr CodeInfo kWebPages[] = {
     {"VIEW_SOCKET_CLOSED", "sotto-web cannot read data from this node.",
      "sottod could not create admin.view_socket, or the group in admin.view_group cannot access "
      "it.",
-     "Put admin.view_socket in a separate directory owned by sottod's user, then restart sottod."},
+     "Put admin.view_socket in a separate directory owned by sottod's user, then restart the "
+     "node."},
     {"WEB_CONFIG_INVALID", "The configuration of sotto-web is invalid.",
      "web.toml or a SOTTO_WEB_* environment variable has an unknown setting or an invalid value.",
      "Correct the setting. /usr/share/doc/sotto/docs/web-ui.md describes all settings."},

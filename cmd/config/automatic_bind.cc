@@ -78,7 +78,7 @@ std::string LostAddressFix(const HostView& host, const Endpoint& lost) {
   return absl::StrCat(
       "in gossip.bind, replace \"", ToString(lost), "\" with \"", ToString(name), "\"",
       now.has_value() ? absl::StrCat(" (now ", ToString(Endpoint{now->ip, lost.port}), ")") : "",
-      " and restart sottod; the node then follows address changes");
+      " and restart the node; it then follows address changes");
 }
 
 }  // namespace sotto

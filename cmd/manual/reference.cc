@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/cli.h"
 #include "cmd/sotto/context.h"
@@ -108,8 +109,12 @@ std::string ErrorCodeReference() {
       "have lower-case codes. `sotto explain CODE` prints one entry, and works without a daemon."
       "\n\n| Code | Meaning | Cause | What to do |\n|---|---|---|---|\n");
   for (const CodeInfo& info : AllCodes()) {
+    std::string fix = MarkdownCell(info.fix);
+    for (const SetupAdvice* variant : AdviceVariants(info.code)) {
+      fix += "<br>" + MarkdownCell(LabelledFix(*variant));
+    }
     absl::StrAppend(&page, "| `", std::string(info.code), "` | ", MarkdownCell(info.what), " | ",
-                    MarkdownCell(info.why), " | ", MarkdownCell(info.fix), " |\n");
+                    MarkdownCell(info.why), " | ", fix, " |\n");
   }
   return page;
 }

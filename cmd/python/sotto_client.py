@@ -804,7 +804,7 @@ def _explain(error: Exception, path: str, timeout: float) -> SottoError:
                               "too many clients are connected", "retry")
         case TimeoutError():
             return SottoError("DAEMON_TIMEOUT", f"sottod did not respond within {timeout:g} s",
-                              "sottod is hung or the host is overloaded", "systemctl status sottod")
+                              "sottod is hung or the host is overloaded", "sotto status")
         case OSError():
             return SottoError("DAEMON_GONE", f"the connection was closed: {error}",
                               "sottod was stopped or restarted", "retry")
@@ -812,7 +812,7 @@ def _explain(error: Exception, path: str, timeout: float) -> SottoError:
             return SottoError("API_BAD_ANSWER", f"invalid API response from {path}: {error}",
                               "another program is listening on the socket", "ss -xlp")
     return SottoError("DAEMON_UNREACHABLE", f"cannot connect to sottod at {path}", why,
-                      "systemctl status sottod")
+                      "sotto status")
 
 
 def _socket_path(given: str | os.PathLike[str] | None) -> str:

@@ -5,7 +5,8 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/codes/codes.h"
+#include "cmd/agent/findings/setup_advice.h"
+#include "cmd/agent/settings.h"
 #include "cmd/config/address.h"
 #include "cmd/config/service_user.h"
 #include "gossip/base/coded_error.h"
@@ -23,8 +24,10 @@ const CodeInfo* PageToAdviseFrom(const absl::Status& error) {
 
 }  // namespace
 
-RealValues RealValuesOf(const Config& config) {
-  RealValues values;
+RealValues RealValuesOf(const Config& config, bool is_embedded) {
+  RealValues real;
+  *real.setup = ConfiguredSetup(config) | (is_embedded ? NodeSetup::kEmbedded : 0);
+  auto& values = real.replacements;
   for (const std::string& text : config.gossip.bind) {
     const absl::StatusOr<ConfigAddress> address = ParseConfigAddress(text, kDefaultPort);
     if (!address.ok() || address->port == 0) continue;
@@ -44,11 +47,13 @@ RealValues RealValuesOf(const Config& config) {
   for (const char* command : {"chown ", "chown -R "}) {
     values.emplace_back(absl::StrCat(command, "sotto:"), absl::StrCat(command, user, ":"));
   }
-  return values;
+  return real;
 }
 
-std::string Advise(std::string_view fix, const RealValues& values) {
-  return absl::StrReplaceAll(absl::string_view(fix.data(), fix.size()), values);
+std::string Advise(const CodeInfo& page, const RealValues& values) {
+  const SetupAdvice* variant = FindSetupAdvice(page.code, *values.setup);
+  return absl::StrReplaceAll(std::string(variant != nullptr ? variant->fix : page.fix),
+                             values.replacements);
 }
 
 std::string AdviceText(const absl::Status& error, const RealValues& values) {
@@ -58,13 +63,13 @@ std::string AdviceText(const absl::Status& error, const RealValues& values) {
   if (page == nullptr) return text;
   const auto stored = error.GetPayload(kRealFixPayload);
   return absl::StrCat(text, "\n  why     ", std::string(page->why), "\n  do      ",
-                      stored ? std::string(*stored) : Advise(page->fix, values));
+                      stored ? std::string(*stored) : Advise(*page, values));
 }
 
 absl::Status WithRealValues(absl::Status error, const RealValues& values) {
   const CodeInfo* page = PageToAdviseFrom(error);
   if (page == nullptr) return error;
-  const std::string fix = Advise(page->fix, values);
+  const std::string fix = Advise(*page, values);
   if (fix != page->fix) error.SetPayload(kRealFixPayload, absl::Cord(fix));
   return error;
 }

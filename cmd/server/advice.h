@@ -1,23 +1,29 @@
-// The advice of the code pages with this node's values where the pages have examples.
+// The advice of the code pages for this node's setup, with its values in place of the examples.
 #ifndef SOTTO_CMD_SERVER_ADVICE_H_
 #define SOTTO_CMD_SERVER_ADVICE_H_
 
+#include <atomic>
+#include <memory>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cmd/codes/codes.h"
 #include "cmd/config/config.h"
 
 namespace sotto {
 
-// What the pages say, and what it is here: {"7950", "7952"}.
-using RealValues = std::vector<std::pair<std::string, std::string>>;
-RealValues RealValuesOf(const Config& config);
+struct RealValues {
+  // What the pages say, and what it is here: {"7950", "7952"}.
+  std::vector<std::pair<std::string, std::string>> replacements;
+  // Bits of NodeSetup. Copies share them, because a reload can change the node's certificate.
+  std::shared_ptr<std::atomic<int>> setup = std::make_shared<std::atomic<int>>(0);
+};
+RealValues RealValuesOf(const Config& config, bool is_embedded = false);
 
-// The fix of a page (CodeInfo::fix), to be pasted on this machine.
-std::string Advise(std::string_view fix, const RealValues& values);
+// The fix of a page, to be pasted on this machine.
+std::string Advise(const CodeInfo& page, const RealValues& values);
 
 // The error's code and message, and then the cause and the fix from its page.
 std::string AdviceText(const absl::Status& error, const RealValues& values = {});

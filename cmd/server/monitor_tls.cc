@@ -51,7 +51,14 @@ void MonitorTls::Refresh(Instant now, DaemonLog& log, bool is_requested) {
     return log.Write({LogLevel::kInfo, "http_tls_applied", {}});
   }
   if (const MutexLock lock(mutex_); std::exchange(refused_, stamp) == stamp) return;
-  log.Write(FailureRecord("http_tls_refused", status));
+  LogRecord record = FailureRecord("http_tls_refused", status);
+  // The pages of the codes for wrong dates are about node certificates.
+  if (next.ok())
+    record.fields.emplace_back(
+        "hint",
+        "Check the clock, or replace the files of http.tls.cert and http.tls.key. The node keeps "
+        "its HTTPS certificate until they are valid.");
+  log.Write(record);
 }
 
 void MonitorTls::AddNotes(std::vector<HealthNote>* notes) const {

@@ -12,6 +12,7 @@
 #include "absl/strings/str_replace.h"
 #include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/services.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/server/admin/group_access.h"
 #include "cmd/server/admin/health.h"
 #include "cmd/server/apps/users.h"
@@ -77,6 +78,8 @@ DaemonSnapshot NodeBackend::Look() const {
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
   out.is_embedded = hooks_.is_embedded;
+  if (!out.is_embedded) out.setup &= ~NodeSetup::kEmbedded;
+  *log_->real_values().setup = out.setup;  // for hints and the API's errors
   out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
@@ -98,7 +101,8 @@ DaemonSnapshot NodeBackend::Look() const {
     out.lasting_notes.push_back(findings::kReloadFailed.Note(reload_refusal_));
   }
   if (!pending_restart_.empty()) {
-    out.lasting_notes.push_back(findings::kRestartNeeded.Note(pending_restart_));
+    out.lasting_notes.push_back(findings::kRestartNeeded.Note(
+        out.is_embedded ? "the program" : "sottod", pending_restart_));
   }
   return out;
 }

@@ -23,7 +23,8 @@ absl::StatusOr<std::unique_ptr<Server>> StartEmbedded(ServerOptions options) {
   SOTTO_ASSIGN_OR_RETURN(ServerHost host, LoadEmbeddedHost(options));
   const Config config = host.loaded.config;
   auto server = Server::Start(std::move(options), std::move(host));
-  if (!server.ok()) return WithRealValues(server.status(), RealValuesOf(config));
+  if (!server.ok())
+    return WithRealValues(server.status(), RealValuesOf(config, /*is_embedded=*/true));
   AwaitFirstContacts(config, (*server)->agent().node());
   return server;
 }

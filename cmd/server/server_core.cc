@@ -226,7 +226,8 @@ void ServerCore::StartApi() {
   backend_ = std::make_unique<NodeBackend>(
       agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, host_.sources,
       host_.loaded, StartNotes(), std::move(hooks), stored_tags_.get(), tags_.get());
-  api_ = sockets_.Serve(process_.DescriptorBudget(), backend_.get(), &output_.history());
+  api_ = sockets_.Serve(process_.DescriptorBudget(), backend_.get(), &output_.history(),
+                        log_->real_values());
 }
 
 // Collects and logs the problems of this start.

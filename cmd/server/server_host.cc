@@ -60,7 +60,8 @@ absl::StatusOr<ServerHost> LoadEmbeddedHost(const ServerOptions& options) {
   host.loaded = LoadNodeConfig(host.sources);
   const Config& config = host.loaded.config;
   if (host.loaded.ok()) {
-    SOTTO_RETURN_IF_ERROR(WithRealValues(PrepareIdentity(config), RealValuesOf(config)));
+    SOTTO_RETURN_IF_ERROR(
+        WithRealValues(PrepareIdentity(config), RealValuesOf(config, /*is_embedded=*/true)));
   }
   const std::vector<ConfigFinding> findings = CheckStart(host.loaded, /*check_only=*/false);
   SOTTO_RETURN_IF_ERROR(StatusOfFindings(findings));

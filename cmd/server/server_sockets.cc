@@ -92,7 +92,7 @@ std::shared_ptr<AdminSocket> ServerSockets::OpenExtraSocket(const std::string& p
 }
 
 std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBackend* backend,
-                                                  EventRing* events) {
+                                                  EventRing* events, const RealValues& values) {
   const ClientLimits limits = ClientLimitsFor(descriptors, app_ != nullptr);
   admin_subscribers_ = std::make_shared<SubscriberPool>(limits.admin_subscriptions);
   app_subscribers_ = std::make_shared<SubscriberPool>(limits.app_subscriptions);
@@ -102,7 +102,7 @@ std::unique_ptr<AdminServer> ServerSockets::Serve(size_t descriptors, AdminBacke
   options.app_subscribers = app_subscribers_;
   options.app_streams = &app_streams_;
   options.app_triggers = config_.admin.app_triggers;
-  options.real_values = RealValuesOf(config_);
+  options.real_values = values;
   options.view_socket = std::move(view_);
   options.app_socket = std::move(app_);
   options.monitor_listener = monitor_listener_;

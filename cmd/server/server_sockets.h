@@ -36,7 +36,8 @@ class ServerSockets {
   // Fails only for admin.socket and http.bind. Trouble with another socket becomes a start note.
   absl::Status Open();
   // Starts to accept clients. Their limits follow from the number of `descriptors`.
-  std::unique_ptr<AdminServer> Serve(size_t descriptors, AdminBackend* backend, EventRing* events);
+  std::unique_ptr<AdminServer> Serve(size_t descriptors, AdminBackend* backend, EventRing* events,
+                                     const RealValues& values);
 
   const std::vector<HealthNote>& start_notes() const { return start_notes_; }
   // Reports deleted sockets, clients that are near their limits, and problems of the HTTPS files.

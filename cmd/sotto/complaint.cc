@@ -93,6 +93,7 @@ Complaint ComplaintOf(const absl::Status& status) {
     }
     if (!HasLine(complaint, "do") && !page->fix.empty()) {
       complaint.Add("do", std::string(page->fix));
+      complaint.has_page_advice = true;
     }
   }
   return complaint;

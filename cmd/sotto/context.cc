@@ -17,8 +17,7 @@
 #include "cmd/config/config.h"
 #include "cmd/config/replica_settings.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/container/image_advice.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/run_lock_file.h"
@@ -119,11 +118,6 @@ Complaint WithoutTokens(Complaint complaint) {
   return complaint;
 }
 
-std::string_view AdviceForReplica(std::string_view code) {
-  if (code == codes::kNoIssuer) return "Replicas have no issuer. See docs/replicas.md.";
-  return code == codes::kDaemonUnreachable ? "Start the replica, or read its log." : "";
-}
-
 // What programs read where they would have found the answer.
 json::value JsonOf(const Complaint& complaint) {
   json::object error{{"schema", "sotto.error/1"},
@@ -189,15 +183,7 @@ bool Context::color_out() const { return Color(streams_.out_is_terminal); }
 bool Context::color_err() const { return Color(streams_.err_is_terminal); }
 
 int Context::Fail(const Complaint& complaint) {
-  Complaint shown = WithoutTokens(complaint);
-  std::string_view advice = HasReplicaVariables() ? AdviceForReplica(shown.code) : "";
-  if (advice.empty() && !Exists("/bin/sh")) advice = AdviceForImage(shown.code);
-  if (!advice.empty()) {
-    for (auto& [label, text] : shown.lines) {
-      if (label == "do") text = advice;
-    }
-  }
-  shown = WithEmbeddedAdvice(*this, std::move(shown));
+  const Complaint shown = WithSetupAdvice(*this, WithoutTokens(complaint));
   const char* word = complaint.exit == kExitRefused ? "refused" : "error";
   std::vector<std::string> message = SplitLines(shown.message);
   if (message.empty()) message.emplace_back("the command failed without an error message");

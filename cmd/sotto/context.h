@@ -74,6 +74,7 @@ struct Complaint {
   std::string message;
   // tried, what, why, state, do: in this order, each one line.
   std::vector<std::pair<std::string, std::string>> lines;
+  bool has_page_advice = false;  // the "do" line is the general one for the code
 
   Complaint& Add(std::string label, std::string text);
 };

@@ -87,6 +87,7 @@ class LifecycleTest(unittest.TestCase):
             output = cluster.attempt("a", command).stdout
             self.assertIn("estart the program", output)
             self.assertNotRegex(output, SOTTOD_ADVICE)
+        self.assertNotRegex(cluster.attempt("a", "status", "-o", "json").stdout, SOTTOD_ADVICE)
         done = cluster.attempt("a", "leave", "--yes")
         self.assertNotIn("sottod", done.stdout + done.stderr)
         self.assertEqual(cluster.processes["a"].wait(LIMIT_S), 0)

@@ -148,6 +148,9 @@ class ReplicasTest(unittest.TestCase):
 
     def test_replicas_keep_the_existing_key_and_rotate_it(self):
         self.sotto(0, "config", "check")
+        for command in "status", "check", "doctor":
+            done = self.attempt(0, "./sotto", command)
+            self.assertIn("Start the replica", done.stdout + done.stderr)
         self.launch(0, 1, 2)
         self.meet(0, 1, 2)
         self.assertEqual(self.stored_key(), self.key)

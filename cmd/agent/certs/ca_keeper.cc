@@ -111,7 +111,10 @@ absl::Status CaKeeper::Continue(const CaHosts& hosts) {
   const TrustStoreRef trust = env_.Trust();
   const std::string trusted = TrustedCas(*trust);
   if (trusted == summarized_) return absl::OkStatus();
-  SOTTO_RETURN_IF_ERROR(host_.reload_tls());
+  // Outside a rotation, unusable files are TlsWatch's to report. The next step tries again.
+  if (const absl::Status reloaded = host_.reload_tls(); !reloaded.ok()) {
+    return IsRotatingCa(*trust) ? reloaded : absl::OkStatus();
+  }
   summarized_ = trusted;
   env_.Log({LogLevel::kInfo,
             "ca_trust_changed",

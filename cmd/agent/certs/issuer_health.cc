@@ -60,6 +60,10 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
   const std::string names = IssuerNames(facts);
   if (presence == Presence::kGone ||
       (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
+    std::set<bool> kinds_of_ca;
+    for (const CertificateRef& ca : facts.trust->authorities()) kinds_of_ca.insert(IsOutside(*ca));
+    if (names.empty() && kinds_of_ca.size() > 1)
+      return out->push_back(findings::kNoIssuerWithBothCas.Note());
     const std::string advice = findings::RecoveryAdvice(facts.cluster);
     out->push_back(names.empty() ? findings::kNoIssuer.Note(advice)
                                  : findings::kIssuerMissing.Note(names, advice));

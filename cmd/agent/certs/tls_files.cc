@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/issuer.h"
@@ -127,6 +128,15 @@ TlsMaterial ToMaterial(const TlsFiles& files) {
   material.evicted = files.evicted;
   material.members = files.members;
   return material;
+}
+
+absl::Status InTlsSettings(const absl::Status& error) {
+  const std::string field = DetailOf(error, ErrorDetail::kTlsSetting);
+  if (!field.ends_with("_pem")) return error;
+  const std::string setting = "sync." + field.substr(0, field.rfind('_'));
+  absl::Status renamed(error.code(), absl::StrReplaceAll(error.message(), {{field, setting}}));
+  error.ForEachPayload([&](auto url, const auto& payload) { renamed.SetPayload(url, payload); });
+  return renamed;
 }
 
 absl::Status PrepareIdentity(const AgentConfig& config) {

@@ -45,6 +45,8 @@ std::string RevocationText(std::string text);
 bool HoldsPrivateKey(const std::string& text);
 
 TlsMaterial ToMaterial(const TlsFiles& files);
+// Makes an error of the node name the setting instead of the field of TlsMaterial.
+absl::Status InTlsSettings(const absl::Status& error);
 
 // Call it before the certificates are checked. It lets an issuer replace its own certificate if a
 // CA rotation has retired it. A replica signs its certificate here (replica_certificate.h).

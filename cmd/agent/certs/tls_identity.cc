@@ -114,7 +114,7 @@ absl::Status TlsIdentity::ApplyUnattended(const TlsFiles& files) {
 }
 
 absl::Status TlsIdentity::Apply(const TlsFiles& files) {
-  // The node checks this too, but its message names a field of the library.
+  // The node checks this too, but only after the summary below has parsed the files.
   SOTTO_RETURN_IF_ERROR(Credentials::FromPem(files.cert_pem, files.key_pem).status());
   // The node's record may have changed the CAs since it was last stored.
   TlsFiles current = files;
@@ -123,7 +123,7 @@ absl::Status TlsIdentity::Apply(const TlsFiles& files) {
       SummarizeCertificates(current, config_.node.cluster);
   WipeText(&current.key_pem);
   SOTTO_RETURN_IF_ERROR(certificates.status());
-  SOTTO_RETURN_IF_ERROR(env_->ReloadTls(ToMaterial(files)));
+  SOTTO_RETURN_IF_ERROR(InTlsSettings(env_->ReloadTls(ToMaterial(files))));
   keeper_->SetInUse(files.cert_pem, files.key_pem, files.configured);
   WipeText(&files_.key_pem);
   files_ = files;

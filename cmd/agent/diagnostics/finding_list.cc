@@ -7,8 +7,10 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/diagnostics/cluster_health.h"
 #include "cmd/agent/diagnostics/member_health.h"
+#include "cmd/agent/findings/daemon.h"
 #include "cmd/agent/findings/finding_kinds.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "gossip/base/error_codes.h"
 #include "store/tables/local_server.h"
 
@@ -127,6 +129,7 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
   if (!is_lost_voter && (!finding.cause.empty() || !IsActionable(finding))) return;
   const std::vector<std::string> voters =
       is_lost_voter ? ProposeVoters(status) : std::vector<std::string>();
+  const SetupAdvice* variant = FindSetupAdvice(finding.code, status.setup);
   if (!voters.empty()) {
     finding.remedy = "Repair the voter, or replace it";
     finding.command = "sotto lock voters set " + absl::StrJoin(voters, " ");
@@ -137,14 +140,21 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     finding.command = "sotto explain " + finding.code;
   } else if (finding.code == findings::kAddressLost.code && HasLostAddress(status)) {
     finding.remedy = findings::kAddressLostRemedy;
-    finding.command = findings::kAddressLostCommand;
+    const SetupAdvice* restart = FindSetupAdvice(codes::kRestartNeeded, status.setup);
+    finding.command = restart != nullptr ? restart->command : findings::kRestartNeededKind.command;
+    if (restart != nullptr) finding.remedy += ". To test the settings first";
+  } else if (kind.remedy != nullptr && variant != nullptr && variant->remedy != nullptr) {
+    const HealthNote target = CommandTargetOf(status, finding);
+    finding.remedy = FillFindingText(variant->remedy, target);
+    finding.command = FillFindingText(variant->command, target);
+    return;
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =
         FillFindingText(kind.command, CommandTargetOf(status, finding), status.cluster);
   } else if (finding.is_local) {
     finding.remedy = "For causes and fixes";
-    finding.command = "sotto explain " + finding.code;
+    finding.command = "sotto explain " + (finding.error.empty() ? finding.code : finding.error);
   } else {
     finding.remedy = FillFindingText("For details, run this on $1", finding);
     finding.command = "sotto status";

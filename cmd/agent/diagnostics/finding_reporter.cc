@@ -28,6 +28,7 @@ LogRecord FindingRecord(const HealthFinding& finding, std::span<const std::strin
   if (!has_started) return record;
   if (finding.is_local && finding.level != NoteLevel::kNote) record.level = LogLevel::kWarn;
   if (!finding.cause.empty()) record.fields.emplace_back("cause", finding.cause);
+  if (!finding.error.empty()) record.fields.emplace_back("reason", finding.error);
   record.fields.emplace_back("message", finding.text);
   return record;
 }

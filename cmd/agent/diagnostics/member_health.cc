@@ -18,6 +18,7 @@
 #include "cmd/agent/findings/host.h"
 #include "cmd/agent/findings/keys.h"
 #include "cmd/agent/findings/network.h"
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/agent/hosts/member_list.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/validity.h"
@@ -222,8 +223,7 @@ void AddStore(const AgentStatus& s, Notes& notes) {
   if (s.store.code == codes::kStoreExposed && HasNote(notes, codes::kStoreExposed)) return;
   if (s.store.code == codes::kEvicted) {
     if (HasNote(notes, codes::kEvicted)) return;
-    notes.push_back(
-        findings::kEvictedInDatabase.Note(s.store.message, findings::RejoinAdvice(s.node)));
+    notes.push_back(findings::kEvictedInDatabase.Note(s.store.message));
     return;
   }
   // A key row that cannot be used needs a person; a database that is away only keeps rotation off.
@@ -295,7 +295,8 @@ bool IsRefusalOfPeer(const std::string& code) {
 bool MayNeedRejoin(const AgentStatus& s, const Notes& notes) {
   // After `sotto ca rotate --compromised`, it is the other hosts that must rejoin.
   if (HasNote(notes, codes::kCaRejoinPending)) return false;
-  if (!s.policy.keeps_state || Vouches(s) || NeedsDatabaseForKey(s)) return false;
+  if (FindSetupAdvice(codes::kLockedOut, s.setup) != nullptr || NeedsDatabaseForKey(s))
+    return false;
   if (!IsAlone(*s.view) && !s.view->standing.isolated) return false;
   return std::ranges::any_of(s.refusals, [&s](const Refusal& refusal) {
     return LacksPeerKey(*s.view, refusal) || refusal.code == codes::kCertUntrusted ||
@@ -326,13 +327,21 @@ void AddRefusals(const AgentStatus& s, Notes& notes) {
   const bool is_alone = IsAlone(*s.view);
   const bool is_cut_off = is_alone || s.view->standing.isolated || s.view->standing.minority;
   if (is_cut_off && revoked != nullptr && !HasNote(notes, codes::kEvicted)) {
-    notes.push_back(findings::kEvictedByPeer.Note(revoked->peer, findings::RejoinAdvice(s.node)));
+    notes.push_back(findings::kEvictedByPeer.Note(revoked->peer));
   }
   std::string advice = MayNeedRejoin(s, notes) ? findings::RejoinAdvice(s.node) : "";
   if (by_code.contains(codes::kCertNotYetValid))
     advice += ". By this host's clock, a certificate was not yet valid. Synchronize the clocks";
   notes.push_back(findings::kPeersRefused.HarmlessIf(!is_alone || !is_rejected)
                       .Note(counts, last->peer, advice));
+}
+
+void AddReadmission(const AgentStatus& s, Notes& notes) {
+  const auto evicted = std::ranges::find(notes, std::string(codes::kEvicted), &HealthNote::code);
+  if (evicted == notes.end()) return;
+  const SetupAdvice* advice = FindSetupAdvice(codes::kEvicted, s.setup);
+  evicted->text +=
+      advice != nullptr ? ". " + std::string(advice->fix) : findings::RejoinAdvice(s.node);
 }
 
 void AddViews(const AgentStatus& s, Notes& notes) {
@@ -420,6 +429,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddCertificates(status, notes);
   AddNotAccepted(status, notes);
   AddRefusals(status, notes);
+  AddReadmission(status, notes);
   AddKeySplit(status, notes);
   AddViews(status, notes);
   std::stable_sort(notes.begin(), notes.end(), [](const HealthNote& a, const HealthNote& b) {

@@ -75,7 +75,7 @@ class Finder {
       finding.text = absl::StrCat("* -> ", name, ": no member gets a direct reply from ", address,
                                   " over UDP or TCP. The process is hung, the host is "
                                   "disconnected, or its firewall blocks all inbound traffic");
-      finding.fix = absl::StrCat("on ", name, ": systemctl status sottod; nft list ruleset");
+      finding.fix = absl::StrCat("on ", name, ": sotto status; nft list ruleset");
     } else {
       finding.what = "tcp_only";
       finding.text = absl::StrCat("* -> ", name, ": every member reaches ", address,

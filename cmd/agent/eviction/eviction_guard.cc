@@ -207,7 +207,7 @@ HealthNote EvictionGuard::EvictedNote() const {
                                      StateDirectory(state_dir_).PathOf(StateFile::kRevoked))
                       : absl::StrCat("its certificate is rejected as revoked by ",
                                      absl::StrJoin(members, ", "));
-  return findings::kEvicted.Note(reason, name_);
+  return findings::kEvicted.Note(reason);
 }
 
 std::vector<HealthNote> EvictionGuard::Notes() const {

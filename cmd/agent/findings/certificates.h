@@ -48,6 +48,10 @@ inline constexpr auto kNoIssuer =
     Case<1>(kNoIssuerKind,
             "no member has the CA key, so nobody can renew certificates, invite hosts or evict "
             "members. To restore an issuer, $0");
+inline constexpr auto kNoIssuerWithBothCas =
+    Case<0>(kNoIssuerKind,
+            "no member has the key of sotto's CA, so nobody can renew its certificates, invite "
+            "hosts or evict members. Company certificates are not affected");
 inline constexpr auto kIssuerMissing =
     Case<2>(kNoIssuerKind,
             "no member has the CA key, so nobody can renew certificates, invite hosts or evict "

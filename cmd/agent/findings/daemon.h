@@ -56,10 +56,10 @@ inline constexpr FindingKind kRestartNeededKind = {
     .code = codes::kRestartNeeded,
     .layer = "daemon",
     .sentence = "changed settings wait for a restart on $0",
-    .remedy = "Restart sottod on $0",
+    .remedy = "Restart the node on $0. For sottod under systemd",
     .command = "systemctl restart sottod"};
 inline constexpr auto kRestartNeeded =
-    Case<1>(kRestartNeededKind, "restart sottod to apply these changed settings: $0");
+    Case<2>(kRestartNeededKind, "restart $0 to apply these changed settings: $1");
 
 inline constexpr FindingKind kLogLinesLostKind = {.code = codes::kLogLinesLost,
                                                   .layer = "daemon",
@@ -76,7 +76,7 @@ inline constexpr auto kStateNearlyFull = Case<3>(kGeneralKind, "this node's stat
 inline constexpr auto kStateFilledByUser =
     Case<5>(kGeneralKind, "this node's state has $0 of $1 $2; $3 has $4")
         .WithCode(codes::kStateTooLarge);
-inline constexpr auto kSocketDeleted = Case<1>(kGeneralKind, "$0 was deleted; restart sottod");
+inline constexpr auto kSocketDeleted = Case<1>(kGeneralKind, "$0 was deleted; restart the node");
 inline constexpr auto kSocketUnusable = Case<2>(kGeneralKind, "$0: $1");
 inline constexpr auto kSocketSharesDirectory =
     Case<2>(kGeneralKind,
@@ -132,8 +132,8 @@ inline constexpr auto kAdminGroupShutOut =
     Case<1>(kGeneralKind, "$0").WithCode(codes::kAdminGroupShutOut);
 inline constexpr auto kNoSecureHeap =
     Case<0>(kGeneralKind,
-            "sottod could not lock the memory that holds keys, so keys may be written to swap. "
-            "Raise the memlock limit (LimitMEMLOCK in the systemd unit)")
+            "the node could not lock the memory that holds keys, so keys may be written to swap. "
+            "Raise the memlock limit (under systemd, LimitMEMLOCK)")
         .WithCode(codes::kNoSecureHeap)
         .At(kNote);
 inline constexpr auto kNodeUnresponsive =

@@ -2,23 +2,10 @@
 #ifndef SOTTO_CMD_AGENT_FINDINGS_DATABASE_H_
 #define SOTTO_CMD_AGENT_FINDINGS_DATABASE_H_
 
-#include <string>
-
 #include "cmd/agent/findings/finding_case.h"
 #include "gossip/base/error_codes.h"
 
 namespace sotto::findings {
-
-inline std::string DiscoveryAdvice(const std::string& error, bool is_denied) {
-  std::string text;
-  if (error == codes::kDbPermission) {
-    text = "; grant the database user SELECT, INSERT, UPDATE and DELETE on ClusterDiscovery";
-  } else if (error == codes::kDbReadOnly) {
-    text = "; make the server writable, or add the primary to store.url";
-  }
-  if (is_denied) text += ". To run without discovery, set discovery.enabled = false";
-  return text;
-}
 
 inline constexpr FindingKind kDbFullKind = {.code = codes::kDbFull,
                                             .layer = "database",
@@ -32,7 +19,7 @@ inline constexpr FindingKind kDbFamily = {
     .causes = kNoDatabase,
     .follows = kNoWrites,
     .sentence = "$0 cannot use the database",
-    .remedy = "Repair the database; sottod retries by itself. For the usual causes",
+    .remedy = "Repair the database; the node retries by itself. For the usual causes",
     .command = "sotto explain $2"};
 inline constexpr auto kDatabaseFailed =
     Case<1>(kDbFamily, "$0; this node keeps using the keys that it loaded earlier");
@@ -45,7 +32,11 @@ inline constexpr FindingKind kDiscoveryFailedKind = {.code = codes::kDiscoveryFa
                                                      .follows = kNoDatabase | kNoWrites,
                                                      .sentence = "peer discovery fails on $0"};
 inline constexpr auto kDiscoveryFailed =
-    Case<2>(kDiscoveryFailedKind, "peer discovery through the database is failing: $0$1");
+    Case<1>(kDiscoveryFailedKind, "peer discovery through the database is failing: $0");
+inline constexpr auto kDiscoveryDenied =
+    Case<2>(kDiscoveryFailedKind,
+            "peer discovery through the database is failing: $0; grant the database user SELECT, "
+            "INSERT, UPDATE and DELETE on ClusterDiscovery$1");
 
 inline constexpr FindingKind kStoreExposedKind = {
     .code = codes::kStoreExposed, .layer = "database", .scope = kCluster};

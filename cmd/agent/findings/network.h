@@ -18,15 +18,15 @@ inline constexpr FindingKind kEvictedKind = {.code = codes::kEvicted,
                                              .layer = "network",
                                              .scope = kPrivate,
                                              .causes = kRejected | kCutOff | kNoDatabase};
-inline constexpr auto kEvictedInDatabase = Case<2>(kEvictedKind, "$0$1").At(kRed);
+// DiagnoseAgent appends the way back, which depends on the setup.
+inline constexpr auto kEvictedInDatabase = Case<1>(kEvictedKind, "$0").At(kRed);
 inline constexpr auto kEvictedByPeer =
-    Case<2>(kEvictedKind,
-            "this node was evicted from the cluster: its certificate is revoked, according to $0$1")
+    Case<1>(kEvictedKind,
+            "this node was evicted from the cluster: its certificate is revoked, according to $0")
         .At(kRed);
 inline constexpr auto kEvicted =
-    Case<2>(kEvictedKind,
-            "this node has been evicted ($0). It admits no hosts and runs no failover handlers. To "
-            "rejoin, run `sotto invite $1` on an issuer and `sotto join TOKEN` on this host")
+    Case<1>(kEvictedKind,
+            "this node has been evicted ($0). It admits no hosts and runs no failover handlers")
         .At(kRed);
 
 inline constexpr FindingKind kNameConflictKind = {.code = codes::kNameConflict,
@@ -59,9 +59,9 @@ inline constexpr auto kSplitWithOtherKey =
 
 inline constexpr FindingKind kLockedOutKind = {
     .code = codes::kLockedOut, .layer = "network", .scope = kPrivate, .follows = kRejected};
-inline constexpr auto kLockedOut = Case<1>(
-    kLockedOutKind,
-    "this node reaches no majority, and $0 uses another cluster key. It must rejoin the cluster");
+inline constexpr auto kLockedOut = Case<1>(kLockedOutKind,
+                                           "this node reaches no majority, and $0 uses another "
+                                           "cluster key. It is locked out until it gets that key");
 inline constexpr auto kKeyInUnreadDatabase =
     Case<1>(kLockedOutKind,
             "this node lacks the cluster key that $0 uses, because it cannot read the shared "
@@ -122,15 +122,14 @@ inline constexpr auto kInboundUnreliable =
             "$0 often cannot reach this node at its advertised address $1, over UDP or TCP. "
             "Outbound traffic works. Check for a firewall or NAT that blocks new inbound traffic");
 inline constexpr auto kAddressLost =
-    Case<3>(
-        kAdvertiseUnreachedKind,
-        "this node advertises $0, but interface $1 no longer has that address. It now has $2. If "
-        "gossip.bind or gossip.advertise contains the old address, correct it. Then restart sottod")
+    Case<3>(kAdvertiseUnreachedKind,
+            "this node advertises $0, but interface $1 no longer has that address. It now has $2. "
+            "If gossip.bind or gossip.advertise contains the old address, correct it. Then restart "
+            "the node")
         .At(kRed);
-// These replace the kind's remedy, because no firewall rule brings an address back.
+// This replaces the kind's remedy, because no firewall rule brings an address back.
 inline constexpr char kAddressLostRemedy[] =
-    "Restore the old address, or correct gossip.bind and gossip.advertise and restart sottod";
-inline constexpr char kAddressLostCommand[] = "systemctl restart sottod";
+    "Restore the old address, or correct gossip.bind and gossip.advertise and restart the node";
 
 inline constexpr FindingKind kIsolatedKind = {.code = codes::kIsolated,
                                               .layer = "network",
@@ -185,7 +184,7 @@ inline constexpr FindingKind kMemberDeadKind = {
     .causes = kHostDown,
     .follows = kCutOff | kHostDown,
     .sentence = "$0 stopped answering",
-    .remedy = "Start sottod on $0, or repair the network. If a host is gone for good",
+    .remedy = "Start the node on $0, or repair the network. If a host is gone for good",
     .command = "sotto forget $1",
     .needs_unlimited_host = true};
 

@@ -31,6 +31,8 @@ constexpr milliseconds kStartPause{200};
 constexpr milliseconds kUrgentPauseMin{1'000};
 constexpr milliseconds kUrgentPauseMax{10'000};
 constexpr int kUrgentJoins = 4;
+// After an outage, its finding ends within this time.
+constexpr milliseconds kOutagePause{4'000};
 // How often the standing is looked at.
 constexpr milliseconds kStandingPause{5'000};
 // Addresses offered to the node in one look: most of them may be resting.
@@ -198,6 +200,11 @@ milliseconds DiscoveryKeeper::Turn() {
     return milliseconds(
         std::uniform_int_distribution<int64_t>(time.count() * 4 / 5, time.count())(random_));
   };
+  // Only this thread writes the statuses. A missing privilege is often intended, and lasts.
+  const auto pause_after = [&](const absl::Status& status) {
+    const bool is_outage = !status.ok() && ErrorCode(status) != codes::kDbPermission;
+    return jittered(is_outage ? std::min(kOutagePause, options_.interval) : options_.interval);
+  };
   const bool urgent = IsUrgent(*view);
   if (!urgent) {
     pause_ = kUrgentPauseMin;
@@ -205,15 +212,16 @@ milliseconds DiscoveryKeeper::Turn() {
   }
   if (Clock::now() >= write_at_) {
     Write(*view);
-    write_at_ = Clock::now() + jittered(options_.interval);
+    write_at_ = Clock::now() + pause_after(write_status_);
   }
   if (Clock::now() >= look_at_ || (urgent && Clock::now() >= looked_at_ + pause_)) {
     if (urgent) pause_ = std::min({pause_ * 2, kUrgentPauseMax, options_.interval});
     Look(*view, urgent);
     looked_at_ = Clock::now();
-    look_at_ = looked_at_ + jittered(options_.interval);
+    look_at_ = looked_at_ + pause_after(read_status_);
   }
-  const Clock::time_point next = std::min(write_at_, urgent ? looked_at_ + pause_ : look_at_);
+  const Clock::time_point next =
+      std::min({write_at_, look_at_, urgent ? looked_at_ + pause_ : look_at_});
   const auto left = std::chrono::ceil<milliseconds>(next - Clock::now());
   return std::clamp(left, milliseconds(10), kStandingPause);
 }

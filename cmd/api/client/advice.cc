@@ -60,7 +60,7 @@ std::string StartAdvice(DaemonSetup setup) {
 
 std::string TimeoutAdvice(DaemonSetup setup) {
   const std::string advice =
-      "Try again with a longer --timeout. If that fails too, read sottod's log";
+      "Try again with a longer --timeout. If that fails too, read the node's log";
   return advice + (setup == DaemonSetup::kService ? ": journalctl -u sottod -n 20" : ".");
 }
 

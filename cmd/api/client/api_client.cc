@@ -77,15 +77,15 @@ absl::Status Unreachable(const std::string& path, int error) {
                             : S_ISSOCK(info.st_mode) ? "yes"
                                                      : "no, the path is not a socket";
   absl::Status status = CodedError(absl::StatusCode::kUnavailable, codes::kDaemonUnreachable,
-                                   "cannot connect to sottod at " + path);
+                                   "cannot connect to the node at " + path);
   status = WithLine(status, "tried", "socket exists: " + state);
   if (exists && S_ISSOCK(info.st_mode)) {
     status = WithLine(status, "why",
                       std::string("No process listens on the socket (") + std::strerror(error) +
-                          "). sottod exited without removing it.");
+                          "). The node exited without removing it.");
   } else {
     status = WithLine(status, "why",
-                      "sottod is not running on this host, or it uses a different admin.socket.");
+                      "The node is not running on this host, or it uses a different admin.socket.");
   }
   return WithLine(status, "do", StartAdvice(SetupOf(path)));
 }

@@ -57,7 +57,7 @@ std::string ActorOf(const Call& call) { return absl::StrCat("uid ", call.request
 void AdviseAbout(const Call& call, const std::string& member) {
   if (!IsValidMemberName(member)) return;
   for (const char* command : {"sotto ping ", "sotto members show ", "sotto forget "}) {
-    call.advice->emplace_back(absl::StrCat(command, "NAME"), command + member);
+    call.advice->replacements.emplace_back(absl::StrCat(command, "NAME"), command + member);
   }
 }
 
@@ -147,8 +147,8 @@ Answer PostTags(const Call& call, const api::TagsRequest& request) {
 Answer PostJoin(const Call& call, const api::JoinRequest& request) {
   if (const auto contact = ParseConfigAddress(request.contacts.front(), kDefaultPort);
       contact.ok() && request.contacts.size() == 1) {
-    call.advice->emplace_back(absl::StrCat("HOST ", kDefaultPort),
-                              absl::StrCat(contact->host, " ", contact->port));
+    call.advice->replacements.emplace_back(absl::StrCat("HOST ", kDefaultPort),
+                                           absl::StrCat(contact->host, " ", contact->port));
   }
   SOTTO_ASSIGN_OR_RETURN(const int answered,
                          call.backend.Join(request.contacts, TimeoutFrom(request.timeout_s)));

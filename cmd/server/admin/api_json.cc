@@ -348,7 +348,7 @@ std::string ProblemJson(int http_status, const absl::Status& status, const RealV
                    .detail_has_fix = HasOwnAdvice(status)};
   if (const CodeInfo* info = FindCode(code)) {
     out.title = info->what;
-    if (!out.detail_has_fix) out.fix = Advise(info->fix, values);
+    if (!out.detail_has_fix) out.fix = Advise(*info, values);
   }
   return api::JsonLine(api::ToJson(out));
 }

@@ -70,7 +70,7 @@ void MonitorHandler::Handle(HttpRequest request, std::shared_ptr<HttpCall> call)
   if (path == kTargets && !service_discovery_) {
     return call->Answer(
         Refusal(404, codes::kApiUnknownCall,
-                "/sd is off; set http.service_discovery = true and restart sottod"));
+                "/sd is off; set http.service_discovery = true and restart the node"));
   }
   if (path != kMetrics && path != kLive && path != kReady && path != kIssuerReady &&
       path != kTargets) {

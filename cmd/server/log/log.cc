@@ -225,7 +225,7 @@ void DaemonLog::WriteLine(LogRecord record, uint64_t count) {
   if (record.level >= LogLevel::kWarn && reason != nullptr && !FindField(record, "hint")) {
     const CodeInfo* info = FindCode(*reason);
     if (info != nullptr && !info->fix.empty()) {
-      record.fields.emplace_back("hint", Advise(info->fix, options_.real_values));
+      record.fields.emplace_back("hint", Advise(*info, options_.real_values));
     }
   }
   for (auto& [key, value] : record.fields) {

@@ -83,6 +83,8 @@ class DaemonLog {
   // Lines lost since somebody last read the log.
   uint64_t lost() const;
 
+  const RealValues& real_values() const { return options_.real_values; }
+
   void set_level(LogLevel level) { level_.store(level, std::memory_order_relaxed); }
   LogLevel level() const { return level_.load(std::memory_order_relaxed); }
 

@@ -4,7 +4,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 
@@ -24,9 +24,9 @@ int RunReload(Context& context) {
   const std::string pending = absl::StrJoin(envelope->data.needs_restart, ", ");
   std::string sentence = envelope->observer + " reloaded its configuration.";
   if (!applied.empty()) sentence += " Applied: " + applied + ".";
-  if (!pending.empty()) sentence += " Restart sottod to apply: " + pending + ".";
+  const std::string program = EmbeddedConfigPath(context) ? "the program" : "sottod";
+  if (!pending.empty()) sentence += " Restart " + program + " to apply: " + pending + ".";
   if (applied.empty() && pending.empty()) sentence += " Nothing has changed.";
-  if (EmbeddedConfigPath(context)) sentence = RewordForEmbedded(sentence);
   return PrintDone(context, *envelope, sentence);
 }
 

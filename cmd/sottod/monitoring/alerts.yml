@@ -224,7 +224,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate revocation list on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
+          description: "Replace the file in sync.tls.crl with a renewed list, and run `sotto reload`."
 
       # An expired certificate stops the scrapes, so the last clause continues the alert for a day.
       - alert: SottoHttpsCertificateExpires

@@ -136,7 +136,7 @@ tests:
           - exp_labels: {severity: warning, job: sotto, instance: a, cert: crl}
             exp_annotations:
               summary: "A certificate revocation list on a expires in 2h 0m 0s"
-              description: "Replace the file in sync.tls.crl with a renewed list, and run `systemctl reload sottod`."
+              description: "Replace the file in sync.tls.crl with a renewed list, and run `sotto reload`."
       - eval_time: 11m
         alertname: SottoDatabaseDown
         exp_alerts:

@@ -65,7 +65,7 @@ export function currentVips() {
 // Why a node's data is out of date, or null if it is current.
 export function outage(node = nodes[0]) {
   if (isLost) return {title: "No connection to sotto-web", command: "systemctl status sotto-web"};
-  const command = "systemctl status sottod";
+  const command = "sotto status";
   const title = "No updates from sottod";
   if (node.trouble) return {title, detail: node.trouble.message, command};
   const silentMs = Date.now() - Math.max(node.heardAt ?? 0, openedAt);

@@ -307,7 +307,7 @@ TEST_F(AdminServerTest, ErrorsAreProblems) {
 // A fix can be pasted: what the request names stands where the page has an example.
 TEST_F(AdminServerTest, TheFixHasWhatTheCallerSent) {
   AdminServer::Options options;
-  options.real_values = {{"sotto status", "sotto --target unix:/srv/s status"}};
+  options.real_values.replacements = {{"sotto status", "sotto --target unix:/srv/s status"}};
   Serve(options);
   UnixHttp http(path_);
   const auto fix_of = [](const HttpReply& reply) {

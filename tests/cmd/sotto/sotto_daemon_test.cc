@@ -47,7 +47,7 @@ TEST(Unreachable, NoSocketIsExit4) {
   EXPECT_EQ(result.exit, 4);
   EXPECT_EQ(result.out, "");
   EXPECT_TRUE(
-      Has(result.err, "error DAEMON_UNREACHABLE: cannot connect to sottod at " + path + "\n"))
+      Has(result.err, "error DAEMON_UNREACHABLE: cannot connect to the node at " + path + "\n"))
       << result.err;
   EXPECT_TRUE(Has(result.err, "  tried   socket exists: no\n")) << result.err;
   EXPECT_TRUE(Has(result.err, "\n  do      ")) << result.err;

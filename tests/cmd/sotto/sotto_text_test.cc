@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "cmd/api/client/api_client.h"
-#include "cmd/sotto/container/image_advice.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
@@ -18,17 +17,6 @@
 
 namespace sotto::cli {
 namespace {
-
-TEST(ImageAdvice, NamesNoProgramThatTheImageLacks) {
-  for (const char* code : {"NOT_PERMITTED", "DAEMON_GONE", "FILE_UNREADABLE", "STATE_UNWRITABLE"}) {
-    const std::string advice(AdviceForImage(code));
-    EXPECT_NE(advice.find("container"), std::string::npos) << code;
-    for (const char* program : {"sudo", "systemctl", "journalctl", "namei", "install -d"}) {
-      EXPECT_EQ(advice.find(program), std::string::npos) << advice;
-    }
-  }
-  EXPECT_EQ(AdviceForImage("MEMBER_UNKNOWN"), "");
-}
 
 TEST(HumanDuration, ReadsAsPeopleSayIt) {
   const std::pair<double, const char*> rows[] = {

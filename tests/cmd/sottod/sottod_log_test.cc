@@ -248,18 +248,16 @@ TEST_F(LogTest, AHintHasTheValuesOfThisNode) {
   config.gossip.bind = {"127.0.0.1:7952"};
   config.admin.socket = "/srv/a/admin.sock";
   const RealValues values = RealValuesOf(config);
-  EXPECT_THAT(Advise(FindCode("STREAMS_EXHAUSTED")->fix, values),
-              HasSubstr("`ss -tn sport = :7952`"));
+  EXPECT_THAT(Advise(*FindCode("STREAMS_EXHAUSTED"), values), HasSubstr("`ss -tn sport = :7952`"));
   // The port in use can also be that of DNS or HTTP.
-  EXPECT_THAT(Advise(FindCode("ADDRESS_IN_USE")->fix, values), Not(HasSubstr("7952")));
-  EXPECT_THAT(Advise(FindCode("DAEMON_UNREACHABLE")->fix, values),
-              HasSubstr("unix:/srv/a/admin.sock"));
-  EXPECT_THAT(Advise(FindCode("ADMIN_FOLDER_UNSAFE")->fix, values), HasSubstr(" /srv/a"));
+  EXPECT_THAT(Advise(*FindCode("ADDRESS_IN_USE"), values), Not(HasSubstr("7952")));
+  EXPECT_THAT(Advise(*FindCode("DAEMON_UNREACHABLE"), values), HasSubstr("unix:/srv/a/admin.sock"));
+  EXPECT_THAT(Advise(*FindCode("ADMIN_FOLDER_UNSAFE"), values), HasSubstr(" /srv/a"));
   // The daemon's user, whatever it is called.
-  const std::string owner = Advise("-o sotto", values).substr(3);
-  EXPECT_THAT(Advise(FindCode("NOT_PERMITTED")->fix, values),
+  const std::string owner = Advise({"", "", "", "-o sotto"}, values).substr(3);
+  EXPECT_THAT(Advise(*FindCode("NOT_PERMITTED"), values),
               HasSubstr("sudo -u " + owner + " sotto status"));
-  EXPECT_THAT(Advise(FindCode("DB_UNREADABLE")->fix, values), HasSubstr("chown " + owner + ": "));
+  EXPECT_THAT(Advise(*FindCode("DB_UNREADABLE"), values), HasSubstr("chown " + owner + ": "));
 }
 
 TEST_F(LogTest, ReopenFollowsAFileThatWasMovedAside) {

@@ -193,7 +193,7 @@ int RunIssue(Context& context, const CertsFlags& flags) {
   if (flags.renew) {
     context.Note(
         "Next, on each node, install NAME.crt as node.crt and NAME.key as node.key, then run "
-        "`systemctl reload sottod`.");
+        "`sotto reload`.");
   } else if (!flags.admin) {
     context.Note(
         "Next, copy three files to /etc/sotto/pki on each node: ca.crt, NAME.crt as node.crt, and "

@@ -206,8 +206,8 @@ int RunRevoke(Context& context, const CertsFlags& flags) {
                  " stays a member. `sotto evict " + name + "` revokes all its certificates.");
   }
   context.Note(
-      "Next, copy ca.crl to every node, set sync.tls.crl to it, and run `systemctl reload sottod`. "
-      "A revoked host still knows the cluster key, so then run `sotto keys rotate`.");
+      "Next, copy ca.crl to every node, set sync.tls.crl to it, and run `sotto reload`. A revoked "
+      "host still knows the cluster key, so then run `sotto keys rotate`.");
   return exit;
 }
 

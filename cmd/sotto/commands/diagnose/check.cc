@@ -20,7 +20,7 @@
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -206,12 +206,11 @@ void AddNotes(const api::Status& status, const Thresholds& thresholds, Report* r
   for (const api::Note& note : status.notes) {
     const std::string& level = note.level;
     const std::string& code = note.code;
-    const std::string text = status.embedded ? RewordForEmbedded(note.text) : note.text;
     const bool is_decided = thresholds.certificate.warning.has_value() &&
                             code == codes::kCertExpiresSoon && api::IsAboutSelf(status, note);
     if (is_decided) continue;
     const State state = level == "red" ? kCritical : level == "yellow" ? kWarning : kOk;
-    report->Add(state, absl::StrCat(code, ": ", text));
+    report->Add(state, absl::StrCat(code, ": ", note.text));
   }
 }
 
@@ -266,7 +265,7 @@ int RunCheck(Context& context, const CheckFlags& flags) {
   const auto status = client->Call(api::kGetStatus);
   if (!status.ok()) {
     // A stopped daemon is CRITICAL. Other errors do not prove a fault, so they are UNKNOWN.
-    const Complaint complaint = WithEmbeddedAdvice(context, ComplaintOf(status.status()));
+    const Complaint complaint = WithSetupAdvice(context, ComplaintOf(status.status()));
     return TellFailure(context, complaint.code == codes::kDaemonUnreachable ? kCritical : kUnknown,
                        complaint);
   }

@@ -31,7 +31,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/ping_timeout.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -92,8 +92,8 @@ const char* WordOf(Level level) {
   return "";
 }
 
-Finding FailureOf(const absl::Status& status) {
-  const Complaint complaint = ComplaintOf(status);
+Finding FailureOf(const Context& context, const absl::Status& status) {
+  const Complaint complaint = WithSetupAdvice(context, ComplaintOf(status));
   Finding finding{Level::kFailure, complaint.code + ": " + complaint.message, {}, complaint.code};
   for (const auto& [label, text] : complaint.lines) {
     if (label == "do") finding.fix = text;
@@ -148,7 +148,7 @@ class Doctor {
 
   // Only this node's own health can fail the check.
   Finding LookAtDaemon() {
-    if (!DaemonStatus().ok()) return FailureOf(DaemonStatus().status());
+    if (!DaemonStatus().ok()) return FailureOf(context_, DaemonStatus().status());
     const api::Status& data = DaemonStatus()->data;
     std::vector<api::Member> members;
     if (!data.findings) {
@@ -169,7 +169,7 @@ class Doctor {
   // Checks UDP and TCP reachability between members, in both directions.
   Finding LookAtPorts() {
     const auto reach = client_.Call(api::kGetReach, {.timeout_s = 3});
-    if (!reach.ok()) return FailureOf(reach.status());
+    if (!reach.ok()) return FailureOf(context_, reach.status());
     const auto& data = reach->data;
     const auto& findings = data.findings;
     if (findings.empty() && !data.silent.empty()) {
@@ -189,7 +189,7 @@ class Doctor {
   // Probes use TCP only when UDP fails, so /v1/reach does not show a blocked TCP port.
   Finding LookAtTcp(const std::string& reach_text) {
     const auto members = client_.Call(api::kGetMembers);
-    if (!members.ok()) return FailureOf(members.status());
+    if (!members.ok()) return FailureOf(context_, members.status());
     api::Member self;
     std::vector<api::Member> others;
     for (const api::Member& member : members->data) {
@@ -281,7 +281,7 @@ class Doctor {
   // Dead members are tested too, because a black hole can prevent a join.
   Finding LookAtMtu() {
     auto members = client_.Call(api::kGetMembers);
-    if (!members.ok()) return FailureOf(members.status());
+    if (!members.ok()) return FailureOf(context_, members.status());
     std::vector<api::Member>& all = members->data;
     std::shuffle(all.begin(), all.end(), std::mt19937(std::random_device()()));
     std::stable_partition(all.begin(), all.end(),
@@ -388,7 +388,7 @@ class Doctor {
   Finding LookAtKey() {
     const ApiClient patient(client_.socket_path(), context_.TimeoutOr(kQueryTimeoutS));
     const auto keys = patient.Call(api::kGetKeyStatus, {.ask = true});
-    if (!keys.ok()) return FailureOf(keys.status());
+    if (!keys.ok()) return FailureOf(context_, keys.status());
     const auto& data = keys->data;
     std::vector<std::string> behind;
     for (const api::KeyHolder& member : data.members) {
@@ -405,7 +405,7 @@ class Doctor {
 
   Finding LookAtCertificates() {
     const auto certificates = client_.Call(api::kGetMemberCerts);
-    if (!certificates.ok()) return FailureOf(certificates.status());
+    if (!certificates.ok()) return FailureOf(context_, certificates.status());
     const auto level_of = [](const api::Certificate& one) {
       const std::string expiry = api::ExpiryOf(one);
       return expiry == "ok" ? Level::kOk : expiry == "soon" ? Level::kWarning : Level::kFailure;
@@ -429,7 +429,7 @@ class Doctor {
 
   Finding LookAtDatabase() {
     const auto& status = DaemonStatus();
-    if (!status.ok()) return FailureOf(status.status());
+    if (!status.ok()) return FailureOf(context_, status.status());
     const api::StoreStatus& store = status->data.store;
     const std::string& url = store.url;
     for (const api::Note& note : status->data.notes) {
@@ -474,7 +474,8 @@ class Doctor {
 // A daemon that cannot be asked is one failure. The remaining checks that need it are skipped.
 Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
   const bool needs_daemon = check.name != std::string_view("clock");
-  if (*is_daemon_lost && needs_daemon) return {Level::kSkipped, "needs an answer from sottod", {}};
+  if (*is_daemon_lost && needs_daemon)
+    return {Level::kSkipped, "needs an answer from the node", {}};
   Finding finding = check.look();
   const std::string& code = finding.error_code;
   if (code == codes::kNotPermitted) {
@@ -486,18 +487,6 @@ Finding RunDoctorCheck(const Check& check, bool* is_daemon_lost) {
     *is_daemon_lost = true;
   }
   return finding;
-}
-
-void AdaptToEmbedded(const Context& context, Finding* finding) {
-  const Complaint complaint = WithEmbeddedAdvice(
-      context, {kExitFailed, finding->error_code, finding->text, {{"do", finding->fix}}});
-  finding->text = RewordForEmbedded(complaint.message);
-  finding->fix = RewordForEmbedded(complaint.lines.front().second);
-  for (api::Finding& one : finding->more) {
-    one.text = RewordForEmbedded(one.text);
-    if (!one.command.empty()) one.command = RewordForEmbedded(RemedyLine(one));
-    one.remedy.clear();
-  }
 }
 
 // The table shows each problem once, although several checks can meet it.
@@ -534,7 +523,7 @@ int Examine(Context& context, const std::string& only) {
   std::vector<Check> checks = doctor.Checks();
   if (!client.ok()) {
     checks = {{"config", [&] {
-                 Finding finding = FailureOf(client.status());
+                 Finding finding = FailureOf(context, client.status());
                  if (absl::IsPermissionDenied(client.status()) || context.HasReplicaVariables())
                    return finding;
                  finding.fix =
@@ -554,7 +543,6 @@ int Examine(Context& context, const std::string& only) {
       continue;
     }
     Finding& finding = results.emplace_back(RunDoctorCheck(check, &is_daemon_lost));
-    if (embedded_config) AdaptToEmbedded(context, &finding);
     std::string text = finding.text;
     for (const api::Finding& one : finding.more) text += "; " + FindingLine(one);
     failures += finding.level == Level::kFailure;

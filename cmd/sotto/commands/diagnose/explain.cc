@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/findings/setup_advice.h"
 #include "cmd/codes/codes.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
@@ -86,6 +87,9 @@ int ExplainCode(Context& context, const std::string& code) {
     PrintWrapped(out, "  what", info->what, columns);
     PrintWrapped(out, "  why", info->why, columns);
     PrintWrapped(out, "  do", info->fix, columns);
+    for (const SetupAdvice* variant : AdviceVariants(info->code)) {
+      PrintWrapped(out, "  or", LabelledFix(*variant), columns);
+    }
   });
 }
 

@@ -11,7 +11,6 @@
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/diagnose/finding_lines.h"
 #include "cmd/sotto/commands/members/member_list.h"
-#include "cmd/sotto/embedded_advice.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
@@ -148,7 +147,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
     std::string text =
         Escape((finding.local ? finding.level : "cluster") + " " + FindingLine(finding));
     if (!finding.command.empty()) text += "\n  do  " + Escape(RemedyLine(finding));
-    out << (data.embedded ? RewordForEmbedded(text) : text) << '\n';
+    out << text << '\n';
   }
   const auto& refusals = data.refusals;
   if (refusals.empty()) return;

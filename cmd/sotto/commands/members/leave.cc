@@ -7,7 +7,7 @@
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/cost_prompt.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"

@@ -13,7 +13,7 @@
 #include "cmd/api/client/older_daemons.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/complaint.h"
-#include "cmd/sotto/embedded_advice.h"
+#include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
@@ -198,7 +198,7 @@ int DeadlinePassed(Context& context, const WaitFlags& flags, double timeout_s,
   }
   if (!last_error.ok()) {
     const std::string code = ErrorCode(last_error);
-    const Complaint cause = WithEmbeddedAdvice(
+    const Complaint cause = WithSetupAdvice(
         context, {kExitFailed, code, Describe(last_error), {{"do", "sotto explain " + code}}});
     complaint.Add("state", cause.message);
     complaint.Add("do", cause.lines.front().second);

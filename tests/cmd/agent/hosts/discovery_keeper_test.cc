@@ -166,6 +166,15 @@ TEST_F(DiscoveryKeeperTest, ADatabaseThatRefusesIsToldAndGotOver) {
   EXPECT_TRUE(Eventually([&] { return keeper->Report().ok() && Rows().size() == 1; }));
 }
 
+TEST_F(DiscoveryKeeperTest, AFailureEndsLongBeforeTheNextInterval) {
+  Run("ALTER TABLE ClusterDiscovery RENAME TO Elsewhere");
+  auto a = Start(Options("a"));
+  const auto keeper = Keep(*a, "a", std::chrono::hours(1));
+  ASSERT_TRUE(Eventually([&] { return !keeper->Report().ok(); }));
+  Run("ALTER TABLE Elsewhere RENAME TO ClusterDiscovery");
+  EXPECT_TRUE(Eventually([&] { return keeper->Report().ok() && Rows().size() == 1; }));
+}
+
 TEST_F(DiscoveryKeeperTest, NoTableIsCreatedInAnEmptiedDatabase) {
   for (const std::string table : {"Systems", "SottoSchema", "ClusterDiscovery"})
     Run("DROP TABLE " + table);

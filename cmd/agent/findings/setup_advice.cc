@@ -1,0 +1,172 @@
+#include "cmd/agent/findings/setup_advice.h"
+
+#include <iterator>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gossip/base/error_codes.h"
+
+namespace sotto {
+namespace setup_advice {
+
+using enum NodeSetup::Bit;
+
+// In the order of the bits.
+constexpr const char* kLabels[] = {"a replica",
+                                   "a company certificate",
+                                   "a node that trusts both sotto's and a company's CA",
+                                   "a database server",
+                                   "locks from the database",
+                                   "an embedded node",
+                                   "the container image"};
+
+constexpr std::string_view kStopped = "DAEMON_GONE DAEMON_UNREACHABLE LEFT";
+constexpr std::string_view kExpiry =
+    "CA_EXPIRED CA_EXPIRES_SOON CERT_EXPIRED CERT_EXPIRES_SOON TLS_REFUSED_EXPIRED";
+constexpr std::string_view kRevoked = "CERT_REVOKED EVICTED TLS_REFUSED_REVOKED";
+constexpr std::string_view kOtherKey = "KEY_BEHIND KEY_MISMATCH KEY_MISSING KEY_SPLIT LOCKED_OUT";
+
+// The first row that matches applies.
+constexpr SetupAdvice kRows[] = {
+    // The process.
+    {kEmbedded, kStopped, "Start the program that embeds this node, or read its log."},
+    {kEmbedded, codes::kDaemonTimeout,
+     "Try again with a longer --timeout. If that fails too, check the program that embeds this "
+     "node."},
+    {kReplica, kStopped, "Start the replica, or read its log."},
+    {kReplica | kEmbedded, codes::kRestartNeeded,
+     "Run `sotto config check`, then restart the program. Or undo the changes and reload.",
+     "Restart the program that runs $0. To test the settings first", "sotto config check"},
+    {kImage,
+     "DAEMON_GONE DAEMON_TIMEOUT DAEMON_UNREACHABLE LEFT NODE_UNRESPONSIVE RESTART_NEEDED "
+     "START_FAILED STATE_IN_USE",
+     "Read the log of the node's container. Restart that container if necessary."},
+    {kImage, "DAEMON_FORBIDDEN NEEDS_ROOT NOT_PERMITTED",
+     "Run the command in the container of `sotto run`, as its user. An application needs "
+     "admin.app_socket and the group in admin.app_group: see docs/kubernetes.md."},
+    {kImage,
+     "ADMIN_FOLDER_UNSAFE ADMIN_FOLDER_UNUSABLE ADMIN_GROUP_SHUT_OUT ADMIN_SOCKET_UNUSABLE "
+     "DB_UNREADABLE FILE_NOT_REGULAR FILE_UNREADABLE FILE_UNWRITABLE FILE_WRITABLE "
+     "FILE_WRONG_OWNER FOLDER_UNWRITABLE FOLDER_WRITABLE HANDLER_NOT_EXECUTABLE SECRET_READABLE "
+     "STATE_UNREADABLE STATE_UNWRITABLE",
+     "Check that the path is on a volume that the container's user can use. To repair files, mount "
+     "the volume in a container that has a shell."},
+    {kReplica, codes::kStateOtherNode, "Give the replica an empty node.state_dir."},
+
+    // Members.
+    {kReplica, "MEMBER_DEAD died",
+     "A replaced replica drops off the list by itself. If the member should be running, read its "
+     "log and check the network.",
+     "A replaced replica drops off the list by itself. If $0 should be running, read the log there "
+     "and check the network. For details",
+     "sotto members show $1"},
+    {kReplica, codes::kContactsUnreached,
+     "Allow UDP and TCP between the replicas, and test each address with `nc -vz HOST 7950`. Then "
+     "compare sync.tls.ca."},
+
+    // Certificates.
+    {kCompanyCertificate, kExpiry,
+     "Check the clocks and the tool that renews the certificate. The node loads new files by "
+     "itself. To replace a CA, see docs/company-certificates.md#renewal."},
+    {kReplica, kExpiry,
+     "Check the clocks. If they are right, restart the replica with a new certificate. With "
+     "sync.tls.ca_key, it needs a new CA instead: docs/replicas.md#replace-the-ca."},
+    {kCompanyCertificate, kRevoked,
+     "To readmit the host, get a new certificate from its CA, and restart the node. After an "
+     "eviction by an issuer, the host also needs a new name: "
+     "docs/company-certificates.md#change-a-running-cluster."},
+    {kReplica, kRevoked, "Replace the replica with one that has a new name and certificate."},
+    {kCompanyCertificate | kReplica, "CERT_UNTRUSTED TLS_REFUSED_UNKNOWN_CA",
+     "Compare sync.tls.ca on both nodes. While you replace a CA, list both CAs there on all nodes. "
+     "Append any intermediate certificates to sync.tls.cert."},
+    {kCompanyCertificate | kBothCas | kReplica,
+     "CERT_KEY_KIND CERT_KEY_MISMATCH CERT_MISSING CERT_NO_IDENTITY CERT_NO_USAGE "
+     "CERT_OTHER_CLUSTER CERT_UNREADABLE CERT_WEAK_KEY CERT_WRONG_NAME CERT_WRONG_ROLE "
+     "CERT_WRONG_USAGE KEY_FILE_UNREADABLE SIGN_FAILED",
+     "If the certificate belongs to one of your nodes, run `sotto config check` there. Correct the "
+     "settings that it names, or get a new certificate from the CA."},
+    {kCompanyCertificate, "CRL_EXPIRED CRL_EXPIRES_SOON CRL_MISSING",
+     "Put the CA's current list into the file of sync.tls.crl on every node."},
+    {kCompanyCertificate | kBothCas, codes::kNoIssuer,
+     "If the cluster has an issuer, run the command there. Company certificates need no issuer. "
+     "docs/company-certificates.md says how to remove a host, and how to finish the change from "
+     "sotto's CA.",
+     "If the cluster is changing to company certificates, replace the remaining certificates, and "
+     "then remove sotto's CA from sync.tls.ca. Otherwise, see"},
+    {kReplica, codes::kNoIssuer,
+     "Replicas have no issuer. To shut out a compromised replica, see "
+     "docs/replicas.md#after-a-compromise.",
+     "Start an issuer, or restore one on a host that is not a replica. For the steps"},
+
+    // Keys.
+    {kReplica, kOtherKey,
+     "Compare store.url on the members, and restore their access to the database. If it was "
+     "emptied, load its dump or run `sotto keys verify --repair`. Replace a replica that still has "
+     "an old key.",
+     "Restore the database access of $1, or replace that replica. For the steps"},
+    {kCompanyCertificate, kOtherKey,
+     "With a shared database, compare store.url on the members, and restore their access to it. "
+     "With per-node databases, run `sotto keys export --to FILE` on an up-to-date node, and `sotto "
+     "keys import --from FILE --replace` on the other.",
+     "Give the current key to each host that has the old one. For the steps"},
+    {kReplica, "KEY_NOT_DESTROYED KEY_STILL_NEEDED",
+     "A departed replica stops counting after a few minutes, so wait. Repair any other member that "
+     "is named, or lock it out with `sotto keys rotate --now --yes-lock-out NAME`."},
+    {kCompanyCertificate | kReplica, codes::kPeerKeyBad,
+     "Find the member in the log, and stop it. If it is compromised, also revoke its certificate "
+     "and its database access."},
+    {kReplica, codes::kKeyRowIgnored,
+     "Nothing needs repair. To rotate with SQL, update the cluster's own row."},
+
+    // The database and locks.
+    {kCompanyCertificate, codes::kDbMissing,
+     "Check store.url with `sotto config show --origin`. If the file is lost, import the cluster "
+     "key from a member: docs/manual-setup.md."},
+    {kServerStore, codes::kDbReadOnly,
+     "During a failover, wait: the node retries by itself. Otherwise, put the primary in "
+     "store.url, or list all servers, as in postgres://sotto@db1,db2/app."},
+    {kServerStore, codes::kDbLocked,
+     "Find the session and finish its transaction. Use pg_stat_activity for PostgreSQL, or SHOW "
+     "PROCESSLIST for MySQL."},
+    {kServerStore, codes::kDbCorrupt,
+     "Read the server's log. On MySQL, confirm with CHECK TABLE. Then restore a backup."},
+    {kReplica, codes::kDiscoveryFailed,
+     "Repair the database error that `sotto status` names. Replicas need write access to find each "
+     "other."},
+    {kDatabaseLocks, "LOCK_NO_MAJORITY LOCK_RESET_NEEDED",
+     "Run `sotto lock voters` to see the cause. Repair the database, or set locks.granted_by = "
+     "\"database\" on the members that lack it. Locks then resume by themselves.",
+     "Repair the database, or set locks.granted_by on the members that lack it. To see the cause",
+     "sotto lock voters"},
+    {kReplica, codes::kLockNoVoters,
+     "Set locks.granted_by = \"database\" on every replica: docs/replicas.md#locks."},
+};
+
+}  // namespace setup_advice
+
+std::vector<const SetupAdvice*> AdviceVariants(std::string_view code) {
+  const auto padded = [](std::string_view words) { return " " + std::string(words) + " "; };
+  std::vector<const SetupAdvice*> variants;
+  for (const SetupAdvice& row : setup_advice::kRows) {
+    if (absl::StrContains(padded(row.codes), padded(code))) variants.push_back(&row);
+  }
+  return variants;
+}
+
+const SetupAdvice* FindSetupAdvice(std::string_view code, int setup) {
+  for (const SetupAdvice* variant : AdviceVariants(code)) {
+    if ((variant->when & setup) != 0) return variant;
+  }
+  return nullptr;
+}
+
+std::string LabelledFix(const SetupAdvice& advice) {
+  std::vector<std::string> labels;
+  for (size_t bit = 0; bit < std::size(setup_advice::kLabels); ++bit) {
+    if ((advice.when & (1 << bit)) != 0) labels.emplace_back(setup_advice::kLabels[bit]);
+  }
+  return absl::StrCat("For ", absl::StrJoin(labels, " or "), ": ", std::string(advice.fix));
+}
+
+}  // namespace sotto
