@@ -77,8 +77,8 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
                                       absl::StrJoin(reasons, "; "))),
               "state", "Nothing was changed."),
           "do",
-          "On those members, add the KEK next to the old one and reload sottod (SIGHUP). Then "
-          "run this command again."),
+          "On those members, add the KEK next to the old one and run `sotto reload`. Then run this "
+          "command again."),
       "do", "To continue without those members: " + again);
 }
 
