@@ -56,6 +56,10 @@ class CompanyCertificatesTest(unittest.TestCase):
     def await_log(self, node, event):
         wait_for(event, lambda: event in self.cluster.log(node), details=self.cluster.log_tails)
 
+    def records(self, node, event):
+        return [json.loads(line) for line in self.cluster.log(node).splitlines()
+                if f'"event":"{event}"' in line]
+
     def add_sotto_ca(self, node):
         """Makes the node trust both CAs."""
         bundle = self.root / "both.crt"
@@ -159,6 +163,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         file.write_text(revoke("new", "y"))
         self.await_log("n1", "tls_files_")
         self.assertNotIn("tls_files_applied", self.cluster.log("n1"))
+        self.assertNotIn("RELOAD_FAILED", self.cluster.log("n1"))
         file.write_text(revoke("ca", "z"))
         self.await_log("n1", "tls_files_applied")
 
@@ -194,6 +199,8 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.start()
         revoked.write_text(self.pki.revocation_list("n2"))
         self.await_log("n2", "node_evicted")
+        for advice in self.records("n2", "node_evicted")[0]["hint"], self.warnings("n2")["EVICTED"]:
+            self.assertIn("get a new certificate from its CA", advice)
         self.pki.issue("n2")
         self.await_log("n2", "node_accepted_again")
         self.cluster.wait_for_members()
@@ -277,6 +284,37 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.assertEqual(int(self.certificate("n1", "n2")["serial"], 16), self.pki.serial("n2"))
         self.cluster.run("n1", "evict", "n2", "--yes")
         self.cluster.wait_for_members("n1")
+
+    def test_the_advice_follows_a_change_to_company_certificates(self):
+        cluster = self.cluster
+        cluster.init("a")
+        cluster.join("b", cluster.invite("a", "b"))
+        cluster.wait_for_members()
+
+        def install(node):
+            self.pki.issue(node)
+            for kind in "crt", "key":
+                shutil.copy(self.pki.folder / node / f"tls.{kind}",
+                            cluster.home(node) / f"pki/node.{kind}")
+
+        for node in "a", "b":
+            self.configure(node, {"sync.tls.members": PATTERN})
+            with open(cluster.home(node) / "pki/ca.crt", "a") as bundle:
+                bundle.write((self.pki.folder / "root.crt").read_text())
+            cluster.run(node, "reload")
+        install("b")  # its token has revoked all other certificates for this name
+        refusal = cluster.attempt("b", "reload").stderr
+        self.assertRegex(refusal, r"sync\.tls\.cert: .*rename the host")
+        self.assertNotRegex(refusal, "evicted|sotto invite")
+        self.assertRegex(cluster.run("b", "--config", cluster.config("b"), "config", "check"),
+                         "warning .*cannot start with this certificate")
+
+        cluster.run("a", "issuer", "remove", "--yes-last-issuer")
+        warning = wait_for("NO_ISSUER", lambda: self.warnings("b").get("NO_ISSUER"))
+        self.assertIn("Company certificates are not affected", warning)
+        self.await_log("b", "tls_files_refused")
+        self.assertNotRegex(cluster.run("b", "status"), "issuer add|CA_ROTATION_FAILED")
+        self.assertNotIn("ca_rotation_failed", cluster.log("b"))
 
     def test_an_eviction_outlasts_its_ca_and_restarts(self):
         self.create(P256, P256, P256)
@@ -380,6 +418,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         valid = served()
         self.pki.issue("web", names="IP:127.0.0.1", start_s=-600, valid_s=-60)
         self.await_log("n1", "CERT_EXPIRED")
+        self.assertIn("http.tls.cert", self.records("n1", "http_tls_refused")[0]["hint"])
         pathlib.Path(cert).write_text("damaged")
         self.await_log("n1", "WEB_TLS_INVALID")
         self.assertEqual(served(), valid)
