@@ -348,6 +348,7 @@ void ServerCore::Tick() {
                    {{"health", health}}};
   if (!notes.empty() && notes.front().level != NoteLevel::kNote) {
     record.fields.emplace_back("code", notes.front().code);
+    if (!notes.front().error.empty()) record.fields.emplace_back("reason", notes.front().error);
     record.fields.emplace_back("message", notes.front().text);
   }
   log_->Write(record);

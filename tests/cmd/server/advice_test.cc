@@ -39,8 +39,8 @@ const SetupRule kSetupRules[] = {
     {NodeSetup::kReplica,
      "sotto (invite|join TOKEN|issuer|ca rotate|evict|init|reset|backup|certs issue)|"
      "keys import [^`]*--replace|discovery\\.enabled|(systemctl \\w+|journalctl -u) sottod",
-     // It has no SQLite file, and starts with a new state.
-     kJoinCodes + kIssuerCodes + "DB_MISSING STATE_EXHAUSTED"},
+     // It has no SQLite file, and a new state. The last two repair the shared database on purpose.
+     kJoinCodes + kIssuerCodes + "DB_MISSING STATE_EXHAUSTED KEY_RETURNS ROW_CHANGED"},
     {NodeSetup::kCompanyCertificate,
      "sotto (invite|join TOKEN|issuer|ca rotate|evict|certs (issue|revoke))",
      // The last code needs four billion starts.
@@ -89,10 +89,9 @@ TEST(SetupAdviceTest, NoAdviceNamesWhatTheSetupRefuses) {
     for (const CodeInfo& page : AllCodes()) {
       if (exempt.contains(std::string(page.code))) continue;
       std::set<std::string> texts;
-      const int end = AdviceVariants(page.code).empty() ? 1 : 2 * NodeSetup::kImage;
-      for (int others = 0; others < end; ++others) {
-        texts.insert(AllAdviceIn(rule.bit | others, page));
-      }
+      // A row needs only one of its bits, so pairs of bits reach every text.
+      for (int other = 1; other <= NodeSetup::kImage; other *= 2)
+        texts.insert(AllAdviceIn(rule.bit | other, page));
       for (const std::string& text : texts) {
         EXPECT_FALSE(std::regex_search(std::regex_replace(text, conditional, ""), refused))
             << page.code << " with bit " << rule.bit << ": " << text;
