@@ -163,7 +163,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         file.write_text(revoke("new", "y"))
         self.await_log("n1", "tls_files_")
         self.assertNotIn("tls_files_applied", self.cluster.log("n1"))
-        self.assertNotIn("RELOAD_FAILED", self.cluster.log("n1"))
+        self.assertEqual(self.records("n1", "tls_files_refused")[0]["code"], "RELOAD_FAILED")
         file.write_text(revoke("ca", "z"))
         self.await_log("n1", "tls_files_applied")
 

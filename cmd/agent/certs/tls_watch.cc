@@ -35,11 +35,9 @@ bool TlsWatch::Step() {
     env_.Log({LogLevel::kInfo, "tls_files_applied", {{"valid_s", absl::StrCat(left_s)}}});
   } else if (!is_applied.ok() && std::exchange(refused_, stamp) != stamp) {
     const absl::Status& error = is_applied.status();
-    LogRecord record{LogLevel::kWarn, "tls_files_refused", {}};
-    // That code is for files that only await a reload. No reload has failed.
-    if (ErrorCode(error) != codes::kReloadFailed)
-      record.fields.emplace_back("code", ErrorCode(error));
-    record.fields.emplace_back("message", std::string(error.message()));
+    LogRecord record{LogLevel::kWarn,
+                     "tls_files_refused",
+                     {{"code", ErrorCode(error)}, {"message", std::string(error.message())}}};
     // Otherwise the log adds the general advice for the code.
     if (HasOwnAdvice(error)) record.fields.emplace_back("hint", "The node keeps its certificate.");
     env_.Log(record);
