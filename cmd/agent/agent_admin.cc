@@ -57,11 +57,11 @@ std::string MarkOfSigner(const Certificate& certificate,
 
 HealthNote DiscoveryNote(const absl::Status& status, const AgentConfig& config) {
   if (ErrorCode(status) != codes::kDbPermission)
-    return findings::kDiscoveryFailed.NoteOfError(status);
-  return findings::kDiscoveryDenied.NoteOfError(
-      status, PolicyOf(config).peers_return
-                  ? ". To run without discovery, set discovery.enabled = false"
-                  : "");
+    return findings::kDiscoveryFailed.Note(Describe(status));
+  return findings::kDiscoveryDenied.Note(
+      Describe(status), PolicyOf(config).peers_return
+                            ? ". To run without discovery, set discovery.enabled = false"
+                            : "");
 }
 
 // The certificates in use say more than the settings, and a reload can change them.
@@ -76,11 +76,12 @@ int RunningSetup(const AgentConfig& config, const std::vector<CertificateSummary
 }
 
 // Discovery's findings are skipped while the database is down.
-std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) {
+std::vector<HealthNote> ServiceNotes(const AgentParts& parts, AgentStatus* out) {
   std::vector<HealthNote> notes;
-  if (parts.discovery != nullptr && is_store_ok) {
+  if (parts.discovery != nullptr && out->store.ok) {
     const absl::Status status = parts.discovery->Report();
     if (!status.ok()) notes.push_back(DiscoveryNote(status, parts.config));
+    out->wrapped_errors[codes::kDiscoveryFailed] = ErrorCode(status);
     const std::vector<std::string> addresses = parts.discovery->UnreachableReplicas();
     if (!addresses.empty()) notes.push_back(findings::kReplicasUnreached.Note(NameList(addresses)));
   }
@@ -89,6 +90,7 @@ std::vector<HealthNote> ServiceNotes(const AgentParts& parts, bool is_store_ok) 
     for (HealthNote& note : parts.leases->Notes()) notes.push_back(std::move(note));
   }
   for (HealthNote& note : parts.ca->Notes()) notes.push_back(std::move(note));
+  out->wrapped_errors[codes::kCaRotationFailed] = parts.ca->ProblemCode();
   parts.hosts->AddNotes(parts.config.gossip.protocol.show_dead, &notes);
   parts.document->AddNotes(&notes);
   if (parts.stale != nullptr) AddStaleNote(*parts.node->State(), &notes);
@@ -413,7 +415,7 @@ AgentStatus AgentAdmin::Status() const {
     out.keys.push_back({key.key->id(), key.key->algorithm(), key.key->generation(),
                         key.key->id() == ring.sealing ? report.kek : ""});
   }
-  for (HealthNote& note : ServiceNotes(parts_, out.store.ok)) {
+  for (HealthNote& note : ServiceNotes(parts_, &out)) {
     out.lasting_notes.push_back(std::move(note));
   }
   if (parts_.disk) parts_.disk->AddNotes(&out.lasting_notes);

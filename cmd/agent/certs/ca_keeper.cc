@@ -111,7 +111,7 @@ absl::Status CaKeeper::Continue(const CaHosts& hosts) {
   const TrustStoreRef trust = env_.Trust();
   const std::string trusted = TrustedCas(*trust);
   if (trusted == summarized_) return absl::OkStatus();
-  // Outside a rotation, unusable files are TlsWatch's to report. The next step tries again.
+  // TlsWatch reports unusable files outside a rotation. The next step tries again.
   if (const absl::Status reloaded = host_.reload_tls(); !reloaded.ok()) {
     return IsRotatingCa(*trust) ? reloaded : absl::OkStatus();
   }
@@ -219,6 +219,11 @@ CaStatus CaKeeper::Publish(const CaHosts& hosts) {
 std::vector<HealthNote> CaKeeper::Notes() const {
   const MutexLock lock(mutex_);
   return CaNotes(status_);
+}
+
+std::string CaKeeper::ProblemCode() const {
+  const MutexLock lock(mutex_);
+  return ErrorCode(status_.problem);
 }
 
 absl::Status CaKeeper::CheckNotExpired() const {

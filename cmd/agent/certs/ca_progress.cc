@@ -70,7 +70,7 @@ std::vector<HealthNote> CaNotes(const CaStatus& status) {
   if (!status.problem.ok()) {
     const auto& finding = status.phase == CaPhase::kResetting ? findings::kCaResetFailed
                                                               : findings::kCaRotationFailed;
-    notes.push_back(finding.NoteOfError(status.problem));
+    notes.push_back(finding.Note(Describe(status.problem)));
   }
   if (status.phase == CaPhase::kRotating) {
     const std::string advice = AdviceFor(status);

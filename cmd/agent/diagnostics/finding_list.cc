@@ -184,6 +184,8 @@ FindingList ListFindings(const AgentStatus& status, const std::vector<HealthNote
     if (FollowsLostAddress(status, finding)) finding.cause = findings::kAddressLost.code;
     if (IsKeyMismatch(root) && NeedsDatabaseForKey(status)) finding.cause = status.store.code;
     finding.layer = FindingKindOf(finding.code).layer;
+    if (finding.is_local && status.wrapped_errors.contains(finding.code))
+      finding.error = status.wrapped_errors.at(finding.code);
     AddRemedy(status, finding);
   }
   std::ranges::stable_sort(list, {}, [](const HealthFinding& one) {

@@ -15,7 +15,6 @@
 #include "absl/strings/substitute.h"
 #include "cmd/agent/findings/finding_kinds.h"
 #include "cmd/agent/health_note.h"
-#include "gossip/base/coded_error.h"
 
 namespace sotto {
 
@@ -48,13 +47,6 @@ struct FindingCase {
   template <typename... Facts>
   HealthNote Note(const Facts&... facts) const {
     return NoteAbout({}, facts...);
-  }
-  // The error is the first fact. The note gets the error's advice.
-  template <typename... Facts>
-  HealthNote NoteOfError(const absl::Status& error, const Facts&... facts) const {
-    HealthNote note = Note(Describe(error), facts...);
-    note.error = ErrorCode(error);
-    return note;
   }
 };
 
