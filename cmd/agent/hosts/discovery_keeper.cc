@@ -31,7 +31,7 @@ constexpr milliseconds kStartPause{200};
 constexpr milliseconds kUrgentPauseMin{1'000};
 constexpr milliseconds kUrgentPauseMax{10'000};
 constexpr int kUrgentJoins = 4;
-// After an outage, its finding ends within this time.
+// The shortest pause after a failure. The finding of a short outage ends within this time.
 constexpr milliseconds kOutagePause{4'000};
 // How often the standing is looked at.
 constexpr milliseconds kStandingPause{5'000};
@@ -200,10 +200,13 @@ milliseconds DiscoveryKeeper::Turn() {
     return milliseconds(
         std::uniform_int_distribution<int64_t>(time.count() * 4 / 5, time.count())(random_));
   };
-  // Only this thread writes the statuses. A missing privilege is often intended, and lasts.
-  const auto pause_after = [&](const absl::Status& status) {
-    const bool is_outage = !status.ok() && ErrorCode(status) != codes::kDbPermission;
-    return jittered(is_outage ? std::min(kOutagePause, options_.interval) : options_.interval);
+  // The pause grows with the age of a failure, so that a lasting one adds no load.
+  const auto pause_after = [&](const absl::Status& status,
+                               std::optional<Clock::time_point>* since) {
+    *since = status.ok() ? std::nullopt : std::optional(since->value_or(Clock::now()));
+    if (status.ok()) return jittered(options_.interval);
+    const auto age = std::chrono::ceil<milliseconds>(Clock::now() - **since);
+    return jittered(std::min(std::max(age / 4, kOutagePause), options_.interval));
   };
   const bool urgent = IsUrgent(*view);
   if (!urgent) {
@@ -212,13 +215,13 @@ milliseconds DiscoveryKeeper::Turn() {
   }
   if (Clock::now() >= write_at_) {
     Write(*view);
-    write_at_ = Clock::now() + pause_after(write_status_);
+    write_at_ = Clock::now() + pause_after(write_status_, &write_failed_at_);
   }
   if (Clock::now() >= look_at_ || (urgent && Clock::now() >= looked_at_ + pause_)) {
     if (urgent) pause_ = std::min({pause_ * 2, kUrgentPauseMax, options_.interval});
     Look(*view, urgent);
     looked_at_ = Clock::now();
-    look_at_ = looked_at_ + pause_after(read_status_);
+    look_at_ = looked_at_ + pause_after(read_status_, &read_failed_at_);
   }
   const Clock::time_point next =
       std::min({write_at_, look_at_, urgent ? looked_at_ + pause_ : look_at_});

@@ -99,6 +99,7 @@ class DiscoveryKeeper {
   // The result of one complete read, while this node misses members.
   std::optional<std::vector<DiscoveryRow>> urgent_rows_;
   Clock::time_point write_at_, look_at_, clean_at_, looked_at_;
+  std::optional<Clock::time_point> write_failed_at_, read_failed_at_;  // first in a row
   std::chrono::milliseconds pause_;  // between looks while it is urgent
   std::thread thread_;
 };
