@@ -10,7 +10,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
@@ -152,7 +151,6 @@ class CertificateChecker {
     }
     if (trust_ == nullptr) return;
     if (!CheckCertificate(*pair)) return;
-    CheckClusterRecord(*pair);
     for (const ValidityFinding& found :
          JudgeValidity(ValidityItemsOf(**pair, *trust_), config_.node.name, now_,
                        PolicyOf(config_).ca_guide)) {
@@ -192,25 +190,6 @@ class CertificateChecker {
                          : Reissue());
     }
     return defects.empty();
-  }
-
-  // Only a warning, because released versions pass this check.
-  void CheckClusterRecord(const CredentialsRef& pair) {
-    const auto trust =
-        TrustStore::Create(*texts_.ca, "", config_.node.cluster, /*generation=*/1, nullptr,
-                           ReadEvicted(config_.node.state_dir), config_.tls.members);
-    if (!trust.ok()) return;
-    const auto own = NodeCredentials(pair, **trust, config_.node.name);
-    if (!own.ok()) return;
-    const absl::Status verdict =
-        (*trust)
-            ->Verify(*(*own)->certificate(), (*own)->chain(), CertificateRole::kNode, kAnyTime)
-            .status();
-    if (ErrorCode(verdict) != codes::kCertRevoked) return;
-    Add(FindingLevel::kWarning, kCert, codes::kCertRevoked,
-        absl::StrCat("the node cannot start with this certificate: ", verdict.message()),
-        HasOwnAdvice(verdict) ? "Rename the host, or restore its previous certificate and key."
-                              : "sotto explain CERT_REVOKED");
   }
 
   // Whom the file of authorities has instead.

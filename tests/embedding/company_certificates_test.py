@@ -306,8 +306,6 @@ class CompanyCertificatesTest(unittest.TestCase):
         refusal = cluster.attempt("b", "reload").stderr
         self.assertRegex(refusal, r"sync\.tls\.cert: .*rename the host")
         self.assertNotRegex(refusal, "evicted|sotto invite")
-        self.assertRegex(cluster.run("b", "--config", cluster.config("b"), "config", "check"),
-                         "warning .*cannot start with this certificate")
 
         cluster.run("a", "issuer", "remove", "--yes-last-issuer")
         warning = wait_for("NO_ISSUER", lambda: self.warnings("b").get("NO_ISSUER"))

@@ -116,8 +116,6 @@ constexpr SetupAdvice kRows[] = {
     {kCompanyCertificate | kReplica, codes::kPeerKeyBad,
      "Find the member in the log, and stop it. If it is compromised, also revoke its certificate "
      "and its database access."},
-    {kReplica, codes::kKeyRowIgnored,
-     "Nothing needs repair. To rotate with SQL, update the cluster's own row."},
 
     // The database and locks.
     {kCompanyCertificate, codes::kDbMissing,
@@ -139,8 +137,6 @@ constexpr SetupAdvice kRows[] = {
      "\"database\" on the members that lack it. Locks then resume by themselves.",
      "Repair the database, or set locks.granted_by on the members that lack it. To see the cause",
      "sotto lock voters"},
-    {kReplica, codes::kLockNoVoters,
-     "Set locks.granted_by = \"database\" on every replica: docs/replicas.md#locks."},
 };
 
 }  // namespace setup_advice

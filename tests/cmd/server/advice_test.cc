@@ -39,8 +39,9 @@ const SetupRule kSetupRules[] = {
     {NodeSetup::kReplica,
      "sotto (invite|join TOKEN|issuer|ca rotate|evict|init|reset|backup|certs issue)|"
      "keys import [^`]*--replace|discovery\\.enabled|(systemctl \\w+|journalctl -u) sottod",
-     // It has no SQLite file, and a new state. The last two repair the shared database on purpose.
-     kJoinCodes + kIssuerCodes + "DB_MISSING STATE_EXHAUSTED KEY_RETURNS ROW_CHANGED"},
+     // It has no SQLite file, and a new state. The last three change the shared database on purpose.
+     kJoinCodes + kIssuerCodes +
+         "DB_MISSING STATE_EXHAUSTED KEY_RETURNS KEY_ROW_IGNORED ROW_CHANGED"},
     {NodeSetup::kCompanyCertificate,
      "sotto (invite|join TOKEN|issuer|ca rotate|evict|certs (issue|revoke))",
      // The last code needs four billion starts.
