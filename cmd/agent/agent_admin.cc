@@ -17,6 +17,7 @@
 #include "cmd/agent/catalog/stale_prober.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/certs/issuer_files.h"
+#include "cmd/agent/certs/issuer_health.h"
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/diagnostics/reverse_ping.h"
@@ -62,17 +63,6 @@ HealthNote DiscoveryNote(const absl::Status& status, const AgentConfig& config) 
       Describe(status), PolicyOf(config).peers_return
                             ? ". To run without discovery, set discovery.enabled = false"
                             : "");
-}
-
-// The certificates in use say more than the settings, and a reload can change them.
-int RunningSetup(const AgentConfig& config, const std::vector<CertificateSummary>& certificates) {
-  int setup = (ConfiguredSetup(config) & ~NodeSetup::kCompanyCertificate) | NodeSetup::kEmbedded;
-  std::set<bool> kinds_of_ca;
-  for (const CertificateSummary& one : certificates) {
-    if (one.use == "node" && one.is_outside) setup |= NodeSetup::kCompanyCertificate;
-    if (one.use == "ca") kinds_of_ca.insert(one.is_outside);
-  }
-  return kinds_of_ca.size() > 1 ? setup | NodeSetup::kBothCas : setup;
 }
 
 // Discovery's findings are skipped while the database is down.
@@ -426,7 +416,11 @@ AgentStatus AgentAdmin::Status() const {
   const int64_t trouble_ns = parts_.events ? parts_.events->key_failure_ns() : 0;
   if (trouble_ns != 0) out.key_trouble_s_ago = static_cast<double>(now_ns - trouble_ns) / 1e9;
   out.certificates = parts_.tls->Summaries();
-  out.setup = RunningSetup(parts_.config, out.certificates);
+  const bool is_outside = std::ranges::any_of(out.certificates, [](const CertificateSummary& one) {
+    return one.use == "node" && one.is_outside;
+  });
+  out.setup = NodeSetupOf(parts_.config, is_outside) | NodeSetup::kEmbedded;
+  if (IsLeavingSottoCa(*parts_.env->Trust())) out.setup |= NodeSetup::kLeavingSottoCa;
   if (parts_.tls_watch) parts_.tls_watch->AddNotes(&out.lasting_notes);
   for (HealthNote& note :
        KeyNotes(parts_.keys->settings(), parts_.keys->keyring(), report, *out.view, &out.unmet)) {

@@ -9,6 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/findings/setup_advice.h"
 #include "crypto/pki/member_pattern.h"
+#include "crypto/pki/validity.h"
+#include "store/files/secret_source.h"
 #include "store/sql/store_url.h"
 #include "store/tables/local_server.h"
 
@@ -23,11 +25,19 @@ NodePolicy PolicyOf(const AgentConfig& config) {
           .ca_guide = has_ca_key ? kReplicaCaGuide : ""};
 }
 
-int ConfiguredSetup(const AgentConfig& config) {
+int NodeSetupOf(const AgentConfig& config, bool has_company_certificate) {
   return (IsReplica(config) ? NodeSetup::kReplica : 0) |
-         (config.tls.members.empty() ? 0 : NodeSetup::kCompanyCertificate) |
+         (has_company_certificate ? NodeSetup::kCompanyCertificate : 0) |
          (IsServerStore(config) ? NodeSetup::kServerStore : 0) |
          (UsesDatabaseLocks(config) ? NodeSetup::kDatabaseLocks : 0);
+}
+
+int ConfiguredSetup(const AgentConfig& config) {
+  const auto chain = Certificate::AllFromPem(ReadPemSource(config.tls.cert).value_or(""));
+  if (!chain.ok()) return NodeSetupOf(config, !config.tls.members.empty());
+  return NodeSetupOf(config, std::ranges::any_of(*chain, [](const CertificateRef& one) {
+                       return !one->IsAuthority() && IsOutside(*one);
+                     }));
 }
 
 std::optional<uid_t> ServiceOwner(const AgentConfig& config) {

@@ -41,6 +41,8 @@ struct NodePolicy {
 };
 NodePolicy PolicyOf(const AgentConfig& config);
 // The bits of NodeSetup (findings/setup_advice.h) that the settings imply.
+int NodeSetupOf(const AgentConfig& config, bool has_company_certificate);
+// The same for a node that is not running. It reads sync.tls.cert.
 int ConfiguredSetup(const AgentConfig& config);
 
 // When running as root, returns the state directory's owner, who may also own secret files. Returns

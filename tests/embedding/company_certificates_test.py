@@ -312,6 +312,7 @@ class CompanyCertificatesTest(unittest.TestCase):
         self.assertIn("Company certificates are not affected", warning)
         self.await_log("b", "tls_files_refused")
         self.assertNotRegex(cluster.run("b", "status"), "issuer add|CA_ROTATION_FAILED")
+        self.assertIn("#change-a-running-cluster. Otherwise", cluster.run("b", "status"))
         self.assertNotIn("ca_rotation_failed", cluster.log("b"))
 
     def test_an_eviction_outlasts_its_ca_and_restarts(self):

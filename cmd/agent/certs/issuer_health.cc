@@ -60,9 +60,7 @@ void AddAbsence(const IssuerFacts& facts, Presence presence, std::vector<HealthN
   const std::string names = IssuerNames(facts);
   if (presence == Presence::kGone ||
       (presence == Presence::kUnknown && (knows_members || facts.contact.is_lost))) {
-    std::set<bool> kinds_of_ca;
-    for (const CertificateRef& ca : facts.trust->authorities()) kinds_of_ca.insert(IsOutside(*ca));
-    if (names.empty() && kinds_of_ca.size() > 1)
+    if (IsLeavingSottoCa(*facts.trust))
       return out->push_back(findings::kNoIssuerWithBothCas.Note());
     const std::string advice = findings::RecoveryAdvice(facts.cluster);
     out->push_back(names.empty() ? findings::kNoIssuer.Note(advice)
@@ -131,6 +129,12 @@ OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& excep
     }
   }
   return others;
+}
+
+bool IsLeavingSottoCa(const TrustStore& trust) {
+  std::set<bool> kinds_of_ca;
+  for (const CertificateRef& ca : trust.authorities()) kinds_of_ca.insert(IsOutside(*ca));
+  return kinds_of_ca.size() > 1 && Issuers(trust.record()).empty();
 }
 
 IssuerContact NextContact(const IssuerFacts& facts) {

@@ -51,6 +51,9 @@ struct OtherIssuers {
 };
 OtherIssuers FindOtherIssuers(const IssuerFacts& facts, const std::string& except);
 
+// Whether a company's CA is trusted beside sotto's, and no issuer is listed.
+bool IsLeavingSottoCa(const TrustStore& trust);
+
 // The contact to store now. With a live issuer it changes four times a day.
 IssuerContact NextContact(const IssuerFacts& facts);
 

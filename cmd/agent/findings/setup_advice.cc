@@ -15,7 +15,7 @@ using enum NodeSetup::Bit;
 // In the order of the bits.
 constexpr const char* kLabels[] = {"a replica",
                                    "a company certificate",
-                                   "a node that trusts both sotto's and a company's CA",
+                                   "a cluster that is changing to company certificates",
                                    "a database server",
                                    "locks from the database",
                                    "an embedded node",
@@ -80,7 +80,7 @@ constexpr SetupAdvice kRows[] = {
     {kCompanyCertificate | kReplica, "CERT_UNTRUSTED TLS_REFUSED_UNKNOWN_CA",
      "Compare sync.tls.ca on both nodes. While you replace a CA, list both CAs there on all nodes. "
      "Append any intermediate certificates to sync.tls.cert."},
-    {kCompanyCertificate | kBothCas | kReplica,
+    {kCompanyCertificate | kLeavingSottoCa | kReplica,
      "CERT_KEY_KIND CERT_KEY_MISMATCH CERT_MISSING CERT_NO_IDENTITY CERT_NO_USAGE "
      "CERT_OTHER_CLUSTER CERT_UNREADABLE CERT_WEAK_KEY CERT_WRONG_NAME CERT_WRONG_ROLE "
      "CERT_WRONG_USAGE KEY_FILE_UNREADABLE SIGN_FAILED",
@@ -88,12 +88,12 @@ constexpr SetupAdvice kRows[] = {
      "settings that it names, or get a new certificate from the CA."},
     {kCompanyCertificate, "CRL_EXPIRED CRL_EXPIRES_SOON CRL_MISSING",
      "Put the CA's current list into the file of sync.tls.crl on every node."},
-    {kCompanyCertificate | kBothCas, codes::kNoIssuer,
+    {kCompanyCertificate | kLeavingSottoCa, codes::kNoIssuer,
      "If the cluster has an issuer, run the command there. Company certificates need no issuer. "
      "docs/company-certificates.md says how to remove a host, and how to finish the change from "
      "sotto's CA.",
-     "If the cluster is changing to company certificates, replace the remaining certificates, and "
-     "then remove sotto's CA from sync.tls.ca. Otherwise, see"},
+     "If the cluster is changing to company certificates, finish all steps of "
+     "docs/company-certificates.md#change-a-running-cluster. Otherwise, run"},
     {kReplica, codes::kNoIssuer,
      "Replicas have no issuer. To shut out a compromised replica, see "
      "docs/replicas.md#after-a-compromise.",

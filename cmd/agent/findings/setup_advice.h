@@ -17,7 +17,7 @@ struct NodeSetup {
   enum Bit : uint8_t {
     kReplica = 1,
     kCompanyCertificate = 2,  // the node's own certificate is not from sotto's CA
-    kBothCas = 4,             // the node trusts both sotto's CA and a company's
+    kLeavingSottoCa = 4,      // see IsLeavingSottoCa in certs/issuer_health.h
     kServerStore = 8,
     kDatabaseLocks = 16,
     kEmbedded = 32,

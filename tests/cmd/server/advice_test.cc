@@ -3,6 +3,8 @@
 
 #include <gmock/gmock.h>
 
+#include <filesystem>
+#include <fstream>
 #include <memory>
 #include <regex>
 #include <set>
@@ -13,6 +15,8 @@
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/setup_advice.h"
+#include "cmd/agent/settings.h"
+#include "tests/crypto/test_pki.h"
 
 namespace sotto {
 namespace {
@@ -114,6 +118,17 @@ TEST(SetupAdviceTest, AHostKeepsItsCommands) {
   EXPECT_THAT(AllAdviceIn(0, *FindCode("RESTART_NEEDED")), HasSubstr(": systemctl restart sottod"));
   EXPECT_THAT(AllAdviceIn(0, *FindCode("EVICTED")), HasSubstr("`sotto invite a`"));
   EXPECT_THAT(AllAdviceIn(0, *FindCode("NO_ISSUER")), HasSubstr(": sotto issuer add --recovery"));
+}
+
+TEST(SetupAdviceTest, TheCertificateDecidesWhoIssuedIt) {
+  const TestPki pki;
+  const auto path = std::filesystem::path(testing::TempDir()) / "node.crt";
+  AgentConfig config;
+  config.tls.members = "dns:{name}.corp.example";
+  config.tls.cert = path;
+  EXPECT_EQ(ConfiguredSetup(config), NodeSetup::kCompanyCertificate);
+  std::ofstream(path) << pki.Node("a")->certificate()->Pem();
+  EXPECT_EQ(ConfiguredSetup(config), 0);
 }
 
 TEST(SetupAdviceTest, TheImageGetsNoProgramThatItLacks) {
