@@ -142,12 +142,12 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     finding.remedy = findings::kAddressLostRemedy;
     const SetupAdvice* restart = FindSetupAdvice(codes::kRestartNeeded, status.setup);
     finding.command = restart != nullptr ? restart->command : findings::kRestartNeededKind.command;
-    if (restart != nullptr) finding.remedy += ". To test the settings first";
+    if (restart != nullptr) finding.remedy += ". Before the restart, run";
   } else if (kind.remedy != nullptr && variant != nullptr && variant->remedy != nullptr) {
     const HealthNote target = CommandTargetOf(status, finding);
     finding.remedy = FillFindingText(variant->remedy, target);
     finding.command = FillFindingText(variant->command, target);
-    return;
+    if (finding.command.starts_with("sotto explain")) return;  // any host can run it
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =

@@ -340,8 +340,8 @@ void AddReadmission(const AgentStatus& s, Notes& notes) {
   const auto evicted = std::ranges::find(notes, std::string(codes::kEvicted), &HealthNote::code);
   if (evicted == notes.end()) return;
   const SetupAdvice* advice = FindSetupAdvice(codes::kEvicted, s.setup);
-  evicted->text +=
-      advice != nullptr ? ". " + std::string(advice->fix) : findings::RejoinAdvice(s.node);
+  evicted->text += advice != nullptr ? ". " + std::string(advice->fix)
+                                     : findings::RejoinAdvice(s.node, "To rejoin");
 }
 
 void AddViews(const AgentStatus& s, Notes& notes) {

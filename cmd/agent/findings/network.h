@@ -9,16 +9,16 @@
 
 namespace sotto::findings {
 
-inline std::string RejoinAdvice(const std::string& node) {
-  return ". If this host is locked out, run `sotto invite " + node +
-         "` on an issuer and `sotto join TOKEN` here";
+inline std::string RejoinAdvice(const std::string& node,
+                                const std::string& lead = "If this host is locked out") {
+  return ". " + lead + ", run `sotto invite " + node + "` on an issuer and `sotto join TOKEN` here";
 }
 
 inline constexpr FindingKind kEvictedKind = {.code = codes::kEvicted,
                                              .layer = "network",
                                              .scope = kPrivate,
                                              .causes = kRejected | kCutOff | kNoDatabase};
-// DiagnoseAgent appends the way back, which depends on the setup.
+// DiagnoseAgent appends how to rejoin, which depends on the setup.
 inline constexpr auto kEvictedInDatabase = Case<1>(kEvictedKind, "$0").At(kRed);
 inline constexpr auto kEvictedByPeer =
     Case<1>(kEvictedKind,

@@ -37,7 +37,7 @@ constexpr SetupAdvice kRows[] = {
     {kReplica, kStopped, "Start the replica, or read its log."},
     {kReplica | kEmbedded, codes::kRestartNeeded,
      "Run `sotto config check`, then restart the program. Or undo the changes and reload.",
-     "Restart the program that runs $0. To test the settings first", "sotto config check"},
+     "Test the settings, then restart the program that runs $0", "sotto config check"},
     {kImage,
      "DAEMON_GONE DAEMON_TIMEOUT DAEMON_UNREACHABLE LEFT NODE_UNRESPONSIVE RESTART_NEEDED "
      "START_FAILED STATE_IN_USE",
@@ -57,10 +57,10 @@ constexpr SetupAdvice kRows[] = {
     // Members.
     {kReplica, "MEMBER_DEAD died",
      "A replaced replica drops off the list by itself. If the member should be running, read its "
-     "log and check the network.",
+     "log and check the network. Remove a host that is gone for good with `sotto forget NAME`.",
      "A replaced replica drops off the list by itself. If $0 should be running, read the log there "
-     "and check the network. For details",
-     "sotto members show $1"},
+     "and check the network. If it is a host that is gone for good",
+     "sotto forget $1"},
     {kReplica, codes::kContactsUnreached,
      "Allow UDP and TCP between the replicas, and test each address with `nc -vz HOST 7950`. Then "
      "compare sync.tls.ca."},
@@ -70,8 +70,9 @@ constexpr SetupAdvice kRows[] = {
      "Check the clocks and the tool that renews the certificate. The node loads new files by "
      "itself. To replace a CA, see docs/company-certificates.md#renewal."},
     {kReplica, kExpiry,
-     "Check the clocks. If they are right, restart the replica with a new certificate. With "
-     "sync.tls.ca_key, it needs a new CA instead: docs/replicas.md#replace-the-ca."},
+     "Check the clocks. If they are right, restart the replica with a new certificate. A replica "
+     "with "
+     "sync.tls.ca_key needs a new CA instead: docs/replicas.md#replace-the-ca."},
     {kCompanyCertificate, kRevoked,
      "To readmit the host, get a new certificate from its CA, and restart the node. After an "
      "eviction by an issuer, the host also needs a new name: "
@@ -79,7 +80,8 @@ constexpr SetupAdvice kRows[] = {
     {kReplica, kRevoked, "Replace the replica with one that has a new name and certificate."},
     {kCompanyCertificate | kReplica, "CERT_UNTRUSTED TLS_REFUSED_UNKNOWN_CA",
      "Compare sync.tls.ca on both nodes. While you replace a CA, list both CAs there on all nodes. "
-     "Append any intermediate certificates to sync.tls.cert."},
+     "Append any intermediate certificates to sync.tls.cert. If another CA signed the certificate, "
+     "get a new one from the right CA."},
     {kCompanyCertificate | kLeavingSottoCa | kReplica,
      "CERT_KEY_KIND CERT_KEY_MISMATCH CERT_MISSING CERT_NO_IDENTITY CERT_NO_USAGE "
      "CERT_OTHER_CLUSTER CERT_UNREADABLE CERT_WEAK_KEY CERT_WRONG_NAME CERT_WRONG_ROLE "
@@ -107,12 +109,17 @@ constexpr SetupAdvice kRows[] = {
      "Restore the database access of $1, or replace that replica. For the steps"},
     {kCompanyCertificate, kOtherKey,
      "With a shared database, compare store.url on the members, and restore their access to it. "
+     "If it was emptied, load its dump or run `sotto keys verify --repair`. "
      "With per-node databases, run `sotto keys export --to FILE` on an up-to-date node, and `sotto "
      "keys import --from FILE --replace` on the other.",
      "Give the current key to each host that has the old one. For the steps"},
-    {kReplica, "KEY_NOT_DESTROYED KEY_STILL_NEEDED",
+    {kReplica, codes::kKeyNotDestroyed,
      "A departed replica stops counting after a few minutes, so wait. Repair any other member that "
      "is named, or lock it out with `sotto keys rotate --now --yes-lock-out NAME`."},
+    {kReplica, codes::kKeyStillNeeded,
+     "A departed replica stops counting after a few minutes, so wait. Start any other member that "
+     "is named, remove it with `sotto forget NAME`, or repeat the command with --yes-lock-out "
+     "NAME."},
     {kCompanyCertificate | kReplica, codes::kPeerKeyBad,
      "Find the member in the log, and stop it. If it is compromised, also revoke its certificate "
      "and its database access."},
@@ -120,7 +127,8 @@ constexpr SetupAdvice kRows[] = {
     // The database and locks.
     {kCompanyCertificate, codes::kDbMissing,
      "Check store.url with `sotto config show --origin`. If the file is lost, import the cluster "
-     "key from a member: docs/manual-setup.md."},
+     "key from a member: docs/manual-setup.md. Set store.create = true only on the first node of a "
+     "new cluster."},
     {kServerStore, codes::kDbReadOnly,
      "During a failover, wait: the node retries by itself. Otherwise, put the primary in "
      "store.url, or list all servers, as in postgres://sotto@db1,db2/app."},

@@ -116,8 +116,15 @@ TEST(SetupAdviceTest, EveryCodeOfTheTableHasAPage) {
 
 TEST(SetupAdviceTest, AHostKeepsItsCommands) {
   EXPECT_THAT(AllAdviceIn(0, *FindCode("RESTART_NEEDED")), HasSubstr(": systemctl restart sottod"));
-  EXPECT_THAT(AllAdviceIn(0, *FindCode("EVICTED")), HasSubstr("`sotto invite a`"));
+  EXPECT_THAT(AllAdviceIn(0, *FindCode("EVICTED")), HasSubstr("To rejoin, run `sotto invite a`"));
   EXPECT_THAT(AllAdviceIn(0, *FindCode("NO_ISSUER")), HasSubstr(": sotto issuer add --recovery"));
+}
+
+TEST(SetupAdviceTest, AVariantKeepsTheRepairsThatStillApply) {
+  for (const char* code : {"MEMBER_DEAD", "KEY_STILL_NEEDED"})
+    EXPECT_THAT(FixIn(NodeSetup::kReplica, *FindCode(code)), HasSubstr("`sotto forget NAME`"));
+  EXPECT_THAT(FixIn(NodeSetup::kCompanyCertificate, *FindCode("KEY_MISSING")),
+              HasSubstr("--repair"));
 }
 
 TEST(SetupAdviceTest, TheCertificateDecidesWhoIssuedIt) {

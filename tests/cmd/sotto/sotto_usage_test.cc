@@ -361,7 +361,8 @@ TEST(Explain, KnowsItsCodesAndTheNearest) {
   const RunResult page = RunSotto({"explain", "daemon_unreachable"});
   EXPECT_EQ(page.exit, 0) << page.err;
   EXPECT_EQ(page.out.rfind("DAEMON_UNREACHABLE\n  what  ", 0), 0u) << page.out;
-  EXPECT_NE(page.out.find("\n  do    "), std::string::npos) << page.out;
+  EXPECT_NE(page.out.find("\n  do    Otherwise: "), std::string::npos) << page.out;
+  EXPECT_LT(page.out.find("\n  do    For a replica: "), page.out.find("Otherwise: ")) << page.out;
   const RunResult near = RunSotto({"explain", "KEY_BAD_LENGHT"});
   EXPECT_EQ(near.exit, 1);
   EXPECT_NE(near.err.find("did you mean \"KEY_BAD_LENGTH\"?"), std::string::npos) << near.err;

@@ -86,10 +86,10 @@ int ExplainCode(Context& context, const std::string& code) {
     out << info->code << '\n';
     PrintWrapped(out, "  what", info->what, columns);
     PrintWrapped(out, "  why", info->why, columns);
-    PrintWrapped(out, "  do", info->fix, columns);
-    for (const SetupAdvice* variant : AdviceVariants(info->code)) {
-      PrintWrapped(out, "  or", LabelledFix(*variant), columns);
-    }
+    const std::vector<const SetupAdvice*> variants = AdviceVariants(info->code);
+    for (const SetupAdvice* one : variants) PrintWrapped(out, "  do", LabelledFix(*one), columns);
+    PrintWrapped(out, "  do", (variants.empty() ? "" : "Otherwise: ") + std::string(info->fix),
+                 columns);
   });
 }
 

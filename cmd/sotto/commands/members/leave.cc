@@ -48,11 +48,13 @@ int RunLeave(Context& context, bool may_stop_locks) {
     context.Note("Warning: no member answered, so the members may list " + node +
                  " as dead. If they do, run `sotto forget " + node + "` on a member.");
   }
-  context.Note(is_embedded
-                   ? "The node can rejoin when its program starts again. To remove it for "
-                     "good, stop the program and use `sotto reset`. Then run `sotto forget " +
-                         node + "` on a member."
-                   : api::LeaveAdvice(api::SetupOf(client->socket_path())));
+  // A replica neither rejoins nor has to be removed.
+  if (!context.HasReplicaVariables())
+    context.Note(is_embedded
+                     ? "The node can rejoin when its program starts again. To remove it for "
+                       "good, stop the program and use `sotto reset`. Then run `sotto forget " +
+                           node + "` on a member."
+                     : api::LeaveAdvice(api::SetupOf(client->socket_path())));
   return exit == kExitOk && !heard ? kExitPartial : exit;
 }
 
