@@ -94,8 +94,10 @@ constexpr CodeInfo kDaemonPages[] = {
      "The configuration file is incomplete or was not found.",
      "Add the setting. `sotto config init` prints a complete example."},
     {"CONFIG_OUT_OF_RANGE", "The value of a setting is outside the allowed range.",
-     "The number is mistyped or has the wrong unit.",
-     "Correct the value. `sotto config reference` lists the range of each setting."},
+     "The number is mistyped or has the wrong unit. Or sync.tls.ca has so many CAs that it looks "
+     "like a bundle of public roots.",
+     "Correct the value. `sotto config reference` lists the range of each setting. In sync.tls.ca, "
+     "keep only the CAs that sign this cluster's nodes."},
     {"CONFIG_SYNTAX", "The configuration is not valid TOML.",
      "A quote or bracket is missing, a key appears twice, or a --set argument has no \"=\".",
      "Correct the syntax. `sotto config init` prints a valid example."},
@@ -172,7 +174,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "connections."},
     {"LAB_FILE", "The demo cannot write a temporary file.",
      "The disk is full, or the temporary directory is not writable.",
-     "Check `df -h /tmp`, or use another directory: `TMPDIR=/var/tmp sotto demo`."},
+     "Check the free space with `df -h DIR`, and the permissions of the directory that the message "
+     "names."},
     {"LAB_NO_ADDRESS", "The demo cannot find a free port on the loopback interface.",
      "Too many ports are in use.", "Check socket usage with `ss -s`, then retry."},
     {"LAB_TOOL_FAILED", "The demo could not create its cluster or add a node to it.",

@@ -113,8 +113,9 @@ constexpr CodeInfo kFramesPages[] = {
      "This normally stops within seconds. If it continues, run `sotto status` on the sender."},
     {"unknown_certificate",
      "A membership update cannot be verified yet because its signer's certificate is unknown.",
-     "The signer is a new member, and this node is fetching its certificate.",
-     "No action is needed."},
+     "The signer is a new member, and this node is fetching its certificate. Or this node rejects "
+     "a renewed certificate as not yet valid, because a clock is wrong.",
+     "If this lasts more than a few seconds, synchronize the clocks, and run `sotto status`."},
     {"unknown_key",
      "A packet was dropped because it is encrypted with a key that this node does not have.",
      "The sender belongs to another cluster, or its database holds a different cluster key.",

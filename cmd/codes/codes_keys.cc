@@ -25,10 +25,12 @@ constexpr CodeInfo kKeysPages[] = {
      "log format.",
      "As the database administrator, run `SET GLOBAL binlog_format = 'MIXED'` and `ALTER TABLE "
      "Systems ENGINE = InnoDB`."},
-    {"DB_CLIENT_MISSING", "The client library for this database is not installed.",
+    {"DB_CLIENT_MISSING", "The client library for this database is missing or unusable.",
      "sotto loads the PostgreSQL or MariaDB client library when store.url refers to a database "
-     "server.",
-     "Run `apt install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
+     "server. The library is not installed, the program was built without the driver, or the "
+     "program exports BoringSSL's symbols.",
+     "If the message names a build option, rebuild the program with it. Otherwise, run `apt "
+     "install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
      "On RHEL, the packages are libpq and mariadb-connector-c. The container image has neither; "
      "build one from the Containerfile. Then start the node again."},
     {"DB_CONFLICT", "A database transaction failed repeatedly because of concurrent changes.",
@@ -173,7 +175,9 @@ constexpr CodeInfo kKeysPages[] = {
      "Its parent directory is missing, read-only or owned by another user.",
      "Create it as root: `install -d -m 0700 -o sotto DIR`."},
     {"FOLDER_WRITABLE", "Other users can write to a directory that contains a secret.",
-     "Those users could replace the secret file.", "Run `chmod go-w DIR` and `chown sotto: DIR`."},
+     "Those users could replace the secret file.",
+     "For a pod's emptyDir, set `medium: Memory`. Otherwise, run `chmod go-w DIR` and `chown "
+     "sotto: DIR`."},
     {"FRAME_COUNTER_EXHAUSTED", "An encrypted connection reached its message counter limit.",
      "One TCP connection carried 2^23 chunks, which does not happen in normal operation.",
      "The next connection starts a new counter. Report a bug if this happens again."},
@@ -276,10 +280,11 @@ constexpr CodeInfo kKeysPages[] = {
      "Create a random key with `sotto keys generate --to FILE`. For tests only, set "
      "encryption.allow_weak_key = true."},
     {"NO_SECURE_HEAP", "sottod could not lock the memory that holds its keys.",
-     "The locked memory limit is too low. sottod works normally, but keys could be written to "
+     "The locked memory limit is too low, or sottod was built with BoringSSL, which never has a "
+     "secure heap. sottod works normally, but keys could be written to "
      "swap.",
      "Raise the memlock limit of the process, for example with `ulimit -l`. Under systemd, set "
-     "LimitMEMLOCK=1M in its unit."},
+     "LimitMEMLOCK=1M in its unit. With BoringSSL, encrypt or disable swap instead."},
     {"PEER_KEY_BAD", "A member announced an insecure X25519 public key (a low-order point).",
      "The member is faulty or compromised.",
      "Find the member in the log, and evict it with `sotto evict NAME`."},

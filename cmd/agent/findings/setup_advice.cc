@@ -50,7 +50,8 @@ constexpr SetupAdvice kRows[] = {
      "DB_UNREADABLE FILE_NOT_REGULAR FILE_UNREADABLE FILE_UNWRITABLE FILE_WRITABLE "
      "FILE_WRONG_OWNER FOLDER_UNWRITABLE FOLDER_WRITABLE HANDLER_NOT_EXECUTABLE SECRET_READABLE "
      "STATE_UNREADABLE STATE_UNWRITABLE",
-     "Check that the path is on a volume that the container's user can use. To repair files, mount "
+     "Check that the path is on a volume that the container's user can use. An emptyDir with a "
+     "secret needs `medium: Memory`. To repair files, mount "
      "the volume in a container that has a shell."},
     {kReplica, codes::kStateOtherNode, "Give the replica an empty node.state_dir."},
 
