@@ -30,9 +30,9 @@ constexpr CodeInfo kKeysPages[] = {
      "server. The library is not installed, the program was built without the driver, or the "
      "program exports BoringSSL's symbols.",
      "If the message names a build option, rebuild the program with it. Otherwise, run `apt "
-     "install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
-     "On RHEL, the packages are libpq and mariadb-connector-c. The container image has neither; "
-     "build one from the Containerfile. Then start the node again."},
+     "install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. On RHEL, "
+     "the packages are libpq and mariadb-connector-c. The container image has neither; build one "
+     "from the Containerfile. Then start the node again."},
     {"DB_CONFLICT", "A database transaction failed repeatedly because of concurrent changes.",
      "Several nodes or tools are writing the same rows, or two transactions deadlocked.",
      "Retry. If the error persists, look for a client that keeps a transaction open."},
@@ -281,8 +281,7 @@ constexpr CodeInfo kKeysPages[] = {
      "encryption.allow_weak_key = true."},
     {"NO_SECURE_HEAP", "sottod could not lock the memory that holds its keys.",
      "The locked memory limit is too low, or sottod was built with BoringSSL, which never has a "
-     "secure heap. sottod works normally, but keys could be written to "
-     "swap.",
+     "secure heap. sottod works normally, but keys could be written to swap.",
      "Raise the memlock limit of the process, for example with `ulimit -l`. Under systemd, set "
      "LimitMEMLOCK=1M in its unit. With BoringSSL, encrypt or disable swap instead."},
     {"PEER_KEY_BAD", "A member announced an insecure X25519 public key (a low-order point).",

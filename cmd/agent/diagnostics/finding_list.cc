@@ -147,7 +147,6 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
     const HealthNote target = CommandTargetOf(status, finding);
     finding.remedy = FillFindingText(variant->remedy, target);
     finding.command = FillFindingText(variant->command, target);
-    if (finding.command.starts_with("sotto explain")) return;  // any host can run it
   } else if (kind.remedy != nullptr) {
     finding.remedy = FillFindingText(kind.remedy, finding, status.cluster);
     finding.command =

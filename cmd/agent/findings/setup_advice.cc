@@ -51,8 +51,8 @@ constexpr SetupAdvice kRows[] = {
      "FILE_WRONG_OWNER FOLDER_UNWRITABLE FOLDER_WRITABLE HANDLER_NOT_EXECUTABLE SECRET_READABLE "
      "STATE_UNREADABLE STATE_UNWRITABLE",
      "Check that the path is on a volume that the container's user can use. An emptyDir with a "
-     "secret needs `medium: Memory`. To repair files, mount "
-     "the volume in a container that has a shell."},
+     "secret needs `medium: Memory`. To repair files, mount the volume in a container that has a "
+     "shell."},
     {kReplica, codes::kStateOtherNode, "Give the replica an empty node.state_dir."},
 
     // Members.
@@ -72,8 +72,7 @@ constexpr SetupAdvice kRows[] = {
      "itself. To replace a CA, see docs/company-certificates.md#renewal."},
     {kReplica, kExpiry,
      "Check the clocks. If they are right, restart the replica with a new certificate. A replica "
-     "with "
-     "sync.tls.ca_key needs a new CA instead: docs/replicas.md#replace-the-ca."},
+     "with sync.tls.ca_key needs a new CA instead: docs/replicas.md#replace-the-ca."},
     {kCompanyCertificate, kRevoked,
      "To readmit the host, get a new certificate from its CA, and restart the node. After an "
      "eviction by an issuer, the host also needs a new name: "
@@ -109,10 +108,10 @@ constexpr SetupAdvice kRows[] = {
      "an old key.",
      "Restore the database access of $1, or replace that replica. For the steps"},
     {kCompanyCertificate, kOtherKey,
-     "With a shared database, compare store.url on the members, and restore their access to it. "
-     "If it was emptied, load its dump or run `sotto keys verify --repair`. "
-     "With per-node databases, run `sotto keys export --to FILE` on an up-to-date node, and `sotto "
-     "keys import --from FILE --replace` on the other.",
+     "With a shared database, compare store.url on the members, and restore their access to it. If "
+     "it was emptied, load its dump or run `sotto keys verify --repair`. With per-node databases, "
+     "run `sotto keys export --to FILE` on an up-to-date node, and `sotto keys import --from FILE "
+     "--replace` on the other.",
      "Give the current key to each host that has the old one. For the steps"},
     {kReplica, codes::kKeyNotDestroyed,
      "A departed replica stops counting after a few minutes, so wait. Repair any other member that "

@@ -16,7 +16,7 @@
 #include "cmd/agent/diagnostics/member_health.h"
 #include "cmd/agent/findings/setup_advice.h"
 #include "cmd/agent/settings.h"
-#include "tests/crypto/test_pki.h"
+#include "tests/support/test_pki.h"
 
 namespace sotto {
 namespace {
@@ -134,7 +134,7 @@ TEST(SetupAdviceTest, TheCertificateDecidesWhoIssuedIt) {
   config.tls.members = "dns:{name}.corp.example";
   config.tls.cert = path;
   EXPECT_EQ(ConfiguredSetup(config), NodeSetup::kCompanyCertificate);
-  std::ofstream(path) << pki.Node("a")->certificate()->Pem();
+  std::ofstream(path) << pki.Issue("a").certificate_pem;
   EXPECT_EQ(ConfiguredSetup(config), 0);
 }
 
