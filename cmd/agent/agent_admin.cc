@@ -420,7 +420,6 @@ AgentStatus AgentAdmin::Status() const {
     return one.use == "node" && one.is_outside;
   });
   out.setup = NodeSetupOf(parts_.config, is_outside) | NodeSetup::kEmbedded;
-  if (IsLeavingSottoCa(*parts_.env->Trust())) out.setup |= NodeSetup::kLeavingSottoCa;
   if (parts_.tls_watch) parts_.tls_watch->AddNotes(&out.lasting_notes);
   for (HealthNote& note :
        KeyNotes(parts_.keys->settings(), parts_.keys->keyring(), report, *out.view, &out.unmet)) {
@@ -431,6 +430,7 @@ AgentStatus AgentAdmin::Status() const {
 
 void AgentAdmin::AddNodeFindings(AgentStatus* status) const {
   parts_.issuers->AddNotes(&status->lasting_notes);
+  if (IsLeavingSottoCa(*parts_.env->Trust())) status->setup |= NodeSetup::kLeavingSottoCa;
   // A host that was reset never confirms a CA key.
   std::erase_if(status->lasting_notes, [this](const HealthNote& note) {
     if (note.code != codes::kIssuerPending || note.members.empty()) return false;

@@ -79,7 +79,6 @@ DaemonSnapshot NodeBackend::Look() const {
   out.pid = static_cast<int>(getpid());
   out.is_embedded = hooks_.is_embedded;
   if (!out.is_embedded) out.setup &= ~NodeSetup::kEmbedded;
-  *log_->real_values().setup = out.setup;  // for hints and the API's errors
   out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
        FindLostAddresses(out.view->advertised, interfaces_, LookAtThisHost().addresses)) {
@@ -120,6 +119,7 @@ DaemonSnapshot NodeBackend::Snapshot() const {
   out.stats = node_.Stats();
   out.topics = node_.topics().Stats();
   admin_.AddNodeFindings(&out);
+  *log_->real_values().setup = out.setup;  // for hints and the API's errors
   AddForbiddenServiceNotes(*out.view, *state_.services, &out.lasting_notes);
   std::lock_guard lock(mutex_);
   last_stats_ = out.stats;
