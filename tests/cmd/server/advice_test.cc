@@ -43,7 +43,7 @@ const SetupRule kSetupRules[] = {
     {NodeSetup::kReplica,
      "sotto (invite|join TOKEN|issuer|ca rotate|evict|init|reset|backup|certs issue)|"
      "keys import [^`]*--replace|discovery\\.enabled|(systemctl \\w+|journalctl -u) sottod",
-     // It has no SQLite file, and a new state. The last three change the shared database on purpose.
+     // It has no SQLite file, and a new state. The last three are about the shared database.
      kJoinCodes + kIssuerCodes +
          "DB_MISSING STATE_EXHAUSTED KEY_RETURNS KEY_ROW_IGNORED ROW_CHANGED"},
     {NodeSetup::kCompanyCertificate,
