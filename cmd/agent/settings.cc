@@ -27,7 +27,8 @@ NodePolicy PolicyOf(const AgentConfig& config) {
 
 int NodeSetupOf(const AgentConfig& config, bool has_company_certificate) {
   return (IsReplica(config) ? NodeSetup::kReplica : 0) |
-         (has_company_certificate ? NodeSetup::kCompanyCertificate : 0) |
+         (has_company_certificate && config.tls.ca_key.empty() ? NodeSetup::kCompanyCertificate
+                                                               : 0) |
          (IsServerStore(config) ? NodeSetup::kServerStore : 0) |
          (UsesDatabaseLocks(config) ? NodeSetup::kDatabaseLocks : 0);
 }
