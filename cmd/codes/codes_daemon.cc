@@ -94,8 +94,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "The configuration file is incomplete or was not found.",
      "Add the setting. `sotto config init` prints a complete example."},
     {"CONFIG_OUT_OF_RANGE", "The value of a setting is outside the allowed range.",
-     "The number is mistyped or has the wrong unit. Or sync.tls.ca has so many CAs that it looks "
-     "like a bundle of public roots.",
+     "The number is mistyped or has the wrong unit, or an env file has left its quotes in the "
+     "value. Or sync.tls.ca has so many CAs that it looks like a bundle of public roots.",
      "Correct the value. `sotto config reference` lists the range of each setting. In sync.tls.ca, "
      "keep only the CAs that sign this cluster's nodes."},
     {"CONFIG_SYNTAX", "The configuration is not valid TOML.",
@@ -249,7 +249,7 @@ constexpr CodeInfo kDaemonPages[] = {
      "client tried to connect.",
      "The \"refusals\" field of `sotto status -o json` lists each peer with an error code. Look "
      "up the codes with `sotto explain CODE`."},
-    {"PROCESS_START_FAILED", "A child process could not be started.",
+    {"PROCESS_START_FAILED", "A child process or a thread could not be started.",
      "The program is missing or not executable, or the process limit was reached.",
      "Check the program's path and permissions, and check the process limit with `ulimit -u`."},
     {"RELOAD_FAILED", "The reload failed, and sottod keeps its previous configuration.",

@@ -108,9 +108,11 @@ constexpr CodeInfo kKeysPages[] = {
      "slow.",
      "Retry. If the error persists, test the connection from this host with psql or mariadb."},
     {"DB_TLS_FAILED", "The TLS handshake with the database server failed.",
-     "The connection was lost during the handshake, the client and server have no TLS version or "
-     "cipher in common, or the server requires TLS and store.url disables it.",
-     "Retry. If the error persists, test the handshake with `openssl s_client -starttls postgres "
+     "The port belongs to another program, or the connection was lost during the handshake. Or the "
+     "client and server have no TLS version or cipher in common, or the server requires TLS and "
+     "store.url disables it.",
+     "Check the scheme, host and port in store.url. If they are right and the error persists, test "
+     "the handshake with `openssl s_client -starttls postgres "
      "-connect HOST:PORT`. For MySQL, use -starttls mysql. If the server requires TLS, remove "
      "ssl-mode=DISABLED from store.url."},
     {"DB_TLS_NOT_OFFERED", "The database server does not offer TLS, so sotto did not log in.",
@@ -122,8 +124,9 @@ constexpr CodeInfo kKeysPages[] = {
     {"DB_TLS_UNTRUSTED", "The database server's certificate is not trusted.",
      "The certificate is signed by a private CA or has expired, this host's clock is wrong, or "
      "another host is answering at that address.",
-     "Check the clock. Add the server's CA certificate to store.url: sslrootcert=/path for "
-     "PostgreSQL, or ssl-ca=/path for MySQL. Unlike psql, sotto also verifies the certificate with "
+     "Check the clock. Set store.ca to the server's CA certificate. A CA in store.url overrides "
+     "it: sslrootcert=/path for PostgreSQL, or ssl-ca=/path for MySQL. Unlike psql, sotto also "
+     "verifies the certificate with "
      "sslmode=require."},
     {"DB_TLS_WRONG_NAME",
      "The database server's certificate does not match the host name in store.url.",
