@@ -133,7 +133,7 @@ def output_of(*command: str) -> str:
 def expect_postgresql_but_no_mysql(cli: str) -> None:
     """The socket does not exist, so a driver that is there cannot connect."""
     with tempfile.TemporaryDirectory(prefix="sotto-") as empty:
-        for url, expected in ((f"postgresql://app@/app?host={empty}", "DB_UNREACHABLE"),
+        for url, expected in ((f"postgresql://app@/app?host={empty}", "DB_REFUSED"),
                               (f"mysql://app@/app?socket={empty}/socket",
                                "--@sotto//tools/deps:libmariadb=")):
             output = output_of(cli, "init", "test", "--dir", f"{empty}/node", "--no-start",
