@@ -22,6 +22,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
+#include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
@@ -42,6 +43,15 @@ absl::Status OtherClusterError(const SqlTransaction& transaction, const std::str
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kStoreOtherCluster,
                     absl::StrCat(transaction.where(), " holds the rows of another cluster: ", why,
                                  ". This host takes no key from it and writes nothing"));
+}
+
+// One file may have both the chain and the private key, so this wipes `pem`.
+std::string OnlyCertificates(std::string pem) {
+  const auto chain = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
+  WipeText(&pem);
+  std::string text;
+  for (const CertificateRef& certificate : chain) text += ToPem(*certificate);
+  return text;
 }
 
 std::set<uint64_t> CountedCas(const IdentityEvidence& evidence) {
@@ -102,10 +112,11 @@ IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_vie
     pem = ReadPemSource(config.tls.ca).value_or("");
   IdentityEvidence evidence;
   evidence.cas = Certificate::AllFromPem(pem).value_or(std::vector<CertificateRef>());
-  evidence.cert_pem = ReadPemSource(config.tls.cert).value_or("");
   // A retired CA remains evidence, because the rows can be older than the rotation.
   const auto current = Certificate::AllFromPem(EffectiveCaPem(state_dir, config.node.cluster, pem));
   if (current.ok()) evidence.cas.insert(evidence.cas.end(), current->begin(), current->end());
+  if (evidence.cas.size() > IdentityEvidence::kCasMax)
+    evidence.cert_pem = OnlyCertificates(ReadPemSource(config.tls.cert).value_or(""));
   const NodeState::Memory memory = NodeState::Read(state_dir, config.node.cluster, config.node.name)
                                        .value_or(NodeState::Memory());
   evidence.generation = memory.key_generation;
@@ -141,6 +152,8 @@ ClusterIdentity::ClusterIdentity(const AgentConfig& config, IdentityEvidence evi
 }
 
 void ClusterIdentity::SetEvidence(IdentityEvidence evidence) {
+  if (HoldsPrivateKey(evidence.cert_pem))
+    evidence.cert_pem = OnlyCertificates(std::move(evidence.cert_pem));
   const std::lock_guard lock(mutex_);
   if (evidence.cas != evidence_.cas || evidence.cert_pem != evidence_.cert_pem)
     cas_ = CountedCas(evidence);
