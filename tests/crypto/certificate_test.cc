@@ -154,6 +154,9 @@ TEST_F(CertificateTest, UnreadableBundles) {
   EXPECT_THAT(TrustStore::Create("junk", "", "edge-prod", 1), HasCode("CA_UNREADABLE"));
   EXPECT_THAT(TrustStore::Create(pki_.Issue("gw-1").certificate_pem, "", "edge-prod", 1),
               HasCode("CA_UNREADABLE"));
+  const PemPair leaf = pki_.Make({.organization = "M\xc3\xbcller"});
+  const absl::Status status = TrustStore::Create(leaf.certificate_pem, "", "edge-prod", 1).status();
+  EXPECT_NE(status.message().find("M\xc3\xbcller"), std::string::npos) << status;
 }
 
 // ---- when ---------------------------------------------------------------------------------------
