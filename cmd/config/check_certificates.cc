@@ -11,6 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/agent/certs/tls_files.h"
+#include "cmd/agent/keys/database/cluster_identity.h"
 #include "cmd/agent/settings.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/member_pattern.h"
@@ -28,15 +29,13 @@ constexpr std::string_view kCa = "sync.tls.ca";
 constexpr std::string_view kCert = "sync.tls.cert";
 constexpr std::string_view kKey = "sync.tls.key";
 constexpr std::string_view kCrl = "sync.tls.crl";
-// A system's bundle has more than 100 roots, and a company has a few.
-constexpr size_t kPrivateCasMax = 24;
 
 bool IsReadableByOthers(const std::string& path) {
   struct stat info {};
   return !IsVariableSource(path) && stat(path.c_str(), &info) == 0 && (info.st_mode & 077) != 0;
 }
 
-// Why "{name}" does not fit the DNS name `own`, whose first label is `label` in any case.
+// Why "{name}" does not fit the DNS name `own`, whose first label is `label`, ignoring case.
 std::string OwnNameFix(const Config& config, const std::vector<std::string>& names,
                        const std::string& own, const std::string& label) {
   const std::string wanted = absl::AsciiStrToLower(own.substr(4));
@@ -47,9 +46,8 @@ std::string OwnNameFix(const Config& config, const std::vector<std::string>& nam
   }
   std::string fix;
   if (config.node.name != label) {
-    fix = absl::StrCat("{name} cannot have ",
-                       config.node.name.size() > label.size() ? "a dot" : "capitals",
-                       ", so set node.name = \"", label, "\". ");
+    fix = absl::StrCat("{name} matches only lower-case names without a dot. Set node.name = \"",
+                       label, "\". ");
   }
   if (own.substr(4) != wanted) {
     absl::StrAppend(&fix, own.substr(4), " has capitals, so get a certificate for ", wanted, ". ");
@@ -131,10 +129,12 @@ class CertificateChecker {
         /*generation=*/1, nullptr, "", config_.tls.members);
     if (made.ok()) {
       trust_ = *std::move(made);
-      if (trust_->authorities().size() <= kPrivateCasMax) return;
+      // A system's bundle has more than 100 roots, and a company has a few.
+      if (trust_->authorities().size() <= IdentityEvidence::kCasMax) return;
       return Add(FindingLevel::kWarning, kCa, codes::kConfigOutOfRange,
                  absl::StrCat(config_.tls.ca, " has ", trust_->authorities().size(),
-                              " CAs, like a bundle of public roots. Each can certify members"),
+                              " CAs, like a bundle of public roots. Each of these CAs can issue "
+                              "certificates for members"),
                  "Set sync.tls.ca to a file with only the CAs that sign this cluster's nodes.");
     }
     const std::string code = ErrorCode(made.status());
@@ -172,13 +172,12 @@ class CertificateChecker {
     }
     for (const absl::Status& defect : defects) {
       const std::string code = ErrorCode(defect);
-      Add(FindingLevel::kError, kCert, code,
-          absl::StrCat(defect.message(),
-                       code == codes::kCertUntrusted ? "; " + HeldText(*pair) : ""),
-          code == codes::kCertNoIdentity ? IdentityFix(certificate)
-          : code == codes::kCertUntrusted && HasOutsideCa()
-              ? "Put the intermediates into sync.tls.cert, and the root into sync.tls.ca."
-              : Reissue());
+      if (code == codes::kCertUntrusted) {
+        AddUntrusted(defect, *pair);
+        continue;
+      }
+      Add(FindingLevel::kError, kCert, code, std::string(defect.message()),
+          code == codes::kCertNoIdentity ? IdentityFix(certificate) : Reissue());
     }
     const auto identity = MemberIdentityOf(certificate, *trust_, config_.node.name);
     if (identity.ok() && identity->name != config_.node.name) {
@@ -192,8 +191,8 @@ class CertificateChecker {
     return defects.empty();
   }
 
-  // Whom the file of authorities has instead.
-  std::string HeldText(const Credentials& pair) const {
+  // The fix never adds a CA to sync.tls.ca, because that CA could then certify members.
+  void AddUntrusted(const absl::Status& defect, const Credentials& pair) {
     const Certificate* top = pair.certificate().get();
     for (const CertificateRef& above : pair.chain()) {
       if (above->SubjectText() == top->IssuerText()) top = above.get();
@@ -204,14 +203,18 @@ class CertificateChecker {
       held.push_back(authority->SubjectText());
     }
     const bool has_name = std::find(held.begin(), held.end(), issuer) != held.end();
-    std::string text =
-        absl::StrCat(config_.tls.ca, " contains ",
+    std::string fix = Reissue();
+    if (!has_name && !top->IsSelfIssued() && HasOutsideCa() && IsOutside(*pair.certificate())) {
+      fix = absl::StrCat("If ", ReadableName(issuer),
+                         " is an intermediate of this cluster's CA, sync.tls.cert must have it "
+                         "after the node's certificate, both as PEM. Otherwise, get a certificate "
+                         "from this cluster's CA.");
+    }
+    Add(FindingLevel::kError, kCert, codes::kCertUntrusted,
+        absl::StrCat(defect.message(), "; ", config_.tls.ca, " contains ",
                      has_name ? issuer + ", but its key did not sign this certificate"
-                              : absl::StrJoin(held, " and "));
-    if (has_name || top->IsSelfIssued() || !HasOutsideCa()) return text;
-    return absl::StrCat(text, ". If ", issuer,
-                        " is an intermediate CA, append it as PEM: ", "cat INTERMEDIATE.crt >>",
-                        config_.tls.cert);
+                              : absl::StrJoin(held, " and ")),
+        std::move(fix));
   }
 
   // Certificates are for everybody to read, and their files are copied about.

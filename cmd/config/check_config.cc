@@ -174,10 +174,12 @@ class Checker {
     }
   }
 
-  void AddStatus(std::string_view key, const absl::Status& status, const std::string& fix = "") {
+  void AddStatus(std::string_view key, const absl::Status& status, std::string fix = "") {
     const std::string code = ErrorCode(status);
-    Add(FindingLevel::kError, key, code, std::string(status.message()),
-        fix.empty() ? absl::StrCat("sotto explain ", code) : fix);
+    // The user of a pod cannot run chmod on an emptyDir.
+    const bool has_advice = code == codes::kFolderWritable && HasOwnAdvice(status);
+    if (fix.empty()) fix = absl::StrCat("sotto explain ", code);
+    Add(FindingLevel::kError, key, code, std::string(status.message()), has_advice ? "" : fix);
   }
 
   // The file's text; nothing where none is set, or after an error, which is then told.

@@ -451,6 +451,11 @@ class Loader {
            absl::StrCat(std::string(key),
                         " is required but not set: ", std::string(FindKey(key)->doc)),
            ""});
+      if (key != "gossip.bind" || IsSet(key) || config().tls.members.empty()) continue;
+      result_.findings.back().fix =
+          "In a pod or another replica, set node.replica (SOTTO_NODE__REPLICA=true), which chooses "
+          "gossip.bind. On a permanent host, leave it off and set gossip.bind "
+          "(SOTTO_GOSSIP__BIND=auto).";
     }
   }
 
@@ -777,16 +782,12 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   const auto missing =
       std::find_if(result.findings.begin(), result.findings.end(),
                    [](const auto& one) { return one.code == codes::kConfigMissing; });
-  if (!wants_file || has_file || missing == result.findings.end()) return result;
-  if (!result.config.tls.members.empty() && result.config.gossip.bind.empty()) {
-    missing->fix =
-        "In a pod or another replica, set node.replica (SOTTO_NODE__REPLICA=true), which chooses "
-        "gossip.bind. On a permanent host, leave it off and set gossip.bind "
-        "(SOTTO_GOSSIP__BIND=auto).";
-  } else {
-    missing->fix =
-        absl::StrCat(path, " does not exist. Name another file with --config or ",
-                     "SOTTO_CONFIG, or set up this host with `sotto init` or `sotto join`.");
+  if (wants_file && !has_file && missing != result.findings.end()) {
+    missing->fix = absl::StrCat(path, " does not exist. ",
+                                !missing->fix.empty()
+                                    ? missing->fix
+                                    : "Name another file with --config or SOTTO_CONFIG, or set up "
+                                      "this host with `sotto init` or `sotto join`.");
   }
   return result;
 }

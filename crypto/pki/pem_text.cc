@@ -32,8 +32,9 @@ absl::Status NeedsConversion(std::string_view container) {
           ? "the file is in PKCS #7 format (.p7b). Convert it with `openssl pkcs7 -print_certs -in "
             "FILE -out NEW`, and add `-inform DER` if the file is binary"
           : "the file is in PKCS #12 format (.pfx, .p12). Convert it with `openssl pkcs12 -nodes "
-            "-in FILE -out NEW`, which writes the certificates and the key. Add `-nokeys -cacerts` "
-            "for a CA file, and `-legacy` if openssl reports an unsupported algorithm");
+            "-in FILE -out NEW`, which writes the certificates and the unencrypted key. For a CA "
+            "file, add `-nokeys -cacerts`. For a certificate file without the key, add `-nokeys`. "
+            "If openssl reports an unsupported algorithm, add `-legacy`");
 }
 
 // The label of the marker at `at`; empty where the marker is cut off.

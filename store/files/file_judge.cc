@@ -18,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/error_details.h"
 
 namespace sotto {
 namespace {
@@ -115,7 +116,8 @@ absl::Status JudgeFolder(const std::string& folder, const struct stat& info,
   if ((info.st_mode & 022) != 0 && (info.st_mode & S_ISVTX) == 0) {
     // The kubelet creates an emptyDir like this. One in memory also has the sticky bit.
     const bool may_be_empty_dir = info.st_uid == 0 && (info.st_mode & 0777) == 0777;
-    return CodedError(
+    const auto make = may_be_empty_dir ? AdvisedError : CodedError;
+    return make(
         absl::StatusCode::kFailedPrecondition, codes::kFolderWritable,
         absl::StrCat(folder, ": other users can write to this directory (", ModeText(info.st_mode),
                      ") and replace the secret in it. ",

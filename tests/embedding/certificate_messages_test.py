@@ -42,7 +42,10 @@ class CertificateMessagesTest(unittest.TestCase):
     @unittest.skipIf(os.path.exists("/etc/sotto/sottod.toml"), "needs a host without sotto")
     def test_a_pod_is_told_of_node_replica(self):
         del self.settings["gossip.bind"]
-        self.assertIn("SOTTO_NODE__REPLICA=true", self.findings())
+        self.assertRegex(self.findings(), "sottod.toml does not exist.*SOTTO_NODE__REPLICA=true")
+        del self.settings["node.cluster"]
+        self.assertRegex(self.findings(), "gossip.bind is required.*SOTTO_NODE__REPLICA=true")
+        self.assertNotRegex(self.findings(), "node.cluster is required.*REPLICA")
         del self.settings["sync.tls.members"]
         self.assertNotIn("REPLICA", self.findings())
 
@@ -53,16 +56,17 @@ class CertificateMessagesTest(unittest.TestCase):
         self.settings["sync.tls.key"] = shutil.copy(self.settings["sync.tls.key"], volume)
         volume.chmod(0o775)
         self.assertNotIn("emptyDir", self.findings())
+        self.assertIn("| chmod go-w", self.findings())
         volume.chmod(0o2777)
-        self.assertIn("medium: Memory", self.findings())
+        self.assertRegex(self.findings(), r"medium: Memory.* \| None$")
         volume.chmod(0o3777)
         self.assertEqual(self.findings(), "")
 
     def test_a_node_with_its_own_name_learns_why_the_pattern_does_not_fit(self):
         own = "n1.shop.corp.example"
         for members, node, names, cause in (
-                ("", own, own, 'a dot, so set node.name = "n1"'),
-                ("", "N1", own, 'capitals, so set node.name = "n1"'),
+                ("", own, own, 'without a dot. Set node.name = "n1"'),
+                ("", "N1", own, 'lower-case names without a dot. Set node.name = "n1"'),
                 ("", "n1", own.upper(), f"capitals, so get a certificate for {own}"),
                 ("", "n1", f"{own},DNS:lb.shop.corp.example", "also matches lb.shop.corp.example"),
                 (PATTERN, "n1", "n1.SHOP.corp.example,DNS:n1.a.longer.domain.example", "capitals")):
@@ -85,7 +89,7 @@ class CertificateMessagesTest(unittest.TestCase):
                    "sed s/PKCS7/CERTIFICATE/ pem >win")
         for setting, name, kind, flags in (
                 ("cert", "pfx", 12, ""), ("key", "pfx", 12, ""),
-                ("ca", "pfx", 12, "-nokeys -cacerts"),
+                ("ca", "pfx", 12, "-nokeys -cacerts"), ("cert", "pfx", 12, "-nokeys"),
                 ("cert", "der", 7, "-inform DER"), ("cert", "pem", 7, ""), ("cert", "win", 7, "")):
             self.settings.update(self.pki.settings("n1"))
             self.settings[f"sync.tls.{setting}"] = self.pki.folder / name
@@ -98,11 +102,17 @@ class CertificateMessagesTest(unittest.TestCase):
 
     def test_a_missing_intermediate_is_named(self):
         self.pki.issue("n1", chain=False)
-        command = re.search(r"CN=CorpIssuing0 is an intermediate.*(cat \S+ \S+)", self.findings())
-        self.assertIsNotNone(command)
-        self.assertNotIn("Get a certificate", self.findings())
-        self.shell(command[1].replace("INTERMEDIATE", "int"))
+        self.assertRegex(self.findings(), "CN=CorpIssuing0 is an intermediate.*sync.tls.cert must")
+        self.shell("cat int.crt >>n1/tls.crt")
         self.assertEqual(self.findings(), "")
+
+    def test_the_advice_never_trusts_another_ca(self):
+        self.settings["sync.tls.ca"] = self.pki.folder / "other.crt"
+        for name, advice in ("Other", "from this cluster's CA"), ("CorpRoot", "Get a certificate"):
+            self.shell(f"openssl req -x509 -key n1/tls.key -subj /CN={name} -out other.crt")
+            fix = self.findings().split(" | ")[1]
+            self.assertIn(advice, fix)
+            self.assertNotIn("sync.tls.ca", fix)
 
     def test_a_large_bundle_is_only_a_warning(self):
         self.assertEqual(self.findings("warning"), "")

@@ -281,8 +281,8 @@ void AddNotAccepted(const AgentStatus& s, Notes& notes) {
   };
   if (std::ranges::none_of(s.certificates, is_new)) return;
   notes.back().text +=
-      ". If this began with a renewal, synchronize the clocks instead, because a member with a "
-      "slow clock rejects a new certificate as not yet valid";
+      ". If this began with a renewal, synchronize the clocks first. A member with a slow clock "
+      "rejects a new certificate as not yet valid";
 }
 
 // A peer that gave up, or a line that broke, has not been refused. A frame in a stream that does
