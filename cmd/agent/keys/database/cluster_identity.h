@@ -24,8 +24,8 @@ namespace sotto {
 
 // What a host knows about its cluster, apart from the id.
 struct IdentityEvidence {
-  // One node's bundle must not displace those of the others in the database. Only this many CAs of a
-  // bundle count, plus those of the node's own chain.
+  // One node's bundle must not displace those of the others in the database. Only this many CAs of
+  // a bundle count, plus those of the node's own chain.
   static constexpr size_t kCasMax = 24;
 
   std::vector<CertificateRef> cas;  // empty: unknown
