@@ -265,8 +265,6 @@ check_embedding() {
     tests/examples/from_git.py
   step "the example daemon with a team's own libraries: Bazel 7 and CMake" 7200 \
     tests/examples/own_libraries.py
-  step "the example daemon in a monorepo with BoringSSL, without the host's libraries" 7200 \
-    tests/examples/monorepo.py ${SOTTO_BORINGSSL:+--boringssl "$SOTTO_BORINGSSL"}
 }
 
 check_toolchains() {
@@ -277,6 +275,13 @@ check_toolchains() {
 check_boringssl() {
   step "BoringSSL in place of OpenSSL" 7200 tests/compatibility/boringssl.py \
     ${SOTTO_BORINGSSL:+"$SOTTO_BORINGSSL"}
+  if [ -n "${SOTTO_BORINGSSL:-}" ]; then
+    step "a Bazel monorepo without the host's libraries" 7200 tests/examples/monorepo.py \
+      "$SOTTO_BORINGSSL"
+  else
+    echo "The mixed clusters and the monorepo did not run, because SOTTO_BORINGSSL is not set."
+    skipped=$((skipped + 1))
+  fi
 }
 
 # Runs on a clone of the last commit. Bazel cannot tell the compilers of two releases apart, so the

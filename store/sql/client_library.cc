@@ -21,10 +21,10 @@ std::string LinkerError() {
 }
 
 [[maybe_unused]] absl::Status DriverOmitted(const char* database, const char* flag) {
-  return CodedError(absl::StatusCode::kNotFound, codes::kDbClientMissing,
-                    absl::StrCat("this program was built without the ", database,
-                                 " driver; build it with --@sotto//tools/deps:", flag,
-                                 "=LABEL, where LABEL has the headers of ", flag));
+  return AdvisedError(absl::StatusCode::kNotFound, codes::kDbClientMissing,
+                      absl::StrCat("this program was built without the ", database,
+                                   " driver. Build it with --@sotto//tools/deps:", flag,
+                                   "=LABEL, where LABEL has the headers of ", flag));
 }
 
 }  // namespace

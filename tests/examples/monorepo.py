@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Builds docs/examples/daemon in a Bazel monorepo with BoringSSL, as docs/library-build.md says.
-A step of tools/check --all. Needs micromamba and user namespaces.
+A step of `tools/check boringssl`. Needs micromamba and user namespaces.
 
-  tests/examples/monorepo.py [--work DIR] [--boringssl DIR]
+  tests/examples/monorepo.py [--work DIR] BORINGSSL
 
 The compiler, its sysroot and the libraries are conda-forge's, and local modules replace the
 registry. Bazel sees an empty /usr/include, has no python3, and cannot create a user namespace.
@@ -166,8 +166,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--work", metavar="DIR", help="keep the packages and the build here")
-    parser.add_argument("--boringssl", metavar="DIR",
-                        help="has include/ and lib/; default: Debian 13's copy")
+    parser.add_argument("boringssl", metavar="BORINGSSL",
+                        help="a directory with include/, lib/libssl.a and lib/libcrypto.a")
     args = parser.parse_args()
     try:
         with tempfile.TemporaryDirectory(prefix="sotto-monorepo.", dir="/var/tmp") as temporary:
