@@ -256,7 +256,9 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
   const bool has_hole = batch->sequence > in.next_batch;
   in.next_batch = batch->sequence + 1;
   // The announcement of a leave can overtake the revocation of its end mark.
-  if (std::exchange(in.has_ended, false) && peer.has_left) ReportGap(peer, GapReason::kSenderGone);
+  const bool is_mark = batch->last_published && batch->topic.empty();
+  if (is_mark && batch->interest == 0 && peer.has_left) ReportGap(peer, GapReason::kSenderGone);
+  in.has_ended = false;
   // Only a living sender's death is reported, so only its messages can be followed by a gap.
   if (peer.status != Peer::kLiving) {
     peer.has_missed = true;
@@ -265,8 +267,7 @@ void Machine::Receive(Peer& peer, BatchRef batch) {
   if (has_hole) ReportGap(peer, GapReason::kOverflow);
   const std::string& topic = batch->topic;
   // A sender that has not seen the latest subscription may have left out messages for it.
-  in.has_ended =
-      batch->last_published && topic.empty() && batch->interest == subscriptions_.version();
+  in.has_ended = is_mark && batch->interest == subscriptions_.version();
   if (const auto age = batch->last_published; age && subscriptions_.contains(topic)) {
     // Messages that were in flight for an earlier subscription can also precede a loss.
     if (subscriptions_.MayPrecede(topic, now_, *age) || peer.heard_topics.contains(topic)) {
