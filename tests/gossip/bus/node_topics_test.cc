@@ -183,14 +183,18 @@ TEST_F(NodeTopicsTest, ALeaveWaitsForAPublishThatItRefusesDuringTheAnnouncement)
   std::thread loop([&] { io.run(); });
   Tally tally;
   Subscribe(*b, tally);
-  std::promise<void> thaw;
-  boost::asio::post(io, [&] { thaw.get_future().wait(); });  // this prolongs the announcement
   a_->topics().Finish();
   auto returned_at = std::async(std::launch::async, [&] {
     EXPECT_TRUE(a_->Leave(seconds(30)).ok());
     return Clock::now();
   });
-  EXPECT_TRUE(Eventually([&] { return a_->View()->standing.leaving; }));
+  EXPECT_TRUE(Eventually([&] { return Alive(*b) == 1; }));
+  std::promise<void> frozen, thaw;
+  boost::asio::post(io, [&] {
+    frozen.set_value();
+    thaw.get_future().wait();
+  });
+  frozen.get_future().wait();
   EXPECT_FALSE(a_->topics().Publish("t", "0", seconds(0)).ok());
   Clock::time_point announcing_at;  // stays zero if this thread has missed the announcement
   EXPECT_TRUE(Eventually([&] {
