@@ -33,6 +33,8 @@ _NO_ABSEIL = """sotto needs Abseil, but pkg-config is missing or does not find i
 Select your own Abseil with --@sotto//tools/deps:absl=LABEL. Or install both (Debian: libabsl-dev
 and pkgconf), and run `bazel shutdown`. See sotto's docs/library-build.md."""
 
+_IS_EMBEDDED = Label("//tools/bazel:system.bzl").workspace_root
+
 _FOUND = """\
 ABSEIL_ERROR = %r
 ABSEIL_LINKOPTS = %r
@@ -112,8 +114,7 @@ def _system_libraries_impl(context):
     protobuf_flags = pkg_config(context, "--static", "--libs-only-l", "protobuf")
 
     # An embedder may replace both libraries, but a repository rule cannot read build flags.
-    is_embedded = Label("//tools/bazel:system.bzl").workspace_root
-    if not is_embedded and not (flags and protobuf_flags):
+    if not _IS_EMBEDDED and not (flags and protobuf_flags):
         fail(_describe(find_missing(context), ["the .pc files of Abseil or protobuf"]))
     abseil = sorted({flag: True for flag in flags + protobuf_flags if flag.startswith("-labsl_")})
     search_paths = _define_search_paths(context)
@@ -121,10 +122,10 @@ def _system_libraries_impl(context):
     # Current versions ignore --crosstool_top. Debian's Bazel 4 reports no version, and Bzlmod gives
     # the repository another name. Only headers in the default directories are precompiled.
     is_bazel_4 = native.bazel_version[:2] in ["", "4."] and context.name == "sotto_system"
-    may_use_clang = is_bazel_4 and not is_embedded and not search_paths.has_includes
+    may_use_clang = is_bazel_4 and not _IS_EMBEDDED and not search_paths.has_includes
 
     # Only sotto's own tests need Python.
-    python = None if is_embedded else find_python(context)[0]
+    python = None if _IS_EMBEDDED else find_python(context)[0]
 
     # A dependency on another repository lengthens every compile command, so it is added on demand.
     context.file("found.bzl", _FOUND % (
@@ -145,7 +146,8 @@ system_libraries = repository_rule(
 )
 
 def _system_check_impl(context):
-    missing = find_missing(context)
+    # No target of an embedder needs the check, but `bazel vendor` fetches every repository.
+    missing = [] if _IS_EMBEDDED else find_missing(context)
     if any([context.attr.tests or not one.only_tests for one in missing]):
         fail(_describe(missing))
     context.file("BUILD.bazel", _BUILD_START + 'filegroup(name = "passed")\n')

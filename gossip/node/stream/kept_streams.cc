@@ -1,7 +1,6 @@
 #include "gossip/node/stream/kept_streams.h"
 
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <chrono>
 #include <cstddef>
 
@@ -29,7 +28,7 @@ void KeptStreams::Keep(const std::shared_ptr<Conversation>& talk) {
   talk->CountTraffic();
   const uint64_t id = next_id_++;
   kept_.emplace(id, talk);
-  boost::asio::co_spawn(talk->context().executor(), CloseWhenIdle(talk, id), boost::asio::detached);
+  boost::asio::co_spawn(talk->context().executor(), CloseWhenIdle(talk, id), IgnoreOutcome{});
 }
 
 std::shared_ptr<Conversation> KeptStreams::Take(const BootId& peer) {

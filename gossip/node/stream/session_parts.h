@@ -5,6 +5,7 @@
 #ifndef SOTTO_GOSSIP_NODE_STREAM_SESSION_PARTS_H_
 #define SOTTO_GOSSIP_NODE_STREAM_SESSION_PARTS_H_
 
+#include <exception>
 #include <memory>
 
 #include "gossip/node/key_exchange.h"
@@ -28,6 +29,12 @@ struct SessionParts {
   std::shared_ptr<const SessionParts> Hold() const { return context.Hold(this); }
 };
 using SessionPartsRef = std::shared_ptr<const SessionParts>;
+
+// In place of asio::detached. With that type, the linker could give sotto the embedding program's
+// copy of co_spawn, which may recycle coroutine frames (tools/deps/BUILD.bazel).
+struct IgnoreOutcome {
+  void operator()(const std::exception_ptr&) const {}
+};
 
 }  // namespace sotto
 

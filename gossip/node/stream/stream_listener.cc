@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -53,7 +52,7 @@ StreamListener::StreamListener(const SessionParts& sessions, BusStreams& bus, Qu
 
 void StreamListener::Start(UdpTransport& transport) {
   for (tcp::acceptor& acceptor : transport.acceptors()) {
-    asio::co_spawn(context_.executor(), Accept(sessions_.Hold(), &acceptor), asio::detached);
+    asio::co_spawn(context_.executor(), Accept(sessions_.Hold(), &acceptor), IgnoreOutcome{});
   }
 }
 
@@ -96,7 +95,7 @@ awaitable<void> StreamListener::Accept(SessionPartsRef held, tcp::acceptor* acce
       continue;
     }
     asio::co_spawn(context_.executor(), Serve(held, std::move(socket), std::move(place)),
-                   asio::detached);
+                   IgnoreOutcome{});
   }
 }
 
