@@ -8,7 +8,8 @@ namespace {
 
 TEST(Regress, AResumedNodeRevivesNoStoppedMember) {
   for (uint64_t seed = 1; seed <= 8; ++seed) {
-    WorldOptions options{.scenario = "revival_after_a_pause", .seed = seed, .nodes = 5};
+    const uint32_t nodes = seed <= 4 ? 5 : 9;
+    WorldOptions options{.scenario = "revival_after_a_pause", .seed = seed, .nodes = nodes};
     options.protocol.show_left = options.protocol.show_dead = Duration::Minutes(1);
     options.protocol.keep_left = options.protocol.keep_dead = Duration::Minutes(3);
     World world(options);
@@ -32,8 +33,20 @@ TEST(Regress, AResumedNodeRevivesNoStoppedMember) {
       EXPECT_EQ(world.StateAt(frozen, world.name(node)), MemberState::kAlive);
     }
     // It passes on the members that have answered since.
-    EXPECT_EQ(world.core(frozen).MakeSyncTable().statements.size(), 4U);
+    EXPECT_EQ(world.core(frozen).MakeSyncTable().statements.size(), nodes - 1);
   }
+}
+
+TEST(Regress, AResumedNodeSoonPassesOnAllMembersAgain) {
+  constexpr uint32_t kNodes = 60, kFrozen = 3;
+  World world({.scenario = "full_list_after_a_pause", .seed = 1, .nodes = kNodes});
+  world.StartAll();
+  ASSERT_TRUE(world.ExpectAgreement(Duration::Seconds(60), "start")) << world.Report();
+  world.Pause(kFrozen);
+  world.RunFor(Duration::Seconds(100));
+  world.Resume(kFrozen);
+  world.RunFor(Duration::Seconds(15));
+  EXPECT_EQ(world.core(kFrozen).MakeSyncTable().statements.size(), kNodes);
 }
 
 }  // namespace

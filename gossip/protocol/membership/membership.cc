@@ -302,6 +302,12 @@ void Membership::NoteView(MemberEntry& from, uint64_t hash) {
   std::erase_if(views_, [&from](const View& view) { return view.member == from.number; });
   views_.push_back({from.number, hash});
   if (views_.size() > kViewsMax) views_.erase(views_.begin());
+  // One equal hash proves little after a pause, because that member may have paused too.
+  const auto confirms = [this](const View& view) {
+    const MemberEntry* member = FindLiving(view.member);
+    return member && member->viewed >= resumed_ && view.hash == hasher_.value().low;
+  };
+  if (views_.size() == kViewsMax && std::ranges::all_of(views_, confirms)) agreed_ = ctx_.now;
 }
 
 }  // namespace sotto

@@ -102,8 +102,10 @@ class Membership {
   void OnPause(Duration late);
   // Whether packets from before the end of such a pause may still be waiting in the socket.
   bool IsResuming() const { return ctx_.now < resumed_; }
-  // Whether another member has not answered since such a pause.
+  // Whether another member has not answered since such a pause. Equal member lists confirm the
+  // living too, but not the dead: a peer without the tombstone would list those as new members.
   bool IsUnconfirmed(const MemberEntry& member) const {
+    if (member.IsLiving() && agreed_ >= resumed_) return false;
     return &member != &own_ && member.state != MemberState::kLeft && member.answered < resumed_;
   }
 
@@ -168,6 +170,7 @@ class Membership {
   Duration longest_round_trip_;               // of the living members
   const MemberEntry* farthest_ = nullptr;     // the member that has it
   Instant resumed_;
+  Instant agreed_;  // when all of `views_` last had this node's hash
   size_t suspects_ = 0;
   size_t dead_shown_ = 0;
   std::function<bool(const Statement&)> is_ephemeral_;
