@@ -594,14 +594,18 @@ absl::StatusOr<SystemsKey> KeyInSystems(const KeyRows& rows, std::string_view cl
   if (active != nullptr && rows.value == active->value) return SystemsKey{nullptr, active};
   absl::StatusOr<ClusterKeyRef> parsed = ParseClusterKey(rows.value, cluster, open);
   if (const std::string code = ErrorCode(parsed.status());
-      active != nullptr && (code == codes::kKeyBadLength || code == codes::kKeyBadBase64 ||
-                            code == codes::kKeyEmpty || code == codes::kKeyWeak)) {
+      active != nullptr &&
+      (code == codes::kKeyBadLength || code == codes::kKeyBadBase64 || code == codes::kKeyEmpty ||
+       code == codes::kKeyWeak || code == codes::kKeyLooksHex || code == codes::kKeyTooLong)) {
+    const char* const repair =
+        policy.keks == nullptr || policy.accept_plain
+            ? ". UPDATE the row with the output of `openssl rand -base64 32`, or run"
+            : ". Run";
     return AdvisedError(
         parsed.status().code(), code,
         absl::StrCat("the row ", rows.row,
                      " of the table Systems has an invalid key: ", parsed.status().message(),
-                     ". UPDATE the row with the output of `openssl rand -base64 32`, or run `sotto "
-                     "keys rotate --now`, which also destroys all older keys"));
+                     repair, " `sotto keys rotate --now`, which also destroys all older keys"));
   }
   SOTTO_ASSIGN_OR_RETURN(ClusterKeyRef key, std::move(parsed));
   const KeyRow* known = rows.Find(key->id());

@@ -224,9 +224,15 @@ TEST_F(KeyTableConformance, ChangesNothingForAValueThatIsNoKey) {
     EXPECT_EQ(States(), "1:ACTIVE ");
     EXPECT_EQ(Value(), value);
   }
-  SetValue("AAEC");
-  EXPECT_THAT(std::string(Table().Prepare(policy_, {}).status().message()),
-              testing::ContainsRegex("ClusterEncryptionKey.*Systems.*UPDATE.*rotate --now"));
+  KeyPolicy with_kek;
+  with_kek.keks = Keks(3);
+  for (const char* value : {"AAEC", "000102030405060708090a0b0c0d0e0f"}) {
+    SetValue(value);
+    EXPECT_THAT(std::string(Table().Prepare(policy_, {}).status().message()),
+                testing::ContainsRegex("ClusterEncryptionKey.*Systems.*UPDATE.*rotate --now"));
+    EXPECT_THAT(std::string(Table().TakeExternal(with_kek).message()),
+                HasSubstr(". Run `sotto keys rotate --now`"));
+  }
   // The step that mends it.
   const auto key = ParseClusterKey(kKeyA, kCluster, policy_);
   SOTTO_ASSERT_OK(Table().Restore(policy_, std::vector<KeyTable::HeldKey>{{*key}}, 1, "uid 0"));
