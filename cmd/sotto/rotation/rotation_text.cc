@@ -539,23 +539,21 @@ json::object RotationJson(const RotationRecord& record) {
     for (const NodeProgress* node : record.progress.Of(kind)) out.emplace_back(node->member.name);
     return out;
   };
-  json::object out{{"cluster", record.cluster},
-                   {"from", key(record.from)},
-                   {"to", key(record.to)},
-                   {"resumed", record.resumed},
-                   {"seconds", std::round(record.seconds * 1000) / 1000},
-                   {"known", record.progress.nodes.size()},
-                   {"living", record.progress.living},
-                   {"absent", names(Kind::kAbsent)},
-                   {"skipped", names(Kind::kSkipped)},
-                   {"key_drops", record.key_drops},
-                   {"key_drops_members", record.key_drops_members},
-                   {"removed", record.removed},
-                   {"retire_at", record.retire_at.empty() ? json::value(nullptr)
-                                                          : json::value(record.retire_at)}};
-  const std::vector<std::string>& removed = record.removed_early;
-  if (!removed.empty()) out["removed_early"] = json::array(removed.begin(), removed.end());
-  return out;
+  return {{"cluster", record.cluster},
+          {"from", key(record.from)},
+          {"to", key(record.to)},
+          {"resumed", record.resumed},
+          {"seconds", std::round(record.seconds * 1000) / 1000},
+          {"known", record.progress.nodes.size()},
+          {"living", record.progress.living},
+          {"absent", names(Kind::kAbsent)},
+          {"skipped", names(Kind::kSkipped)},
+          {"key_drops", record.key_drops},
+          {"key_drops_members", record.key_drops_members},
+          {"removed", record.removed},
+          {"removed_early", json::array(record.removed_early.begin(), record.removed_early.end())},
+          {"retire_at",
+           record.retire_at.empty() ? json::value(nullptr) : json::value(record.retire_at)}};
 }
 
 Complaint RotationComplaint(const RotationRecord& record, const RotationOrder& order) {

@@ -44,9 +44,9 @@ bool HasLeftSharedStore(const KeyHolder& member);
 // ", 1 down, 2 have left"; empty if `nodes` has only live members.
 std::string AbsentCountsText(const std::vector<const NodeProgress*>& nodes);
 // "gw-6 is down. It gets the new key when …"; empty if no host that lacks the key is down.
-// `is_status`: the key is the active one, and no rotation has brought it.
+// `is_status`: true for `keys status`, which describes the active key.
 std::string DownHostsText(const RotationRecord& record, bool is_status = false);
-// A clause that follows the news of a stored key; empty without `ids`.
+// The suffix for "new key stored"; empty without `ids`.
 std::string RemovedEarlyText(const std::vector<std::string>& ids);
 // "Done in 12s. gw-6 is down. …"
 std::string DoneText(const RotationRecord& record);

@@ -45,7 +45,7 @@ int RunLeave(Context& context, bool may_stop_locks) {
                            : " announced that it is leaving, but no member confirmed it.") +
                     (is_embedded ? "" : " sottod is stopping."));
   if (!envelope->data.answered) {
-    context.Note("Warning: no member answered, so the members may list " + node +
+    context.Note("Warning: no member answered. The members may list " + node +
                  " as dead. If they do, run `sotto forget " + node + "` on a member.");
   }
   // A replica neither rejoins nor has to be removed.
