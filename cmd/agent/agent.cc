@@ -166,7 +166,7 @@ absl::Status Agent::Leave(std::chrono::milliseconds timeout) {
   SOTTO_RETURN_IF_ERROR(parts_->fork.Check());
   parts_->hosts->BeginLeave();
   parts_->has_left = true;
-  return admin().LeaveForStop(timeout, std::bind_front(&Node::Leave, &node()));
+  return node().Leave(admin().AnnounceStop(timeout));
 }
 
 absl::Status Agent::Leave(std::chrono::milliseconds timeout, CostGuard& guard) {

@@ -134,37 +134,31 @@ StoreSummary SummarizeStore(const std::string& url, const KeyReport& report, int
   return out;
 }
 
-// How long a leave waits for the members' answers, and a replica's stop for the database.
+// How long `sotto leave` waits for the members' answers.
 constexpr std::chrono::milliseconds kLeaveNoticeTime{500};
+// How long a replica's stop waits for the database and the members together.
+constexpr std::chrono::milliseconds kStopNoticeTime{400};
 
-// Sends a query about this node's leave, and waits for the answers for at most `patience`.
+// Sends a query about this node's leave. It waits until `end` for the query budget and the answers.
 // Returns whether a member has answered or none is live. A later answer still sets the result.
 std::shared_ptr<const std::atomic<bool>> SendLeaveNotice(AgentEnv& env, QueryParams query,
-                                                         std::chrono::milliseconds patience,
-                                                         bool awaits_all) {
-  const Instant end = env.Now() + Duration::Millis(patience.count());
+                                                         Instant end, bool awaits_all) {
   const std::shared_ptr<const NodeView> view = env.View();
   const auto is_answered = std::make_shared<std::atomic<bool>>(CountLive(*view) <= 1);
   const auto is_over = std::make_shared<std::atomic<bool>>(false);
   const auto on_reply = [=, self = OwnNameIn(*view)](const QueryReply& reply) {
     if (reply.from != self) *is_answered = true;
   };
+  const auto on_end = [=](const QuerySummary&) { *is_over = true; };
+  const auto pause = [&](std::chrono::milliseconds /*suggested*/ = {}) {
+    return env.Now() < end && env.Sleep(std::chrono::milliseconds(5));
+  };
   query.acks = false;
   query.timeout = 4 * kLeaveNoticeTime;
   query.timeout = ExtendedTimeout(*view, query);
-  if (env.StartQuery(query, on_reply, [=](const QuerySummary&) { *is_over = true; }).ok()) {
-    while (!*is_over && (awaits_all || !*is_answered) && env.Now() < end) {
-      if (!env.Sleep(std::chrono::milliseconds(5))) break;
-    }
-  }
+  bool waits = SendWithinBudget([&] { return env.TryQuery(query, on_reply, on_end); }, pause).ok();
+  while (waits && !*is_over && (awaits_all || !*is_answered)) waits = pause();
   return is_answered;
-}
-
-void LogKeptRow(const AgentParts& parts, const absl::Status& status) {
-  if (status.ok()) return;
-  parts.log({LogLevel::kWarn,
-             "key_row_not_removed",
-             {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
 }
 
 // Without its row, no rotation waits for this node. A database error does not fail the leave.
@@ -172,8 +166,11 @@ void LogKeptRow(const AgentParts& parts, const absl::Status& status) {
 std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   const auto delete_row = [&parts] {
     const absl::Status status = parts.keys->DeleteOwnRow();
-    LogKeptRow(parts, status);
-    return status.ok();
+    if (status.ok()) return true;
+    parts.log({LogLevel::kWarn,
+               "key_row_not_removed",
+               {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    return false;
   };
   const std::lock_guard lock(parts.leave_mutex);
   std::shared_future<bool>& deletion = parts.row_deletion;
@@ -190,31 +187,33 @@ bool AgentAdmin::PrepareReset() {
   return parts_.hosts->AnnounceReset();
 }
 
-absl::Status AgentAdmin::LeaveForStop(
-    std::chrono::milliseconds timeout,
-    const std::function<absl::Status(std::chrono::milliseconds)>& leave) {
+std::chrono::milliseconds AgentAdmin::AnnounceStop(std::chrono::milliseconds timeout) {
   AgentEnv& env = *parts_.env;
   // After a name conflict, the row belongs to the other process.
   const Standing standing = env.View()->standing;
   if (PolicyOf(parts_.config).peers_return || standing.name_conflict || standing.left)
-    return leave(timeout);
+    return timeout;
   timeout = std::max(timeout, std::chrono::milliseconds(0));
-  const std::chrono::milliseconds patience = std::min(kLeaveNoticeTime, timeout / 4);
-  const int64_t begun_ms = env.SteadyMs();
-  SendLeaveNotice(env, parts_.hosts->ResetQuery(), patience, /*awaits_all=*/true);
-  const absl::Status status = leave(timeout - std::chrono::milliseconds(env.SteadyMs() - begun_ms));
-  if (status.ok() || absl::IsDeadlineExceeded(status))
-    LogKeptRow(parts_, parts_.keys->MarkOwnRowLeft(patience));
-  return status;
+  const std::chrono::milliseconds patience = std::min(kStopNoticeTime, timeout / 4);
+  const Instant begun = env.Now();
+  // Hosts with another database must remember the last user of this one. They would otherwise
+  // destroy the only keys that this database has.
+  if (parts_.keys->MarkOwnRowLeft(patience * 3 / 4)) {
+    SendLeaveNotice(env, AgentQuery(KnownHosts::kResetTopic, parts_.hosts->ResetBody()),
+                    begun + Duration::Millis(patience.count()), /*awaits_all=*/true);
+  }
+  return timeout - std::min(patience, std::chrono::milliseconds((env.Now() - begun).millis()));
 }
 
 // With an SQLite file, the members have no row to delete, so one answer is enough.
 std::shared_ptr<const std::atomic<bool>> AgentAdmin::AnnounceLeave(
     std::chrono::milliseconds timeout) {
   AgentEnv& env = *parts_.env;
-  if (!PolicyOf(parts_.config).peers_return) env.Tell(parts_.hosts->ResetQuery()).IgnoreError();
-  const std::chrono::milliseconds patience(MemberWaitMs(env, kLeaveNoticeTime.count(), 2));
-  return SendLeaveNotice(env, AgentQuery(kLeavingTopic, ""), std::min(patience, timeout / 4),
+  AnnounceStop(timeout / 2);
+  const int64_t patience_ms =
+      std::min<int64_t>(MemberWaitMs(env, kLeaveNoticeTime.count(), 2), timeout.count() / 4);
+  return SendLeaveNotice(env, AgentQuery(kLeavingTopic, ""),
+                         env.Now() + Duration::Millis(patience_ms),
                          /*awaits_all=*/IsServerStore(parts_.config));
 }
 

@@ -88,10 +88,9 @@ class AgentAdmin final : public ClusterAdmin {
   // Leaves the cluster, and keeps the next start from contacting the former peers.
   // Unless `is_reset`, it does not wait for the database beyond `timeout`.
   absl::StatusOr<LeaveOutcome> LeaveForGood(std::chrono::milliseconds timeout, bool is_reset);
-  // Agent::Leave. A replica also tells the members to forget it, and marks its row as left.
-  // `leave` announces the leave within the given time.
-  absl::Status LeaveForStop(std::chrono::milliseconds timeout,
-                            const std::function<absl::Status(std::chrono::milliseconds)>& leave);
+  // Precedes every leave. A replica marks its row as left, and tells the members to forget it.
+  // Returns the part of `timeout` that remains for the leave, which is at least three quarters.
+  std::chrono::milliseconds AnnounceStop(std::chrono::milliseconds timeout);
   // The part of LeaveForGood before the leave. The result can still turn true during the leave.
   std::shared_ptr<const std::atomic<bool>> AnnounceLeave(std::chrono::milliseconds timeout);
   // Waits for the database work that LeaveForGood has left running, if any.

@@ -74,6 +74,11 @@ class AgentEnv {
   // Sends a query without waiting for its answers. Both callbacks may be null.
   virtual absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
                                   const QueryEndCallback& on_end) = 0;
+  // As StartQuery, for a caller that waits for the budget itself.
+  virtual absl::Status TryQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
+                                const QueryEndCallback& on_end) {
+    return StartQuery(params, on_reply, on_end);
+  }
   absl::Status Tell(const QueryParams& params) { return StartQuery(params, nullptr, nullptr); }
   // Does nothing if the query has ended.
   virtual void Answer(const QueryId& query, std::string_view payload) = 0;
@@ -136,6 +141,10 @@ class NodeEnv : public AgentEnv {
   absl::Status StartQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
                           const QueryEndCallback& on_end) override {
     return sotto::StartQuery(*node_, params, on_reply, on_end, stop_.get_token());
+  }
+  absl::Status TryQuery(const QueryParams& params, const QueryReplyCallback& on_reply,
+                        const QueryEndCallback& on_end) override {
+    return node_->Query(params, on_reply, on_end).status();
   }
   void Answer(const QueryId& query, std::string_view payload) override {
     node_->Answer(query, payload).IgnoreError();

@@ -263,15 +263,13 @@ KnownHosts::Announced KnownHosts::AnnounceForgotten(const std::string& name) {
   return result;
 }
 
-QueryParams KnownHosts::ResetQuery() const {
+std::string KnownHosts::ResetBody() const {
   const std::shared_ptr<const NodeView> view = env_.View();
   hosts::Reset message;
   for (const MemberInfo& member : view->members) {
     if (member.is_self) message.set_boot(member.incarnation.boot_number());
   }
-  QueryParams query = AgentQuery(kResetTopic, message.SerializeAsString());
-  query.timeout = std::chrono::seconds(1);
-  return query;
+  return message.SerializeAsString();
 }
 
 bool KnownHosts::AnnounceReset() {
@@ -284,7 +282,8 @@ bool KnownHosts::AnnounceReset() {
     can_pass_on |= !IsLimitedMember(*view, member);
   }
   for (int attempt = 0; attempt < kResetAttemptsMax && !silent.empty(); ++attempt) {
-    const AgentEnv::Answers answers = env_.Ask(ResetQuery()).value_or(AgentEnv::Answers());
+    const AgentEnv::Answers answers =
+        env_.AskAgents(kResetTopic, ResetBody()).value_or(AgentEnv::Answers());
     for (const auto& [member, answer] : answers) {
       if (silent.erase(member) > 0) is_understood &= answer == kResetConfirmed;
     }

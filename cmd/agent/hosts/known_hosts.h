@@ -81,8 +81,8 @@ class KnownHosts final : public Reconciler {
   // Tells the live members to forget this node when it has left, and waits for them. Returns false
   // if one did not confirm it, or if nobody can pass it on to the hosts that are down.
   bool AnnounceReset();
-  // The query that AnnounceReset sends.
-  QueryParams ResetQuery() const;
+  // The body of this process's query for kResetTopic.
+  std::string ResetBody() const;
   // The handler of kResetTopic. A member can announce only its own reset. It does not block.
   std::string AnswerReset(const std::string& sender, const std::string& body);
 

@@ -354,11 +354,12 @@ void Roster::NoteRows(std::map<std::string, bool> rows) {
   }
 }
 
-std::set<std::string> Roster::DownInDatabase() const {
+std::set<std::string> Roster::InDatabase(bool is_live) const {
   const std::lock_guard lock(mutex_);
   std::set<std::string> names;
   for (const auto& [name, host] : hosts_) {
-    if (host.state != State::kLive && host.row_boot == host.last_boot) names.insert(name);
+    if ((host.state == State::kLive) == is_live && host.row_boot == host.last_boot)
+      names.insert(name);
   }
   return names;
 }

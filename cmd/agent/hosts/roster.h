@@ -108,8 +108,8 @@ class Roster {
   void NoteAnswer(const std::string& name, bool takes_keys);
   // These hosts have a row in this node's database. The value says whether the row is up to date.
   void NoteRows(std::map<std::string, bool> rows);
-  // The hosts that are not live, and whose last process kept such a row up to date.
-  std::set<std::string> DownInDatabase() const;
+  // The live hosts, or the other hosts, whose last process used this node's database.
+  std::set<std::string> InDatabase(bool is_live) const;
   // Returns whether the host was counted.
   bool Forget(const std::string& name);
   // The member is being reset. Update forgets it when this process of it has left or died.

@@ -34,13 +34,12 @@ absl::Status KeyHosts::Observe(const KeyRows& rows, Roster::Census* census) {
   if (std::ranges::any_of(known_at_start_, is_live)) has_met_known_host_ = true;
   std::map<std::string, bool> is_current;
   for (const KeyMember& row : rows.seen_members()) {
-    if (parts_.sharing.is_file()) break;
     // If hosts have several databases, a row may have come with a copy.
     const bool is_own =
         parts_.sharing.mode() == DatabaseMode::kShared || parts_.sharing.MayRecord(row);
     is_current[row.name] = is_own && parts_.sharing.IsFresh(row, now_ms);
   }
-  parts_.roster.NoteRows(std::move(is_current));
+  if (!parts_.sharing.is_file()) parts_.roster.NoteRows(std::move(is_current));
   status.Update(parts_.roster.Save());
   return status;
 }
@@ -59,28 +58,20 @@ StoreSharing KeyHosts::Sharing(bool for_operator) const {
   return out;
 }
 
-// A replica that has started again may not have rewritten its row yet.
-bool KeyHosts::IsEvictedOrStopped(const KeyMember& row) const {
-  if (row.name == parts_.settings.node) return false;
-  return parts_.roster.IsEvicted(row.name) ||
-         (row.trouble == codes::kLeft && !parts_.roster.Get().live.contains(row.name));
-}
-
 std::set<std::string> KeyHosts::Uncounted(const ClusterRows& rows) const {
+  Roster::Census census = parts_.roster.Get();
   std::set<std::string> names = parts_.sharing.Get().apart;
-  names.merge(parts_.roster.Gone());
+  names.merge(census.gone);
   for (const KeyMember& row : rows.members) {
-    if (IsEvictedOrStopped(row)) names.insert(row.name);
+    if (row.name == parts_.settings.node) continue;
+    // A live replica with this mark is still stopping, or has started again.
+    const bool has_stopped = row.trouble == codes::kLeft && !census.live.contains(row.name);
+    if (has_stopped || parts_.roster.IsEvicted(row.name)) names.insert(row.name);
   }
   return names;
 }
 
-void KeyHosts::DropUncounted(ClusterRows* rows) const {
-  const std::set<std::string> gone = parts_.roster.Gone();
-  std::erase_if(rows->members, [&](const KeyMember& row) {
-    return gone.contains(row.name) || parts_.sharing.IsApart(row.name) || IsEvictedOrStopped(row);
-  });
-}
+void KeyHosts::DropUncounted(ClusterRows* rows) const { rows->DropMembers(Uncounted(*rows)); }
 
 std::vector<std::string> KeyHosts::Down(const ClusterRows& rows) const {
   Roster::Census census = parts_.roster.Get();
@@ -95,7 +86,7 @@ std::vector<std::string> KeyHosts::Down(const ClusterRows& rows) const {
 }
 
 std::set<std::string> KeyHosts::InDatabase(const ClusterRows& rows) const {
-  std::set<std::string> names = parts_.roster.DownInDatabase();
+  std::set<std::string> names = parts_.roster.InDatabase(/*is_live=*/false);
   std::erase_if(names, [&](const std::string& name) { return parts_.sharing.IsApart(name); });
   if (parts_.sharing.mode() != DatabaseMode::kShared) return names;
   for (const KeyMember& row : rows.members) names.insert(row.name);

@@ -53,8 +53,6 @@ class KeyHosts {
   bool has_met_known_host() const { return has_met_known_host_; }
 
  private:
-  bool IsEvictedOrStopped(const KeyMember& row) const;
-
   const Parts parts_;
   const std::vector<std::string> known_at_start_ = parts_.roster.Down();
   std::atomic<bool> has_met_known_host_{false};

@@ -372,7 +372,7 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
 
 // A host that has left this database and has no row there plays no part in a key change.
 void KeyOperations::DescribeDownHosts(const ClusterRows& rows, KeyOverview* out) const {
-  const std::set<std::string> in_database = parts_.hosts.InDatabase();
+  const std::set<std::string> in_database = parts_.cleanup.InDatabase(rows);
   const std::set<std::string> left = parts_.roster.Get().left;
   std::erase_if(out->members, [&](const KeyHolderView& member) {
     return !member.in_store && in_database.contains(member.name) && left.contains(member.name);
@@ -529,7 +529,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
   std::vector<std::string> known = parts_.hosts.Down(rows);
   for (LivingMember& member : parts_.survey.Living(rows)) known.push_back(std::move(member.name));
   std::sort(known.begin(), known.end());
-  const std::set<std::string> in_database = parts_.hosts.InDatabase();
+  const std::set<std::string> in_database = parts_.cleanup.InDatabase(rows);
   for (const std::string& name : known) {
     const bool counts = name != parts_.settings.node && rows.FindMember(name) == nullptr;
     if (!counts || in_database.contains(name) || absl::c_linear_search(order.lock_out, name))

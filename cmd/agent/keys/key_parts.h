@@ -51,7 +51,7 @@ struct KeyParts {
   StoreProbe probe{{options, env, scheduler, database, roster, sharing, hosts, survey}};
 
   // Only the key thread uses these.
-  MemberSampler sampler{{options, env, evicted_rows, sharing}};
+  MemberSampler sampler{{options, env, evicted_rows, sharing, probe}};
   KeyRowWatch row_watch{{options, env, database}};
 };
 

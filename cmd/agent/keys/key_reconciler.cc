@@ -23,6 +23,8 @@ constexpr int64_t kFutureMs = 3'600'000;
 constexpr int64_t kRowLifeMs = 180'000;
 constexpr int64_t kRepairWithinMs = 5'000;
 constexpr int64_t kDestroyWithinMs = 10'000;
+// Database::Transact extends a deadline by this many round trips.
+constexpr int kExtraRoundTrips = 20;
 
 std::string KekOf(const NodeKeys& ring) {
   const NodeKey* key = ring.Find(ring.sealing);
@@ -561,15 +563,33 @@ absl::Status KeyReconciler::DeleteOwnRow() {
   return table->ForgetMember(options_.node).status();
 }
 
-absl::Status KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
-  const SqlTime deadline = std::chrono::steady_clock::now() + timeout;
-  if (parts_.store.is_down()) return Report().status;
-  SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<KeyTable> table, parts_.store.Table());
-  const MutexLock lock(row_mutex_);
+// It avoids row_mutex_ and KeyStore::Table, which have no deadline. The database's queue puts the
+// mark after a running write of the row.
+bool KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
   has_left_ = true;
-  KeyMember row = parts_.keyring.Ack(table->Now());
-  row.trouble = codes::kLeft;
-  return table->Record({&row, 1}, deadline);
+  const bool had_other_user = !parts_.roster.InDatabase(/*is_live=*/true).empty();
+  const SqlTime::duration time = timeout - kExtraRoundTrips * parts_.database.round_trip();
+  if (parts_.store.is_down() || time.count() <= 0) return had_other_user;
+  const SqlTime deadline = SqlTime::clock::now() + time;
+  KeyMember own = parts_.keyring.Ack(env_.UnixMs());
+  own.trouble = codes::kLeft;
+  KeyTable table(options_.database, options_.cluster, [this] { return env_.UnixMs(); });
+  absl::StatusOr<ClusterRows> rows;
+  const auto read = [&](SqlTransaction& transaction) {
+    rows = ReadKeyRows(transaction, options_.cluster, /*lock=*/false);
+    return rows.status();
+  };
+  // The read follows the mark, so one of several replicas that stop together finds no other user.
+  if (!table.Record({&own, 1}, deadline).ok() ||
+      !parts_.database.Transact(SqlMode::kRead, read, deadline).ok()) {
+    return had_other_user;
+  }
+  UpdateRoster(env_, *env_.View(), &parts_.roster);
+  const std::set<std::string> live = parts_.roster.Get().live;
+  return std::ranges::any_of(rows->members, [&](const KeyMember& row) {
+    return live.contains(row.name) && row.trouble != codes::kLeft &&
+           parts_.sharing.IsFresh(row, own.last_seen_ms) && !parts_.sharing.IsApart(row.name);
+  });
 }
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {

@@ -9,6 +9,7 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 #define SOTTO_CMD_AGENT_KEYS_KEY_RECONCILER_H_
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <optional>
@@ -64,9 +65,10 @@ class KeyReconciler {
   std::set<KeyId> FormerKeys() const;
   // This node leaves the cluster: its row is deleted and not written again.
   absl::Status DeleteOwnRow();
-  // This replica has stopped: its row gets the code LEFT and is not written again. Only a running
+  // This replica is stopping: its row gets the code LEFT and is not written again. Only a running
   // member deletes that row, because a cluster without rows counts as a former cluster.
-  absl::Status MarkOwnRowLeft(std::chrono::milliseconds timeout);
+  // Returns whether a live member continues to use this database.
+  bool MarkOwnRowLeft(std::chrono::milliseconds timeout);
   // Deletes what the keys know of a host that the roster has forgotten. Returns whether there was
   // anything.
   absl::StatusOr<bool> Forget(const std::string& name);
@@ -118,7 +120,7 @@ class KeyReconciler {
   mutable Mutex mutex_;
   KeyReport report_ ABSL_GUARDED_BY(mutex_);
   Mutex row_mutex_;  // held while this node's row is written or deleted
-  bool has_left_ ABSL_GUARDED_BY(row_mutex_) = false;
+  std::atomic<bool> has_left_{false};
 
   // Only the key thread uses these.
   bool refresh_due_ = false;   // the node does not have the keyring's ring yet

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "gmock/gmock.h"
+#include "gossip/base/coded_error.h"
 #include "gtest/gtest.h"
 #include "tests/sim/agent/key_scripts.h"
 #include "tests/sim/agent/network.h"
@@ -30,11 +31,8 @@ void RestartAsReplicas(World& world) {
 // What SIGTERM does.
 void StopCleanly(Host& host) {
   host.node->Run([&host] {
-    const auto leave = [&host](std::chrono::milliseconds /*timeout*/) {
-      SayGoodbye(*host.node);
-      return absl::OkStatus();
-    };
-    EXPECT_TRUE(AgentOf(host).admin.LeaveForStop(kLeaveTime, leave).ok());
+    EXPECT_GE(AgentOf(host).admin.AnnounceStop(kLeaveTime), kLeaveTime * 0.75);
+    SayGoodbye(*host.node);
   });
   host.node = nullptr;
 }
@@ -49,6 +47,24 @@ bool LeaveByCommand(Host& host) {
   });
   host.node = nullptr;
   return is_answered;
+}
+
+// The new database has the cluster's keys. Each database keeps only the rows of its users.
+void MoveToOwnDatabase(World& world, Host& host) {
+  host.node = nullptr;
+  const std::string copy = host.directory + "/own.db";
+  ASSERT_TRUE(host.database->Run("VACUUM INTO '" + copy + "'", {}, SqlTime::max()).ok());
+  std::filesystem::permissions(copy, std::filesystem::perms::owner_all);
+  host.database = OpenSqliteFile(copy).value();
+  const std::string sql = "DELETE FROM ClusterMembers WHERE Name ", name = "'" + host.name + "'";
+  ASSERT_TRUE(host.database->Run(sql + "<> " + name, {}, SqlTime::max()).ok());
+  ASSERT_TRUE(world.shared_database->Run(sql + "= " + name, {}, SqlTime::max()).ok());
+  StartHost(world, host);
+}
+
+void MoveBack(World& world, Host& host) {
+  host.database = world.shared_database;
+  RestartHost(world, host);
 }
 
 Host& JoinNewHost(World& world) {
@@ -125,13 +141,47 @@ TEST(DepartedReplicas, CountAgainWhenTheyReturnAndCrash) {
   });
 }
 
-TEST(DepartedReplicas, ASilentPeerDelaysAStopByLessThanASecond) {
+TEST(DepartedReplicas, TheLastUserOfADatabaseStaysProtected) {
+  for (const bool stop_together : {false, true}) {
+    Play({kShared}, [&](World& world, Host& voter, Host& b, Host& c, Host& d) {
+      MoveToOwnDatabase(world, voter);
+      RestartAsReplicas(world);
+      StopCleanly(b);
+      if (stop_together) {
+        for (Host* host : {&c, &d})
+          host->node->Run([host] { AgentOf(*host).admin.AnnounceStop(kLeaveTime); });
+        for (Host* host : {&c, &d}) SayGoodbye(*host->node);
+        c.node = d.node = nullptr;
+      } else {
+        StopCleanly(c);
+        StopCleanly(d);
+      }
+      Wait(world, 3);
+      EXPECT_THAT(OverviewOn(voter).would_lock_out, Optional(ElementsAre(d.name)));
+      MoveBack(world, voter);
+    });
+  }
+}
+
+TEST(DepartedReplicas, AreForgottenEvenIfTheyCannotReachTheDatabase) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
+    RestartAsReplicas(world);
+    Wait(world, 25);
+    d.storage.is_database_away = true;
+    StopCleanly(d);
+    d.storage.is_database_away = false;
+    Wait(world, 3);
+    EXPECT_THAT(ListedAsDown(a), IsEmpty());
+  });
+}
+
+TEST(DepartedReplicas, ASilentPeerDelaysAStopByLessThanHalfASecond) {
   Play({kShared}, [](World& world, Host& a, Host&, Host& c, Host& d) {
     RestartAsReplicas(world);
     c.side = 1;
     const int64_t begun_ms = world.now_ms;
     StopCleanly(d);
-    EXPECT_LT(world.now_ms - begun_ms, 1'000);
+    EXPECT_LT(world.now_ms - begun_ms, 450);
     c.side = 0;
     Wait(world, 3);
     EXPECT_THAT(ListedAsDown(a), IsEmpty());
@@ -151,6 +201,56 @@ TEST(DepartedHosts, OneThatLeftTheSharedDatabaseIsNotLockedOut) {
     }
     StartHost(world, d);
     ExpectSameKey(world, a, d);
+  });
+}
+
+TEST(DepartedHosts, AMemberWithAnotherDatabaseDoesNotProtectOneThatLeft) {
+  Play({kShared}, [](World& world, Host& a, Host&, Host& c, Host& d) {
+    MoveToOwnDatabase(world, c);
+    RestartHost(world, d);
+    Wait(world, 45);
+    LeaveByCommand(d);
+    Wait(world, 3);
+    EXPECT_THAT(OverviewOn(c).would_lock_out, Optional(ElementsAre(d.name)));
+    EXPECT_THAT(OverviewOn(a).would_lock_out, Optional(IsEmpty()));
+    MoveBack(world, c);
+  });
+}
+
+TEST(DepartedHosts, MembersThatReadPagesLookUpTheRowOfOneThatLeaves) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
+    for (Host* host : {&a, &b, &c}) AgentOf(*host).keys->parts().sampler.set_page_rows(1);
+    RestartHost(world, d);
+    Wait(world, 2);
+    d.node->Run([&] { AgentOf(d).admin.AnnounceLeave(kLeaveTime); });
+    Wait(world, 1);
+    LeaveByCommand(d);
+    Wait(world, 3);
+    EXPECT_THAT(OverviewOn(a).would_lock_out, Optional(IsEmpty()));
+  });
+}
+
+TEST(DepartedHosts, OneThatAMemberProtectsIsListedAndKeepsItsKey) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host& d) {
+    world.rotation.retire_after_ms = 86'400'000;
+    for (Host& host : world.hosts) RestartHost(world, host);
+    Wait(world, 15);
+    // This member never sees the row of the host's last process.
+    b.storage.is_database_away = true;
+    RestartHost(world, d);
+    Wait(world, 45);
+    LeaveByCommand(d);
+    b.storage.is_database_away = false;
+    Wait(world, 15);
+    EXPECT_THAT(OverviewOn(a).would_lock_out, Optional(ElementsAre(d.name)));
+    EXPECT_THAT(ListedAsDown(a), ElementsAre(d.name));
+    RotateAndWait(world, a);
+    RemoveOrder order;
+    order.generation = 1;
+    order.actor = "test";
+    a.node->Run([&] {
+      EXPECT_EQ(ErrorCode(AgentOf(a).admin.keys().RemoveKey(order)), "KEY_STILL_NEEDED");
+    });
   });
 }
 

@@ -35,6 +35,7 @@ MemberQuery MemberSampler::NextQuery() {
   query.names.insert(view->leader);
   query.names.insert(wanted.unread.begin(), wanted.unread.end());
   query.names.insert(refused_.begin(), refused_.end());
+  query.names.merge(parts_.probe.Leaving());
   AddNextNames(wanted.doubtful, &doubtful_after_, &query);
   AddNextNames(parts_.evicted_rows.Names(), &evicted_after_, &query);
   return query;

@@ -14,6 +14,7 @@
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/keys/database/evicted_rows.h"
 #include "cmd/agent/keys/database/sharing_watch.h"
+#include "cmd/agent/keys/database/store_probe.h"
 #include "cmd/agent/keys/key_settings.h"
 #include "store/tables/key_rows.h"
 
@@ -26,6 +27,7 @@ class MemberSampler {
     const AgentEnv& env;
     const EvictedRows& evicted_rows;
     const SharingWatch& sharing;
+    const StoreProbe& probe;
   };
 
   explicit MemberSampler(const Parts& parts) : parts_(parts) {}

@@ -143,8 +143,15 @@ void StoreProbe::NoteLeaving(const std::string& name) {
     const MutexLock lock(mutex_);
     leaving_[name] = member->incarnation.boot_number();
   }
-  // That step still sees the row, and so learns that the member used this database.
+  // The next step should precede the row's deletion, to record that the member used this database.
   parts_.scheduler.Wake(KeyWake::kAsked);
+}
+
+std::set<std::string> StoreProbe::Leaving() const {
+  const MutexLock lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, boot] : leaving_) names.insert(name);
+  return names;
 }
 
 void StoreProbe::DropLeftRows(const KeyRows& rows, KeyTable& table) {

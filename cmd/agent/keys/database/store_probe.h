@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -68,6 +69,8 @@ class StoreProbe {
   // Deletes the member's row once it has left. Gossip alone does not tell `sotto leave` from a
   // host's clean stop, which keeps the row. It does not block.
   void NoteLeaving(const std::string& name);
+  // The members whose rows await that deletion.
+  std::set<std::string> Leaving() const;
 
  private:
   // The node can deliver an answer after the probe has ended.
@@ -97,7 +100,7 @@ class StoreProbe {
 
   const Parts parts_;
   std::atomic<int64_t> next_command_probe_ms_{0};
-  Mutex mutex_;
+  mutable Mutex mutex_;
   std::map<std::string, uint32_t> leaving_ ABSL_GUARDED_BY(mutex_);  // with the boot number
 
   // Only the key thread uses these.

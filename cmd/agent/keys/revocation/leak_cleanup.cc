@@ -74,14 +74,21 @@ std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
   return down;
 }
 
-std::set<std::string> LeakCleanup::WouldLockOut(const ClusterRows& rows) const {
-  std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
-  // A member may have met a later process of the host, which had another database.
+// A member may have met a later process of the host, which had another database. A member without
+// a row here cannot tell who uses this database.
+std::set<std::string> LeakCleanup::InDatabase(const ClusterRows& rows) const {
+  std::set<std::string> names = parts_.hosts.InDatabase(rows);
   for (const auto& [member, answer] : parts_.survey.Answers()) {
+    if (rows.FindMember(member) == nullptr) continue;
     for (const std::string& name : answer.claim.down) {
-      if (rows.FindMember(name) == nullptr) in_database.erase(name);
+      if (rows.FindMember(name) == nullptr) names.erase(name);
     }
   }
+  return names;
+}
+
+std::set<std::string> LeakCleanup::WouldLockOut(const ClusterRows& rows) const {
+  const std::set<std::string> in_database = InDatabase(rows);
   std::set<std::string> names = DownAnywhere(rows);
   std::erase_if(names, [&](const std::string& name) { return in_database.contains(name); });
   return names;
@@ -128,7 +135,7 @@ std::vector<std::string> LeakCleanup::Unconfirmed(const ClusterRows& rows) const
   std::vector<std::string> down = parts_.hosts.Down(rows);
   // A member that has left and shares the database finds the order there if it returns.
   const std::set<std::string> left = parts_.roster.Get().left;
-  const std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
+  const std::set<std::string> in_database = InDatabase(rows);
   std::erase_if(down, [&](const std::string& name) {
     return left.contains(name) && in_database.contains(name);
   });
@@ -241,7 +248,7 @@ void LeakCleanup::Inform(const ClusterRows& rows, int64_t lasted_ms) {
 void LeakCleanup::Order(const std::set<LeakId>& open, const std::set<KeyId>& leaked,
                         const ClusterRows& rows) {
   std::set<std::string> known = parts_.roster.Get().live;
-  const std::set<std::string> in_database = parts_.hosts.InDatabase(rows);
+  const std::set<std::string> in_database = InDatabase(rows);
   for (std::string& name : parts_.hosts.Down(rows)) {
     // A host that shares the database server finds the order there when it returns.
     if (!in_database.contains(name)) known.insert(std::move(name));

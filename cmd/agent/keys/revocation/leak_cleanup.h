@@ -57,7 +57,9 @@ class LeakCleanup {
   // The hosts that are down, as this node or a member knows. A member that joined later has never
   // seen them.
   std::set<std::string> DownAnywhere(const ClusterRows& rows) const;
-  // Of those, the hosts that cannot read a new key from the database.
+  // KeyHosts::InDatabase, without the hosts that another user of this database disputes.
+  std::set<std::string> InDatabase(const ClusterRows& rows) const;
+  // The hosts of DownAnywhere that cannot read a new key from the database.
   std::set<std::string> WouldLockOut(const ClusterRows& rows) const;
   // The known hosts that may still need a leaked key, sorted.
   std::vector<std::string> Needing(const ClusterRows& rows) const;
