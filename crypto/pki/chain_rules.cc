@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <array>
+#include <ctime>
 #include <string>
 #include <vector>
 
@@ -134,12 +135,24 @@ int CheckName(const TypedName& name, const NAME_CONSTRAINTS& constraints) {
   return X509_V_OK;
 }
 
+// OpenSSL's limit on the work for one certificate and one CA.
+bool HasTooManyNames(const X509* x509, const NAME_CONSTRAINTS& constraints) {
+  constexpr uint64_t kComparisonsMax = 1 << 20;
+  const auto alternatives = ExtensionOf<GENERAL_NAMES>(x509, NID_subject_alt_name);
+  const uint64_t names = sk_GENERAL_NAME_num(alternatives.get()) +
+                         static_cast<uint64_t>(X509_NAME_entry_count(X509_get_subject_name(x509)));
+  const uint64_t subtrees = sk_GENERAL_SUBTREE_num(constraints.permittedSubtrees) +
+                            sk_GENERAL_SUBTREE_num(constraints.excludedSubtrees);
+  return names * subtrees > kComparisonsMax;
+}
+
 int CheckNames(X509* x509, bool is_leaf, const X509* authority) {
   const auto constraints = ExtensionOf<NAME_CONSTRAINTS>(authority, NID_name_constraints);
   if (!constraints) {
     const bool is_absent = X509_get_ext_by_NID(authority, NID_name_constraints, -1) < 0;
     return is_absent ? X509_V_OK : X509_V_ERR_INVALID_EXTENSION;
   }
+  if (HasTooManyNames(x509, *constraints)) return X509_V_ERR_UNSPECIFIED;
   for (const TypedName& name : ConstrainedNamesOf(x509, is_leaf)) {
     if (const int error = CheckName(name, *constraints); error != X509_V_OK) return error;
   }
@@ -192,14 +205,20 @@ int CheckExtensions(const X509* x509) {
   return X509_V_OK;
 }
 
+// The bits of the Netscape certificate type, or `if_absent`.
+int NetscapeTypeOf(const X509* x509, int if_absent) {
+  const auto type = ExtensionOf<ASN1_BIT_STRING>(x509, NID_netscape_cert_type);
+  if (!type) return if_absent;
+  return ViewOf(type.get()).empty() ? 0 : static_cast<uint8_t>(ViewOf(type.get())[0]);
+}
+
 // Without basic constraints, OpenSSL takes these marks for a CA, and so refuses such a leaf.
 bool HasOldCaMark(X509* x509) {
   const uint32_t flags = X509_get_extension_flags(x509);
   if ((flags & EXFLAG_BCONS) != 0) return false;
   if ((flags & EXFLAG_KUSAGE) != 0) return (X509_get_key_usage(x509) & KU_KEY_CERT_SIGN) != 0;
-  const auto type = ExtensionOf<ASN1_BIT_STRING>(x509, NID_netscape_cert_type);
-  constexpr char kNetscapeCaBits = 0x07;
-  return type && !ViewOf(type.get()).empty() && (ViewOf(type.get())[0] & kNetscapeCaBits) != 0;
+  constexpr int kNetscapeCaBits = 0x07;
+  return (NetscapeTypeOf(x509, 0) & kNetscapeCaBits) != 0;
 }
 
 // The libraries guess differently whether a certificate is self-signed, which ends a chain.
@@ -217,17 +236,40 @@ bool IsSelfSignedUnclear(X509* x509, bool is_anchor) {
 
 // ---- the chain ----------------------------------------------------------------------------------
 
-ChainVerdict CheckMissingRules(STACK_OF(X509) * chain) {
+ChainVerdict CheckStrength(STACK_OF(X509) * chain) {
+  for (int i = 0; i < CountOf(chain); ++i) {
+    if (IsStrong(sk_X509_value(chain, i), /*is_anchor=*/i + 1 == CountOf(chain))) continue;
+    return {X509_V_ERR_CERT_REJECTED, i, /*is_weak=*/true};
+  }
+  return {};
+}
+
+// BoringSSL skips a copy of an intermediate that may not sign certificates, and takes a later one.
+// OpenSSL takes the first copy, and refuses the chain.
+bool SkippedIssuer(X509* x509, const X509* issuer, STACK_OF(X509) * shown) {
+  bool skipped = false;
+  for (X509* candidate : shown) {
+    if (candidate == issuer) return skipped;
+    skipped |= X509_check_issued(candidate, x509) == X509_V_ERR_KEYUSAGE_NO_CERTSIGN;
+  }
+  return false;  // the issuer is an anchor, which both libraries prefer
+}
+
+// Only for a chain that the library has accepted. Anyone can forge names that are slow to check.
+// `shown` has the peer's certificates, the valid ones first.
+ChainVerdict CheckMissingRules(STACK_OF(X509) * chain, STACK_OF(X509) * shown) {
   const int count = CountOf(chain);
   int cas_below = 0;
   for (int i = 0; i < count; ++i) {
     X509* x509 = sk_X509_value(chain, i);
     const bool is_anchor = i + 1 == count;
     const uint32_t flags = X509_get_extension_flags(x509);
-    if (!IsStrong(x509, is_anchor)) return {X509_V_ERR_CERT_REJECTED, i, /*is_weak=*/true};
     if (const int error = CheckExtensions(x509); error != X509_V_OK) return {error, i};
     if (i == 0 && HasOldCaMark(x509)) return {X509_V_ERR_INVALID_PURPOSE, i};
     if (i > 0 && X509_check_ca(x509) == 0) return {X509_V_ERR_INVALID_CA, i};
+    if (i > 0 && SkippedIssuer(sk_X509_value(chain, i - 1), x509, shown)) {
+      return {X509_V_ERR_INVALID_CA, i};
+    }
     if (IsSelfSignedUnclear(x509, is_anchor)) return {X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, i};
     // BoringSSL ignores the path length of an anchor.
     if (const auto limit = X509_get_pathlen(x509); limit >= 0 && cas_below > limit) {
@@ -254,21 +296,45 @@ X509StackView ValidFirst(std::vector<X509*> certificates, int64_t now_unix_s) {
   return stack;
 }
 
+X509StackView ShownIn(X509_STORE_CTX* context, int64_t now_unix_s) {
+  std::vector<X509*> shown;
+  for (X509* x509 : X509_STORE_CTX_get0_untrusted(context)) shown.push_back(x509);
+  return ValidFirst(shown, now_unix_s);
+}
+
+// BoringSSL ignores the Netscape type, and the usages of an anchor or of a pinned leaf's chain.
+bool IsForServers(STACK_OF(X509) * chain) {
+  for (int i = 0; i < CountOf(chain); ++i) {
+    if (X509_check_purpose(sk_X509_value(chain, i), X509_PURPOSE_SSL_SERVER, i > 0) != 1) {
+      return false;
+    }
+  }
+  constexpr int kNetscapeServer = 0x40;
+  return (NetscapeTypeOf(sk_X509_value(chain, 0), kNetscapeServer) & kNetscapeServer) != 0;
+}
+
+int CheckServerChain(X509_STORE_CTX* context) {
+  STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context);
+  if (!IsForServers(chain)) return X509_V_ERR_INVALID_PURPOSE;
+  if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength.error;
+  return CheckMissingRules(chain, ShownIn(context, std::time(nullptr)).get()).error;
+}
+
 }  // namespace
 
 ChainVerdict VerifyByRules(X509_STORE_CTX* context, std::span<const CertificateRef> anchors,
                            int64_t now_unix_s) {
-  std::vector<X509*> trusted, shown;
+  std::vector<X509*> trusted;
   for (const CertificateRef& anchor : anchors) trusted.push_back(anchor->native().x509.get());
-  for (X509* x509 : X509_STORE_CTX_get0_untrusted(context)) shown.push_back(x509);
   const X509StackView trusted_stack = ValidFirst(trusted, now_unix_s);
-  const X509StackView shown_stack = ValidFirst(shown, now_unix_s);
+  const X509StackView shown_stack = ShownIn(context, now_unix_s);
   X509_STORE_CTX_set0_trusted_stack(context, trusted_stack.get());
   X509_STORE_CTX_set_chain(context, shown_stack.get());
   const ChainVerdict library = LibraryVerdict(context);
-  const ChainVerdict own = CheckMissingRules(X509_STORE_CTX_get0_chain(context));
+  STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(context);
   // As with OpenSSL, weakness is reported before a bad signature or date.
-  return library.error == X509_V_OK || own.is_weak ? own : library;
+  if (const ChainVerdict strength = CheckStrength(chain); strength.is_weak) return strength;
+  return library.error == X509_V_OK ? CheckMissingRules(chain, shown_stack.get()) : library;
 }
 
 bool IsReplacedRule(int error) {
@@ -281,7 +347,7 @@ bool IsReplacedRule(int error) {
 void AddChainRules(SSL_CTX* context) {
   const auto verify = [](X509_STORE_CTX* store, void*) {
     if (X509_verify_cert(store) != 1) return 0;
-    const int error = CheckMissingRules(X509_STORE_CTX_get0_chain(store)).error;
+    const int error = CheckServerChain(store);
     X509_STORE_CTX_set_error(store, error);
     return error == X509_V_OK ? 1 : 0;
   };

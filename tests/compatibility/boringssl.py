@@ -33,6 +33,8 @@ TOO_NEW_FOR_DEBIAN = [
     "CertificateTest.ChainsOfAFewAreTakenDeepOnesAreNot",
     "ChainTableTest.Depth",
     "TlsContextTest.DeepChains",
+    # It accepts these chains, as OpenSSL does.
+    "ChainTableTest.RefusalsOfNewerBoringSsl",
     # It cannot prefer AES-256, and lacks X25519MLKEM768.
     "TlsContextTest.EitherPeerMayLackPostQuantumKeyExchange",
     "TlsContextTest.TwoNodesOfOneCluster",

@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/pki/certificate.h"
+#include "crypto/pki/chain_rules_internal.h"
 #include "crypto/tls_library_internal.h"
 #include "gossip/base/coded_error.h"
 #include "tests/support/temp_dir.h"
@@ -38,6 +39,7 @@ struct ChainCase {
   size_t anchor = 0;  // the link in the CA bundle
   int revoked = -1;   // the link that its issuer revokes
   std::string list_options;
+  std::string reason;  // of the revocation
 };
 
 constexpr char kUntrusted[] = "CERT_UNTRUSTED";
@@ -51,6 +53,12 @@ constexpr char kLongSalt[] = "-sigopt rsa_padding_mode:pss -sigopt rsa_pss_saltl
 Link PathLength(int length) { return {absl::StrCat("basicConstraints=CA:TRUE,pathlen:", length)}; }
 Link Limits(const std::string& subtrees) { return {"nameConstraints=critical," + subtrees}; }
 Link Named(const std::string& name) { return {"subjectAltName=URI:sotto://prod/node/a," + name}; }
+
+std::string Repeated(const std::string& item, int count) {
+  std::string list = item;
+  for (int i = 1; i < count; ++i) absl::StrAppend(&list, ",", item);
+  return list;
+}
 
 class ChainTableTest : public testing::Test {
  protected:
@@ -112,7 +120,34 @@ class ChainTableTest : public testing::Test {
                   absl::StrCat(i, ".crt"));
   }
 
- private:
+  // The verdict of a TLS client that is set up like an HTTPS check. The server has `one`'s key.
+  int HttpsVerdict(const ChainCase& one, const std::string& trusted, const std::string& shown) {
+    std::ofstream(dir_.File("trusted")) << trusted;
+    std::ofstream(dir_.File("shown")) << shown;
+    const std::string key = dir_.File(Key(one, one.links.size() - 1));
+    const internal::SslCtxPtr serving(SSL_CTX_new(TLS_server_method()));
+    EXPECT_EQ(SSL_CTX_use_certificate_chain_file(serving.get(), dir_.File("shown").c_str()), 1);
+    EXPECT_EQ(SSL_CTX_use_PrivateKey_file(serving.get(), key.c_str(), SSL_FILETYPE_PEM), 1);
+    const internal::SslCtxPtr checking(SSL_CTX_new(TLS_client_method()));
+    internal::AddChainRules(checking.get());
+    EXPECT_EQ(SSL_CTX_load_verify_locations(checking.get(), dir_.File("trusted").c_str(), nullptr),
+              1);
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(checking.get()), X509_V_FLAG_PARTIAL_CHAIN);
+    SSL_CTX_set_verify(checking.get(), SSL_VERIFY_PEER, nullptr);
+    const internal::SslPtr server(SSL_new(serving.get())), client(SSL_new(checking.get()));
+    BIO *server_end = nullptr, *client_end = nullptr;
+    EXPECT_EQ(BIO_new_bio_pair(&server_end, 0, &client_end, 0), 1);
+    SSL_set_bio(server.get(), server_end, server_end);
+    SSL_set_bio(client.get(), client_end, client_end);
+    SSL_connect(client.get());
+    SSL_accept(server.get());
+    const bool is_connected = SSL_connect(client.get()) == 1;
+    ERR_clear_error();
+    const int verdict = static_cast<int>(SSL_get_verify_result(client.get()));
+    EXPECT_EQ(is_connected, verdict == X509_V_OK) << one.name;
+    return verdict;
+  }
+
   std::string Key(const ChainCase& one, size_t i) {
     static const std::map<std::string, std::string> kOptions = {
         {"Ed25519", "ED25519"},
@@ -132,7 +167,8 @@ class ChainTableTest : public testing::Test {
 
   std::string Revoke(const ChainCase& one) {
     std::ofstream(dir_.File("index"))
-        << "R\t491231235959Z\t200101000000Z\t1" << one.revoked << "\tunknown\t/CN=x\n";
+        << "R\t491231235959Z\t200101000000Z" << (one.reason.empty() ? "" : ",") << one.reason
+        << "\t1" << one.revoked << "\tunknown\t/CN=x\n";
     std::ofstream(dir_.File("ca.cnf")) << "[ca]\ndatabase=index\ndefault_md=default\n"
                                           "[with_id]\nauthorityKeyIdentifier=keyid\n";
     return Output(
@@ -141,6 +177,7 @@ class ChainTableTest : public testing::Test {
         "list");
   }
 
+ private:
   std::string Output(const std::string& arguments, const std::string& file) {
     const std::string command =
         absl::StrCat("cd ", dir_.path(), " && openssl ", arguments, " -out ", file, " 2>errors");
@@ -230,6 +267,64 @@ TEST_F(ChainTableTest, AValidCaIsPreferredToItsExpiredCopy) {
   EXPECT_EQ(Verify(root + old_root, leaf + ca + old_ca), absl::OkStatus());
 }
 
+TEST_F(ChainTableTest, TheFirstValidCopyOfAnIntermediateMustBeAbleToSign) {
+  const ChainCase good{"good", {{}, {}, {}}};
+  const std::string root = Issue(good, 0);
+  const std::string bad = Issue({"bad", {{}, {"keyUsage=cRLSign"}, {}}}, 1);
+  const std::string expired =
+      Issue({"expired", {{}, {"keyUsage=cRLSign", "P-256", "-days 1"}, {}}}, 1);
+  const std::string other_key = Issue({"other key", {{}, {"keyUsage=cRLSign", "P-384"}, {}}}, 1);
+  const std::string ca = Issue(good, 1), leaf = Issue(good, 2);
+  EXPECT_EQ(ErrorCode(Verify(root, leaf + bad + ca)), kUntrusted);
+  EXPECT_NE(HttpsVerdict(good, root, leaf + bad + ca), X509_V_OK);
+  EXPECT_EQ(Verify(root, leaf + ca + bad), absl::OkStatus());
+  EXPECT_EQ(HttpsVerdict(good, root, leaf + ca + bad), X509_V_OK);
+  EXPECT_EQ(Verify(root, leaf + expired + ca), absl::OkStatus());
+  EXPECT_EQ(Verify(root, leaf + other_key + ca), absl::OkStatus());
+  EXPECT_EQ(Verify(root + ca, leaf + bad + ca), absl::OkStatus());
+}
+
+TEST_F(ChainTableTest, HttpsChecksNeedAChainForServers) {
+  const Link clients{"extendedKeyUsage=clientAuth"};
+  const std::vector<ChainCase> cases = {
+      {"usual", {{}, {}, {}}},
+      {"root for servers", {{"extendedKeyUsage=serverAuth"}, {}}},
+      {"root for clients", {clients, {}}, kUsage},
+      {"pinned", {{}}},
+      {"pinned CA", {{"basicConstraints=CA:TRUE|keyUsage=|extendedKeyUsage="}}},
+      {"pinned for clients", {clients}, kUsage},
+      {.name = "pinned with its chain", .links = {{}, {}, {}}, .anchor = 2},
+      {.name = "the same for clients", .links = {{}, {}, clients}, .code = kUsage, .anchor = 2},
+      {"Netscape server", {{}, {"nsCertType=client,server"}}},
+      {"Netscape client", {{}, {"nsCertType=client"}}, kUsage},
+  };
+  for (const ChainCase& one : cases) {
+    std::vector<std::string> pems;
+    for (size_t i = 0; i < one.links.size(); ++i) pems.push_back(Issue(one, i));
+    const std::string shown = pems.back() + (pems.size() > 2 ? pems[1] : "");
+    EXPECT_EQ(HttpsVerdict(one, pems[one.anchor], shown),
+              one.code.empty() ? X509_V_OK : X509_V_ERR_INVALID_PURPOSE)
+        << one.name;
+  }
+}
+
+// The subject and the URI count as names too. A CA bundle cannot hold such a large certificate.
+TEST_F(ChainTableTest, NamesTimesConstraintsAreLimited) {
+  const Link limits = Limits(Repeated("permitted;DNS:a", 1024));
+  for (const int count : {1022, 1023}) {
+    const ChainCase one{"many names", {limits, Named(Repeated("DNS:a", count))}};
+    const std::string root = Issue(one, 0), leaf = Issue(one, 1);
+    EXPECT_EQ(HttpsVerdict(one, root, leaf), count == 1022 ? X509_V_OK : X509_V_ERR_UNSPECIFIED);
+  }
+}
+
+// A check of the leaf's names would fail first, and so hide the weak key above it.
+TEST_F(ChainTableTest, TheNamesOfAForgedChainAreNotChecked) {
+  Check({{"forged",
+          {Limits("permitted;URI:test"), {.key = "RSA-1024"}, {.options = "-badsig"}},
+          kWeak}});
+}
+
 TEST_F(ChainTableTest, UsagesAndExtensions) {
   const Link unknown{"1.2.3.4=critical,DER:05:00"};
   Check({
@@ -259,6 +354,9 @@ TEST_F(ChainTableTest, UsagesAndExtensions) {
       {"proxy certificate", {{}, {"proxyCertInfo=language:id-ppl-anyLanguage"}}, kUntrusted},
       {"addresses that the CA lacks", {{}, {"sbgp-ipAddrBlock=IPv4:10.0.0.0/8"}}, kUntrusted},
       {"policy", {{}, {"certificatePolicies=1.2.3"}, {"certificatePolicies=1.2.3"}}},
+      {"repeated policy", {{}, {"certificatePolicies=1.2.3,1.2.3"}}, "", kUntrusted},
+      {"malformed policy", {{}, {"certificatePolicies=DER:05:00"}}, "", kUntrusted},
+      {"leaf with a path length", {{}, {"basicConstraints=CA:FALSE,pathlen:0"}}, "", kUntrusted},
       {"required policy", {{}, {"policyConstraints=requireExplicitPolicy:0"}, {}}, "", kUntrusted},
   });
 }
@@ -288,6 +386,7 @@ TEST_F(ChainTableTest, NameConstraints) {
       {"DNS of an intermediate", {dns, {"subjectAltName=DNS:other.example"}, {}}, kOutside},
       {"common name inside", {dns, {.subject = "/CN=a.corp.example"}}},
       {"common name outside", {dns, {.subject = "/CN=other.example"}}, kOutside},
+      {"common name is no host", {dns, {.subject = "/CN=alice@x.example"}}, "", kOutside},
       {"common name beside DNS",
        {dns, {.extensions = Named("DNS:corp.example").extensions, .subject = "/CN=other.example"}}},
       {"address inside", {addresses, Named("IP:10.1.2.3")}},
@@ -332,6 +431,46 @@ TEST_F(ChainTableTest, Revocation) {
        .revoked = 1,
        .list_options = kLongSalt + with_id},
   });
+}
+
+TEST_F(ChainTableTest, RefusalsOfNewerBoringSsl) {
+  Check({
+      {"email with an underscore",
+       {Limits("permitted;email:.example"), Named("email:a@b_c.example")},
+       "",
+       kUntrusted},
+      {.name = "removed from the list",
+       .links = {{}, {}},
+       .stricter = kRevoked,
+       .revoked = 1,
+       .reason = "removeFromCRL"},
+  });
+}
+
+// A reload compares the signers, to notice that a CA's list has disappeared.
+TEST_F(ChainTableTest, TwoCasOfOneNameEachSignTheirOwnList) {
+  const Link ca{.key = "RSA", .subject = "/CN=ca"};
+  ChainCase one{.links = {{}, ca, {}, ca, {}},
+                .list_options = absl::StrCat(kLongSalt, " -crlexts with_id")};
+  std::vector<std::string> pems;
+  for (size_t i = 0; i < one.links.size(); ++i) pems.push_back(Issue(one, i));
+  one.revoked = 2;
+  const std::string first = Revoke(one);
+  one.revoked = 4;
+  const std::string second = Revoke(one);
+  const auto issuers = MakeIssuerPool();
+  const auto before = TrustStore::Create(pems[0], "", "prod", 1, issuers);
+  ASSERT_TRUE(before.ok()) << before.status();
+  const auto chain = *Certificate::AllFromPem(pems[4] + pems[3] + pems[2] + pems[1]);
+  ASSERT_TRUE((*before)
+                  ->Verify(*chain[0], std::span(chain).subspan(1), CertificateRole::kNode, kAnyTime)
+                  .ok());
+  const auto trust = TrustStore::Create(pems[0], first + second, "prod", 2, issuers);
+  ASSERT_TRUE(trust.ok()) << trust.status();
+  const std::vector<RevocationListInfo> lists = (*trust)->RevocationLists();
+  ASSERT_EQ(lists.size(), 2u);
+  EXPECT_EQ(lists[0].signer, chain[3]->sha256());
+  EXPECT_EQ(lists[1].signer, chain[1]->sha256());
 }
 
 }  // namespace
