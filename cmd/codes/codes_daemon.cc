@@ -174,8 +174,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "connections."},
     {"LAB_FILE", "The demo cannot write a temporary file.",
      "The disk is full, or the temporary directory is not writable.",
-     "Check the free space with `df -h DIR`, and the permissions of the directory that the message "
-     "names."},
+     "Check the free space with `df -h /tmp`, and the permissions of /tmp. `sotto demo relay` uses "
+     "TMPDIR instead, if that is a short path."},
     {"LAB_NO_ADDRESS", "The demo cannot find a free port on the loopback interface.",
      "Too many ports are in use.", "Check socket usage with `ss -s`, then retry."},
     {"LAB_TOOL_FAILED", "The demo could not create its cluster or add a node to it.",

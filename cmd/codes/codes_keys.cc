@@ -29,10 +29,10 @@ constexpr CodeInfo kKeysPages[] = {
      "sotto loads the PostgreSQL or MariaDB client library when store.url refers to a database "
      "server. The library is not installed, the program was built without the driver, or the "
      "program exports BoringSSL's symbols.",
-     "If the message names a build option, rebuild the program with it. Otherwise, run `apt "
-     "install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. On RHEL, "
-     "the packages are libpq and mariadb-connector-c. The container image has neither; build one "
-     "from the Containerfile. Then start the node again."},
+     "Run `apt install libpq5` for PostgreSQL or `apt install libmariadb3` for MySQL and MariaDB. "
+     "On RHEL, the packages are libpq and mariadb-connector-c. The container image has neither; "
+     "build one from the Containerfile. Then start the node again. For a missing driver, see "
+     "docs/library-build.md. For BoringSSL, see docs/boringssl.md."},
     {"DB_CONFLICT", "A database transaction failed repeatedly because of concurrent changes.",
      "Several nodes or tools are writing the same rows, or two transactions deadlocked.",
      "Retry. If the error persists, look for a client that keeps a transaction open."},
