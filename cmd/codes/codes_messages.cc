@@ -18,10 +18,10 @@ constexpr CodeInfo kMessagesPages[] = {
      "The target name is this node's own name.", "Specify another member."},
     {"MEMBER_UNREACHABLE",
      "The message was not delivered because no TCP connection to the member could be opened.",
-     "The member is down, or a firewall blocks TCP to its gossip port. As a health warning, it "
-     "means that topic messages or subscriptions have waited 5 s for a member that is alive, or "
-     "that this node reaches the member only through other members.",
-     "Test UDP and TCP with `sotto ping NAME`."},
+     "The member is down, its certificate has expired, or a firewall blocks TCP to its gossip "
+     "port. As a health warning, it means that topic messages or subscriptions have waited 5 s for "
+     "a member that is alive, or that this node reaches the member only through other members.",
+     "If a certificate has expired, renew it. Test UDP and TCP with `sotto ping NAME`."},
     {"MESSAGES_EXHAUSTED", "This node's queue of outgoing messages is full.",
      "The application sends faster than the receivers can process, or it sends to unresponsive "
      "members.",

@@ -121,6 +121,13 @@ bool IsDatabasePathFault(const StoreSummary& store, const HealthFinding& finding
          !IsLocalServer(store.url);
 }
 
+bool HasExpiredMember(const AgentStatus& status) {
+  return std::ranges::any_of(status.view->members, [&](const MemberInfo& member) {
+    const int64_t expiry = member.claims->not_after_unix_s;
+    return member.state == MemberState::kAlive && expiry != 0 && expiry <= status.unix_ms / 1'000;
+  });
+}
+
 void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
   const FindingKind& kind = FindingKindOf(finding.code);
   // Forgetting a dead voter does not replace it, so this consequence needs its own remedy.
@@ -138,6 +145,9 @@ void AddRemedy(const AgentStatus& status, HealthFinding& finding) {
         "This node reaches the database, so check the firewall, route, DNS and store.url of " +
         NameList(finding.members) + ". For the usual causes";
     finding.command = "sotto explain " + finding.code;
+  } else if (finding.code == codes::kMemberUnreachable && HasExpiredMember(status)) {
+    finding.remedy = "A member's certificate has expired. Renew it, then test all paths";
+    finding.command = kind.command;
   } else if (finding.code == findings::kAddressLost.code && HasLostAddress(status)) {
     finding.remedy = findings::kAddressLostRemedy;
     const SetupAdvice* restart = FindSetupAdvice(codes::kRestartNeeded, status.setup);

@@ -204,18 +204,27 @@ void AddTopicPrefixes(const NodeView& view, Notes& notes) {
       names.size() > 1 ? absl::StrCat(" and ", names.size() - 1, " more") : ""));
 }
 
-void AddTopicDelivery(const NodeView& view, Notes& notes) {
-  std::vector<std::string> names;
-  for (const MemberInfo& member : view.members) {
+constexpr auto kTopicPeerExpired = findings::Case<2>(
+    findings::kMemberUnreachableKind,
+    "this node cannot connect to $0, so topic messages are delayed or dropped. The certificate of "
+    "$1 has expired. Check the clocks, and renew the certificate");
+
+void AddTopicDelivery(const AgentStatus& s, Notes& notes) {
+  std::vector<std::string> names, expired;
+  for (const MemberInfo& member : s.view->members) {
     // A suspect has probably crashed, which is no fault of this node.
     if (member.state == MemberState::kAlive &&
-        std::ranges::binary_search(view.unreachable_for_topics, member.name)) {
+        std::ranges::binary_search(s.view->unreachable_for_topics, member.name)) {
       names.push_back(member.name);
+      const int64_t expiry = member.claims->not_after_unix_s;
+      if (expiry != 0 && expiry <= s.unix_ms / 1'000) expired.push_back(member.name);
     }
   }
   if (names.empty()) return;
-  notes.push_back(
-      findings::kTopicPeerUnreachable.NoteAbout(names, absl::StrJoin(names, ", "), names.front()));
+  const std::string list = absl::StrJoin(names, ", ");
+  notes.push_back(expired.empty()
+                      ? findings::kTopicPeerUnreachable.NoteAbout(names, list, names.front())
+                      : kTopicPeerExpired.NoteAbout(names, list, NameList(expired)));
 }
 
 void AddStore(const AgentStatus& s, Notes& notes) {
@@ -423,7 +432,7 @@ std::vector<HealthNote> DiagnoseAgent(const AgentStatus& status, std::vector<Hea
   AddContacts(status, notes);
   AddAwaited(status, notes);
   AddFlapping(status, notes);
-  AddTopicDelivery(*status.view, notes);
+  AddTopicDelivery(status, notes);
   AddTopicPrefixes(*status.view, notes);
   AddStore(status, notes);
   AddCertificates(status, notes);

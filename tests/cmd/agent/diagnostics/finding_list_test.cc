@@ -243,6 +243,19 @@ TEST_F(FindingListTest, AWorkingDatabaseIsNotBlamedForAnotherHostsConnection) {
   EXPECT_THAT(List().at(0).remedy, HasSubstr("Repair the database"));
 }
 
+TEST_F(FindingListTest, AnExpiredCertificateExplainsAnUnreachableMember) {
+  view_->unreachable_for_topics = {"n1", "n2"};
+  view_->members[2].claims = std::make_shared<AliveClaims>(AliveClaims{.not_after_unix_s = 100});
+  status_.unix_ms = 99'000;
+  EXPECT_THAT(List().at(0).text, HasSubstr("Allow TCP"));
+  EXPECT_THAT(List().at(0).remedy, HasSubstr("firewalls"));
+  status_.unix_ms = 101'000;
+  ASSERT_THAT(Lines(), ElementsAre("MEMBER_UNREACHABLE"));
+  EXPECT_EQ(List()[0].level, NoteLevel::kYellow);
+  EXPECT_THAT(List()[0].text, HasSubstr("The certificate of n2 has expired"));
+  EXPECT_THAT(List()[0].remedy, HasSubstr("Renew it"));
+}
+
 TEST_F(FindingListTest, AProblemOfThisHostNamesIt) {
   view_->standing.minority = true;
   Warn("STORE_OTHER_CLUSTER");
