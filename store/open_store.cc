@@ -11,7 +11,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "crypto/pki/certificate.h"
+#include "crypto/pki/pem_text.h"
 #include "crypto/secret_bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
@@ -58,6 +61,19 @@ absl::StatusOr<std::string> PlainPemPath(const std::string& path) {
     copy = std::move(file);
   }
   return absl::StrCat("/proc/self/fd/", copy.get());
+}
+
+// The client libraries accept more than AllFromPem does, such as unknown blocks and large
+// certificates. A file whose last certificate block is complete is therefore left to them.
+absl::Status CheckCaSource(const std::string& source) {
+  SOTTO_ASSIGN_OR_RETURN(const std::string pem, ReadPemSource(source));
+  const absl::Status parsed = Certificate::AllFromPem(pem).status();
+  const size_t last = pem.rfind("CERTIFICATE-----");
+  const bool is_complete = last != pem.npos && pem.find("-----END ", pem.rfind('\n', last)) < last;
+  // A Windows CA writes PKCS #7 under the label CERTIFICATE. Only a container has its own advice.
+  const bool is_mislabeled = HasOwnAdvice(parsed) && !absl::StrContains(pem, "-----BEGIN PKCS");
+  if (parsed.ok() || (is_complete && !is_mislabeled)) return absl::OkStatus();
+  return WithContext(internal::WithCode(parsed, codes::kPemDamaged), source);
 }
 
 // The meaning of StoreOptions::password, which is text because its header is installed.
@@ -138,7 +154,7 @@ absl::StatusOr<std::unique_ptr<SqlDriver>> MakeServerDriver(StoreUrl url,
                                                             const StoreOptions& options) {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes password, ReadStorePassword(options));
   if (url.tls && !url.names_ca && !options.ca.empty()) {
-    SOTTO_RETURN_IF_ERROR(WithContext(ReadPemSource(options.ca).status(), "store.ca"));
+    SOTTO_RETURN_IF_ERROR(WithContext(CheckCaSource(options.ca), "store.ca"));
     url.ca_file = options.ca;
   }
   auto driver = std::make_unique<ReloadingDriver>(std::move(url), options);

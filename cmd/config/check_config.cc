@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewed_pair.h"
@@ -394,6 +395,10 @@ class Checker {
     absl::Status status = database.status();
     if (status.ok()) status = sotto::CheckStore(**database, /*create=*/false);
     const std::string code = ErrorCode(status);
+    if (code == codes::kPemDamaged) {  // a CA file in the URL is not parsed
+      const std::string message(absl::StripPrefix(status.message(), "store.ca: "));
+      return Add(FindingLevel::kError, "store.ca", code, message, FixFor(code, config_.store.ca));
+    }
     // A server that is away for the moment makes no configuration wrong: the start tries again.
     const bool is_cut = code == codes::kDbTlsFailed && IsRetryable(status, RetryWithin::kService);
     if (is_server && (absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) || is_cut)) {

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import subprocess
 import unittest
 
 import login_mock
@@ -63,6 +64,41 @@ class MockServerTest(unittest.TestCase):
                 done = self.run_sottod(f"mysql://sotto@{host}:{port}/app{query}", "--check",
                                        SOTTO_STORE__CA=ca, PEM=(folder / "right.crt").read_text())
                 self.assertIn(expected, done.stderr)
+
+    def test_store_ca_is_refused_only_if_no_client_can_read_it(self):
+        ca = pathlib.Path(self.cluster.folder) / "db-ca"
+        mysql_token_cases.create_certificate(ca)
+        crt, pem = f"{ca}.crt", ca.with_suffix(".crt").read_bytes()
+        port = self.enterContext(login_mock.serving(login_mock.answering(b"220 mail ESMTP\r\n")))
+        connects = "protocol"  # the file has passed, and the port answers in another protocol
+
+        def openssl(*words):
+            return subprocess.run(["openssl", *words], check=True, capture_output=True).stdout
+
+        def check(content, query=""):
+            ca.write_bytes(content)
+            return self.run_sottod(f"postgres://sotto@localhost:{port}/app{query}", "--check",
+                                   SOTTO_STORE__CA=str(ca))
+
+        pkcs7 = openssl("crl2pkcs7", "-nocrl", "-certfile", crt)
+        pkcs12 = openssl("pkcs12", "-export", "-nokeys", "-in", crt, "-passout", "pass:")
+        for content, expected in (
+                (b"junk", "no PEM data"), (b"", "no PEM data"), (pem[:200], "truncated"),
+                (pem + pem[:200], "truncated"), (pkcs7, "openssl pkcs7"),
+                (pkcs7.replace(b"PKCS7", b"CERTIFICATE"), "openssl pkcs7"),
+                (pkcs12, "openssl pkcs12")):
+            with self.subTest(content=content[:30], expected=expected):
+                done = check(content)
+                message = " ".join(done.stderr.split())
+                self.assertEqual(done.returncode, os.EX_CONFIG, message)
+                self.assertIn(f"store.ca: {ca}: ", message)
+                self.assertIn(expected, message)
+                self.assertNotIn("store.url", message)
+        crl = b"-----BEGIN X509 CRL-----\nAAAA\n-----END X509 CRL-----\n"
+        for content in (pem + crl, pem + pkcs7, openssl("x509", "-in", crt, "-outform", "DER"),
+                        openssl("x509", "-in", crt, "-addtrust", "serverAuth")):
+            self.assertIn(connects, check(content).stderr)
+        self.assertIn(connects, check(b"junk", f"?sslrootcert={ca}").stderr)
 
 
 class PostgresTest(unittest.TestCase):
