@@ -108,7 +108,14 @@ std::string FixServer(const Parts& parts) {
   for (int round = 0; round < 2; ++round) {
     for (const std::string& parameter : ParametersOf(parts.query)) {
       had_password |= Has(absl::AsciiStrToLower(parameter.substr(0, parameter.find('='))), "pass");
-      const std::string longer = absl::StrCat(url, Has(url, "?") ? "&" : "?", parameter);
+      const std::string start = url + (Has(url, "?") ? "&" : "?");
+      std::string longer = start + parameter;
+      // Without its CA, the URL would trust the system's CAs instead.
+      const bool is_ca = parameter.starts_with("sslrootcert=") || parameter.starts_with("ssl-ca=");
+      if (is_ca && !ParseStoreUrl(longer).ok()) {
+        longer =
+            start + (parts.scheme == "mysql://" ? "ssl-ca" : "sslrootcert") + "=/path/to/ca.crt";
+      }
       if (!ParseStoreUrl(longer).ok()) continue;
       url = longer;
       is_good = true;

@@ -254,6 +254,10 @@ TEST(StoreUrl, AdviceKeepsToTheSameDatabase) {
   } rows[] = {
       {"postgres://me@db/app?sslmode=verify-ca&sslrootcert=/ca",
        "postgres://me@db/app?sslrootcert=/ca"},
+      {"postgres://me@db/app?sslrootcert=ca.crt&connect_timeout=3",
+       "postgres://me@db/app?sslrootcert=/path/to/ca.crt&connect_timeout=3"},
+      {"mysql://me@db/app?ssl-ca=ca.crt", "mysql://me@db/app?ssl-ca=/path/to/ca.crt"},
+      {"mysql://me@db/app?sslrootcert=/ca", "mysql://me@db/app?ssl-ca=/path/to/ca.crt"},
       {"postgres://me@h1,h2/app?sslkey=/x&connect_timeout=3",
        "postgres://me@h1,h2/app?connect_timeout=3"},
       {"postgres://me@/app?sslmode=verify-full&host=/run", "postgres://me@/app?host=/run"},
