@@ -29,8 +29,8 @@ constexpr CodeInfo kDaemonPages[] = {
      "The name is misspelled, or the group has not been created.",
      "Correct admin.group, or create the group: `groupadd --system GROUP`."},
     {"ADMIN_SOCKET_IN_USE", "Another process is listening on the admin socket.",
-     "Another sottod is running with the same admin.socket setting.",
-     "Find the process with `ss -xlp | grep admin.sock`. Stop it, or give each daemon its own "
+     "Another node is running with the same admin.socket setting.",
+     "Find the process with `ss -xlp | grep admin.sock`. Stop it, or give each node its own "
      "admin.socket."},
     {"APP_SOCKET_CLOSED", "Applications cannot use this node.",
      "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "

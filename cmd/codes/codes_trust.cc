@@ -18,7 +18,7 @@ constexpr CodeInfo kTrustPages[] = {
      "It is mistyped, or it is an IPv6 address without brackets.",
      "Use the form 10.0.3.11:7950 or [fd00::1]:7950."},
     {"ADDRESS_IN_USE", "Another process is already using the port.",
-     "Another sottod is running, or the previous one has not exited yet.",
+     "Another node is running, or the previous one has not exited yet.",
      "Find the process with `ss -lntup`. Stop it, or configure another port."},
     {"ADDRESS_LOOPBACK", "The advertised address is a loopback address.",
      "Only nodes on the same host can reach a loopback address.",

@@ -140,11 +140,14 @@ constexpr SetupAdvice kRows[] = {
     {kReplica, codes::kDiscoveryFailed,
      "Repair the database error that `sotto status` names. Replicas need write access to find each "
      "other."},
-    {kDatabaseLocks, "LOCK_NO_MAJORITY LOCK_RESET_NEEDED",
+    // If members lack the setting, the message itself names them and the setting.
+    {kDatabaseLocks, codes::kLockNoMajority,
+     "Run `sotto lock voters` to see the cause. If the database has failed, repair it. Locks then "
+     "resume by themselves.",
+     "If the database has failed, repair it. To see the cause", "sotto lock voters"},
+    {kDatabaseLocks, codes::kLockResetNeeded,
      "Run `sotto lock voters` to see the cause. Repair the database, or set locks.granted_by = "
-     "\"database\" on the members that lack it. Locks then resume by themselves.",
-     "Repair the database, or set locks.granted_by on the members that lack it. To see the cause",
-     "sotto lock voters"},
+     "\"database\" on the members that lack it. Locks then resume by themselves."},
 };
 
 }  // namespace setup_advice

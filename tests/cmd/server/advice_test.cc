@@ -127,6 +127,17 @@ TEST(SetupAdviceTest, AVariantKeepsTheRepairsThatStillApply) {
               HasSubstr("--repair"));
 }
 
+TEST(SetupAdviceTest, AFailedLockDatabaseIsNotBlamedOnASetting) {
+  const std::string advice = AllAdviceIn(NodeSetup::kDatabaseLocks, *FindCode("LOCK_NO_MAJORITY"));
+  EXPECT_THAT(advice, HasSubstr("If the database has failed"));
+  EXPECT_THAT(advice, ::testing::Not(HasSubstr("granted_by")));
+}
+
+TEST(SetupAdviceTest, ASocketInUseMayBelongToAnEmbeddedNode) {
+  for (const char* code : {"ADMIN_SOCKET_IN_USE", "ADDRESS_IN_USE"})
+    EXPECT_THAT(std::string(FindCode(code)->why), HasSubstr("Another node"));
+}
+
 TEST(SetupAdviceTest, TheCertificateDecidesWhoIssuedIt) {
   const TestPki pki;
   const auto path = std::filesystem::path(testing::TempDir()) / "node.crt";
