@@ -119,7 +119,7 @@ class Contents(unittest.TestCase):
 
     def test_asio_is_configured_as_the_library_was_built(self):
         with open(os.path.join(ROOT, "tools/deps/BUILD.bazel"), encoding="utf-8") as file:
-            built = re.search(r'name = "asio",\s*defines = \[(.*?)\]', file.read(), re.S).group(1)
+            built = re.search(r'name = "asio",.*? else \[(.*?)\]', file.read(), re.S).group(1)
         self.assertEqual(re.findall(r'"(\w+)"', built), list(contents.DEFINES))
 
     def test_the_version_is_told_once(self):
