@@ -412,7 +412,7 @@ class Doctor {
     };
     // A fresh short-lived certificate must not hide one that is overdue but expires later.
     const auto worst = std::ranges::max_element(certificates->data, {}, [&](const auto& one) {
-      return std::tuple(level_of(one), -one.valid_s);
+      return std::tuple(level_of(one), one.state != "left", -one.valid_s);
     });
     if (worst == certificates->data.end()) {
       return {Level::kSkipped, "no member certificate is known", {}};
