@@ -43,6 +43,7 @@ std::string EncodeVerdicts(std::span<const HostVerdict> verdicts, bool is_answer
     out.set_boot(verdict.boot);
     out.set_forgotten_unix_ms(verdict.forgotten_unix_ms);
     out.set_dead_ms(verdict.dead_ms);
+    out.set_needs_key(verdict.needs_key);
     out.set_kind(static_cast<hosts::Verdict::Kind>(verdict.kind));
   }
   return message.SerializeAsString();
@@ -55,7 +56,7 @@ std::vector<HostVerdict> DecodeVerdicts(const std::string& bytes) {
   for (const hosts::Verdict& in : message.hosts()) {
     if (!IsValidMemberName(in.name()) || !hosts::Verdict::Kind_IsValid(in.kind())) continue;
     verdicts.push_back({in.name(), in.boot(), static_cast<HostVerdict::Kind>(in.kind()),
-                        in.forgotten_unix_ms(), in.dead_ms()});
+                        in.forgotten_unix_ms(), in.dead_ms(), in.needs_key()});
   }
   return verdicts;
 }
@@ -207,7 +208,8 @@ bool KnownHosts::Merge(const HostVerdict& verdict, const std::string& sender,
   const MemberState state = StateInTable(view, verdict.name);
   if (state == MemberState::kAlive) return false;
   mutex_.lock();
-  const bool may_add = state == MemberState::kForgotten && env_.Now() < new_until_;
+  const bool may_add =
+      (state == MemberState::kForgotten || verdict.needs_key) && env_.Now() < new_until_;
   mutex_.unlock();
   const bool has_changed = roster_.Merge(verdict) || (may_add && roster_.AddUnverified(verdict));
   if (has_changed) {
@@ -269,6 +271,11 @@ std::string KnownHosts::ResetBody() const {
   for (const MemberInfo& member : view->members) {
     if (member.is_self) message.set_boot(member.incarnation.boot_number());
   }
+  // A member that has just joined may not have received a comparison yet.
+  std::vector<HostVerdict> verdicts = roster_.VerdictsToCompare();
+  std::erase_if(verdicts, [](const HostVerdict& verdict) { return !verdict.needs_key; });
+  std::span<const HostVerdict> rest = verdicts;
+  message.set_verdicts(EncodeVerdicts(TakeBatch(&rest), false));
   return message.SerializeAsString();
 }
 
@@ -301,6 +308,7 @@ std::string KnownHosts::AnswerReset(const std::string& sender, const std::string
     return {};
   }
   roster_.NoteReset(*member);
+  if (!MayBeLimited(*view, sender)) Answer(sender, message.verdicts());
   return kResetConfirmed;
 }
 

@@ -92,6 +92,7 @@ void Roster::ParseMark(const std::string& mark, Host* host) const {
   host->was_declared_dead |= mark == "dead";
   host->is_awaited |= mark == "live";
   host->is_unreported |= mark == "unreported";
+  host->needs_key |= mark == "needs_key";
   const std::pair<std::string, std::string> parts = absl::StrSplit(mark, '=');
   const auto& [key, value] = parts;
   if (uint32_t boot = 0; key == "boot" && absl::SimpleAtoi(value, &boot)) host->last_boot = boot;
@@ -111,6 +112,7 @@ void Roster::AppendMarks(const Host& host, std::string* text) const {
   if (host.row_boot == host.last_boot) absl::StrAppend(text, " database=", options_.database);
   if (host.returned_unix_ms != 0) absl::StrAppend(text, " returned=", host.returned_unix_ms);
   if (host.is_unreported) *text += " unreported";
+  if (host.needs_key) *text += " needs_key";
   if (host.was_declared_dead && host.died_unix_ms > 0) {
     absl::StrAppend(text, " died=", host.died_unix_ms);
   }
@@ -183,7 +185,8 @@ void Roster::Update(const NodeView& view, const AdmittedAt& admitted_at,
     // members that met the host know whether it still counts.
     const bool has_only_leave =
         member.state == MemberState::kLeft && member.owner && member.claims->addresses.empty();
-    if (has_only_leave && !hosts_.contains(member.name)) continue;
+    if (has_only_leave && (!hosts_.contains(member.name) || hosts_[member.name].needs_key))
+      continue;
     if (const auto at = admitted.find(member.name);
         at != admitted.end() && IsRevokedLocked(member.name) &&
         histories_[member.name].FateOf(at->second) == HostFate::kReadmitted) {
@@ -274,7 +277,7 @@ void Roster::See(const MemberInfo& member, Host& host) {
     host.row_boot = host.boot;
   }
   host.last_boot = host.boot;
-  host.is_awaited = host.is_unreported = host.is_unverified = false;
+  host.is_awaited = host.is_unreported = host.is_unverified = host.needs_key = false;
   host.left_from.clear();
   if (member.state == MemberState::kLeft && !host.is_ephemeral) {
     host.left_from = member.claims->addresses;
@@ -429,6 +432,15 @@ std::vector<std::string> Roster::Down() const {
   return names;
 }
 
+std::set<std::string> Roster::Inherited() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> names;
+  for (const auto& [name, host] : hosts_) {
+    if (host.needs_key && !IsGone(name, host)) names.insert(name);
+  }
+  return names;
+}
+
 std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
   const std::lock_guard lock(mutex_);
   std::map<std::string, int64_t> dead;
@@ -494,9 +506,11 @@ std::vector<std::pair<std::string, std::vector<Endpoint>>> Roster::Departed() co
 std::optional<Roster::Verdict> Roster::VerdictOnHost(const std::string& name,
                                                      const Host& host) const {
   if (host.state > State::kLeft || host.is_ephemeral || IsRevokedLocked(name)) return std::nullopt;
-  if (host.state == State::kLeft) return Verdict{name, host.last_boot, Verdict::kLeft};
+  const bool needs_key = host.row_boot != host.last_boot && (!host.is_unverified || host.needs_key);
+  if (host.state == State::kLeft)
+    return Verdict{name, host.last_boot, Verdict::kLeft, 0, host.absent_ms, needs_key};
   if (!host.was_declared_dead) return Verdict{name, host.last_boot, Verdict::kMissing};
-  return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host)};
+  return Verdict{name, host.last_boot, Verdict::kDead, 0, DeadMs(host), needs_key};
 }
 
 std::optional<Roster::Verdict> Roster::VerdictOn(const std::string& name) const {
@@ -519,7 +533,8 @@ std::vector<Roster::Verdict> Roster::VerdictsToCompare() const {
   }
   for (const auto& [name, host] : hosts_) {
     const std::optional<Verdict> verdict = VerdictOnHost(name, host);
-    if (!verdict || (host.boot != 0 && verdict->kind != Verdict::kDead)) continue;
+    if (!verdict || (host.boot != 0 && verdict->kind != Verdict::kDead && !verdict->needs_key))
+      continue;
     by_age.emplace_back(host.absent_ms + (host.boot == 0 ? 0 : options_.keep_dead_ms), *verdict);
   }
   std::ranges::stable_sort(by_age, {}, [](const auto& entry) { return entry.first; });
@@ -566,8 +581,9 @@ bool Roster::Merge(const Verdict& verdict) {
 bool Roster::AddUnverified(const Verdict& verdict) {
   const std::lock_guard lock(mutex_);
   const std::string& name = verdict.name;
-  if (verdict.kind != Verdict::kDead || verdict.boot == Verdict::kAnyBoot || verdict.dead_ms < 0 ||
-      verdict.dead_ms > options_.keep_dead_ms) {
+  const bool has_left = verdict.kind == Verdict::kLeft && verdict.needs_key;
+  if ((verdict.kind != Verdict::kDead && !has_left) || verdict.boot == Verdict::kAnyBoot ||
+      verdict.dead_ms < 0 || verdict.dead_ms > options_.keep_dead_ms) {
     return false;
   }
   if (hosts_.contains(name) || tombstones_.contains(name) || gone_.contains(name)) {
@@ -585,7 +601,9 @@ bool Roster::AddUnverified(const Verdict& verdict) {
   if (fate == HostFate::kReplaced) host.readmitted_ms = histories_.at(name).revoked_until_ms;
   host.last_boot = verdict.boot;
   host.absent_ms = verdict.dead_ms;
-  DeclareDead(host, verdict.dead_ms);
+  host.needs_key = verdict.needs_key;
+  host.state = has_left ? State::kLeft : State::kDead;
+  if (!has_left) DeclareDead(host, verdict.dead_ms);
   return true;
 }
 

@@ -83,7 +83,8 @@ class Roster {
     uint32_t boot = 0;  // the host's last known boot number
     Kind kind = kMissing;
     int64_t forgotten_unix_ms = 0;
-    int64_t dead_ms = 0;  // for how long a dead host has been dead
+    int64_t dead_ms = 0;     // for how long the host has been dead, or since it left
+    bool needs_key = false;  // it is not known to use the sender's database
   };
   // A permanent host that has a certificate, and that this node has not met.
   struct Newcomer {
@@ -126,6 +127,8 @@ class Roster {
   std::set<std::string> Gone() const;
   // The hosts in `dead` and `left` of the census, sorted.
   std::vector<std::string> Down() const;
+  // The hosts from AddUnverified that need an old key.
+  std::set<std::string> Inherited() const;
   // The permanent hosts that count as dead, although the member table has not shown them since
   // the start. The value is the time since the death in milliseconds.
   std::map<std::string, int64_t> DeadBeforeStart() const;
@@ -141,12 +144,13 @@ class Roster {
 
   std::optional<Verdict> VerdictOn(const std::string& name) const;
   // The tombstones, and the hosts that the member table has not shown since the start. The most
-  // recent come first. The dead hosts of the member table follow, for members that are new.
+  // recent come first. For new members, the dead hosts of the member table follow, and those that
+  // left and need a key.
   std::vector<Verdict> VerdictsToCompare() const;
   // Applies a member's verdict on a known host. Returns whether it changed the host's state.
   bool Merge(const Verdict& verdict);
-  // Adds a dead host that this node never met, and returns whether it did. The only evidence is one
-  // member's verdict, so the host is listed as dead but is not part of the census. An evicted
+  // Adds a host that this node never met, if it is dead or needs a key. Returns whether it did.
+  // The only evidence is one member's verdict, so the host is not part of the census. An evicted
   // host is not added.
   bool AddUnverified(const Verdict& verdict);
 
@@ -177,6 +181,7 @@ class Roster {
     bool is_awaited = false;
     bool is_unreported = false;       // it was awaited, and no event has reported its death
     bool is_unverified = false;       // from AddUnverified
+    bool needs_key = false;           // as in the verdict that added an unverified host
     int64_t died_unix_ms = 0;         // 0: unknown
     std::vector<Endpoint> left_from;  // its addresses, if it has left
     bool is_shown = false;            // by the member table; set only during Update

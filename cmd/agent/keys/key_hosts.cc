@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -11,6 +12,27 @@
 #include "gossip/base/error_codes.h"
 
 namespace sotto {
+namespace {
+
+// A replica that stopped while this node was down has marked its row, and a member may have deleted
+// the row since. A crash leaves the row as it was. Returns whether the roster changed.
+bool NoteUnseenStops(const KeyRows& rows, const std::set<std::string>& down, Roster& roster) {
+  if (down.empty()) return false;
+  const bool is_replica = roster.options().settles_alone_after.has_value();
+  const std::set<std::string> had_row = roster.InDatabase(/*is_live=*/false);
+  bool has_changed = false;
+  for (const std::string& name : down) {
+    const std::optional<const KeyMember*> row = rows.LookUpMember(name);
+    const std::optional<Roster::Verdict> known = roster.VerdictOn(name);
+    if (!row || !known) continue;
+    const bool is_missed = known->kind == Roster::Verdict::kMissing && had_row.contains(name);
+    if (*row != nullptr ? (*row)->trouble == codes::kLeft : is_replica && is_missed)
+      has_changed |= roster.Merge({name, known->boot, Roster::Verdict::kLeft});
+  }
+  return has_changed;
+}
+
+}  // namespace
 
 bool KeyHosts::IsJoining() const {
   if (parts_.ledger.had_history()) return false;
@@ -23,6 +45,7 @@ absl::Status KeyHosts::Observe(const KeyRows& rows, Roster::Census* census) {
   const int64_t now_ms = parts_.env.UnixMs();
   UpdateRoster(parts_.env, *view, &parts_.roster);
   *census = parts_.roster.Get();
+  if (NoteUnseenStops(rows, census->dead, parts_.roster)) *census = parts_.roster.Get();
   NameCursor live(census->live);
   // Until a member is met, the names on disk are all that says that this store is not shared.
   const auto is_gone = [&](const std::string& name) {

@@ -327,6 +327,9 @@ void KeyOperations::AddMembers(const ClusterRows& rows, KeyOverview* out) {
   }
   const std::shared_ptr<const NodeView> view = parts_.env.View();
   const KeyAnswers heard = Heard(*view);
+  for (const std::string& name : parts_.cleanup.WouldLockOut(rows)) {
+    if (!census.gone.contains(name)) holders[name];
+  }
   for (const MemberInfo& member : view->members) {
     const bool is_unmet =
         member.state == MemberState::kLeft && !member.is_self && !census.Knows(member.name);

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <filesystem>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gmock/gmock.h"
@@ -163,6 +164,29 @@ TEST(DepartedReplicas, TheLastUserOfADatabaseStaysProtected) {
   }
 }
 
+TEST(DepartedReplicas, AreNotMissedByOneThatReturnsWithItsDirectory) {
+  for (const bool has_successor : {false, true}) {
+    Play({kShared}, [&](World& world, Host& a, Host& b, Host& c, Host& d) {
+      RestartAsReplicas(world);
+      Wait(world, 25);
+      StopCleanly(a);
+      // The first successor deletes the rows, and the second one never meets their owners.
+      Host* successor = has_successor ? &JoinNewHost(world) : nullptr;
+      b.node = nullptr;
+      for (Host* host : {&c, &d}) StopCleanly(*host);
+      if (has_successor) {
+        Wait(world, 3);
+        a.seeds = {JoinNewHost(world).address()};
+        StopCleanly(*successor);
+      }
+      StartHost(world, a);
+      Wait(world, 15);
+      EXPECT_THAT(ListedAsDown(a), ElementsAre(b.name));
+      EXPECT_THAT(AgentOf(a).roster().Get().dead, ElementsAre(b.name));
+    });
+  }
+}
+
 TEST(DepartedReplicas, AreForgottenEvenIfTheyCannotReachTheDatabase) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     RestartAsReplicas(world);
@@ -272,6 +296,48 @@ TEST(DepartedHosts, OneThatMovedToItsOwnDatabaseIsProtectedEverywhere) {
     Wait(world, 25);
     EXPECT_EQ(world.result.counts["leaked_keys_destroyed"], 0U);
     d.database = world.shared_database;
+  });
+}
+
+TEST(DepartedHosts, StayProtectedAfterEveryReplicaThatMetThemIsReplaced) {
+  for (const bool crashes : {false, true}) {
+    Play({kShared}, [&](World& world, Host& a, Host& b, Host& c, Host& d) {
+      MoveToOwnDatabase(world, d);
+      RestartAsReplicas(world);
+      Wait(world, 25);
+      if (!crashes) SayGoodbye(*d.node);
+      d.node = nullptr;
+      Wait(world, 30);
+      for (Host* host : {&b, &c}) StopCleanly(*host);
+      Host* newest = &a;
+      for (int deploy = 0; deploy < 2; ++deploy) {
+        Wait(world, 1);
+        Host& next = JoinNewHost(world);
+        StopCleanly(*std::exchange(newest, &next));
+      }
+      Wait(world, 3);
+      RestartHost(world, *newest);
+      Wait(world, 20);
+      EXPECT_THAT(OverviewOn(*newest).would_lock_out, Optional(ElementsAre(d.name)));
+      RotateNowOn(world, *newest, {});
+      Wait(world, 25);
+      EXPECT_EQ(world.result.counts["leaked_keys_destroyed"], 0U);
+      newest->node->Run([&] { AgentOf(*newest).admin.Forget(d.name).IgnoreError(); });
+      EXPECT_THAT(OverviewOn(*newest).would_lock_out, Optional(IsEmpty()));
+      for (Host& host : world.hosts) {
+        if (&host != newest) Remove(world, host);
+      }
+    });
+  }
+}
+
+TEST(DepartedHosts, AreListedOnANodeThatNeverMetThem) {
+  Play({kShared}, [](World& world, Host&, Host&, Host&, Host& d) {
+    MoveToOwnDatabase(world, d);
+    Wait(world, 25);
+    StopCleanly(d);
+    EXPECT_THAT(ListedAsDown(JoinNewHost(world)), ElementsAre(d.name));
+    MoveBack(world, d);
   });
 }
 

@@ -327,6 +327,7 @@ KeyClaim KeyGossip::OwnClaim(KeyId sealing) const {
   }
   claim.takes_keys = parts_.sharing.mode() != DatabaseMode::kShared;
   claim.down = parts_.roster.Down();
+  std::ranges::copy(parts_.roster.Inherited(), std::back_inserter(claim.down));
   // A member that never met such a host could not tell that it needs no old key.
   const std::set<std::string> in_database = parts_.hosts.InDatabase();
   std::erase_if(claim.down, [&](const std::string& name) { return in_database.contains(name); });

@@ -62,7 +62,8 @@ absl::StatusOr<bool> LeakCleanup::RemoveDestroyed(const KeyRows& rows, KeyTable&
 // member may have met a later host with the name, whose admission is not in the record.
 std::set<std::string> LeakCleanup::DownAnywhere(const ClusterRows& rows) const {
   const std::vector<std::string> own = parts_.hosts.Down(rows);
-  std::set<std::string> down(own.begin(), own.end());
+  std::set<std::string> down = parts_.roster.Inherited();
+  down.insert(own.begin(), own.end());
   const Roster::Census census = parts_.roster.Get();
   for (const auto& [member, answer] : parts_.survey.Answers()) {
     for (const std::string& name : answer.claim.down) {
