@@ -232,7 +232,7 @@ class ReplicasTest(unittest.TestCase):
 
         def stop(pod, *others):
             self.assertEqual(self.pods.stop(f"p{pod}"), 0, self.pods.log_tails())
-            last = self.ticks(pod, pod)[-1]
+            last = max(filter(None, self.ticks(pod, pod)))  # its own leave gives it a gap
             for other in others:
                 wait_for(f"p{other} has the last message of p{pod}, or a gap",
                          lambda: self.ticks(other, pod)[-1:] in ([last], [None]))

@@ -586,10 +586,16 @@ bool KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
   }
   UpdateRoster(env_, *env_.View(), &parts_.roster);
   const std::set<std::string> live = parts_.roster.Get().live;
-  return std::ranges::any_of(rows->members, [&](const KeyMember& row) {
-    return live.contains(row.name) && row.trouble != codes::kLeft &&
-           parts_.sharing.IsFresh(row, own.last_seen_ms) && !parts_.sharing.IsApart(row.name);
-  });
+  std::map<std::string, bool> users;
+  for (const KeyMember& row : rows->members) {
+    if (live.contains(row.name) && row.trouble != codes::kLeft &&
+        parts_.sharing.IsFresh(row, own.last_seen_ms) && !parts_.sharing.IsApart(row.name)) {
+      users[row.name] = true;
+    }
+  }
+  // The key thread may not have read the row of a member that has just joined.
+  parts_.roster.NoteRows(users);
+  return !users.empty();
 }
 
 absl::StatusOr<bool> KeyReconciler::Forget(const std::string& name) {

@@ -187,6 +187,24 @@ TEST(DepartedReplicas, AreNotMissedByOneThatReturnsWithItsDirectory) {
   }
 }
 
+TEST(DepartedReplicas, AreNotMissedByOneThatStoppedRightAfterTheyJoined) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host&) {
+    RestartAsReplicas(world);
+    Wait(world, 25);
+    Join(world);
+    Wait(world, 1);
+    Host& brief = world.hosts.back();
+    StopCleanly(a);
+    Wait(world, 3);
+    StopCleanly(brief);
+    Wait(world, 3);
+    a.seeds = {b.address()};
+    StartHost(world, a);
+    Wait(world, 15);
+    EXPECT_THAT(ListedAsDown(a), IsEmpty());
+  });
+}
+
 TEST(DepartedReplicas, AreForgottenEvenIfTheyCannotReachTheDatabase) {
   Play({kShared}, [](World& world, Host& a, Host&, Host&, Host& d) {
     RestartAsReplicas(world);
