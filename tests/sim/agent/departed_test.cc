@@ -188,17 +188,18 @@ TEST(DepartedReplicas, AreNotMissedByOneThatReturnsWithItsDirectory) {
 }
 
 TEST(DepartedReplicas, AreNotMissedByOneThatStoppedRightAfterTheyJoined) {
-  Play({kShared}, [](World& world, Host& a, Host& b, Host&, Host&) {
+  Play({kShared}, [](World& world, Host& a, Host& b, Host& c, Host& d) {
     RestartAsReplicas(world);
     Wait(world, 25);
     Join(world);
-    Wait(world, 1);
     Host& brief = world.hosts.back();
+    while (!AgentOf(a).roster().Get().live.contains(brief.name)) world.RunUntil(world.now_ms + 20);
     StopCleanly(a);
+    Host& successor = JoinNewHost(world);
+    for (Host* host : {&b, &c, &d, &brief}) StopCleanly(*host);
     Wait(world, 3);
-    StopCleanly(brief);
-    Wait(world, 3);
-    a.seeds = {b.address()};
+    a.seeds = {JoinNewHost(world).address()};
+    StopCleanly(successor);
     StartHost(world, a);
     Wait(world, 15);
     EXPECT_THAT(ListedAsDown(a), IsEmpty());
