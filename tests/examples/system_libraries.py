@@ -139,6 +139,7 @@ class Embedder(unittest.TestCase):
         prefix = f"{self.bazel.folder}.prefix"
         write(f"{prefix}/lib/libssl.pc", "Name: ssl\nDescription: a stand-in\nVersion: 3\n"
               f"Cflags: -I{prefix}/include\nLibs: -L{prefix}/lib -lssl\n")
+        write(f"{prefix}/include/openssl/core_names.h", "")
         write(f"{prefix}/include/boost/url.hpp", "")  # Boost has no .pc file
         self.bazel.set(f"build --repo_env=PKG_CONFIG_PATH={prefix}/lib\n")
         for replaced, is_used in ((["openssl"], True), (["boost"], True),

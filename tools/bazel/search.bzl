@@ -141,6 +141,11 @@ def _extra_directories(context, library, visible):
         elif flag.startswith("-I") and directory != "/usr/include":
             if not (library.name in visible and directory.startswith("/usr/include/")):
                 include_dirs.append(directory)
+
+    # pkg-config also names the headers of dependencies, such as OpenSSL for libpq, which a flag may
+    # have replaced. Only protobuf's headers need those.
+    if library.module != "protobuf":
+        include_dirs = [path for path in include_dirs if _has_header(context, library, [path])]
     return struct(include_dirs = include_dirs, library_dirs = library_dirs)
 
 def _merge(several):
@@ -149,10 +154,10 @@ def _merge(several):
         library_dirs = list({path: True for one in several for path in one.library_dirs}),
     )
 
-def _has_header(context, library, directories):
+def _has_header(context, library, include_dirs):
     return any([
         context.path(directory + "/" + header).exists
-        for directory in directories.include_dirs
+        for directory in include_dirs
         for header in library.headers
     ])
 
@@ -171,7 +176,7 @@ def find_directories(context):
         key: _merge([
             directories
             for owner, directories in own.items()
-            if owner == key or _has_header(context, library, directories)
+            if owner == key or _has_header(context, library, directories.include_dirs)
         ])
         for key, library in _LIBRARIES.items()
     }
