@@ -72,7 +72,9 @@ class TlsLibrariesTest(unittest.TestCase):
         """Restarts the nodes on a day when their renewal is due."""
         cluster = self.cluster
         before = {node: self.serial(node, node) for node in nodes}
-        faketime = cluster.execute(["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]).stdout
+        # faketime fails if a killed process with the same pid has left its semaphore behind.
+        faketime = wait_for("faketime names its library", lambda: cluster.execute(
+            ["faketime", "-m", "-f", "+0", "printenv", "LD_PRELOAD"]).stdout)
         cluster.environment.update(LD_PRELOAD=faketime.strip(), FAKETIME="+400d",
                                    DONT_FAKE_MONOTONIC="1")
         for node in nodes:
