@@ -1,4 +1,4 @@
-"""Packaging the same programs twice gives identical bytes. /bin/true stands in for the programs."""
+"""Packaging the same programs twice gives identical bytes. /bin/true replaces the programs."""
 
 import hashlib
 import os
