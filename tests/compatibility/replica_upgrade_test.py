@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""Replicas go from 0.7.0 to this tree and back, one at a time, while all of them publish.
+"""Replicas go from 0.8.0 to this tree and back, one at a time, while all of them publish.
 
-The cluster key rotates during both deploys. SOTTO_RELEASED_0_7 names a directory with that
-release's programs. Otherwise it is built.
+One of them runs a job under a database lock, and the cluster key rotates during both deploys.
+SOTTO_RELEASED_0_8 names a directory with that release's programs. Otherwise it is built.
 """
 
 import concurrent.futures
 import contextlib
+import itertools
 import os
+import signal
 import sys
 import threading
 import unittest
@@ -60,16 +62,46 @@ class Application:
             task.result()
 
 
+class Jobs:
+    """Each replica runs `sotto lock`. The holder's job logs its fencing token and its replica."""
+
+    SCRIPT = 'while sleep 0.05; do echo "$SOTTO_LOCK_TOKEN $0" >>"$1"; done'
+
+    def __init__(self, replicas):
+        self._replicas, self._log = replicas, replicas.root / "job.txt"
+        self._log.touch()
+
+    def start(self, name):
+        command = ("lock", "report", "--", "sh", "-c", self.SCRIPT, name, str(self._log))
+        self._replicas.spawn(f"job-{name}", self._replicas.cli(name, *command),
+                             self._replicas.host(name).environment)
+
+    def stop(self, name):
+        """Fails if the command has already exited, as it does when it loses the lock."""
+        self._replicas.check_running(f"job-{name}")
+        self._replicas.stop(f"job-{name}", signal.SIGTERM)
+
+    def entries(self):
+        lines = self._log.read_text().split("\n")[:-1]
+        return [(int(token), name) for token, name in map(str.split, lines)]
+
+    def wait_for_work(self):
+        before = len(self.entries())
+        wait_for("a job runs", lambda: self.entries()[before:], details=self._replicas.log_tails)
+
+
 class ReplicaUpgradeTest(unittest.TestCase):
     def start(self, host, programs, keep_state=False):
-        name = self.replicas.deploy(host, granted_by="", programs=programs, keep_state=keep_state)
+        name = self.replicas.deploy(host, programs=programs, keep_state=keep_state)
         application = Application(f"{name}/{len(self.started)}", self.replicas.socket_path(name))
         self.addCleanup(application.stop)
         self.started.append(application)
         self.running[host] = application
+        self.jobs.start(name)
 
     def stop(self, host):
         application, name = self.running.pop(host), self.replicas.current[host]
+        self.jobs.stop(name)
         application.stop()
         self.assertEqual(self.replicas.stop(name), 0)
         for other in self.running.values():
@@ -85,6 +117,7 @@ class ReplicaUpgradeTest(unittest.TestCase):
             kinds = {event["event"] for event in self.replicas.call(host, "events?limit=1000")}
             self.assertIn("joined", kinds)
             self.assertNotIn("died", kinds)
+        self.jobs.wait_for_work()
 
     def rotate(self):
         """Host 1 is replaced second, so each version rotates the key in a mixed cluster."""
@@ -93,13 +126,21 @@ class ReplicaUpgradeTest(unittest.TestCase):
         self.assertNotEqual(self.replicas.server.sql(KEY), before)
         self.expect_working_cluster()
 
+    def expect_one_job_at_a_time(self):
+        """Returns the number of holders. Each deploy stops every replica, so the lock must move."""
+        holders = [entry for entry, _ in itertools.groupby(self.jobs.entries())]
+        tokens = [token for token, _ in holders]
+        self.assertEqual(tokens, sorted(set(tokens)), holders)
+        self.assertGreaterEqual(len(holders), 3)
+        return len(holders)
+
     def upgrade_and_roll_back(self, kind, keep_state):
         skip_without_root()
-        release = released_test.released_programs(*released_test.RELEASE_0_7)
+        release = released_test.released_programs(*released_test.RELEASE_0_8)
         folder = self.enterContext(temporary_directory())
         network = self.enterContext(contextlib.closing(HostNetwork(len(HOSTS))))
         self.replicas = self.enterContext(Replicas(folder, network, kind))
-        self.started, self.running = [], {}
+        self.started, self.running, self.jobs = [], {}, Jobs(self.replicas)
         for host in HOSTS:
             self.start(host, release)
         self.expect_working_cluster()
@@ -117,7 +158,8 @@ class ReplicaUpgradeTest(unittest.TestCase):
             for sender, numbers in receiver.received.items():
                 jumps = [pair for pair in zip(numbers, numbers[1:]) if pair[1] != pair[0] + 1]
                 self.assertEqual(jumps, [], f"from {sender} to {receiver.name}")
-        print(f"{sum(one.sent for one in self.started)} messages")
+        holders = self.expect_one_job_at_a_time()
+        print(f"{sum(one.sent for one in self.started)} messages, {holders} lock holders")
 
     def test_postgres_with_new_names(self):
         self.upgrade_and_roll_back(PostgresServer, keep_state=False)

@@ -3,8 +3,8 @@
 
   tests/e2e/released_test.py     needs bazel-bin/cmd/{sotto/sotto,sottod/sottod}
 
-SOTTO_RELEASED_FIRST, SOTTO_RELEASED, and SOTTO_RELEASED_0_2 to SOTTO_RELEASED_0_7
-name directories with the sotto and sottod of the eight releases.
+SOTTO_RELEASED_FIRST, SOTTO_RELEASED, and SOTTO_RELEASED_0_2 to SOTTO_RELEASED_0_8
+name directories with the sotto and sottod of the nine releases.
 Without them, this test builds each release once from its commit, which takes minutes.
 """
 
@@ -40,6 +40,7 @@ RELEASE_0_4 = "SOTTO_RELEASED_0_4", "8b95635"
 RELEASE_0_5 = "SOTTO_RELEASED_0_5", "4f76a91"
 RELEASE_0_6 = "SOTTO_RELEASED_0_6", "9c2449c"
 RELEASE_0_7 = "SOTTO_RELEASED_0_7", "7338ad8"
+RELEASE_0_8 = "SOTTO_RELEASED_0_8", "0ff67e4"
 
 
 @functools.cache
@@ -368,6 +369,9 @@ class StoredState(unittest.TestCase):
     def test_0_7_with_rollbacks_and_backups(self):
         self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_7))
 
+    def test_0_8_with_rollbacks_and_backups(self):
+        self.roll_back_with_tags_and_rules(self.start(*RELEASE_0_8))
+
     def roll_back_with_tags_and_rules(self, cluster):
         cluster.run(0, "tags", "set", "zone=a", "--persist")
         cluster.invite(0, "--group", "web", "--valid", "1d", "--allow", "service:web")
@@ -488,6 +492,9 @@ class SharedDatabase(unittest.TestCase):
 
     def test_0_7_with_a_rollback(self):
         self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_7))
+
+    def test_0_8_with_a_rollback(self):
+        self.roll_back_and_upgrade(self.upgrade(*RELEASE_0_8))
 
     def roll_back_and_upgrade(self, cluster):
         self.switch([0], cluster.released)
