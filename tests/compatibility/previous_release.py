@@ -32,6 +32,7 @@ PATTERNS = ("cmd/python/*_test.py", "tests/container/*_test.py", "tests/discover
             "tests/e2e/*_test.cc")
 LEFT_OUT = {
     "chart_test.py", "model_test.py", "simulation_test.py",  # they run neither program
+    "row_mutations_test.py", "row_simulation_test.py",  # nor do these
     "consul_clients_test.py", "resolvers_test.py",  # they download other programs
     "released_test.py",  # today's version of it covers more releases
 }
@@ -39,6 +40,8 @@ RUN_ALONE = {"cron_test.py", "faults_test.cc"}  # their timing needs an idle mac
 # The release's own programs that a Python test runs beside today's.
 NEEDED_TARGETS = {
     "tests/discovery/deploy_test.py": ["//tests/discovery:late_offer"],
+    "tests/e2e/setup_test.py": ["//docs/examples:agent"],
+    "tests/examples/readme_path_test.py": ["//tests/examples:app"],
     "tests/examples/daemon_test.py": ["//tests/examples:app", "//tests/examples:ignores_gaps",
                                       "//docs/examples/daemon:catalogd"],
 }

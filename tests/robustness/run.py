@@ -4,7 +4,7 @@
   SIM_SEED=100 SIM_SEEDS=60 tests/robustness/run.py --jobs 4 --programs DIR
   tests/robustness/run.py 'kek no_udp:1:0:2 rotate:0:1:9'
 
-SOTTO_RELEASED_0_7 names a directory with the programs of 0.7.0. Without it, they are built from
+SOTTO_RELEASED_0_8 names a directory with the programs of 0.8.0. Without it, they are built from
 their commit when a schedule needs them. The exit code is 1 if any run fails.
 """
 
@@ -35,8 +35,8 @@ def find_programs(directory: str) -> Programs:
 
 
 def find_old_release() -> Programs:
-    return find_programs(os.environ.get("SOTTO_RELEASED_0_7")
-                         or importlib.import_module("released_test").build_release("7338ad8"))
+    return find_programs(os.environ.get("SOTTO_RELEASED_0_8")
+                         or importlib.import_module("released_test").build_release("0ff67e4"))
 
 
 def seeds() -> range:
