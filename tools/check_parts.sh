@@ -261,7 +261,7 @@ check_embedding() {
   tests "30 replicas are replaced" 3600 --config=manual //tests/embedding:deploy_test \
     --test_env=DEPLOY_REPLACEMENTS=30 --test_env=DEPLOY_MINUTES=0,2,3,4
   step "missing libraries, and libraries in another prefix" 900 tests/examples/system_libraries.py
-  step "from a git URL: the README, Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
+  step "from a git URL: the tutorial, Bazel 4, Bazel 7 with bzlmod, CMake on Debian 13" 7200 \
     tests/examples/from_git.py
   step "the example daemon with a team's own libraries: Bazel 7 and CMake" 7200 \
     tests/examples/own_libraries.py

@@ -5,7 +5,7 @@ import re
 import subprocess
 import unittest
 
-from doc_commands import Reader, commands_of
+from doc_commands import Command, Reader, code_blocks, commands_of
 from local_cluster import temporary_directory
 from source_tree import BIN, ROOT
 from waiting import wait_for
@@ -13,18 +13,18 @@ from waiting import wait_for
 EXAMPLE = "docs/examples/daemon"
 
 
-def blocks(page, language):
-    return re.findall(rf"^```{language}\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
-
-
 class DaemonTest(unittest.TestCase):
-    def follow(self, page, package):
-        """Runs the page's `$` commands in a directory whose bazel-bin has `package`'s programs."""
+    def reader(self, package):
+        """A shell in a directory whose bazel-bin has `package`'s programs."""
         home = self.enterContext(temporary_directory())
         os.symlink(BIN.parent / package, f"{home}/bazel-bin")
         reader = Reader(home)
         self.addCleanup(reader.close)
-        session = "".join(block for block in blocks(page, "console") if block.startswith("$"))
+        return reader
+
+    def test_three_nodes_on_one_machine(self):
+        reader = self.reader(EXAMPLE)
+        session = "".join(code_blocks(f"{EXAMPLE}/README.md", "console"))
         self.assertIn(" keys rotate", session)
         for command in commands_of(f"```console\n{session}```"):
             if command.output or "voters set" in command.text:  # it can time out under load
@@ -35,15 +35,17 @@ class DaemonTest(unittest.TestCase):
             else:
                 reader.run(command)
 
-    def test_three_nodes_on_one_machine(self):
-        self.follow(f"{EXAMPLE}/README.md", EXAMPLE)
-
     def test_the_readmes_daemon_on_two_hosts(self):
-        self.follow("README.md", "tests/examples")
-
-    def test_the_readmes_daemon_is_short(self):
-        program, = blocks("README.md", "cpp")
-        self.assertLessEqual(len(program.splitlines()), 30)
+        reader = self.reader("tests/examples")
+        init, start, join = re.findall(r"^    (.*~/node.*?) +#", (ROOT / "README.md").read_text(),
+                                       re.M)
+        cli = "sotto --config ~/node/sottod.toml"
+        for host, text in (("a", f"{init} --name a --bind 127.0.0.1:7961"), ("a", start),
+                           ("a", f"{cli} wait --ready"), ("a", f"{cli} invite"),
+                           ("b", f"{join} --name b --bind 127.0.0.1:7962"), ("b", start),
+                           ("a", f"{cli} wait --members 2"), ("a", f"{cli} keys rotate"),
+                           ("a", "kill %1 %2 && wait")):
+            reader.run(Command("", text.replace("~/node", f"~/{host}")))
 
     def test_a_cache_that_ignores_gaps_fails_with_a_seed_that_replays_it(self):
         def failure(**variables):

@@ -56,6 +56,11 @@ def from_the_page(language: str, word: str, **places: str) -> str:
     return fill_in(found[0], places)
 
 
+def monorepo_lines(**places: str) -> tuple[str, str]:
+    """What a monorepo adds to its MODULE.bazel and to its .bazelrc."""
+    return from_the_page("python", "sotto_registry", **places), from_the_page("bazelrc", "c++20")
+
+
 def copy_example_daemon(folder: str, **places: str) -> None:
     """Copies the example's workspace, with each <place> filled in."""
     for path in pathlib.Path(EXAMPLES, "daemon").iterdir():

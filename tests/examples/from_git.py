@@ -5,10 +5,10 @@ A step of tools/check --all.
 
   tests/examples/from_git.py [--keep] [WAY...]    each way takes several minutes
 
-  readme  the README's path as printed, from the build files to three replicas on PostgreSQL
-  bazel   Debian's Bazel and git_repository
-  bzlmod  conda-forge's Bazel 7 and git_override; needs micromamba
-  cmake   FetchContent in a Debian 13 that has only the library's dependencies; needs root
+  tutorial  docs/tutorial.md as printed, from the build files to three replicas on PostgreSQL
+  bazel     Debian's Bazel and git_repository
+  bzlmod    conda-forge's Bazel 7 and git_override; needs micromamba
+  cmake     FetchContent in a Debian 13 that has only the library's dependencies; needs root
 """
 
 import os
@@ -20,7 +20,7 @@ import tempfile
 import time
 
 import offline_modules
-import readme_path
+import tutorial
 from embedding import (EXAMPLES, NO_DOWNLOADS, ROOT, Bazel, Cluster, copy_example_daemon,
                        expect_tests_pass, from_the_page, join_and_leave, make_repository, run,
                        write)
@@ -98,27 +98,27 @@ def build_with_cmake(folder: str, url: str, commit: str) -> str:
 WAYS = {"bazel": build_with_bazel, "bzlmod": build_with_bzlmod, "cmake": build_with_cmake}
 
 
-def follow_readme(clone: str, home: str) -> None:
+def follow_tutorial(clone: str, home: str) -> None:
     began = time.monotonic()
     # Imports this machine's settings, including its caches.
     write(f"{home}/.bazelrc", f"startup --output_base={home}.base"
           f" {os.environ.get('SOTTO_BAZEL_STARTUP', '')}\n"
           f"try-import {ROOT}/.user.bazelrc\n{NO_DOWNLOADS}")
     try:
-        readme_path.follow(clone, home, os.environ["PATH"], build_limit_s=3600)
+        tutorial.follow(clone, home, os.environ["PATH"], build_limit_s=3600)
     finally:
         if os.path.isdir(f"{home}.base"):
-            run("bazel", "shutdown", cwd=f"{home}/shop", env={"HOME": home})
+            run("bazel", "shutdown", cwd=f"{home}/workspace", env={"HOME": home})
             run("chmod", "-R", "u+w", f"{home}.base")  # Bazel's directories are read-only
-    print(f"readme: built, deployed, rotated, stopped; {time.monotonic() - began:.0f} s",
+    print(f"tutorial: built, deployed, rotated, stopped; {time.monotonic() - began:.0f} s",
           flush=True)
 
 
 def check(work: str, ways: list[str]) -> None:
     url, commit = make_repository(f"{work}/sotto")
-    if "readme" in ways:
-        follow_readme(f"{work}/sotto", f"{work}/readme")
-    if others := [way for way in ways if way != "readme"]:
+    if "tutorial" in ways:
+        follow_tutorial(f"{work}/sotto", f"{work}/tutorial")
+    if others := [way for way in ways if way != "tutorial"]:
         check_examples(work, others, url, commit)
 
 
@@ -143,12 +143,12 @@ def check_examples(work: str, ways: list[str], url: str, commit: str) -> None:
 
 def main(arguments: list[str]) -> int:
     ways = [argument for argument in arguments if argument != "--keep"]
-    if not set(ways) <= {"readme", *WAYS}:
+    if not set(ways) <= {"tutorial", *WAYS}:
         print(__doc__, file=sys.stderr)
         return 2
     work = tempfile.mkdtemp(prefix="sotto-git.", dir="/tmp")
     try:
-        check(work, ways or ["readme", *WAYS])
+        check(work, ways or ["tutorial", *WAYS])
     except (AssertionError, subprocess.TimeoutExpired, OSError, LookupError, ValueError) as error:
         print(f"from git: {type(error).__name__}: {error}", file=sys.stderr)
         return 1

@@ -22,7 +22,7 @@ import conda
 import offline_modules
 import registry_modules
 import team_code
-from embedding import Bazel, Failure, from_the_page, make_repository, write
+from embedding import Bazel, Failure, make_repository, monorepo_lines, write
 from own_libraries import write_project
 
 LIBRARIES = ("cli11", "gtest", "libabseil", "libboost-devel", "libpq", "libprotobuf", "libsqlite",
@@ -60,9 +60,9 @@ def write_workspace(work: str) -> str:
         shutil.rmtree(path, ignore_errors=True)
     url, commit = make_repository(f"{work}/sotto")
     write_project(folder)
+    module, _ = monorepo_lines(url=url, commit=commit)
     write(f"{folder}/MODULE.bazel",
-          "".join(f'bazel_dep(name = "{name}")\n' for name in TEAM_MODULES)
-          + from_the_page("python", "sotto_registry", url=url, commit=commit))
+          "".join(f'bazel_dep(name = "{name}")\n' for name in TEAM_MODULES) + module)
     write(f"{folder}/bytes.cc", BORINGSSL_CODE)
     build = pathlib.Path(folder, "BUILD.bazel")
     build.write_text(
@@ -76,7 +76,8 @@ def bare_bazel(work: str, boringssl: str) -> Bazel:
     """The manual's lines are the only settings that concern sotto."""
     bazel = offline_modules.bazel_7(write_workspace(work))
     bazel("shutdown")
-    bazel.set(from_the_page("bazelrc", "c++20"))
+    _, bazelrc = monorepo_lines()
+    bazel.set(bazelrc)
 
     modules = registry_modules.write_modules(f"{work}/registry", f"{work}/libraries", boringssl)
     modules.add_those_of_sotto_registry()

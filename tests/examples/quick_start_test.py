@@ -26,7 +26,7 @@ from waiting import wait_for  # noqa: E402
 LIMIT_S = 90
 # These two build the tree. tools/check runs this test.
 BUILD_COMMANDS = ("tools/check", "tools/demo")
-# readme_path_test.py and daemon_test.py run it.
+# tutorial_test.py and daemon_test.py run it.
 EMBEDDING_SECTION = re.compile(r"^## In your own daemon$.*?(?=^## )", re.M | re.S)
 
 

@@ -1,4 +1,7 @@
-"""Runs the README's database and rotation commands on two Debian 13 hosts with PostgreSQL 17."""
+"""Runs the README's database commands and the tutorial's rotations on two Debian 13 hosts.
+
+The database is PostgreSQL 17.
+"""
 
 import json
 import re
@@ -25,16 +28,16 @@ runuser -u postgres -- psql -c "CREATE ROLE sotto LOGIN PASSWORD 'secret'" \
 """
 
 
-def _section(title: str) -> str:
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    expect(f"the README has the section {title!r}", f"\n### {title}\n" in readme)
-    return readme.partition(f"\n### {title}\n")[2].partition("\n##")[0]
+def _section(page: str, title: str) -> str:
+    text = (ROOT / page).read_text(encoding="utf-8")
+    expect(f"{page} has the section {title!r}", f"\n## {title}\n" in text)
+    return text.partition(f"\n## {title}\n")[2].partition("\n##")[0]
 
 
 def _run_commands(section: str, hosts: list[Host]) -> None:
-    """Runs each line that has a host's prompt."""
+    """Runs each line that has a host's prompt and the database's password file."""
     by_name, token = {host.name: host for host in hosts}, ""
-    for name, command in re.findall(r"^ *(gw-\d)# (.*)", section, re.M):
+    for name, command in re.findall(r"^ *(gw-\d)# (.* --password-file .*)", section, re.M):
         print(f"{name}# {command}", flush=True)
         output = by_name[name].run(command.replace("sotto1-…", token))
         if printed := re.search(r"sotto1-\w+", output):
@@ -57,7 +60,8 @@ def _verified_key(hosts: list[Host], generation: int) -> str:
 
 
 def check_database_and_rotation(release: Release) -> None:
-    setup, rotation = _section("Start on an existing database"), _section("Rotate the key")
+    setup = _section("README.md", "Three hosts, three commands")
+    rotation = _section("docs/tutorial.md", "Rotate the key")
     update, = re.findall(r'^psql -c "(UPDATE Systems .*)"$', rotation, re.M)
     rotate, wait = re.findall(r"^sotto keys (?:rotate|status).*", rotation, re.M)
     with debian13_hosts(release, 2, "postgresql-17 ca-certificates") as hosts:

@@ -9,7 +9,7 @@ import signal
 import subprocess
 
 from local_cluster import free_port
-from source_tree import BIN
+from source_tree import BIN, ROOT
 
 
 @dataclasses.dataclass
@@ -17,6 +17,12 @@ class Command:
     host: str  # empty for the reader's own machine
     text: str
     output: str = ""
+
+
+def code_blocks(page: str, language: str) -> list[str]:
+    """`page` is a path in the source tree."""
+    text = (ROOT / page).read_text("utf-8")
+    return re.findall(rf"^```{language}\n(.*?)^```$", text, re.M | re.S)
 
 
 def commands_of(page: str) -> list[Command]:

@@ -1,6 +1,6 @@
-"""Pastes the blocks of the README's section "In your own daemon" into a shell, and checks them.
+"""Pastes the blocks of docs/tutorial.md into a shell, and checks them.
 
-Only the block that installs packages is skipped, and the gossip port becomes a free one.
+Only the blocks that install packages are skipped, and the gossip port becomes a free one.
 """
 
 import contextlib
@@ -15,10 +15,11 @@ import sys
 import threading
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../support"))
+from doc_commands import code_blocks  # noqa: E402
 from local_cluster import free_port  # noqa: E402
-from source_tree import ROOT  # noqa: E402
 from waiting import Failure, wait_for  # noqa: E402
 
+PAGE = "docs/tutorial.md"
 BLOCK_LIMIT_S = 120
 _DONE = "the block is done"
 _KEY = "psql -Atc \"SELECT Value FROM Systems WHERE Name = 'ClusterEncryptionKey'\""
@@ -66,12 +67,10 @@ class _Shell:
 class _Walk:
     """Pastes the blocks in their order."""
 
-    def __init__(self, shell: _Shell, workspace: pathlib.Path) -> None:
-        self.shell, self.workspace = shell, workspace
-        readme = (ROOT / "README.md").read_text("utf-8")
-        section = readme.partition("\n## In your own daemon\n")[2].partition("\n## ")[0]
-        section = section.replace(":7960", f":{free_port()}")
-        self.blocks: list[str] = re.findall(r"^```(?:sh|cpp)\n(.*?)^```$", section, re.M | re.S)
+    def __init__(self, shell: _Shell, home: pathlib.Path) -> None:
+        self.shell, self.home = shell, home
+        port = free_port()
+        self.blocks = [block.replace(":7960", f":{port}") for block in code_blocks(PAGE, "sh")]
 
     def take(self, words: str) -> str:
         block = self.blocks.pop(0)
@@ -82,7 +81,7 @@ class _Walk:
         return self.shell.paste(self.take(words))
 
     def read(self, name: str) -> str:
-        return (self.workspace / name).read_text("utf-8")
+        return (self.home / "replicas" / name).read_text("utf-8")
 
     def members(self, node: str) -> dict[str, str]:
         command = f"SOTTO_NODE__STATE_DIR={node} sotto members -o json"
@@ -91,9 +90,15 @@ class _Walk:
 
     def build(self, limit_s: float) -> None:
         self.take("apt-get install")
+        self.take("tools/setup")
         self.paste("WORKSPACE")
-        (self.workspace / "app.cc").write_text(self.take("int main"), "utf-8")
+        self.paste("BUILD.bazel")
+        workspace = self.home / "workspace"
+        program, = code_blocks("README.md", "cpp")
+        (workspace / "shop/app.cc").write_text(program, "utf-8")
         self.shell.paste(self.take("bazel build"), limit_s)
+        self.shell.paste(f"[[ $(command -v sotto) = {shlex.quote(str(workspace))}/* ]]")
+        self.shell.paste(self.take("bazel test"), limit_s)
 
     def start(self) -> None:
         self.paste("pg_virtualenv")
@@ -132,20 +137,18 @@ class _Walk:
 
 def follow(clone: str, home: str, path: str, build_limit_s: float = BLOCK_LIMIT_S) -> None:
     """`clone` is a git repository. `path` is the shell's PATH, which must have `bazel`."""
-    workspace = pathlib.Path(home, "shop")
     shell = _Shell(clone, {"HOME": home, "PATH": path, "LANG": "C.UTF-8",
                            "PGPORT": str(free_port())})
     try:
-        walk = _Walk(shell, workspace)
+        walk = _Walk(shell, pathlib.Path(home))
         walk.build(build_limit_s)
-        shell.paste(f"[[ $(command -v sotto) = {shlex.quote(str(workspace))}/* ]]")
         walk.start()
         walk.deploy()
         walk.rotate()
         walk.stop()
     except Failure as error:
         logs = "".join(f"\n{log.name}:\n{log.read_text('utf-8')[-1500:]}"
-                       for log in sorted(workspace.glob("*.log")))
+                       for log in sorted(pathlib.Path(home).glob("replicas/*.log")))
         raise Failure(f"{error}{logs}") from None
     finally:
         shell.close()
