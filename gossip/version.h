@@ -5,11 +5,11 @@
 #define SOTTO_GOSSIP_VERSION_H_
 
 #define SOTTO_VERSION_MAJOR 0
-#define SOTTO_VERSION_MINOR 8
+#define SOTTO_VERSION_MINOR 9
 #define SOTTO_VERSION_PATCH 0
 
-// "0.8.0"
-#define SOTTO_VERSION "0.8.0"
+// "0.9.0"
+#define SOTTO_VERSION "0.9.0"
 
 // For #if: 0.1.0 is 100, 1.2.3 is 10203.
 #define SOTTO_VERSION_NUMBER \
