@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
@@ -129,10 +128,16 @@ KeyTable TableOrders::AttachForOrders(const KeyTable& table, IfForeign if_foreig
 void TableOrders::OnStart(bool from_cache) {
   if (has_started_.exchange(true)) return;
   const KeyLabels table = DecodeLabels(keyring_.table_labels());
-  const bool knows_evictions =
-      table.evictions == 0 || table.evictions == ledger_.evictions()->digest;
-  may_pass_keys_ = from_cache ? !ledger_.has_lost_evictions()
-                              : knows_evictions && !HasNewClosedLeak(table, ledger_.labels());
+  Decide({.event = from_cache ? KeyPassingFacts::kStartFromCache : KeyPassingFacts::kStartFromTable,
+          .has_lost_evictions = ledger_.has_lost_evictions(),
+          .table_evictions = table.evictions,
+          .own_evictions = ledger_.evictions()->digest,
+          .lacks_closed_leak = HasNewClosedLeak(table, ledger_.labels())});
+}
+
+void TableOrders::Decide(const KeyPassingFacts& facts) {
+  const KeyPassing decision = DecideKeyPassing(facts);
+  if (decision != KeyPassing::kUnchanged) may_pass_keys_ = decision == KeyPassing::kAllow;
 }
 
 absl::Status TableOrders::Exchange(SqlTransaction& transaction, const KeyRows& rows, bool is_locked,
@@ -140,9 +145,16 @@ absl::Status TableOrders::Exchange(SqlTransaction& transaction, const KeyRows& r
   const std::lock_guard lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(const Comparison evictions,
                          LearnEvictions(transaction, DecodeLabels(rows.labels).evictions));
-  if (evictions.foreign != 0) may_pass_keys_ = false;
-  // The ledger must have the table's leak orders first.
-  const absl::Cleanup release_keys = [&] { may_pass_keys_ = evictions.foreign == 0; };
+  const bool is_foreign = evictions.foreign != 0;
+  Decide({.event = KeyPassingFacts::kEvictionsRead, .has_foreign_evictions = is_foreign});
+  absl::Status written = ExchangeLabels(transaction, rows, evictions, is_locked, if_foreign);
+  Decide({.event = KeyPassingFacts::kOrdersRead, .has_foreign_evictions = is_foreign});
+  return written;
+}
+
+absl::Status TableOrders::ExchangeLabels(SqlTransaction& transaction, const KeyRows& rows,
+                                         const Comparison& evictions, bool is_locked,
+                                         IfForeign if_foreign) {
   is_table_behind_ = false;
   const KeyLabels known = ledger_.labels();
   if (rows.labels.empty() && !known.has_orders()) return absl::OkStatus();

@@ -18,6 +18,7 @@
 
 #include "cmd/agent/agent_env.h"
 #include "cmd/agent/keys/database/access_removals.h"
+#include "cmd/agent/keys/database/key_passing_rule.h"
 #include "cmd/agent/keys/revocation/key_ledger.h"
 #include "store/tables/key_table.h"
 
@@ -69,8 +70,14 @@ class TableOrders {
     uint64_t foreign = 0;  // a hash of the lines that this node cannot verify; 0: none
   };
 
+  // The only writer of may_pass_keys_.
+  void Decide(const KeyPassingFacts& facts);
   absl::Status Exchange(SqlTransaction& transaction, const KeyRows& rows, bool is_locked,
                         IfForeign if_foreign);
+  // Merges the table's leak orders and labels, and writes what the table lacks. Only the write can
+  // fail.
+  absl::Status ExchangeLabels(SqlTransaction& transaction, const KeyRows& rows,
+                              const Comparison& evictions, bool is_locked, IfForeign if_foreign);
   absl::StatusOr<Comparison> LearnEvictions(SqlTransaction& transaction, uint64_t digest);
   // EVICTED: the lines evict this node, which then stops using the database.
   absl::Status MergeEvictions(std::string_view lines);
