@@ -311,7 +311,7 @@ void MakeServices(std::unique_ptr<PeerBook> peers, AgentParts& parts) {
       Evictor::Parts{config.node.state_dir, parts.roster(), *parts.keys, *parts.hosts,
                      *parts.tokens, *parts.eviction_guard,
                      [&parts](const std::string& name) { return parts.ca->Forget(name); }});
-  parts.key_operations = std::make_unique<KeyOperations>(KeyOperations::PartsOf(*parts.keys));
+  parts.key_operations = std::make_unique<KeyOperations>(parts.keys.get());
   if (config.discovery.enabled) {
     const std::chrono::milliseconds interval(config.discovery.interval.millis());
     parts.discovery = std::make_unique<DiscoveryKeeper>(

@@ -60,17 +60,18 @@ void AwaitMemberRows(AgentEnv& env, KeyTable& table, KeySurvey& survey) {
 
 // No member would get a key from a node that is locked out. As in health, an issuer never counts as
 // locked out, because the other hosts can rejoin through it.
-absl::Status CheckNotLockedOut(const KeyOperations::Parts& parts) {
+absl::Status CheckNotLockedOut(KeyReconciler& reconciler) {
+  const KeyParts& parts = reconciler.parts();
   AgentStatus status;
   status.unix_ms = parts.env.UnixMs();
   status.view = parts.env.View();
   status.refusals = parts.env.Refusals();
-  const std::optional<HealthNote> lockout = FindLockout(status, parts.reconciler.FormerKeys());
+  const std::optional<HealthNote> lockout = FindLockout(status, reconciler.FormerKeys());
   if (!lockout || MayHaveCaKey(parts.roster.options().state_dir)) return absl::OkStatus();
   return CodedError(absl::StatusCode::kFailedPrecondition, codes::kLockedOut, lockout->text);
 }
 
-bool IsNewestKeyStale(const KeyOperations::Parts& parts, const KeyRows& rows) {
+bool IsNewestKeyStale(const KeyParts& parts, const KeyRows& rows) {
   const KeyRow* newest = rows.newest_usable();
   return newest != nullptr && parts.ledger.Verdict(newest->id) != KeyMark::kNone;
 }
@@ -87,33 +88,26 @@ absl::Status CheckSystemsRow(const ClusterRows& rows, const std::string& cluster
 }
 
 // Whether the Systems row has a value that the reconciler has neither imported nor rejected.
-bool HasUnseenUpdate(const KeyOperations::Parts& parts, const KeyRows& rows) {
-  if (rows.active() == nullptr || !rows.row_status.ok() || !parts.reconciler.Report().status.ok())
+bool HasUnseenUpdate(KeyReconciler& reconciler, const KeyRows& rows) {
+  if (rows.active() == nullptr || !rows.row_status.ok() || !reconciler.Report().status.ok())
     return false;
   const absl::StatusOr<SystemsKey> found =
-      KeyInSystems(rows, parts.keyring.cluster(), parts.keyring.policy());
+      KeyInSystems(rows, reconciler.keyring().cluster(), reconciler.keyring().policy());
   if (!found.ok() || found->known == nullptr) return true;
   return found->known->state != KeyState::kActive && !found->known->automatic;
 }
 
 // For a member that is not alive. It ran after its last report, until its state changed. This node
 // may have learned of that change late, but a running member would have written its row again.
-double SecondsSinceSeen(const KeyOperations::Parts& parts, const MemberInfo& member,
+double SecondsSinceSeen(const KeyParts& parts, const MemberInfo& member,
                         const KeyHolderView& holder) {
   const double changed_s = static_cast<double>((parts.env.Now() - member.since).millis()) / 1e3;
   const double reported_s = holder.seen_s_ago.value_or(changed_s);
-  const double refresh_s = kRowRefreshS + static_cast<double>(parts.settings.poll.count()) / 1e3;
+  const double refresh_s = kRowRefreshS + static_cast<double>(parts.options.poll.count()) / 1e3;
   return std::min(reported_s, std::max(changed_s, holder.in_store ? reported_s - refresh_s : 0));
 }
 
 }  // namespace
-
-KeyOperations::Parts KeyOperations::PartsOf(KeyReconciler& reconciler) {
-  KeyParts& all = reconciler.parts();
-  return {all.options, all.env,     all.scheduler, all.database, all.roster,      all.keyring,
-          all.ledger,  all.sharing, all.hosts,     all.store,    all.gossip,      all.survey,
-          all.driver,  all.cleanup, all.repair,    all.probe,    all.shared_rows, reconciler};
-}
 
 bool KeyOperations::Ask(const KeyRows& rows, bool is_news, Instant deadline) {
   const MutexLock lock(ask_mutex_);
@@ -161,8 +155,8 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
   out.cluster = parts_.keyring.cluster();
   out.store_url = parts_.database.display_url();
   out.leader = view->leader;
-  out.retire_after_s = parts_.settings.rotation.retire_after_ms / 1'000;
-  const KeyReport report = parts_.reconciler.Report();
+  out.retire_after_s = parts_.options.rotation.retire_after_ms / 1'000;
+  const KeyReport report = reconciler_.Report();
   out.store = report.status;
   out.blocked = report.blocked;
   out.notes = report.row_notes;
@@ -173,7 +167,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
       is_away ? absl::StatusOr<std::shared_ptr<KeyTable>>(report.status) : UsableTable();
   absl::StatusOr<ClusterRows> rows = table.ok() ? ReadShared(**table) : table.status();
   // After an SQL UPDATE of the key, the overview would look settled until the next poll.
-  if (ask && rows.ok() && HasUnseenUpdate(parts_, *rows)) {
+  if (ask && rows.ok() && HasUnseenUpdate(reconciler_, *rows)) {
     const Instant end =
         std::min(deadline, parts_.env.Now() +
                                Duration::Millis(StepsWaitMs(parts_.database, kImportWithinMs)));
@@ -181,8 +175,8 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
       parts_.scheduler.Wake(KeyWake::kNotified);
       if (!parts_.env.Sleep(std::chrono::milliseconds(200))) break;
       rows = ReadShared(**table);
-    } while (rows.ok() && HasUnseenUpdate(parts_, *rows) && parts_.env.Now() < end);
-    out.store = parts_.reconciler.Report().status;
+    } while (rows.ok() && HasUnseenUpdate(reconciler_, *rows) && parts_.env.Now() < end);
+    out.store = reconciler_.Report().status;
   }
   const ClusterRows none;
   // The answers may name a key that was added during the wait.
@@ -199,7 +193,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
     AddKeys(*rows, removed, &out);
     AddMembers(*rows, &out);
     DescribeDownHosts(*rows, &out);
-    out.next_rotation_ms = NextRotationAt(*rows, parts_.settings.rotation);
+    out.next_rotation_ms = NextRotationAt(*rows, parts_.options.rotation);
     AddObstacles(*rows, report, &out);
   } else {
     out.store = rows.status();
@@ -211,7 +205,7 @@ absl::StatusOr<KeyOverview> KeyOperations::Keys(bool ask, bool removed) {
 }
 
 void KeyOperations::AddUnmet(const ClusterRows& rows, KeyOverview* out) const {
-  out->unmet = parts_.reconciler.FindUnmet(rows);
+  out->unmet = reconciler_.FindUnmet(rows);
   const KeyLedger& ledger = parts_.ledger;
   const KeyAnswers answers = parts_.survey.Answers();
   const std::set<std::string> programs = parts_.sharing.Get().programs;
@@ -252,7 +246,7 @@ void KeyOperations::AddObstacles(const ClusterRows& rows, const KeyReport& repor
                              absl::StrCat(own_table.message(), "; ", ErrorCode(report.remark), ": ",
                                           report.remark.message()));
   }
-  absl::Status standing = parts_.reconciler.CheckReach(rows);
+  absl::Status standing = reconciler_.CheckReach(rows);
   if (standing.ok()) standing = own_table;
   if (standing.ok()) return;
   out->next_rotation_ms = 0;
@@ -388,7 +382,7 @@ void KeyOperations::DescribeDownHosts(const ClusterRows& rows, KeyOverview* out)
 // ---- the steps ----------------------------------------------------------------------------------
 
 absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
-  const absl::Status status = parts_.reconciler.Report().status;
+  const absl::Status status = reconciler_.Report().status;
   if (ErrorCode(status) == codes::kEvicted) return status;
   const bool was_away = parts_.store.is_down() && IsRetryable(status, RetryWithin::kService);
   if (was_away) parts_.scheduler.Wake(KeyWake::kNow);
@@ -408,7 +402,7 @@ absl::StatusOr<std::shared_ptr<KeyTable>> KeyOperations::UsableTable() const {
 absl::StatusOr<ClusterRows> KeyOperations::ReadShared(KeyTable& table) const {
   SOTTO_ASSIGN_OR_RETURN(ClusterRows rows, table.Read());
   parts_.hosts.DropUncounted(&rows);
-  parts_.reconciler.CorrectKeyTimes(&rows);
+  reconciler_.CorrectKeyTimes(&rows);
   return rows;
 }
 
@@ -438,13 +432,13 @@ absl::StatusOr<PrepareOutcome> KeyOperations::Describe(const KeyTable::Prepared&
 absl::Status KeyOperations::CheckPlannedRotation(KeyTable& table,
                                                  const std::vector<std::string>& skip,
                                                  Instant deadline, ClusterRows* rows) {
-  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(parts_));
+  SOTTO_RETURN_IF_ERROR(CheckNotLockedOut(reconciler_));
   // The answers tell who cannot receive keys.
   Ask(*rows, /*is_news=*/false, deadline);
-  if (parts_.reconciler.CheckReach(*rows, skip).ok()) return absl::OkStatus();
+  if (reconciler_.CheckReach(*rows, skip).ok()) return absl::OkStatus();
   Ask(*rows, /*is_news=*/true, deadline);
   AdmitReaders(table, deadline, rows);
-  return parts_.reconciler.CheckReach(*rows, skip);
+  return reconciler_.CheckReach(*rows, skip);
 }
 
 absl::Status KeyOperations::CheckRotation(bool is_leaked, const std::vector<std::string>& skip) {
@@ -478,7 +472,7 @@ absl::StatusOr<PrepareOutcome> KeyOperations::PrepareKey(const PrepareOrder& ord
 
 absl::StatusOr<PrepareOutcome> KeyOperations::ReplaceKey(const ReplaceOrder& order) {
   const Instant deadline = parts_.env.Now() + kAnswersWithin;
-  if (const absl::Status status = parts_.reconciler.Report().status;
+  if (const absl::Status status = reconciler_.Report().status;
       ErrorCode(status) == codes::kEvicted) {
     return status;
   }
@@ -534,7 +528,7 @@ absl::Status KeyOperations::CheckUnsharedNeed(const ClusterRows& rows,
   std::sort(known.begin(), known.end());
   const std::set<std::string> in_database = parts_.cleanup.InDatabase(rows);
   for (const std::string& name : known) {
-    const bool counts = name != parts_.settings.node && rows.FindMember(name) == nullptr;
+    const bool counts = name != parts_.options.node && rows.FindMember(name) == nullptr;
     if (!counts || in_database.contains(name) || absl::c_linear_search(order.lock_out, name))
       continue;
     const auto answer = answers.find(name);
@@ -654,7 +648,7 @@ absl::StatusOr<std::vector<KeyCheck>> KeyOperations::VerifyKeys(bool repair,
   const std::vector<LivingMember> living = parts_.survey.Living(rows);
   // SQLite files are separate by design.
   if (!parts_.sharing.is_file()) {
-    const absl::Status reach = parts_.reconciler.CheckReach(rows);
+    const absl::Status reach = reconciler_.CheckReach(rows);
     checks.push_back(parts_.probe.Verify(living, NotSharing(rows, living), deadline));
     if (checks.back().status.ok() && !reach.ok()) checks.back() = {kSharedStoreCheck, reach};
   }

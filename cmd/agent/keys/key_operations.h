@@ -19,29 +19,9 @@ namespace sotto {
 
 class KeyOperations final : public KeyAdmin {
  public:
-  struct Parts {
-    const KeySettings& settings;
-    AgentEnv& env;
-    KeyScheduler& scheduler;
-    Database& database;
-    Roster& roster;
-    LocalKeyring& keyring;
-    const KeyLedger& ledger;
-    const SharingWatch& sharing;
-    KeyHosts& hosts;
-    KeyStore& store;
-    const KeyGossip& gossip;
-    KeySurvey& survey;
-    RotationDriver& driver;
-    LeakCleanup& cleanup;
-    TableRepair& repair;
-    StoreProbe& probe;
-    SharedRowReports& shared_rows;
-    KeyReconciler& reconciler;
-  };
-  static Parts PartsOf(KeyReconciler& reconciler);
-
-  explicit KeyOperations(const Parts& parts) : parts_(parts) {}
+  // The reconciler is borrowed.
+  explicit KeyOperations(KeyReconciler* reconciler)
+      : reconciler_(*reconciler), parts_(reconciler->parts()) {}
 
   absl::StatusOr<KeyOverview> Keys(bool ask, bool removed) override;
   absl::Status CheckRotation(bool is_leaked, const std::vector<std::string>& skip) override;
@@ -82,7 +62,8 @@ class KeyOperations final : public KeyAdmin {
   // Fails quickly if this node is evicted or the database is known to be down.
   absl::StatusOr<std::shared_ptr<KeyTable>> UsableTable() const;
 
-  const Parts parts_;
+  KeyReconciler& reconciler_;
+  KeyParts& parts_;
   Mutex ask_mutex_;  // one question at a time
   Instant asked_ ABSL_GUARDED_BY(ask_mutex_);
   std::pair<uint64_t, uint64_t> asked_about_

@@ -492,8 +492,7 @@ TEST(KeysAtScale, AStatusDuringKeyDestructionDoesNotAskForConsentAgain) {
       ledger.Destroy(ledger.Leaked());
       ledger.CloseLeaks(ledger.labels().OpenLeaks());
     };
-    const auto status =
-        KeyOperations(KeyOperations::PartsOf(*cluster.keys)).Keys(/*ask=*/false, /*removed=*/false);
+    const auto status = KeyOperations(cluster.keys.get()).Keys(/*ask=*/false, /*removed=*/false);
     SOTTO_ASSERT_OK(status);
     EXPECT_EQ(ledger.HasLeak(), views < point);
     EXPECT_THAT(status->needing, testing::Not(testing::Contains(NameOf(2)))) << point;
