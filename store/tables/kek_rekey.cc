@@ -425,17 +425,14 @@ KekSurvey SurveyKeks(const KeyRows& rows, std::string_view cluster, const KeyPol
 absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view cluster,
                                       const KeyPolicy& policy, SqlTime deadline) {
   SOTTO_ASSIGN_OR_RETURN(const int64_t version, ReadSchemaVersion(database, deadline));
-  KekSurvey survey;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<KekSurvey> {
     SOTTO_ASSIGN_OR_RETURN(const KeyRows rows,
                            ReadKeyRows(transaction, cluster, /*lock=*/false, version > 0));
     if (!rows.malformed.empty() || ErrorCode(rows.row_status) == codes::kKeyMissing)
       return CheckRows(rows);
-    survey = SurveyKeks(rows, cluster, policy);
-    return absl::OkStatus();
+    return SurveyKeks(rows, cluster, policy);
   };
-  SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kRead, read, deadline));
-  return survey;
+  return ReadValue(database, read, deadline);
 }
 
 absl::StatusOr<RekeyReport> RekeyStore(Database& database, const RekeyParams& params) {

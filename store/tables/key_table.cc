@@ -478,13 +478,9 @@ absl::StatusOr<bool> KeyTable::LeaveForeignRow(const KeyRows& seen, const KeyPol
                                                std::string_view actor) {
   if (!HasUnknownSharedValue(seen)) return false;
   // Every member sees each UPDATE, so the first check takes no lock.
-  absl::StatusOr<std::string> owner;
-  const auto read = [&](SqlTransaction& transaction) {
-    owner = FindLoadedKeyOwner(transaction, cluster_, seen);
-    return owner.status();
-  };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
-  if (owner->empty()) return false;
+  const auto read = [&](SqlTransaction& sql) { return FindLoadedKeyOwner(sql, cluster_, seen); };
+  SOTTO_ASSIGN_OR_RETURN(const std::string owner, ReadValue(*database_, read));
+  if (owner.empty()) return false;
   bool has_left = false;
   const auto leave = [&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckUsable(rows));
@@ -783,23 +779,14 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
 }
 
 absl::StatusOr<std::vector<KeyEvent>> KeyTable::History(size_t limit) {
-  std::vector<KeyEvent> events;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(events, ReadKeyEvents(transaction, cluster_, limit));
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
-  return events;
+  return ReadValue(*database_,
+                   [&](SqlTransaction& sql) { return ReadKeyEvents(sql, cluster_, limit); });
 }
 
 absl::StatusOr<std::optional<KeyProvenance>> KeyTable::ReadProvenance(KeyId id) {
-  absl::StatusOr<std::string> note;
-  const auto read = [&](SqlTransaction& transaction) {
-    note = ReadNoteRow(transaction, cluster_, ToString(id));
-    return note.status();
-  };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read));
-  return DecodeProvenance(*note);
+  const auto read = [&](SqlTransaction& sql) { return ReadNoteRow(sql, cluster_, ToString(id)); };
+  SOTTO_ASSIGN_OR_RETURN(const std::string note, ReadValue(*database_, read));
+  return DecodeProvenance(note);
 }
 
 absl::Status KeyTable::CopyProvenance(KeyId id, const KeyProvenance& provenance) {

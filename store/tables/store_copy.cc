@@ -287,12 +287,10 @@ void Copy::KeepSourceOpen() const {
 }
 
 absl::Status Copy::Compare(const Holding& from) {
-  Holding back;
-  const auto read = [&](SqlTransaction& target) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(back, ReadHolding(target, params_.cluster, /*lock=*/false));
-    return absl::OkStatus();
+  const auto read = [&](SqlTransaction& target) {
+    return ReadHolding(target, params_.cluster, /*lock=*/false);
   };
-  SOTTO_RETURN_IF_ERROR(target_.Transact(SqlMode::kRead, read, params_.deadline));
+  SOTTO_ASSIGN_OR_RETURN(const Holding back, ReadValue(target_, read, params_.deadline));
   const std::string table = DifferenceOf(from, back);
   if (table.empty()) return absl::OkStatus();
   return CodedError(

@@ -574,16 +574,13 @@ bool KeyReconciler::MarkOwnRowLeft(std::chrono::milliseconds timeout) {
   KeyMember own = parts_.keyring.Ack(env_.UnixMs());
   own.trouble = codes::kLeft;
   KeyTable table(options_.database, options_.cluster, [this] { return env_.UnixMs(); });
-  absl::StatusOr<ClusterRows> rows;
   const auto read = [&](SqlTransaction& transaction) {
-    rows = ReadKeyRows(transaction, options_.cluster, /*lock=*/false);
-    return rows.status();
+    return ReadKeyRows(transaction, options_.cluster, /*lock=*/false);
   };
   // The read follows the mark, so one of several replicas that stop together finds no other user.
-  if (!table.Record({&own, 1}, deadline).ok() ||
-      !parts_.database.Transact(SqlMode::kRead, read, deadline).ok()) {
-    return had_other_user;
-  }
+  if (!table.Record({&own, 1}, deadline).ok()) return had_other_user;
+  const absl::StatusOr<ClusterRows> rows = ReadValue(parts_.database, read, deadline);
+  if (!rows.ok()) return had_other_user;
   UpdateRoster(env_, *env_.View(), &parts_.roster);
   const std::set<std::string> live = parts_.roster.Get().live;
   std::map<std::string, bool> users;

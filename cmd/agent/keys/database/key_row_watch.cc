@@ -66,12 +66,8 @@ absl::Status KeyRowWatch::CheckSharedRow(KeyId active) {
   const int64_t now_ms = parts_.env.SteadyMs(), poll_ms = parts_.settings.poll.count();
   if (now_ms < next_check_ms_) return absl::OkStatus();
   next_check_ms_ = now_ms + poll_ms / 2;
-  SharedRowState state;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(state, ReadSharedRowState(transaction, cluster, active));
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(parts_.database.Transact(SqlMode::kRead, read));
+  const auto read = [&](SqlTransaction& sql) { return ReadSharedRowState(sql, cluster, active); };
+  SOTTO_ASSIGN_OR_RETURN(const SharedRowState state, ReadValue(parts_.database, read));
   if (!state.is_change_ignored) {
     report_change_at_ms_.reset();
   } else if (!report_change_at_ms_) {

@@ -238,13 +238,12 @@ bool StoreProbe::TryFinish(const OpenProbe& probe, KeyTable& table) {
 std::string StoreProbe::Answer(const std::string& body) const {
   uint64_t number = 0;
   if (!absl::SimpleAtoi(body, &number)) return {};
-  absl::StatusOr<std::string> note;
   const auto read = [&](SqlTransaction& transaction) {
-    note = ReadNoteRow(transaction, parts_.settings.cluster, ProbeNoteOf(number));
-    return note.status();
+    return ReadNoteRow(transaction, parts_.settings.cluster, ProbeNoteOf(number));
   };
   const SqlTime deadline = std::chrono::steady_clock::now() + kProbeReadTime;
-  if (!parts_.database.Transact(SqlMode::kRead, read, deadline).ok()) return {};
+  const absl::StatusOr<std::string> note = ReadValue(parts_.database, read, deadline);
+  if (!note.ok()) return {};
   return note->empty() ? kProbeMissing : kProbeFound;
 }
 

@@ -25,14 +25,11 @@ bool WasLastUsed(const std::string& state_dir, const Database& database) {
 
 // Empty after an error.
 KeyRows KeysOfDatabase(Database& database, const std::string& cluster) {
-  KeyRows rows;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
+  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<KeyRows> {
     SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeysOnly(transaction, cluster));
-    return absl::OkStatus();
+    return ReadKeysOnly(transaction, cluster);
   };
-  if (!database.Transact(SqlMode::kRead, read).ok()) return {};
-  return rows;
+  return ReadValue(database, read).value_or(KeyRows());
 }
 
 }  // namespace

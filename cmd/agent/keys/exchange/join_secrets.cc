@@ -21,18 +21,15 @@ constexpr std::chrono::seconds kAdmissionReadTimeout{2};
 // Reads only the Systems row if sotto's own tables are missing or forbidden.
 absl::StatusOr<ClusterRows> ReadRowsForAdmission(Database& database, const std::string& cluster) {
   const SqlTime deadline = std::chrono::steady_clock::now() + kAdmissionReadTimeout;
-  ClusterRows rows;
-  bool has_tables = true;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(rows, ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables));
-    return absl::OkStatus();
+  const auto read = [&](bool has_tables) {
+    const auto query = [&](SqlTransaction& transaction) {
+      return ReadKeyRows(transaction, cluster, /*lock=*/false, has_tables);
+    };
+    return ReadValue(database, query, deadline);
   };
-  absl::Status status = database.Transact(SqlMode::kRead, read, deadline);
-  if (ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status)) {
-    has_tables = false;
-    status = database.Transact(SqlMode::kRead, read, deadline);
-  }
-  if (!status.ok()) return status;
+  absl::StatusOr<ClusterRows> rows = read(/*has_tables=*/true);
+  if (ErrorCode(rows.status()) == codes::kDbTableMissing || IsNotAllowed(rows.status()))
+    return read(/*has_tables=*/false);
   return rows;
 }
 
