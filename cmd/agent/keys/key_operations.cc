@@ -15,7 +15,6 @@
 #include "cmd/agent/hosts/member_release.h"
 #include "cmd/agent/hosts/roster_inputs.h"
 #include "cmd/agent/keys/database/store_probe.h"
-#include "cmd/agent/keys/exchange/key_holders.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/retry.h"

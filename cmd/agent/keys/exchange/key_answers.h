@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/agent/keys/key_admin.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/keys/rotation/rotation_plan.h"
 #include "store/tables/key_rows.h"
@@ -38,6 +39,10 @@ std::vector<LivingMember> WithAnswers(const std::vector<std::string>& living, co
 // this store, and gets none.
 std::vector<KeyMember> RecordsFrom(const KeyAnswers& answers, const ClusterRows& rows,
                                    const std::string& self);
+
+// Merges the member's report into `holder`. Generations never decrease, so the higher one wins. If
+// `rows` has no keys, the member's own numbers are used.
+void AddClaim(const KeyClaim& claim, const KeyRows& rows, KeyHolderView* holder);
 
 }  // namespace sotto
 

@@ -1,9 +1,9 @@
 // Tests how a member's key report is read when its store uses different generation numbers.
-#include "cmd/agent/keys/exchange/key_holders.h"
-
 #include <gtest/gtest.h>
 
 #include <utility>
+
+#include "cmd/agent/keys/exchange/key_answers.h"
 
 namespace sotto {
 namespace {
