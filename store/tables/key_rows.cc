@@ -395,9 +395,7 @@ absl::Status CheckRoom(const ClusterRows& rows, size_t keys_max) {
     return key.state != KeyState::kRemoved;
   });
   if (static_cast<size_t>(live) < keys_max) return absl::OkStatus();
-  const auto oldest = std::find_if(rows.keys.begin(), rows.keys.end(), [](const KeyRow& key) {
-    return key.state == KeyState::kRetired;
-  });
+  const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
   std::string why = "remove one first";
   if (oldest != rows.keys.end()) {
     const std::vector<std::string> names = NeededBy(rows, oldest->generation);

@@ -156,9 +156,7 @@ std::optional<RotationPlan> RotationDriver::Drive(const ClusterRows& rows, KeyTa
   if (AsksFirst(plan, rows)) return std::nullopt;
   if (absl::Status paused = plan.is_scheduled ? CheckSharedRows(rows, living) : absl::OkStatus();
       !paused.ok()) {
-    plan = RotationPlan();
-    plan.blocked = std::move(paused);
-    plan.by_design = true;
+    plan = {.blocked = std::move(paused), .by_design = true};
   }
   if (plan.is_scheduled && IsLearningMembers()) {
     plan = RotationPlan();

@@ -67,35 +67,24 @@ std::string ApartText(const std::vector<std::string>& here,
 }
 
 // A host that is down needs no old key from a shared table: it reads the new one when it returns.
-bool MayMakeRoom(const ClusterRows& rows, const std::vector<LivingMember>& living,
-                 int64_t retired_ms) {
-  const auto oldest = std::find_if(rows.keys.begin(), rows.keys.end(), [](const KeyRow& key) {
-    return key.state == KeyState::kRetired;
-  });
+bool MayMakeRoom(const ClusterRows& rows, const std::vector<LivingMember>& living, int64_t now_ms) {
+  const auto oldest = std::ranges::find(rows.keys, KeyState::kRetired, &KeyRow::state);
   if (oldest == rows.keys.end()) return rows.next() != nullptr;
   const std::vector<std::string> needing = NeededBy(rows, oldest->generation);
   const std::set<std::string_view> live = LiveNames(living);
-  return oldest->retire_at_ms <= retired_ms &&
+  return oldest->retire_at_ms <= now_ms &&
          std::none_of(needing.begin(), needing.end(),
                       [&](const std::string& name) { return live.contains(name); });
 }
 
-// `retired_ms`: keys that retire up to this time may be removed to make room.
 RotationPlan PlanPreparation(const ClusterRows& rows, const std::vector<LivingMember>& living,
-                             const StoreSharing& sharing, int64_t retired_ms, std::string why) {
-  RotationPlan plan;
+                             const StoreSharing& sharing, int64_t now_ms, std::string why) {
   // A store of one's own makes room by itself.
   const bool has_room = CheckRoom(rows).ok() || sharing.mode() == DatabaseMode::kSeparate ||
-                        MayMakeRoom(rows, living, retired_ms);
+                        MayMakeRoom(rows, living, now_ms);
   const absl::Status room = has_room ? absl::OkStatus() : FindSpareKey(rows, living).status();
-  if (!room.ok()) {
-    plan.blocked =
-        why.empty() ? room : WithContext(room, absl::StrCat("a rotation is due (", why, ")"));
-    return plan;
-  }
-  plan.step = RotationStep::kPrepare;
-  plan.why = std::move(why);
-  return plan;
+  if (room.ok()) return {.step = RotationStep::kPrepare, .why = std::move(why)};
+  return {.blocked = WithContext(room, absl::StrCat("a rotation is due (", why, ")"))};
 }
 
 std::string ForgetCommandFor(const std::vector<std::string>& names) {
@@ -145,23 +134,17 @@ RotationPlan PlanActivation(const ClusterRows& rows, const std::vector<LivingMem
     }
     return plan;
   }
-  plan.step = RotationStep::kActivate;
-  plan.generation = next.generation;
-  plan.why = next.actor;
-  return plan;
+  return {.step = RotationStep::kActivate, .generation = next.generation, .why = next.actor};
 }
 
 RotationPlan PlanReplacement(const ClusterRows& rows, const std::vector<LivingMember>& living,
                              const StoreSharing& sharing, const std::vector<std::string>& skip,
                              std::string why) {
-  RotationPlan plan;
-  plan.blocked = CheckNotMoved(rows);
-  plan.blocked.Update(CheckWellFormed(rows));
-  plan.blocked.Update(CheckShared(rows, living, sharing, skip));
-  if (!plan.blocked.ok()) return plan;
-  plan.step = RotationStep::kPrepare;
-  plan.why = std::move(why);
-  return plan;
+  absl::Status blocked = CheckNotMoved(rows);
+  blocked.Update(CheckWellFormed(rows));
+  blocked.Update(CheckShared(rows, living, sharing, skip));
+  if (!blocked.ok()) return {.blocked = std::move(blocked)};
+  return {.step = RotationStep::kPrepare, .why = std::move(why)};
 }
 
 bool IsIdle(const KeyRows& rows, const RotationSettings& settings, int64_t now_ms) {

@@ -85,10 +85,10 @@ enum class RotationStep : uint8_t { kNone, kPrepare, kActivate, kRemove };
 
 struct RotationPlan {
   RotationStep step = RotationStep::kNone;
-  uint64_t generation = 0;             // of kActivate and kRemove
-  std::string why;                     // for the log and the history: "30 days old"
-  std::vector<std::string> waits_for;  // living members that lack the key which is to be activated
-  absl::Status blocked;                // something is due, and this is in the way
+  uint64_t generation = 0;                  // of kActivate and kRemove
+  std::string why = {};                     // for the log and the history: "30 days old"
+  std::vector<std::string> waits_for = {};  // live members that lack the next key
+  absl::Status blocked = {};                // something is due, and this is in the way
   bool by_design = false;  // `blocked` follows from how the store is used: nothing is to be mended
   bool asks = false;       // a live member must first report the key that it encrypts with
   bool is_scheduled = false;  // the step is kPrepare, and only the key's age requires it
