@@ -306,26 +306,6 @@ bool KeyLedger::MergeAge(KeyId id, int64_t since_ms) {
 
 // ---- what this node has seen in the database ----------------------------------------------------
 
-bool KeyLedger::has_own_row() const {
-  const std::lock_guard lock(mutex_);
-  return has_own_row_;
-}
-
-void KeyLedger::NoteOwnRow() {
-  const std::lock_guard lock(mutex_);
-  has_own_row_ = true;
-}
-
-bool KeyLedger::has_other_program() const {
-  const std::lock_guard lock(mutex_);
-  return has_other_program_;
-}
-
-void KeyLedger::SetOtherProgram(bool has_other_program) {
-  const std::lock_guard lock(mutex_);
-  has_other_program_ = has_other_program;
-}
-
 std::map<std::string, int64_t> KeyLedger::shared_rows() const {
   const std::lock_guard lock(mutex_);
   return shared_rows_;

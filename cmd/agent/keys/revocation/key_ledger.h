@@ -6,6 +6,7 @@
 #ifndef SOTTO_CMD_AGENT_KEYS_REVOCATION_KEY_LEDGER_H_
 #define SOTTO_CMD_AGENT_KEYS_REVOCATION_KEY_LEDGER_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -96,11 +97,11 @@ class KeyLedger {
   // ---- what this node has seen in the database --------------------------------------------------
 
   // Whether the cluster's key has ever been in the Systems row with the cluster's name.
-  bool has_own_row() const;
-  void NoteOwnRow();
+  bool has_own_row() const { return has_own_row_; }
+  void NoteOwnRow() { has_own_row_ = true; }
   // Whether another program used the database when it last had the cluster's keys.
-  bool has_other_program() const;
-  void SetOtherProgram(bool has_other_program);
+  bool has_other_program() const { return has_other_program_; }
+  void SetOtherProgram(bool has_other_program) { has_other_program_ = has_other_program; }
 
   // The state of SharedRowReports: when each host last reported a shared row.
   std::map<std::string, int64_t> shared_rows() const;
@@ -174,6 +175,7 @@ class KeyLedger {
   LocalKeyring* const keyring_;
   const std::shared_ptr<NodeState> state_;
   bool had_history_ = false;  // set by the constructor
+  std::atomic<bool> has_own_row_{false}, has_other_program_{false};
 
   mutable std::mutex mutex_;  // guards what follows; taken before the keyring's
   KeyLabels labels_;
@@ -187,8 +189,6 @@ class KeyLedger {
   std::optional<KeyId> first_active_;      // the active key at this start
   std::map<std::string, EvictedRow> evicted_rows_;
   std::map<std::string, int64_t> shared_rows_;
-  bool has_own_row_ = false;
-  bool has_other_program_ = false;
   bool has_seen_record_ = false;
   bool has_lost_evictions_ = false;
   bool has_new_evictions_ = false;
