@@ -415,13 +415,6 @@ std::string_view ToString(KekState state) {
   return "MISSING KEY";
 }
 
-KekSurvey SurveyKeks(const KeyRows& rows, std::string_view cluster, const KeyPolicy& policy) {
-  Survey survey(cluster, policy);
-  for (const KeyRow& row : rows.keys) survey.Add(row);
-  survey.AddSystems(rows);
-  return survey.Take();
-}
-
 absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view cluster,
                                       const KeyPolicy& policy, SqlTime deadline) {
   SOTTO_ASSIGN_OR_RETURN(const int64_t version, ReadSchemaVersion(database, deadline));
@@ -430,7 +423,10 @@ absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view clust
                            ReadKeyRows(transaction, cluster, /*lock=*/false, version > 0));
     if (!rows.malformed.empty() || ErrorCode(rows.row_status) == codes::kKeyMissing)
       return CheckRows(rows);
-    return SurveyKeks(rows, cluster, policy);
+    Survey survey(cluster, policy);
+    for (const KeyRow& row : rows.keys) survey.Add(row);
+    survey.AddSystems(rows);
+    return survey.Take();
   };
   return ReadValue(database, read, deadline);
 }

@@ -66,10 +66,8 @@ struct KekSurvey {
   std::vector<KekTrouble> troubles;
 };
 
-// `rows` as they were read; REMOVED keys have no value and do not count. `policy.keks` may be null.
-KekSurvey SurveyKeks(const KeyRows& rows, std::string_view cluster, const KeyPolicy& policy);
-
-// Reads and surveys. KEY_MISSING, KEY_TABLE_MALFORMED.
+// REMOVED keys have no value and do not count. `policy.keks` may be null.
+// KEY_MISSING, KEY_TABLE_MALFORMED.
 absl::StatusOr<KekSurvey> SurveyStore(Database& database, std::string_view cluster,
                                       const KeyPolicy& policy, SqlTime deadline);
 

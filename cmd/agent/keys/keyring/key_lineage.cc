@@ -39,7 +39,7 @@ absl::Status KeyLineage::Add(const ClusterKey& key, uint64_t number) {
   // A member may have sent a false secret before the key arrived.
   if (Knows(key.id()) && SecretOf(key.id())->secret() == secret->secret()) return absl::OkStatus();
   keys_[key.id()] = {std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
-  Trim();
+  while (keys_.size() > kKeysMax) Forget(ids().back());
   return absl::OkStatus();
 }
 
@@ -47,10 +47,6 @@ bool KeyLineage::AddSecret(KeyId id, uint64_t number, KekRef secret) {
   if (keys_.size() >= kKeysMax) return false;
   const Known known{std::clamp(number, kFirstNumber, kNumberMax), std::move(secret)};
   return keys_.try_emplace(id, known).second;
-}
-
-void KeyLineage::Trim() {
-  while (keys_.size() > kKeysMax) Forget(ids().back());
 }
 
 bool KeyLineage::SetNumber(KeyId id, uint64_t number) {

@@ -85,7 +85,6 @@ class KeyLineage {
     uint64_t number = 0;
     KekRef secret;
   };
-  void Trim();
 
   std::map<KeyId, Known> keys_;
 };

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cmd/agent/agent_env.h"
@@ -36,15 +37,12 @@ namespace sotto {
 class KeyTimer {
  public:
   int64_t ElapsedMs(KeyId id, int64_t now_ms) {
-    if (id_ != id) *this = KeyTimer(id, now_ms);
+    if (std::exchange(id_, id) != id) since_ms_ = now_ms;
     return now_ms - since_ms_;
   }
   void Reset() { id_.reset(); }
-  KeyTimer() = default;
 
  private:
-  KeyTimer(KeyId id, int64_t now_ms) : id_(id), since_ms_(now_ms) {}
-
   std::optional<KeyId> id_;
   int64_t since_ms_ = 0;
 };

@@ -32,20 +32,15 @@ void KeyWaker::Stop() {
   static_cast<void>(eventfd_write(fd_.get(), 1));
 }
 
-KeyWaker::Clock::time_point KeyWaker::Due(Clock::time_point last,
-                                          std::chrono::milliseconds interval) const {
-  const int64_t wish_ms = wish_ms_.load();
-  if (wish_ms < 0) return last + interval;
-  return last + std::min(interval, std::chrono::milliseconds(wish_ms));
-}
-
 void KeyWaker::Wait(Clock::time_point last, std::chrono::milliseconds interval, Database* database,
                     const std::string& cluster) {
   while (!stopped_) {
-    const Clock::time_point due = Due(last, interval);
+    const std::chrono::milliseconds wish(wish_ms_.load());
+    const Clock::time_point due = last + (wish.count() < 0 ? interval : std::min(interval, wish));
     if (Clock::now() >= due) break;
     Sleep(due, database, cluster);
-    Drain();
+    eventfd_t drained = 0;
+    static_cast<void>(eventfd_read(fd_.get(), &drained));
   }
   wish_ms_ = -1;
 }
@@ -77,11 +72,6 @@ void KeyWaker::Listen(Database* database) {
   if (!made.ok()) return;
   if (!(*made)->Listen(kKeysChannel, Clock::now() + kListenDeadline).ok()) return;
   listener_ = *std::move(made);
-}
-
-void KeyWaker::Drain() {
-  eventfd_t ignored = 0;
-  static_cast<void>(eventfd_read(fd_.get(), &ignored));
 }
 
 }  // namespace sotto

@@ -48,10 +48,8 @@ class KeyWaker {
             const std::string& cluster);
 
  private:
-  Clock::time_point Due(Clock::time_point last, std::chrono::milliseconds interval) const;
   void Sleep(Clock::time_point until, Database* database, const std::string& cluster);
   void Listen(Database* database);
-  void Drain();
 
   const Descriptor fd_;               // an eventfd
   std::atomic<int64_t> wish_ms_{-1};  // the most urgent KeyWake since the last Wait; -1: none
