@@ -58,6 +58,12 @@ std::vector<const NodeProgress*> RotationProgress::Of(NodeProgress::Kind kind) c
   return found;
 }
 
+std::vector<std::string> RotationProgress::NamesOf(NodeProgress::Kind kind) const {
+  std::vector<std::string> names;
+  for (const NodeProgress* node : Of(kind)) names.push_back(node->member.name);
+  return names;
+}
+
 RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generation,
                             const std::vector<std::string>& skip) {
   RotationProgress progress;

@@ -50,6 +50,7 @@ struct RotationProgress {
   std::string store_code;  // why the daemon cannot look into its database; or empty
 
   std::vector<const NodeProgress*> Of(NodeProgress::Kind kind) const;
+  std::vector<std::string> NamesOf(NodeProgress::Kind kind) const;
 };
 RotationProgress ProgressOf(const KeyStatus& status, Step step, uint64_t generation,
                             const std::vector<std::string>& skip);

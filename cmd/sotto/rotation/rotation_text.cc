@@ -24,12 +24,6 @@ constexpr double kFreshS = 3;     // what is known is as good as said now
 
 std::string Number(uint64_t number) { return std::to_string(number); }
 
-std::vector<std::string> NamesOf(const std::vector<const NodeProgress*>& nodes) {
-  std::vector<std::string> names;
-  for (const NodeProgress* node : nodes) names.push_back(node->member.name);
-  return names;
-}
-
 std::string JoinNames(std::vector<std::string> names) {
   if (names.size() > kNamesMax) {
     const size_t rest = names.size() - kNamesMax + 1;
@@ -218,7 +212,8 @@ void AddCauses(const RotationRecord& record, const std::vector<const NodeProgres
 }
 
 // "fix KEK_MISSING on gw-3 (see `sotto explain KEK_MISSING`)": what to fix first.
-std::string FixText(const std::vector<const NodeProgress*>& waiting) {
+std::string FixText(const RotationProgress& progress) {
+  const std::vector<const NodeProgress*> waiting = progress.Of(Kind::kWaiting);
   for (const NodeProgress* node : waiting) {
     if (node->member.trouble.empty()) continue;
     std::vector<std::string> same;
@@ -229,7 +224,7 @@ std::string FixText(const std::vector<const NodeProgress*>& waiting) {
            node->member.trouble + "`)";
   }
   if (waiting.empty()) return "find the cause with `sotto keys status`";
-  return "check the sottod log on " + JoinNames(NamesOf(waiting));
+  return "check the sottod log on " + JoinNames(progress.NamesOf(Kind::kWaiting));
 }
 
 Complaint ExposedComplaint(const std::vector<std::string>& members) {
@@ -244,8 +239,7 @@ Complaint ExposedComplaint(const std::vector<std::string>& members) {
 Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& order) {
   const Completion<KeyChangeStage>& completion = record.progress.completion;
   if (completion.stage == KeyChangeStage::kExposed) return ExposedComplaint(completion.waits_for);
-  const std::vector<const NodeProgress*> waiting = record.progress.Of(Kind::kWaiting);
-  const std::vector<std::string> names = NamesOf(waiting);
+  const std::vector<std::string> names = record.progress.NamesOf(Kind::kWaiting);
   const bool spread = record.step == Step::kSpread;
   const std::string who = names.empty() ? "the members" : JoinNames(names);
   const std::string limit = HumanDuration(order.timeout_s);
@@ -255,9 +249,9 @@ Complaint StalledComplaint(const RotationRecord& record, const RotationOrder& or
   complaint.message = who + " did not confirm " +
                       (spread ? "receiving key " : "encrypting with key ") + record.to.id +
                       " within " + limit;
-  AddCauses(record, waiting, &complaint);
+  AddCauses(record, record.progress.Of(Kind::kWaiting), &complaint);
   complaint.Add("state", StateText(record, order));
-  complaint.Add("do", FixText(waiting) + ", then " + ResumeText(record, order));
+  complaint.Add("do", FixText(record.progress) + ", then " + ResumeText(record, order));
   if (!spread || names.empty() || names.size() > kNamesMax) return complaint;
   return complaint.Add("do", SkipText(record, order, names));
 }
@@ -305,7 +299,7 @@ Complaint InterruptedComplaint(const RotationRecord& record, const RotationOrder
   Complaint complaint{
       kExitPartial, codes::kInterrupted, "interrupted at step " + NumberText(record.step), {}};
   if (record.seconds >= 0.05) complaint.message += " after " + HumanDuration(record.seconds);
-  const std::vector<std::string> waiting = NamesOf(record.progress.Of(Kind::kWaiting));
+  const std::vector<std::string> waiting = record.progress.NamesOf(Kind::kWaiting);
   if (!waiting.empty()) complaint.Add("what", "still waiting for " + JoinNames(waiting));
   complaint.Add("state", StateText(record, order));
   if (record.to.generation == 0) {
@@ -534,10 +528,8 @@ json::object RotationJson(const RotationRecord& record) {
     if (name.generation == 0) return nullptr;
     return json::object{{"generation", name.generation}, {"id", name.id}};
   };
-  const auto names = [&](Kind kind) {
-    json::array out;
-    for (const NodeProgress* node : record.progress.Of(kind)) out.emplace_back(node->member.name);
-    return out;
+  const auto list = [](const std::vector<std::string>& texts) {
+    return json::array(texts.begin(), texts.end());
   };
   return {{"cluster", record.cluster},
           {"from", key(record.from)},
@@ -546,12 +538,12 @@ json::object RotationJson(const RotationRecord& record) {
           {"seconds", std::round(record.seconds * 1000) / 1000},
           {"known", record.progress.nodes.size()},
           {"living", record.progress.living},
-          {"absent", names(Kind::kAbsent)},
-          {"skipped", names(Kind::kSkipped)},
+          {"absent", list(record.progress.NamesOf(Kind::kAbsent))},
+          {"skipped", list(record.progress.NamesOf(Kind::kSkipped))},
           {"key_drops", record.key_drops},
           {"key_drops_members", record.key_drops_members},
           {"removed", record.removed},
-          {"removed_early", json::array(record.removed_early.begin(), record.removed_early.end())},
+          {"removed_early", list(record.removed_early)},
           {"retire_at",
            record.retire_at.empty() ? json::value(nullptr) : json::value(record.retire_at)}};
 }

@@ -36,16 +36,8 @@ struct KeysRotateFlags {
   bool dry_run = false;
 };
 
-std::vector<std::string> NamesOfKind(const RotationProgress& progress, NodeProgress::Kind kind) {
-  std::vector<std::string> names;
-  for (const NodeProgress* node : progress.Of(kind)) names.push_back(node->member.name);
-  return names;
-}
-
 json::array ArrayFrom(const std::vector<std::string>& names) {
-  json::array out;
-  for (const std::string& name : names) out.emplace_back(name);
-  return out;
+  return json::array(names.begin(), names.end());
 }
 
 // Whether the shared database is full, and a host that is down keeps its oldest key.
@@ -125,9 +117,9 @@ int DryRun(Context& context, ApiKeyCalls& calls, const RotationOrder& order) {
       resumes ? status->next.generation
               : std::max(status->active.generation, status->next.generation) + 1;
   const RotationProgress progress = ProgressOf(*status, Step::kSpread, generation, order.skip);
-  const std::vector<std::string> absent = NamesOfKind(progress, NodeProgress::Kind::kAbsent);
-  const std::vector<std::string> waiting = NamesOfKind(progress, NodeProgress::Kind::kWaiting);
-  const std::vector<std::string> skipped = NamesOfKind(progress, NodeProgress::Kind::kSkipped);
+  const std::vector<std::string> absent = progress.NamesOf(NodeProgress::Kind::kAbsent);
+  const std::vector<std::string> waiting = progress.NamesOf(NodeProgress::Kind::kWaiting);
+  const std::vector<std::string> skipped = progress.NamesOf(NodeProgress::Kind::kSkipped);
   std::vector<std::string> lacking = absent;
   // An older daemon sends no list. A host that shares the database reads the new key there.
   std::erase_if(lacking, [&](const std::string& name) { return status->Find(name)->in_store; });

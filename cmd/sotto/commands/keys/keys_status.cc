@@ -257,10 +257,7 @@ std::vector<std::string> Pending(const KeyStatus& status, bool is_json) {
   std::vector<std::string> pending;
   const auto wait = [&](Step step, const KeyName& key, const char* verb) {
     const RotationProgress progress = ProgressOf(status, step, key.generation, {});
-    std::vector<std::string> names;
-    for (const NodeProgress* node : progress.Of(NodeProgress::Kind::kWaiting)) {
-      names.push_back(node->member.name);
-    }
+    std::vector<std::string> names = progress.NamesOf(NodeProgress::Kind::kWaiting);
     if (names.size() > kHolderNamesMax) {
       const size_t rest = names.size() - kHolderNamesMax;
       names.resize(kHolderNamesMax);
