@@ -88,16 +88,16 @@ struct RotationRecord {
   absl::Status status;  // kFailed: why; kStalled: why it cannot be activated, where that was said
 };
 
-// Sees the rotation go by.
+// Displays the rotation. This base class displays nothing.
 class RotationView {
  public:
   virtual ~RotationView() = default;
   // Both keys are known.
-  virtual void Begin(const RotationRecord& record) = 0;
+  virtual void Begin(const RotationRecord& /*record*/) {}
   // After each look in steps 2 and 3.
-  virtual void Look(const RotationRecord& record) = 0;
-  virtual void StepDone(Step step, double seconds, const RotationRecord& record) = 0;
-  virtual void End(const RotationRecord& record) = 0;
+  virtual void Look(const RotationRecord& /*record*/) {}
+  virtual void StepDone(Step /*step*/, double /*seconds*/, const RotationRecord& /*record*/) {}
+  virtual void End(const RotationRecord& /*record*/) {}
 };
 
 class Pause {

@@ -149,29 +149,6 @@ const char* KindWord(Kind kind) {
   return "";
 }
 
-// What was said of each member last, so that only changes are told.
-class Changes {
- public:
-  // The members of whom something new is to be said.
-  std::vector<const NodeProgress*> Of(const RotationRecord& record) {
-    if (record.progress.step != step_) said_.clear();
-    step_ = record.progress.step;
-    std::vector<const NodeProgress*> news;
-    for (const NodeProgress& node : record.progress.nodes) {
-      // Ages and durations change all the time.
-      const std::string now =
-          std::string(KindWord(node.kind)) + " " + node.member.state + " " + node.member.trouble;
-      std::string& before = said_[node.member.name];
-      if (std::exchange(before, now) != now) news.push_back(&node);
-    }
-    return news;
-  }
-
- private:
-  Step step_ = Step::kPrepare;
-  std::map<std::string, std::string> said_;
-};
-
 class LinesView final : public TextView {
  public:
   explicit LinesView(Context& context) : TextView(context) {}
@@ -214,14 +191,19 @@ class JsonView final : public RotationView {
   }
 
   void Look(const RotationRecord& record) override {
-    for (const NodeProgress* node : changes_.Of(record)) {
+    if (std::exchange(step_, record.progress.step) != record.progress.step) printed_.clear();
+    for (const NodeProgress& node : record.progress.nodes) {
+      // Ages and durations change all the time, so they are no reason for a new line.
+      const std::string now =
+          std::string(KindWord(node.kind)) + " " + node.member.state + " " + node.member.trouble;
+      if (std::exchange(printed_[node.member.name], now) == now) continue;
       json::object line{{"step", NameOf(record.progress.step)},
-                        {"node", node->member.name},
-                        {"result", KindWord(node->kind)},
-                        {"seconds", Millis(node->seconds)}};
-      if (node->kind != Kind::kOk) {
-        line["state"] = TextOrNull(node->member.state);
-        line["trouble"] = TextOrNull(node->member.trouble);
+                        {"node", node.member.name},
+                        {"result", KindWord(node.kind)},
+                        {"seconds", Millis(node.seconds)}};
+      if (node.kind != Kind::kOk) {
+        line["state"] = TextOrNull(node.member.state);
+        line["trouble"] = TextOrNull(node.member.trouble);
       }
       Print(line);
     }
@@ -276,15 +258,8 @@ class JsonView final : public RotationView {
   }
 
   Context& context_;
-  Changes changes_;
-};
-
-class NoView final : public RotationView {
- public:
-  void Begin(const RotationRecord&) override {}
-  void Look(const RotationRecord&) override {}
-  void StepDone(Step, double, const RotationRecord&) override {}
-  void End(const RotationRecord&) override {}
+  Step step_ = Step::kPrepare;
+  std::map<std::string, std::string> printed_;  // the last state of each member in this step
 };
 
 }  // namespace
@@ -300,7 +275,7 @@ std::unique_ptr<RotationView> MakeRotationView(Context& context) {
     case ProgressMode::kNone:
       break;
   }
-  return std::make_unique<NoView>();
+  return std::make_unique<RotationView>();
 }
 
 }  // namespace sotto::cli
