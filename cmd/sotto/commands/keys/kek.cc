@@ -8,8 +8,9 @@
 #include <ostream>
 #include <string>
 
+#include "absl/cleanup/cleanup.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/commands/keys/kek_store.h"
+#include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
@@ -25,38 +26,26 @@ namespace {
 
 namespace json = boost::json;
 
-struct KekFlags {
-  std::string to;
-};
-
 absl::StatusOr<KekRef> GenerateKekFile(const std::string& file) {
   SOTTO_ASSIGN_OR_RETURN(std::string text, GenerateKeyText(Kek::kKeyBytes));
-  absl::StatusOr<KekRef> kek = ParseKekText(text);
-  std::string line;
-  line.reserve(text.size() + 1);  // no copy of it is left behind by growing
-  line.append(text).append("\n");
-  const absl::Status written = kek.ok() ? AtomicCreate(file, line, 0600) : kek.status();
-  WipeText(&text);
-  WipeText(&line);
-  SOTTO_RETURN_IF_ERROR(written);
+  const absl::Cleanup wipe = [&text] { WipeText(&text); };
+  SOTTO_ASSIGN_OR_RETURN(KekRef kek, ParseKekText(text));
+  SOTTO_RETURN_IF_ERROR(WriteKeyFile(file, text));
   return kek;
 }
 
-int Generate(Context& context, const KekFlags& flags) {
-  if (flags.to.empty() || flags.to == "-") {
-    Complaint complaint{kExitUsage, codes::kUsage, "\"sotto kek generate\" needs --to FILE", {}};
-    complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
-    return context.Fail(complaint.Add("do", "sotto kek generate --to /etc/sotto/kek"));
-  }
-  const auto kek = GenerateKekFile(flags.to);
+int Generate(Context& context, const std::string& file) {
+  if (file.empty() || file == "-")
+    return FailWithoutFile(context, "sotto kek generate", "/etc/sotto/kek");
+  const auto kek = GenerateKekFile(file);
   if (!kek.ok()) return context.Fail(kek.status());
   const std::string id = ToString((*kek)->id());
-  const json::value envelope = LocalEnvelope("sotto.kek/1", {{"id", id}, {"file", flags.to}});
+  const json::value envelope = LocalEnvelope("sotto.kek/1", {{"id", id}, {"file", file}});
   const int exit = PrintOne(context, envelope, [&](std::ostream& out) { out << id << '\n'; });
-  context.Note("Wrote a key-encryption key to " + flags.to +
+  context.Note("Wrote a key-encryption key to " + file +
                " (mode 0600). Copy it to every node. Back it up separately from the database. Then "
                "set encryption.kek = \"file:" +
-               std::filesystem::absolute(flags.to).string() + "\"");
+               std::filesystem::absolute(file).string() + "\"");
   return exit;
 }
 
@@ -64,17 +53,17 @@ int Generate(Context& context, const KekFlags& flags) {
 
 void AddKek(Verb& root) {
   Context& context = root.context();
-  const auto flags = std::make_shared<KekFlags>();
+  const auto file = std::make_shared<std::string>();
   Verb verb = root.Sub("kek", "Manage the key-encryption key (KEK)")
                   .Details(
                       "The KEK encrypts the cluster key in the database. Without a KEK, the "
                       "cluster key is stored in plaintext.");
   verb.Example("sotto kek generate --to /etc/sotto/kek", "Create a KEK file to copy to every node");
   verb.Sub("generate", "Write a new key-encryption key to a file and print its ID")
-      .Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)")
+      .Text("--to", file.get(), "FILE", "File to create, with mode 0600 (required)")
       .Example("sotto kek generate --to /etc/sotto/kek",
                "Create a KEK and print its ID, such as LSfGgNInMfs")
-      .Run([&context, flags] { return Generate(context, *flags); });
+      .Run([&context, file] { return Generate(context, *file); });
   AddKekStoreVerbs(verb);
 }
 

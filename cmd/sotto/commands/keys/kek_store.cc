@@ -1,5 +1,4 @@
-#include "cmd/sotto/commands/keys/kek_store.h"
-
+// sotto kek ls, check and rekey: compare the key-encryption keys with the stored values.
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>

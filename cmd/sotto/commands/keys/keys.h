@@ -25,6 +25,14 @@ void AddKeysVerify(Verb& keys);
 void AddKeysHistory(Verb& keys);
 // generate, import, export.
 void AddKeysFiles(Verb& keys);
+// `sotto kek ls`, `check` and `rekey`.
+void AddKekStoreVerbs(Verb& kek);
+
+// Creates a file with mode 0600, and writes `text` as its only line.
+absl::Status WriteKeyFile(const std::string& path, const std::string& text);
+// The usage error of a command that writes a key and got no --to.
+int FailWithoutFile(Context& context, const std::string& command,
+                    const std::string& example = "cluster.key");
 
 // A key's number on the command line. INVALID_ARGUMENT USAGE.
 absl::StatusOr<uint64_t> ParseGeneration(const std::string& word);

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/keys_cut_off.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -49,47 +50,23 @@ struct KeysFilesFlags {
 // So long a node still opens what was sealed with the key that it gives up.
 constexpr int64_t kOldKeyStaysMs = int64_t{24} * 3'600'000;
 
-// A text that is overwritten when it goes.
-struct SecretText {
-  std::string text;
-  SecretText() = default;
-  SecretText(const SecretText&) = delete;
-  SecretText& operator=(const SecretText&) = delete;
-  ~SecretText() { WipeText(&text); }
-};
-
-// A new file with the text and a line end; no copy of it is left behind by growing.
-absl::Status WriteKeyFile(const std::string& path, const SecretText& secret) {
-  SecretText line;
-  line.text.reserve(secret.text.size() + 1);
-  line.text.append(secret.text).append("\n");
-  return AtomicCreate(path, line.text, 0600);
-}
-
 absl::StatusOr<ClusterKeyRef> GenerateTo(const KeysFilesFlags& flags, const std::string& cluster) {
   const size_t bytes = flags.bits == "128" ? 16 : flags.bits == "192" ? 24 : 32;
   // Chance makes a text that could be taken for hex, or bytes that look weak, about never; drawing
   // again costs nothing.
   for (int attempt = 0;; ++attempt) {
-    SecretText secret;
-    SOTTO_ASSIGN_OR_RETURN(secret.text, GenerateKeyText(bytes));
-    auto key = ParseClusterKeyText(secret.text, cluster, KeyPolicy{});
+    SOTTO_ASSIGN_OR_RETURN(std::string text, GenerateKeyText(bytes));
+    const absl::Cleanup wipe = [&text] { WipeText(&text); };
+    auto key = ParseClusterKeyText(text, cluster, KeyPolicy{});
     if (!key.ok() && attempt < 8) continue;
     SOTTO_RETURN_IF_ERROR(key.status());
-    SOTTO_RETURN_IF_ERROR(WriteKeyFile(flags.to, secret));
+    SOTTO_RETURN_IF_ERROR(WriteKeyFile(flags.to, text));
     return key;
   }
 }
 
-// Of `verb`, which wants a new file for a key.
-int FailWithoutFile(Context& context, const std::string& verb) {
-  Complaint complaint{kExitUsage, codes::kUsage, "\"sotto keys " + verb + "\" needs --to FILE", {}};
-  complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
-  return context.Fail(complaint.Add("do", "sotto keys " + verb + " --to cluster.key"));
-}
-
 int GenerateKey(Context& context, const KeysFilesFlags& flags) {
-  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "generate");
+  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "sotto keys generate");
   const auto cluster =
       ClusterOf(context, flags.store.cluster, "the key's fingerprint depends on the cluster name");
   if (!cluster.ok()) return context.Fail(cluster.status());
@@ -109,26 +86,29 @@ int GenerateKey(Context& context, const KeysFilesFlags& flags) {
   return exit;
 }
 
-// The text of --from: a file under the rules for secrets, or standard input.
-absl::Status ReadKeyText(Context& context, const std::string& from, SecretText* secret) {
+// The key of --from: a file under the rules for secrets, or standard input.
+absl::StatusOr<ClusterKeyRef> ReadKeyToImport(Context& context, const std::string& from,
+                                              const StoreTarget& target) {
+  std::string text;
+  const absl::Cleanup wipe = [&text] { WipeText(&text); };
   if (from != "-") {
     SOTTO_RETURN_IF_ERROR(WithContext(CheckTypedPath(from), "--from"));
     FileRules rules;
     rules.also_owner = FolderOwner(FolderOf(from));
     SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadSecretFile(from, rules));
-    secret->text.assign(bytes.view().begin(), bytes.view().end());
-    return absl::OkStatus();
+    text.assign(bytes.view().begin(), bytes.view().end());
+    return ParseClusterKeyText(text, target.cluster, target.policy);
   }
   if (context.streams().in_is_terminal) {
     return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
                                "refusing to read a key from a terminal, where it would be visible"),
                     "do", "Pass the key with --from FILE, or pipe it to --from -.");
   }
-  secret->text.resize(4096);
-  context.in().read(secret->text.data(), static_cast<std::streamsize>(secret->text.size()));
+  text.resize(4096);
+  context.in().read(text.data(), static_cast<std::streamsize>(text.size()));
   // Wiped by WipeText only as far as it is long; the rest was never written.
-  secret->text.resize(static_cast<size_t>(context.in().gcount()));
-  return absl::OkStatus();
+  text.resize(static_cast<size_t>(context.in().gcount()));
+  return ParseClusterKeyText(text, target.cluster, target.policy);
 }
 
 // As sottod at its start: the folder of the node's state is made where its database may be.
@@ -219,10 +199,7 @@ absl::Status ConsentToReplace(Context& context, const KeysFilesFlags& flags,
 
 absl::StatusOr<StoredKey> Import(Context& context, const KeysFilesFlags& flags,
                                  const StoreTarget& target) {
-  SecretText secret;
-  SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
-                         ParseClusterKeyText(secret.text, target.cluster, target.policy));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, ReadKeyToImport(context, flags.from, target));
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<SystemsTable> table,
                          OpenSystemsTable(target.url, target.options));
   SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<UsedStore> used, OpenUsed(target));
@@ -264,10 +241,7 @@ absl::Status RemoveOldestKey(KeyTable& table, const std::string& actor) {
 // Stores the next key of a running cluster. The daemon passes it to the other members.
 absl::StatusOr<KeyTable::Prepared> ImportPrepared(Context& context, const KeysFilesFlags& flags,
                                                   const StoreTarget& target) {
-  SecretText secret;
-  SOTTO_RETURN_IF_ERROR(ReadKeyText(context, flags.from, &secret));
-  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key,
-                         ParseClusterKeyText(secret.text, target.cluster, target.policy));
+  SOTTO_ASSIGN_OR_RETURN(const ClusterKeyRef key, ReadKeyToImport(context, flags.from, target));
   SOTTO_ASSIGN_OR_RETURN(const std::shared_ptr<Database> database,
                          OpenDatabase(target.url, target.options));
   SOTTO_RETURN_IF_ERROR(CheckStore(*database, target.options.create));
@@ -373,17 +347,16 @@ absl::StatusOr<ClusterKeyRef> KeyInUse(const StoreTarget& target) {
 }
 
 int ExportKey(Context& context, const KeysFilesFlags& flags) {
-  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "export");
+  if (flags.to.empty() || flags.to == "-") return FailWithoutFile(context, "sotto keys export");
   auto target = UnlimitedStoreTargetOf(context, flags.store, "export the cluster key");
   if (!target.ok()) return context.Fail(target.status());
   target->options.create = false;
   const auto key = KeyInUse(*target);
   if (!key.ok()) return context.Fail(key.status());
-  SecretText secret;
   auto text = KeyRowText(**key, KeyPolicy{});
   if (!text.ok()) return context.Fail(text.status());
-  secret.text = *std::move(text);
-  const absl::Status written = WriteKeyFile(flags.to, secret);
+  const absl::Status written = WriteKeyFile(flags.to, *text);
+  WipeText(&*text);
   if (!written.ok()) return context.Fail(written);
   const std::string id = ToString((*key)->id());
   const json::value envelope =
@@ -409,6 +382,20 @@ void AddKeyStoreFlags(Verb& verb, KeysFilesFlags* flags) {
 }
 
 }  // namespace
+
+absl::Status WriteKeyFile(const std::string& path, const std::string& text) {
+  std::string line;
+  const absl::Cleanup wipe = [&line] { WipeText(&line); };
+  line.reserve(text.size() + 1);  // growing would leave a copy behind
+  line.append(text).append("\n");
+  return AtomicCreate(path, line, 0600);
+}
+
+int FailWithoutFile(Context& context, const std::string& command, const std::string& example) {
+  Complaint complaint{kExitUsage, codes::kUsage, "\"" + command + "\" needs --to FILE", {}};
+  complaint.Add("why", "sotto never prints a key. It writes keys only to files.");
+  return context.Fail(complaint.Add("do", command + " --to " + example));
+}
 
 void AddKeysFiles(Verb& keys) {
   Context& context = keys.context();
