@@ -327,13 +327,7 @@ int RunRekey(Context& context, const KekStoreFlags& flags) {
 }
 
 Verb& AddStoreFlags(Verb& verb, StoreFlags* flags) {
-  return verb
-      .Text("--store", &flags->store, "URL",
-            "Database URL (default: store.url in the configuration)")
-      .Text("--password-file", &flags->password_file, "FILE",
-            "File with the database password (mode 0600)")
-      .Text("--cluster", &flags->cluster, "NAME",
-            "Name of the cluster (default: node.cluster in the configuration)")
+  return AddDatabaseFlags(verb, flags)
       .Text("--kek", &flags->kek, "SOURCE",
             "Source of the key-encryption key, such as file:/etc/sotto/kek (default: "
             "encryption.kek in the configuration)")

@@ -372,15 +372,6 @@ int ExportKey(Context& context, const KeysFilesFlags& flags) {
   return exit;
 }
 
-void AddKeyStoreFlags(Verb& verb, KeysFilesFlags* flags) {
-  verb.Text("--store", &flags->store.store, "URL",
-            "Database URL (default: store.url in the configuration)")
-      .Text("--password-file", &flags->store.password_file, "FILE",
-            "File with the database password (mode 0600)")
-      .Text("--cluster", &flags->store.cluster, "NAME",
-            "Name of the cluster (default: node.cluster in the configuration)");
-}
-
 }  // namespace
 
 absl::Status WriteKeyFile(const std::string& path, const std::string& text) {
@@ -413,8 +404,7 @@ void AddKeysFiles(Verb& keys) {
                    .Details("An existing key is not overwritten unless you pass --replace.");
   bring.Text("--from", &flags->from, "FILE",
              "File that contains the key; - reads standard input (required)");
-  AddKeyStoreFlags(bring, flags.get());
-  bring
+  AddDatabaseFlags(bring, &flags->store)
       .Text("--kek", &flags->store.kek, "SOURCE",
             "Source of the key-encryption key that encrypts the stored key (default: "
             "encryption.kek in the configuration)")
@@ -430,8 +420,8 @@ void AddKeysFiles(Verb& keys) {
   Verb copy =
       keys.Sub("export", "Write the active cluster key to a file, to import on another host");
   copy.Text("--to", &flags->to, "FILE", "File to create, with mode 0600 (required)");
-  AddKeyStoreFlags(copy, flags.get());
-  copy.Text("--kek", &flags->store.kek, "SOURCE",
+  AddDatabaseFlags(copy, &flags->store)
+      .Text("--kek", &flags->store.kek, "SOURCE",
             "Source of the key-encryption key that decrypts the stored key (default: "
             "encryption.kek in the configuration)")
       .Example("sotto keys export --to cluster.key",

@@ -73,6 +73,16 @@ std::string ConfiguredStoreCa(const std::string& config_path, const std::string&
   return hosts.empty() || std::ranges::find_first_of(hosts, typed) != hosts.end() ? store.ca : "";
 }
 
+Verb& AddDatabaseFlags(Verb& verb, StoreFlags* flags) {
+  return verb
+      .Text("--store", &flags->store, "URL",
+            "Database URL (default: store.url in the configuration)")
+      .Text("--password-file", &flags->password_file, "FILE",
+            "File with the database password (mode 0600)")
+      .Text("--cluster", &flags->cluster, "NAME",
+            "Name of the cluster (default: node.cluster in the configuration)");
+}
+
 std::string LocalActor() { return "uid " + std::to_string(getuid()); }
 
 absl::Status CheckClusterName(const std::string& name) {

@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/verb.h"
 #include "store/cluster_key.h"
 #include "store/open_store.h"
 
@@ -18,6 +19,9 @@ struct StoreFlags {
   std::string store, password_file, cluster, kek, kek_active;
   bool accepts_other_cluster = false;
 };
+
+// Adds --store, --password-file and --cluster.
+Verb& AddDatabaseFlags(Verb& verb, StoreFlags* flags);
 
 struct StoreTarget {
   std::string cluster;
