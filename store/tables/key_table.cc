@@ -430,10 +430,7 @@ absl::Status KeyTable::Remove(const RemoveParams& params) {
     if (key->state == KeyState::kRetired && !params.is_forced) {
       needed = NeededBy(rows, key->generation);
     }
-    std::erase_if(needed, [&](const std::string& name) {
-      return std::find(params.lock_out.begin(), params.lock_out.end(), name) !=
-             params.lock_out.end();
-    });
+    for (const std::string& name : params.lock_out) std::erase(needed, name);
     if (!needed.empty()) {
       return Forbidden(
           codes::kKeyStillNeeded,
@@ -729,9 +726,7 @@ absl::Status KeyTable::Restore(const KeyPolicy& policy, std::span<const HeldKey>
   return Locked([&](SqlTransaction& transaction, ClusterRows& rows) -> absl::Status {
     SOTTO_RETURN_IF_ERROR(CheckNotMoved(rows));
     if (has_own_row) RequireOwnRow(cluster_, &rows);
-    const auto in_use = std::find_if(held.begin(), held.end(), [](const HeldKey& key) {
-      return key.state == KeyState::kActive;
-    });
+    const auto in_use = std::ranges::find(held, KeyState::kActive, &HeldKey::state);
     if (in_use == held.end()) return Forbidden(codes::kKeyState, "this node has no ACTIVE key");
     const KeyRow* same = rows.Find(in_use->key->id());
     if (same != nullptr && same->state == KeyState::kRemoved) {

@@ -21,9 +21,7 @@ std::vector<HealthNote> KeyNotes(const KeySettings& settings, const LocalKeyring
     notes.push_back(findings::kKeyPlain.Note());
   }
   *unmet = report.unmet;
-  const bool has_said = std::any_of(unmet->begin(), unmet->end(), [](const Unmet& one) {
-    return one.code == codes::kStateUnwritable;
-  });
+  const bool has_said = std::ranges::count(*unmet, codes::kStateUnwritable, &Unmet::code) > 0;
   if (!view.record_status.ok() && !has_said) {
     unmet->push_back(StateNotWritten(settings.node, view.record_status));
   }

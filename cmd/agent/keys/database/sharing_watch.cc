@@ -31,8 +31,7 @@ bool IsElsewhere(const MemberInfo& member) {
 // Rows of others: they share this store, or it is a copy of theirs.
 bool HasOthers(const KeyRows& rows, const NodeView& view,
                const std::function<bool(const std::string&)>& counts) {
-  const auto self = std::find_if(view.members.begin(), view.members.end(),
-                                 [](const MemberInfo& member) { return member.is_self; });
+  const auto self = std::ranges::find(view.members, true, &MemberInfo::is_self);
   return std::ranges::any_of(rows.seen_members(), [&](const KeyMember& row) {
     return self != view.members.end() && row.name != self->name && counts(row.name);
   });

@@ -92,12 +92,9 @@ std::optional<Inner> ParseInner(const std::string& text) {
 }
 
 bool IsRing(const std::vector<CachedKey>& keys) {
-  const auto active = std::count_if(keys.begin(), keys.end(), [](const CachedKey& cached) {
-    return cached.state == KeyState::kActive;
-  });
-  return active == 1 && keys.size() <= kStoredKeysMax &&
-         std::none_of(keys.begin(), keys.end(),
-                      [](const CachedKey& cached) { return cached.key == nullptr; });
+  return std::ranges::count(keys, KeyState::kActive, &CachedKey::state) == 1 &&
+         keys.size() <= kStoredKeysMax &&
+         std::ranges::count(keys, ClusterKeyRef(), &CachedKey::key) == 0;
 }
 
 absl::Status Corrupt(const std::string& path, std::string_view why) {
@@ -157,9 +154,7 @@ absl::Status CheckAge(const std::string& path, int64_t written, int64_t now) {
 }  // namespace
 
 const ClusterKeyRef& KeyCache::active() const {
-  return std::find_if(keys.begin(), keys.end(),
-                      [](const CachedKey& cached) { return cached.state == KeyState::kActive; })
-      ->key;
+  return std::ranges::find(keys, KeyState::kActive, &CachedKey::state)->key;
 }
 
 std::string KeyCachePlace::path() const {

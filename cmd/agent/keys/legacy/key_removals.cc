@@ -48,8 +48,7 @@ bool KeyRemovals::Apply(std::optional<KeyId> in_use, KeyRows* rows, KeyTable& ta
   }
   bool changed = false;
   for (auto& [id, removal] : open) {
-    const auto row = std::find_if(rows->keys.begin(), rows->keys.end(),
-                                  [old = id](const KeyRow& key) { return key.id == old; });
+    const auto row = std::ranges::find(rows->keys, id, &KeyRow::id);
     const bool is_over = removal.until_ms < parts_.env.SteadyMs();
     const bool is_gone =
         !is_over && row != rows->keys.end() && ApplyTo(&*row, &removal, in_use == id, table);

@@ -31,8 +31,7 @@ std::vector<std::string> KekHolders::NamesOf(const KekId& kek, bool having) cons
   std::vector<std::string> names;
   for (const KeyHolder& member : living_) {
     if (!member.keks) continue;
-    const bool has =
-        std::find(member.keks->begin(), member.keks->end(), ToString(kek)) != member.keks->end();
+    const bool has = std::ranges::count(*member.keks, ToString(kek)) > 0;
     if (has == having) names.push_back(member.name);
   }
   return names;
@@ -54,10 +53,7 @@ absl::Status KekHolders::Check(const std::vector<KekId>& keks,
   std::set<std::string> stops;
   std::vector<std::string> reasons;
   const auto note = [&](std::vector<std::string> names, const std::string& what) {
-    std::erase_if(names, [&](const std::string& name) {
-      return std::find(skip.begin(), skip.end(), name) != skip.end();
-    });
-    if (names.empty()) return;
+    for (const std::string& name : skip) std::erase(names, name);
     stops.insert(names.begin(), names.end());
     for (const std::string& name : names) reasons.push_back(absl::StrCat(name, " ", what));
   };

@@ -66,8 +66,7 @@ absl::StatusOr<Looked> Look(const Context& context, const KekStoreFlags& flags) 
 json::array RowsOf(const KekSurvey& survey) {
   json::array rows;
   for (const KekUsage& usage : survey.keks) {
-    json::array generations;
-    for (const uint64_t generation : usage.generations) generations.emplace_back(generation);
+    json::array generations(usage.generations.begin(), usage.generations.end());
     rows.push_back(
         json::object{{"id", usage.id ? json::value(ToString(*usage.id)) : json::value(nullptr)},
                      {"state", std::string(ToString(usage.state))},
@@ -78,10 +77,7 @@ json::array RowsOf(const KekSurvey& survey) {
 }
 
 bool IsMissing(const KekSurvey& survey) {
-  for (const KekUsage& usage : survey.keks) {
-    if (usage.state == KekState::kMissing) return true;
-  }
-  return false;
+  return std::ranges::count(survey.keks, KekState::kMissing, &KekUsage::state) > 0;
 }
 
 std::string GenerationsOf(const KekUsage& usage) { return absl::StrJoin(usage.generations, " "); }

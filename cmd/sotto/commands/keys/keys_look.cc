@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
@@ -89,9 +90,7 @@ std::string NoteText(const api::Key& row, bool may_stay_longer) {
   }
 
   if (state != "removed" && !row.held_here) notes.emplace_back("not loaded on this node");
-  std::string text;
-  for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
-  return text;
+  return absl::StrJoin(notes, "; ");
 }
 
 int ListKeys(Context& context, bool removed) {
@@ -220,22 +219,16 @@ int RunVerify(Context& context, bool repair) {
     return {checks[row].message};
   };
   view.footer = {Plural(checks.size(), "check") + ", " + std::to_string(faults) + " failed"};
-  if (faults > 0) {
-    for (const api::KeyCheck& row : checks) {
-      if (row.ok) continue;
-      if (row.code == codes::kRowChanged) {
-        view.footer.emplace_back(
-            "The key in the row is not active yet. Run `sotto keys status --wait`, then "
-            "verify again.");
-        break;
-      }
-      view.footer.push_back(
-          "Run `sotto explain " + row.code + "` for details." +
-          (repair
-               ? ""
-               : " If the database was restored from a backup, run `sotto keys verify --repair`."));
-      break;
-    }
+  const auto fault = std::ranges::find(checks, false, &api::KeyCheck::ok);
+  if (faults > 0 && fault->code == codes::kRowChanged) {
+    view.footer.emplace_back(
+        "The key in the row is not active yet. Run `sotto keys status --wait`, then verify again.");
+  } else if (faults > 0) {
+    view.footer.push_back(
+        "Run `sotto explain " + fault->code + "` for details." +
+        (repair
+             ? ""
+             : " If the database was restored from a backup, run `sotto keys verify --repair`."));
   }
   const int exit = PrintList(context, envelope->json, view);
   return exit == kExitOk && faults > 0 ? kExitFailed : exit;

@@ -96,9 +96,7 @@ std::string RetireText(const KeyStatus& status, int64_t seconds) {
 std::string DestroyText(const KeyStatus& status, const RotationOrder& order,
                         std::vector<std::string> lacking) {
   if (!status.security) return "remove " + status.active.id + " immediately";
-  std::erase_if(lacking, [&](const std::string& name) {
-    return std::find(order.lock_out.begin(), order.lock_out.end(), name) != order.lock_out.end();
-  });
+  for (const std::string& name : order.lock_out) std::erase(lacking, name);
   if (lacking.empty()) return "destroy all older keys";
   return "keep the older keys, because destroying them would lock out " + JoinWords(lacking) +
          " (see --yes-lock-out)";

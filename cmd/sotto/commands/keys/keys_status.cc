@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/keys/keys.h"
 #include "cmd/sotto/commands/keys/real_pause.h"
@@ -69,9 +70,7 @@ std::string HolderNote(const KeyHolder& member, const KeyStatus& status, bool is
   if (member.key_drops.value_or(0) > 0) {
     notes.push_back(Plural(*member.key_drops, "undecryptable frame"));
   }
-  std::string text;
-  for (const std::string& note : notes) text += (text.empty() ? "" : "; ") + note;
-  return text;
+  return absl::StrJoin(notes, "; ");
 }
 
 void PrintHolders(Context& context, const KeyStatus& status, std::ostream& out) {
@@ -364,8 +363,7 @@ int WaitForKeys(Context& context, ApiClient& client) {
     } else {
       pending = {"sottod on " + client.socket_path()};
     }
-    json::array missing;
-    for (const std::string& phrase : pending) missing.emplace_back(phrase);
+    json::array missing(pending.begin(), pending.end());
     const std::string text = "waiting for " + JoinWords(pending);
     progress.Update(text, {{"step", "wait"}, {"missing", std::move(missing)}, {"text", text}});
     const bool in_time = elapsed() + kPollInterval <= timeout_s;
