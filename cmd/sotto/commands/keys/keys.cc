@@ -20,6 +20,10 @@ void NoteWrapped(Context& context, const std::string& text) {
   context.err() << WrapWords("", Escape(text), static_cast<size_t>(columns)) << std::flush;
 }
 
+std::string NamesOrCount(const std::vector<std::string>& names) {
+  return names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
+}
+
 void AddKeys(Verb& root) {
   Verb verb = root.Sub("keys", "List, rotate, import or export the cluster key")
                   .Details(

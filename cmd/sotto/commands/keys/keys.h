@@ -48,6 +48,8 @@ void NoteWrapped(Context& context, const std::string& text);
 
 // The most member names that one line lists.
 inline constexpr size_t kHolderNamesMax = 4;
+// "gw-2 and gw-3", or "9 members" if there are more names than that.
+std::string NamesOrCount(const std::vector<std::string>& names);
 
 }  // namespace sotto::cli
 

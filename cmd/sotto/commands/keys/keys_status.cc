@@ -104,9 +104,7 @@ std::string OtherStoresText(const KeyStatus& status) {
   const std::vector<std::string> names = MembersWithOtherDatabase(status);
   if (names.empty()) return "";
   const bool is_one = names.size() == 1;
-  const std::string who =
-      names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
-  return who + (is_one ? " uses a separate database" : " use separate databases") +
+  return NamesOrCount(names) + (is_one ? " uses a separate database" : " use separate databases") +
          ", and may have other old keys";
 }
 

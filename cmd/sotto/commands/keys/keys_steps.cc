@@ -116,20 +116,6 @@ std::vector<std::string> NamesOf(const std::vector<KeyHolder>& members) {
   return names;
 }
 
-// Members that the last look gives a reason for, for the lines of a refusal; none where there is no
-// answer, or too many to name.
-std::vector<std::string> NamesWhere(const ApiClient& client,
-                                    const std::function<bool(const KeyHolder&)>& where) {
-  std::vector<std::string> names = NamesOf(MembersWhere(client, where));
-  if (names.size() > kHolderNamesMax) names.clear();
-  return names;
-}
-
-// "gw-2 and gw-3"; where they are many, how many.
-std::string Who(const std::vector<std::string>& names) {
-  return names.size() > kHolderNamesMax ? Plural(names.size(), "member") : JoinWords(names);
-}
-
 void ReplaceDo(Complaint* complaint, const std::vector<std::string>& lines) {
   std::erase_if(complaint->lines, [](const auto& line) { return line.first == "do"; });
   for (const std::string& line : lines) complaint->Add("do", line);
@@ -164,22 +150,16 @@ int ActivateRefused(Context& context, const ApiClient& client, const KeysStepsFl
     // With a separate database, a member of an earlier release gets the key only from a file.
     std::vector<KeyHolder> apart = members;
     std::erase_if(apart, [](const auto& member) { return member.in_store || !member.answered; });
-    if (!apart.empty()) {
-      ReplaceDo(&complaint,
-                {"run `sotto keys status --wait`, then run this command again",
-                 "if the key does not arrive, run `sotto keys import --prepared --from FILE` on " +
-                     Who(NamesOf(apart))});
-      return context.Fail(complaint);
-    }
     std::vector<std::string> lacking = NamesOf(members);
-    if (lacking.size() > kHolderNamesMax) lacking.clear();
     std::vector<std::string> lines = {
         "run `sotto keys status --wait`, then run this command again"};
-    if (!lacking.empty()) {
+    if (!apart.empty()) {
+      lines.push_back(
+          "if the key does not arrive, run `sotto keys import --prepared --from FILE` on " +
+          NamesOrCount(NamesOf(apart)));
+    } else if (!lacking.empty() && lacking.size() <= kHolderNamesMax) {
       for (const std::string& name : flags.skip) {
-        if (std::find(lacking.begin(), lacking.end(), name) == lacking.end()) {
-          lacking.push_back(name);
-        }
+        if (std::ranges::count(lacking, name) == 0) lacking.push_back(name);
       }
       lines.push_back("or skip those members: sotto keys activate " + std::to_string(generation) +
                       RepeatFlag("--skip", lacking));
@@ -221,11 +201,12 @@ int RemoveRefused(Context& context, const ApiClient& client, const KeysStepsFlag
                   uint64_t generation, const absl::Status& status) {
   Complaint complaint = ComplaintOf(status);
   if (complaint.code == codes::kKeyStillNeeded) {
-    const std::vector<std::string> needy = NamesWhere(client, [&](const KeyHolder& member) {
-      return NeedsKey(member, generation) && std::find(flags.lock_out.begin(), flags.lock_out.end(),
-                                                       member.name) == flags.lock_out.end();
-    });
-    if (!needy.empty()) {
+    const std::vector<std::string> needy =
+        NamesOf(MembersWhere(client, [&](const KeyHolder& member) {
+          return NeedsKey(member, generation) &&
+                 std::ranges::count(flags.lock_out, member.name) == 0;
+        }));
+    if (!needy.empty() && needy.size() <= kHolderNamesMax) {
       std::vector<std::string> all = flags.lock_out;
       all.insert(all.end(), needy.begin(), needy.end());
       std::vector<std::string> forget;
