@@ -424,21 +424,22 @@ void AdminServer::Impl::ServeLeases(const Clients& clients, LeaseDriver& leases,
   const uint64_t number = ++last_lease_call_;
   lease_calls_[number] = std::move(call);
   const auto finish = [this, &leases, number, route, client, uid = request.peer_uid,
-                       pid = request.peer_pid](const absl::StatusOr<std::string>& answer) {
+                       pid = request.peer_pid](const absl::StatusOr<std::string>& answer,
+                                               const lease::Grant& grant) {
     if (route == &api::kPostLeaseVoters) backend_->Audit(route->path, uid, pid, answer.status());
     const auto waiting = lease_calls_.extract(number);
     if (waiting.empty()) return;
     if (route == &api::kPostLeaseAcquire && answer.ok()) {
-      const absl::Status confirmed = ConfirmGrant(leases, client, *answer);
+      const absl::Status confirmed =
+          ConfirmGrant(leases, client, waiting.mapped()->socket(), grant);
       if (!confirmed.ok()) return waiting.mapped()->Answer(Problem(confirmed));
-      ReleaseIfAbandoned(leases, waiting.mapped()->socket(), *answer);
     }
     waiting.mapped()->Answer(answer.ok() ? HttpResponse{.body = *answer}
                                          : Problem(answer.status(), options_.real_values));
   };
   AnswerLeaseRequest(leases, request.target, request.body, client,
-                     [loop = http_.loop(), finish](const absl::StatusOr<std::string>& answer) {
-                       loop->Post(std::bind_front(finish, answer));
+                     [loop = http_.loop(), finish](const auto& answer, const lease::Grant& grant) {
+                       loop->Post(std::bind_front(finish, answer, grant));
                      });
 }
 

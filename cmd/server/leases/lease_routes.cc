@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <boost/json/parse.hpp>
 #include <cstdint>
 #include <fstream>
 #include <memory>
@@ -52,8 +51,8 @@ struct LeaseCall {
   LeaseDriver::Done Reply(const R& route, Convert convert) const {
     return [&route, convert, node = self, done = answer](const absl::Status& status,
                                                          const lease::Result& result) {
-      if (!status.ok()) return done(status);
-      done(Respond(route, {node, UnixMillis()}, convert(result)));
+      if (!status.ok()) return done(status, {});
+      done(Respond(route, {node, UnixMillis()}, convert(result)), result.grant);
     };
   }
 };
@@ -154,11 +153,6 @@ absl::Status CheckClientMayHold(const LeaseClient& client, const std::string& lo
   return client.vips == nullptr ? absl::OkStatus() : client.vips->CheckApplicationMayHold(lock);
 }
 
-absl::StatusOr<lease::Grant> GrantIn(const std::string& response, const LeaseDriver& leases) {
-  const std::string handle(boost::json::parse(response).at("data").at("handle").as_string());
-  return GrantOf(handle, leases.handle_key());
-}
-
 void BeginVoterChange(const LeaseCall& call, const api::LeaseVotersRequest& request) {
   const auto warnings = std::make_shared<std::vector<HealthNote>>();
   const auto reply = call.Reply(api::kPostLeaseVoters, [warnings](const lease::Result& result) {
@@ -232,26 +226,21 @@ bool CanGrantLease(const LeaseDriver& leases, std::string_view without) {
   return static_cast<size_t>(working) >= health.list.majority();
 }
 
-absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client,
-                          const std::string& response) {
-  if (client.vips == nullptr) return absl::OkStatus();
-  SOTTO_ASSIGN_OR_RETURN(const lease::Grant grant, GrantIn(response, leases));
+absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client, int socket,
+                          const lease::Grant& grant) {
   absl::Status status = CheckClientMayHold(client, grant.name);
-  if (!status.ok()) leases.Release(grant, [](const absl::Status&, const lease::Result&) {});
+  pollfd connection{socket, 0, 0};
+  const bool is_abandoned = poll(&connection, 1, 0) == 1 && (connection.revents & POLLHUP) != 0;
+  if (!status.ok() || is_abandoned) {
+    leases.Release(grant, [](const absl::Status&, const lease::Result&) {});
+  }
   return status;
-}
-
-void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response) {
-  pollfd client{socket, 0, 0};
-  if (poll(&client, 1, 0) != 1 || (client.revents & POLLHUP) == 0) return;
-  const absl::StatusOr<lease::Grant> grant = GrantIn(response, leases);
-  if (grant.ok()) leases.Release(*grant, [](const absl::Status&, const lease::Result&) {});
 }
 
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
                         const LeaseClient& client, const LeaseAnswer& answer) {
   const absl::Status status = BeginLeaseCall({leases, leases.name(), target, body, answer, client});
-  if (!status.ok()) answer(status);
+  if (!status.ok()) answer(status, {});
 }
 
 }  // namespace sotto

@@ -30,20 +30,18 @@ bool IsLeaseRoute(const api::Route* route);
 // Renewals need no write, so they can succeed while this is false. The voter `without` is ignored.
 bool CanGrantLease(const LeaseDriver& leases, std::string_view without = {});
 
-// Gets the response's JSON text. It is called at most once, on any thread, and must not block.
-using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&)>;
+// Gets the response's JSON text, and the grant if the response has one. It is called at most once,
+// on any thread, and must not block.
+using LeaseAnswer = std::function<void(const absl::StatusOr<std::string>&, const lease::Grant&)>;
 
 void AnswerLeaseRequest(LeaseDriver& leases, const api::Target& target, std::string_view body,
                         const LeaseClient& client, const LeaseAnswer& answer);
 
-// Checks a grant after its wait, during which a `sotto vip` may have become ready. After an error,
-// the lease in this response is released.
-absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client,
-                          const std::string& response);
-
-// Releases the lease in this response if the client has closed its Unix socket. Otherwise the other
+// Checks a grant after its wait, during which a `sotto vip` may have become ready. It releases the
+// lease after an error, and also if the client has closed its Unix socket. Otherwise the other
 // hosts would skip a scheduled job that nobody runs.
-void ReleaseIfAbandoned(LeaseDriver& leases, int socket, const std::string& response);
+absl::Status ConfirmGrant(LeaseDriver& leases, const LeaseClient& client, int socket,
+                          const lease::Grant& grant);
 
 }  // namespace sotto
 
