@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <fstream>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
@@ -71,9 +72,12 @@ uint64_t KernelBootNumber() {
 // has its own key, because the deadline is on its own clock. Returns "" if OpenSSL fails.
 std::string HandleOf(const lease::Grant& grant, const std::string& key,
                      uint64_t boot = KernelBootNumber()) {
-  const std::string text = absl::StrCat(grant.name, ":", grant.holder, ":", grant.token, ":",
-                                        grant.ttl.millis(), ":", grant.rank.generation, ":",
-                                        grant.rank.epoch, ":", grant.deadline.nanos(), ":", boot);
+  // The sixth part is the list's epoch, or the time at which the database granted the lease.
+  const uint64_t sixth =
+      grant.is_from_database() ? static_cast<uint64_t>(grant.acquired_ms) : grant.rank.epoch;
+  const std::string text =
+      absl::StrCat(grant.name, ":", grant.holder, ":", grant.token, ":", grant.ttl.millis(), ":",
+                   grant.rank.generation, ":", sixth, ":", grant.deadline.nanos(), ":", boot);
   const std::vector<uint8_t> secret(key.begin(), key.end());
   const std::vector<uint8_t> info(text.begin(), text.end());
   std::array<uint8_t, 16> tag{};
@@ -100,6 +104,9 @@ absl::StatusOr<lease::Grant> GrantOf(const std::string& handle, const std::strin
                      .ttl = Duration::Millis(static_cast<uint32_t>(numbers[2])),
                      .rank = {numbers[3], numbers[4]},
                      .deadline = Instant::FromNanos(static_cast<int64_t>(numbers[5]))};
+  if (grant.is_from_database()) {
+    grant.acquired_ms = static_cast<int64_t>(std::exchange(grant.rank.epoch, 0));
+  }
   if (!is_valid || !IsSameHandle(HandleOf(grant, key, numbers[6]), handle)) {
     return api::BadRequest("\"handle\" is not a lease handle of this node");
   }

@@ -111,7 +111,9 @@ void Holder::Attempt(Session& session) {
     if (session.withdrawal) SendToVoters(*session.withdrawal, Kind::kRelease);  // it may be lost
     return Ask(session, Kind::kQuery, list);
   }
-  if (session.is_held && granted == list.rank) return Ask(session, Kind::kRenew, list);
+  if (session.is_held && list.exists() && granted == list.rank) {
+    return Ask(session, Kind::kRenew, list);
+  }
   if (session.is_held && granted == voter_.previous_list().rank && list.rank == granted.Next()) {
     return Ask(session, Kind::kHandOver, voter_.previous_list());
   }

@@ -40,7 +40,7 @@ RowMachine::Session* RowMachine::Add(Session session) {
 
 void RowMachine::Acquire(uint64_t operation, const std::string& name, Duration ttl, Duration wait) {
   Session* session =
-      Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, false, now_ + wait});
+      Add({.operation = operation, .grant = {.name = name, .ttl = ttl}, .give_up = now_ + wait});
   // A waiting client makes many short calls. They share the polls, and cause no extra reads.
   if (session != nullptr && observer_.RowOf(name).holder != 0) {
     session->due = std::min({next_poll_, session->give_up, observer_.FreeFrom(name, ttl, false)});
@@ -48,20 +48,32 @@ void RowMachine::Acquire(uint64_t operation, const std::string& name, Duration t
 }
 
 void RowMachine::AcquireAndRenew(uint64_t operation, const std::string& name, Duration ttl) {
-  Add({operation, Goal::kAcquire, {.name = name, .ttl = ttl}, true, Instant::Never()});
+  Add({.operation = operation,
+       .grant = {.name = name, .ttl = ttl},
+       .auto_renews = true,
+       .give_up = Instant::Never()});
 }
 
 void RowMachine::Renew(uint64_t operation, const Grant& grant) {
-  Session* session = Add({operation, Goal::kRenew, grant, false, now_, {}, RenewalOf(grant)});
+  Session* session = Add({.operation = operation,
+                          .goal = Goal::kRenew,
+                          .grant = grant,
+                          .give_up = now_,
+                          .write = RenewalOf(grant)});
   // A lease that voters have granted has no row, so it counts as lost.
-  if (session != nullptr && grant.rank.generation != 0) session->grant.deadline = Instant();
+  if (session != nullptr && !grant.is_from_database()) session->grant.deadline = Instant();
 }
 
 void RowMachine::Release(uint64_t operation, const Grant& grant) {
   released_[grant.holder] = now_ + kTtlMax;
-  RowWrite write{Condition::kHolder, RenewalOf(grant).row, grant.holder};
+  RowWrite write{
+      .condition = Condition::kHolder, .row = RenewalOf(grant).row, .expected = grant.holder};
   write.row.holder = 0;
-  Add({operation, Goal::kRelease, grant, false, now_, {}, write});
+  Add({.operation = operation,
+       .goal = Goal::kRelease,
+       .grant = grant,
+       .give_up = now_,
+       .write = write});
 }
 
 void RowMachine::Drop(uint64_t operation) {
@@ -73,11 +85,14 @@ void RowMachine::Drop(uint64_t operation) {
   if (session.goal == Goal::kRenew || session.write) Release(operation, session.grant);
 }
 
-// The rank stores the time of the acquisition, because a handle has no field for it.
 RowWrite RowMachine::RenewalOf(const Grant& grant) const {
-  return {Condition::kRenewal,
-          {Row::Type::kLock, 0, grant.name, grant.holder, self_, grant.token, grant.ttl,
-           static_cast<int64_t>(grant.rank.epoch)}};
+  return {.condition = Condition::kRenewal,
+          .row = {.name = grant.name,
+                  .holder = grant.holder,
+                  .member = self_,
+                  .token = grant.token,
+                  .ttl = grant.ttl,
+                  .acquired_ms = grant.acquired_ms}};
 }
 
 void RowMachine::Report(Session& session, Result result, bool is_last) {
@@ -277,7 +292,7 @@ void RowMachine::OnWaiterRead(Session& session, Instant asked) {
   if (session.misses >= kRowMissesMax) return RefuseAfterMisses(session, row);
   grant.holder = rng_.Next() | 1;
   grant.token = observer_.NextToken(grant.name);
-  grant.rank = {0, static_cast<uint64_t>(observer_.last().now_ms)};
+  grant.acquired_ms = observer_.last().now_ms;
   session.write = observer_.Replace(row, RenewalOf(grant).row);
   session.refusal.reset();
   session.due = now_;

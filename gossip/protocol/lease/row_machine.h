@@ -63,18 +63,23 @@ class RowMachine {
 
  private:
   enum class Goal : uint8_t { kAcquire, kRenew, kRelease };
+  // A grant turns kAcquire into kRenew, and a loss turns it back. kRelease is final.
   struct Session {
     uint64_t operation = 0;
     Goal goal = Goal::kAcquire;
+    // kAcquire: the name and the TTL. While `write` is set, also the proposed holder and token.
+    // kRenew: the lease, which is valid until its deadline. kRelease: the lease that has ended.
     Grant grant{};
-    bool auto_renews = false;
-    Instant give_up{};
-    Instant due{};                    // of the next statement
-    std::optional<RowWrite> write{};  // unset: the next statement is a read
-    std::optional<Result> refusal{};  // from the last read; it is the result at `give_up`
+    bool auto_renews = false;  // it reports each result, and runs until Drop
+    Instant give_up{};         // from then on, `refusal` ends the session; Never with `auto_renews`
+    Instant due{};             // of the next statement
+    // kAcquire: the grant, once a read has shown the lock free. kRenew: the next renewal, unless
+    // the last one did not apply. kRelease: always set. Unset: the next statement is a read.
+    std::optional<RowWrite> write{};
+    std::optional<Result> refusal{};  // why the last attempt failed; unset with `auto_renews`
     int misses = 0;                   // consecutive writes whose condition did not hold
-    uint64_t missed_version = 0;      // the version that the last of those writes expected
-    bool is_done = false;
+    uint64_t missed_version = 0;      // kAcquire: the version that the last such write expected
+    bool is_done = false;             // it has reported its last result, and OnTime removes it
   };
   struct OpenRequest {
     RowRequest request;

@@ -203,9 +203,12 @@ struct Grant {
   uint64_t holder = 0;  // random, and new for each attempt
   uint64_t token = 0;
   Duration ttl;
-  ListRank rank;  // of the list that last granted or renewed it
+  ListRank rank;  // of the list that last granted or renewed it; zero if a database grants it
   Instant deadline;
   User user{};
+  int64_t acquired_ms = 0;  // on the database's clock; zero if voters grant it
+
+  bool is_from_database() const { return rank.generation == 0; }
 };
 
 // A member that supports leases.

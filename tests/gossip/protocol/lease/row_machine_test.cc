@@ -68,6 +68,23 @@ TEST(RowObserver, ALoneFormerVoterTrustsTheRowThatFollowsTheGate) {
   EXPECT_TRUE(observer.is_open());
 }
 
+TEST(RowMachine, ARenewalAfterARestartKeepsTheTimeOfTheAcquisition) {
+  RowMachine machine("gw-1", 0, 1);
+  machine.Acquire(1, "job", Duration::Seconds(10), Duration());
+  machine.Run();
+  RowSnapshot snapshot = FreshServerRow(1, false, false);
+  snapshot.now_ms = 1'234;
+  machine.OnReply({.snapshot = snapshot});
+  machine.Run();
+  machine.OnReply({.is_applied = true});
+  const Grant grant = machine.Run().results.at(0).grant;
+  EXPECT_EQ(grant.rank, ListRank());
+
+  RowMachine restarted("gw-1", 0, 2);
+  restarted.Renew(1, grant);
+  EXPECT_EQ(std::get<RowWrite>(restarted.Run().request.value()).row.acquired_ms, 1'234);
+}
+
 TEST(RowMachine, AHolderThatWasCutOffLosesItsLeaseWhenItMeetsPossibleVoters) {
   RowMachine machine("gw-1", 0, 1);
   machine.AcquireAndRenew(1, "job", Duration::Seconds(60));
