@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/substitute.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/status_macros.h"
@@ -27,7 +28,14 @@ constexpr int64_t kHangingWritesMax = 2;
 constexpr char kFreeAction[] = "free";
 constexpr char kHeldAction[] = "held ";
 
-SqlTime LeaseDeadline() { return SqlTime::clock::now() + std::chrono::seconds(2); }
+constexpr std::chrono::seconds kLeaseStatementTimeout{2};
+constexpr std::chrono::seconds kLeaseRowLockWait{1};
+static_assert(kLeaseRowLockWait < kLeaseStatementTimeout,
+              "a blocked statement must report its cause");
+static_assert(kLeaseRowsPerRead >= lease::kSessionsMax + 2,
+              "a row that is cut off would look free");
+
+SqlTime LeaseDeadline() { return SqlTime::clock::now() + kLeaseStatementTimeout; }
 
 // The parts of the statements that differ between the servers.
 struct LeaseDialect {
@@ -38,7 +46,7 @@ struct LeaseDialect {
   const char* insert;
   const char* if_absent;
   const char* lacks_key;        // false for a view, whose keys the catalog does not show
-  const char* limit_waits;      // a statement that sets time limits for the next one
+  const char* limit_waits;      // limits the next statement: $0 s for a lock, $1 s in all
   const char* running_queries;  // a table, and the start of a condition on a query's text
 };
 
@@ -57,8 +65,8 @@ constexpr LeaseDialect kPostgresLeases{
     "relkind IN ('r', 'p') AND NOT EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND "
     "indisunique AND indisvalid AND indpred IS NULL AND (SELECT COUNT(*) FROM pg_attribute WHERE "
     "attrelid = c.oid AND attnum = ANY(indkey) AND attname IN ('clustername', 'at', 'id')) = 3))",
-    "SELECT set_config('lock_timeout', '1000', true), "
-    "set_config('statement_timeout', '2000', true)",
+    "SELECT set_config('lock_timeout', '$0s', true), "
+    "set_config('statement_timeout', '$1s', true)",
     "pg_stat_activity WHERE state = 'active' AND query"};
 // The upper bits of UUID_SHORT() are the server's start time. Reading them needs no privilege.
 constexpr LeaseDialect kMysqlLeases{
@@ -75,8 +83,8 @@ constexpr LeaseDialect kMysqlLeases{
     "information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
     "'ClusterKeyHistory' AND table_type = 'BASE TABLE'))",
     // Only MariaDB reads the text in /*M! */.
-    "SET SESSION innodb_lock_wait_timeout = 1, lock_wait_timeout = 1 "
-    "/*M! , max_statement_time = 2 */",
+    "SET SESSION innodb_lock_wait_timeout = $0, lock_wait_timeout = $0 "
+    "/*M! , max_statement_time = $1 */",
     "information_schema.processlist WHERE info"};
 
 const LeaseDialect& LeaseDialectOf(SqlDialect dialect) {
@@ -308,7 +316,10 @@ absl::StatusOr<SqlResult> LeaseRows::Run(const SqlStatement& statement) {
   }
   absl::StatusOr<SqlResult> result;
   if ((has_timed_out_ || may_have_hanging_writes_) && connection_->CanBatch()) {
-    const SqlStatement limit(LeaseDialectOf(database_->dialect()).limit_waits, {});
+    const SqlStatement limit(
+        absl::Substitute(LeaseDialectOf(database_->dialect()).limit_waits,
+                         kLeaseRowLockWait.count(), kLeaseStatementTimeout.count()),
+        {});
     SqlReply reply = connection_->RunBatch({.statements = {limit, statement}}, LeaseDeadline());
     result = reply.status.ok() ? absl::StatusOr<SqlResult>(std::move(reply.results.back()))
                                : reply.status;
@@ -448,8 +459,9 @@ absl::StatusOr<LockRowsSummary> SummarizeLockRows(SqlTransaction& transaction,
       const SqlResult result,
       transaction.Run(LeaseStatement(
           transaction.dialect(), cluster,
-          "SELECT COUNT(CASE WHEN Id = 'server' THEN 1 END), MAX(GREATEST(Generation, $NOW + "
-          "60000)) FROM ClusterKeyHistory WHERE $ROWS",
+          absl::StrCat(
+              "SELECT COUNT(CASE WHEN Id = 'server' THEN 1 END), MAX(GREATEST(Generation, $NOW + ",
+              lease::kTtlMax.millis(), ")) FROM ClusterKeyHistory WHERE $ROWS"),
           {})));
   const int64_t *servers = result.Number(0, 0), *token = result.Number(0, 1);
   return LockRowsSummary{

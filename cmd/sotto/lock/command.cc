@@ -25,11 +25,14 @@
 namespace sotto::cli {
 namespace {
 
-constexpr double kVoterChangeTimeoutS = 150;  // two waits for the longest TTL
+constexpr double kVoterChangeTimeoutS = 150;
 // The hold must outlast the 10 s for which another host can retry its request.
 constexpr double kShortestPeriodS = 30;
 constexpr double kScheduledHoldMaxS = 45;
 constexpr int kExitScheduledRunLost = 70;
+
+static_assert(kVoterChangeTimeoutS > 2 * lease::kTtlMax.seconds(), "a change can wait twice");
+static_assert(kScheduledHoldMaxS <= lease::kTtlMax.seconds(), "--every also uses it as the TTL");
 
 struct LockFlags {
   LockedRun run{.exit_if_lost = -1};

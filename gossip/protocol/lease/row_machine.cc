@@ -10,13 +10,16 @@ namespace {
 using Condition = RowWrite::Condition;
 
 constexpr Duration kRowPollInterval = Duration::Millis(520);
-constexpr Duration kRowScanInterval = Duration::Seconds(5);
 constexpr Duration kRowScanRetry = Duration::Seconds(1);
 constexpr Duration kRowRenewalRetry = Duration::Millis(200);
 // A single failure that is quicker than this is usually a connection that the server has closed.
 constexpr Duration kQuickRowFailure = Duration::Seconds(1);
 constexpr int kRowMissesMax = 4;
 constexpr size_t kRowsFreedPerScan = 64;
+
+static_assert(kRowPollInterval < kTtlMin / 2, "a waiter's polls must add little to a takeover");
+static_assert(kRowRenewalRetry < kTtlMin / kRenewalsPerTtl,
+              "a retry must precede the next renewal");
 
 // This much passes on a clock that is 1 % slow before the TTL passes on one that is 1 % fast.
 Duration RowLeaseValidity(Duration ttl) { return ttl * 98 / 100; }

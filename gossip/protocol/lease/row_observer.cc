@@ -19,6 +19,14 @@ constexpr Duration kWaitOverrunMax = Duration::Minutes(2);
 constexpr Duration kFloorLead = Duration::Minutes(10);
 constexpr size_t kRowsPerPurge = 500;  // a longer statement would delay grants and renewals
 
+static_assert(kServerRowRefresh + 2 * kRowScanInterval < kServerRowStale,
+              "one missed scan must not make the server row stale");
+static_assert(kServerRowStale + kTtlMax < kServerRowAbandoned,
+              "nodes must be able to settle a stale row before it counts as abandoned");
+static_assert(2 * kRowScanInterval < kObservationGapMax, "one missed scan must not restart a wait");
+static_assert(kSeenRowLifetime > kTtlMax, "a node must remember a row until its lease has expired");
+static_assert(kFloorLead < kFreeRowLifetime, "the floor must stay behind the database's clock");
+
 // The row stores the time of the preceding read, so a write that arrives late is not fresh.
 // The clock may have stepped in either direction.
 bool IsServerRowWithin(Duration age, const RowSnapshot& snapshot) {

@@ -17,6 +17,8 @@ namespace sotto::lease {
 
 // A free row is deleted once its token is this far behind the database's clock.
 inline constexpr Duration kFreeRowLifetime = Duration::Hours(24);
+// Each node reads the server row and all held rows this often.
+inline constexpr Duration kRowScanInterval = Duration::Seconds(5);
 
 struct Row {
   enum class Type : uint8_t {

@@ -33,6 +33,10 @@ inline constexpr size_t kWaitNamesMax = 12;       // two sets and a list fit int
 inline constexpr size_t kWaitNamesPerPage = 200;  // in a reply to kHeldNames
 inline constexpr uint32_t kPriorityMax = 255;
 
+static_assert(kRenewalsPerTtl >= 3, "a lease must survive a lost renewal");
+static_assert(2 * kTokenFloorMax <= uint64_t{1} << 53, "tokens above the floor must fit into JSON");
+static_assert(kApplicationNamesMax < kNamesMax, "applications must leave names for the operator");
+
 // The user ID of an application on its host. Unset: an operator, or a release before 0.4.0.
 using User = std::optional<uint32_t>;
 
