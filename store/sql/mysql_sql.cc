@@ -14,6 +14,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <initializer_list>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -60,91 +61,38 @@ constexpr char kClearTextPlugin[] = "mysql_clear_password";
 constexpr unsigned kPluginNotAllowed = 5010;
 
 struct ErrorRow {
-  unsigned number;
   absl::StatusCode kind;
   std::string_view code;
+  std::initializer_list<unsigned> numbers;
 };
+
 constexpr ErrorRow kErrors[] = {
-    {1020, absl::StatusCode::kAborted, codes::kDbConflict},
-    {1021, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1028, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1036, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
-    {1040, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
-    {1044, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
-    {1045, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1047, absl::StatusCode::kUnavailable, codes::kDbRefused},
-    {1049, absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
-    {1050, absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
-    {1053, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1062, absl::StatusCode::kAlreadyExists, codes::kDbDuplicate},
-    {1114, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1129, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1130, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1142, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
-    {1143, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
-    {1146, absl::StatusCode::kNotFound, codes::kDbTableMissing},
-    {1158, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1159, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1160, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1161, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1184, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1194, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {1195, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {1197, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1203, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
-    {1205, absl::StatusCode::kUnavailable, codes::kDbLocked},
-    {1206, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1213, absl::StatusCode::kAborted, codes::kDbConflict},
-    {1223, absl::StatusCode::kUnavailable, codes::kDbLocked},
-    {1226, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
-    {1227, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
-    {1251, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1275, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1290, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
-    {1317, absl::StatusCode::kAborted, codes::kDbConflict},
-    {1370, absl::StatusCode::kPermissionDenied, codes::kDbPermission},
-    {1406, absl::StatusCode::kInvalidArgument, codes::kKeyTooLong},
-    {1524, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1598, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1637, absl::StatusCode::kUnavailable, codes::kDbTooManyClients},
-    {1661, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1662, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1663, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1664, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1665, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1666, absl::StatusCode::kFailedPrecondition, codes::kDbBinlogFormat},
-    {1698, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1705, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {1712, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {1792, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
-    {1820, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1836, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
-    {1862, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {1874, absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
-    {1877, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {1927, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {1932, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {1969, absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout},
-    {2005, absl::StatusCode::kUnavailable, codes::kDbHostUnknown},
-    {2006, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {2012, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {2013, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {2055, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {2059, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {2061, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {3000, absl::StatusCode::kDataLoss, codes::kDbCorrupt},
-    {3019, absl::StatusCode::kResourceExhausted, codes::kDbFull},
-    {3024, absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout},
-    {3032, absl::StatusCode::kUnavailable, codes::kDbRefused},
-    {3100, absl::StatusCode::kAborted, codes::kDbConflict},
-    {3101, absl::StatusCode::kAborted, codes::kDbConflict},
-    {3118, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {3159, absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed},
-    {3572, absl::StatusCode::kUnavailable, codes::kDbLocked},
-    {3955, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {4031, absl::StatusCode::kUnavailable, codes::kDbConnectionLost},
-    {4150, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
-    {4151, absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
+    {absl::StatusCode::kUnauthenticated,
+     codes::kDbAuthFailed,
+     {1045, 1129, 1130, 1251, 1275, 1524, 1698, 1820, 1862, 2059, 2061, 3118, 3955, 4150, 4151}},
+    {absl::StatusCode::kFailedPrecondition,
+     codes::kDbBinlogFormat,
+     {1598, 1661, 1662, 1663, 1664, 1665, 1666}},
+    {absl::StatusCode::kAborted, codes::kDbConflict, {1020, 1213, 1317, 3100, 3101}},
+    {absl::StatusCode::kUnavailable,
+     codes::kDbConnectionLost,
+     {1053, 1158, 1159, 1160, 1161, 1184, 1927, 2006, 2012, 2013, 2055, 4031}},
+    {absl::StatusCode::kDataLoss, codes::kDbCorrupt, {1194, 1195, 1712, 1877, 1932, 3000}},
+    {absl::StatusCode::kNotFound, codes::kDbDatabaseMissing, {1049}},
+    {absl::StatusCode::kAlreadyExists, codes::kDbDuplicate, {1050, 1062}},
+    {absl::StatusCode::kResourceExhausted,
+     codes::kDbFull,
+     {1021, 1028, 1114, 1197, 1206, 1705, 3019}},
+    {absl::StatusCode::kUnavailable, codes::kDbHostUnknown, {2005}},
+    {absl::StatusCode::kUnavailable, codes::kDbLocked, {1205, 1223, 3572}},
+    {absl::StatusCode::kPermissionDenied, codes::kDbPermission, {1044, 1142, 1143, 1227, 1370}},
+    {absl::StatusCode::kPermissionDenied, codes::kDbReadOnly, {1036, 1290, 1792, 1836, 1874}},
+    {absl::StatusCode::kUnavailable, codes::kDbRefused, {1047, 3032}},
+    {absl::StatusCode::kNotFound, codes::kDbTableMissing, {1146}},
+    {absl::StatusCode::kDeadlineExceeded, codes::kDbTimeout, {1969, 3024}},
+    {absl::StatusCode::kUnauthenticated, codes::kDbTlsFailed, {3159}},
+    {absl::StatusCode::kUnavailable, codes::kDbTooManyClients, {1040, 1203, 1226, 1637}},
+    {absl::StatusCode::kInvalidArgument, codes::kKeyTooLong, {1406}},
 };
 
 // The errno in "Can't connect to server on 'db' (111)"; 0 if there is none.
@@ -213,7 +161,7 @@ absl::Status FromNumber(unsigned number, const std::string& where, const std::st
     }
   }
   for (const ErrorRow& row : kErrors) {
-    if (row.number != number) continue;
+    if (std::ranges::count(row.numbers, number) == 0) continue;
     const bool is_about_value = row.code == codes::kDbDuplicate || row.code == codes::kKeyTooLong;
     return DbError(
         row.kind, row.code, where,

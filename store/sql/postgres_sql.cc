@@ -50,13 +50,13 @@ class EnglishMessages {
 using Conn = std::unique_ptr<PGconn, decltype(&::PQfinish)>;
 using Result = std::unique_ptr<PGresult, decltype(&::PQclear)>;
 
-// An error that the server told by its SQLSTATE; by class where there are many of a kind.
-struct StateRow {
-  std::string_view state;
+struct PostgresError {
+  std::string_view text;  // what identifies it
   absl::StatusCode kind;
   std::string_view code;
 };
-constexpr StateRow kStates[] = {
+// By the start of the SQLSTATE, so that one row can cover a class.
+constexpr PostgresError kStates[] = {
     {"28", absl::StatusCode::kUnauthenticated, codes::kDbAuthFailed},
     {"3D000", absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
     {"42P01", absl::StatusCode::kNotFound, codes::kDbTableMissing},
@@ -85,13 +85,8 @@ constexpr StateRow kStates[] = {
 };
 
 // A pooler before the server says everything by one state: 08P01.
-struct WordsRow {
-  std::string_view words;
-  absl::StatusCode kind;
-  std::string_view code;
-};
 constexpr std::string_view kStatementPooling = "in statement pooling mode";
-constexpr WordsRow kPoolerWords[] = {
+constexpr PostgresError kPoolerWords[] = {
     {kStatementPooling, absl::StatusCode::kFailedPrecondition, codes::kDbPoolMode},
     {"unsupported startup parameter", absl::StatusCode::kFailedPrecondition, codes::kDbPoolMode},
     {"no such database", absl::StatusCode::kNotFound, codes::kDbDatabaseMissing},
@@ -106,19 +101,19 @@ constexpr WordsRow kPoolerWords[] = {
 
 absl::Status FromState(std::string_view state, const std::string& where, std::string_view text) {
   if (state == "08P01") {
-    for (const WordsRow& row : kPoolerWords) {
-      if (text.find(row.words) != text.npos) return DbError(row.kind, row.code, where, text);
+    for (const PostgresError& row : kPoolerWords) {
+      if (text.find(row.text) != text.npos) return DbError(row.kind, row.code, where, text);
     }
   }
-  for (const StateRow& row : kStates) {
-    if (state.starts_with(row.state)) return DbError(row.kind, row.code, where, text);
+  for (const PostgresError& row : kStates) {
+    if (state.starts_with(row.text)) return DbError(row.kind, row.code, where, text);
   }
   return DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where,
                  absl::StrCat(std::string(text), " (SQLSTATE ", std::string(state), ")"));
 }
 
 // A connection error that no server told, by libpq's words.
-constexpr WordsRow kWords[] = {
+constexpr PostgresError kWords[] = {
     {"session is read-only", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
     {"session is not read-only", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
     {"in hot standby mode", absl::StatusCode::kPermissionDenied, codes::kDbReadOnly},
@@ -164,8 +159,8 @@ absl::Status ConnectError(std::string_view message, const std::string& where) {
   const std::string_view told = StateIn(message);
   if (!told.empty()) return FromState(told.substr(0, 5), where, FirstLine(told.substr(7)));
   const std::string line = FirstLine(message);
-  for (const WordsRow& row : kWords) {
-    if (message.find(row.words) != std::string_view::npos) {
+  for (const PostgresError& row : kWords) {
+    if (message.find(row.text) != std::string_view::npos) {
       return DbError(row.kind, row.code, where, line);
     }
   }
