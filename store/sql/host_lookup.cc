@@ -6,10 +6,8 @@
 
 #include <algorithm>
 #include <array>
-#include <condition_variable>
+#include <future>
 #include <memory>
-#include <mutex>
-#include <optional>
 #include <thread>
 #include <utility>
 
@@ -50,13 +48,6 @@ Answer ResolveHost(const std::string& host) {
   return answer;
 }
 
-// Shared with the thread that may be left behind.
-struct Question {
-  std::mutex mutex;
-  std::condition_variable done;
-  std::optional<Answer> answer;
-};
-
 bool IsIp(const std::string& host) {
   std::array<unsigned char, sizeof(in6_addr)> space{};
   return inet_pton(AF_INET, host.c_str(), space.data()) == 1 ||
@@ -68,24 +59,20 @@ bool IsIp(const std::string& host) {
 absl::StatusOr<std::vector<std::string>> LookUpHost(const std::string& host,
                                                     const std::string& where, SqlTime deadline) {
   if (IsIp(host)) return std::vector<std::string>{host};
-  const auto question = std::make_shared<Question>();
-  const auto resolve = [question, host] {
-    Answer answer = ResolveHost(host);
-    const std::lock_guard<std::mutex> lock(question->mutex);
-    question->answer = std::move(answer);
-    question->done.notify_all();
-  };
+  // The thread shares the promise, because it may outlive this call.
+  const auto promise = std::make_shared<std::promise<Answer>>();
+  std::future<Answer> future = promise->get_future();
+  const auto resolve = [promise, host] { promise->set_value(ResolveHost(host)); };
   std::thread resolver;
   if (!StartThread(&resolver, resolve).ok()) {
     return internal::DbError(absl::StatusCode::kUnavailable, codes::kDbUnavailable, where,
                              std::string(ThreadLimitError().message()));
   }
   resolver.detach();
-  std::unique_lock<std::mutex> lock(question->mutex);
-  if (!question->done.wait_until(lock, deadline, [&] { return question->answer.has_value(); })) {
+  if (future.wait_until(deadline) != std::future_status::ready) {
     return internal::DbTimeout(where, absl::StrCat("resolving the host name ", host));
   }
-  Answer answer = *std::move(question->answer);
+  Answer answer = future.get();
   if (answer.error != 0 || answer.addresses.empty()) {
     return internal::DbError(absl::StatusCode::kUnavailable, codes::kDbHostUnknown, where,
                              absl::StrCat("cannot resolve the host ", host, ": ",

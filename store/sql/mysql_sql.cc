@@ -10,12 +10,11 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <condition_variable>
 #include <cstdlib>
 #include <cstring>
 #include <functional>
+#include <future>
 #include <initializer_list>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -207,33 +206,24 @@ class SocketWatchdog {
  public:
   // The socket is duplicated, because libmariadb may close its descriptor at any time.
   SocketWatchdog(int socket, SqlTime deadline) : socket_(fcntl(socket, F_DUPFD_CLOEXEC, 0)) {
-    if (socket_.ok()) StartThread(&thread_, [this, deadline] { Watch(deadline); }).IgnoreError();
+    const auto watch = [this, deadline, done = done_.get_future().share()] {
+      if (done.wait_until(deadline) != std::future_status::ready)
+        shutdown(socket_.get(), SHUT_RDWR);
+    };
+    if (socket_.ok()) StartThread(&thread_, watch).IgnoreError();
     // Out of threads or descriptors: fail this attempt instead of risking a hang.
     if (!thread_.joinable()) shutdown(socket, SHUT_RDWR);
   }
   ~SocketWatchdog() {
-    {
-      const std::lock_guard lock(mutex_);
-      is_done_ = true;
-    }
-    done_.notify_one();
+    done_.set_value();
     if (thread_.joinable()) thread_.join();
   }
   SocketWatchdog(const SocketWatchdog&) = delete;
   SocketWatchdog& operator=(const SocketWatchdog&) = delete;
 
  private:
-  void Watch(SqlTime deadline) {
-    std::unique_lock lock(mutex_);
-    if (!done_.wait_until(lock, deadline, [this] { return is_done_; })) {
-      shutdown(socket_.get(), SHUT_RDWR);
-    }
-  }
-
   const Descriptor socket_;
-  std::mutex mutex_;
-  std::condition_variable done_;
-  bool is_done_ = false;
+  std::promise<void> done_;
   std::thread thread_;
 };
 
