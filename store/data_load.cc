@@ -8,6 +8,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/schema.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 
@@ -28,13 +29,9 @@ absl::StatusOr<bool> HasForeignTables(SqlTransaction& transaction) {
 
 absl::StatusOr<bool> HasForeignTables(Database& database) {
   if (database.dialect() == SqlDialect::kSqlite) return false;
-  bool found = false;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(found, HasForeignTables(transaction));
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(database.Transact(SqlMode::kRead, read));
-  return found;
+  return internal::TransactForValue(database, SqlMode::kRead, [](SqlTransaction& transaction) {
+    return HasForeignTables(transaction);
+  });
 }
 
 absl::StatusOr<bool> IsSystemsEmpty(SqlTransaction& transaction) {

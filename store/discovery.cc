@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <type_traits>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -14,6 +15,7 @@
 #include "gossip/base/status_macros.h"
 #include "store/data_load.h"
 #include "store/schema.h"
+#include "store/sql/sql_internal.h"
 
 namespace sotto {
 namespace {
@@ -78,17 +80,6 @@ absl::Status AddRowById(SqlTransaction& transaction, std::string_view id,
   return absl::OkStatus();
 }
 
-// The row may have been refreshed since it was found old.
-absl::Status DeleteOld(SqlTransaction& transaction, std::string_view id, int64_t before_ms,
-                       size_t* deleted) {
-  SOTTO_ASSIGN_OR_RETURN(
-      const SqlResult result,
-      transaction.Run("DELETE FROM ClusterDiscovery WHERE Id = ? AND LastPingAt < ?",
-                      {id, before_ms}));
-  *deleted += static_cast<size_t>(std::max<int64_t>(result.changed, 0));
-  return absl::OkStatus();
-}
-
 // The statement has no other filter, because the server would scan until enough rows match.
 absl::StatusOr<SqlResult> SelectDiscoveryPage(SqlTransaction& transaction, const char* comparison,
                                               std::string_view id, size_t rows) {
@@ -110,12 +101,15 @@ void AddToPage(const SqlResult& result, std::string_view cluster, int64_t now_ms
   }
 }
 
-// A transaction of its own, because discovery also works without the key tables.
-absl::Status CheckDiscoveryOwner(Database& database, SqlTime deadline) {
-  const absl::Status status =
+// The owner check has its own transaction, because discovery also works without the key tables.
+template <typename Body>
+std::invoke_result_t<Body, SqlTransaction&> TransactIfOwner(Database& database, SqlMode mode,
+                                                            const Body& body, SqlTime deadline) {
+  const absl::Status owner =
       database.Transact(SqlMode::kRead, std::mem_fn(&SqlTransaction::CheckOwner), deadline);
-  const bool is_unknown = ErrorCode(status) == codes::kDbTableMissing || IsNotAllowed(status);
-  return is_unknown ? absl::OkStatus() : status;
+  const bool is_unknown = ErrorCode(owner) == codes::kDbTableMissing || IsNotAllowed(owner);
+  if (!owner.ok() && !is_unknown) return owner;
+  return internal::TransactForValue(database, mode, body, deadline);
 }
 
 }  // namespace
@@ -150,10 +144,8 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
                                               SqlTime deadline,
                                               std::optional<DiscoveryRow>* replaced) {
   const int64_t number = port;
-  bool is_new = false;
-  const auto write = [&](SqlTransaction& transaction) -> absl::Status {
+  const auto write = [&](SqlTransaction& transaction) -> absl::StatusOr<bool> {
     const int64_t now_ms = clock_();
-    is_new = false;
     // An unchanged row, which is the usual case, costs one statement.
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult unchanged,
@@ -161,7 +153,7 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
                         "LastPingAt = ? WHERE Id = ? AND Hostname = ? AND GossipPort = ?",
                         {kDiscoveryType, std::string_view(cluster_), number, now_ms,
                          std::string_view(id_), host, number}));
-    if (unchanged.changed > 0) return absl::OkStatus();
+    if (unchanged.changed > 0) return false;
     std::vector<DiscoveryRow> previous;
     SOTTO_RETURN_IF_ERROR(AddRowById(transaction, id_, &previous));
     if (replaced != nullptr && !previous.empty()) *replaced = previous.front();
@@ -171,29 +163,24 @@ absl::StatusOr<bool> DiscoveryTable::Register(std::string_view host, uint16_t po
                         "GossipPort = ?, Port = ?, LastPingAt = ? WHERE Id = ?",
                         {kDiscoveryType, std::string_view(cluster_), host, number, number, now_ms,
                          std::string_view(id_)}));
-    is_new = refreshed.changed == 0;
-    if (is_new) {
-      SOTTO_ASSIGN_OR_RETURN(const bool awaits_load, IsSystemsEmpty(transaction));
-      is_new = !awaits_load;
-    }
-    if (!is_new) return absl::OkStatus();
+    if (refreshed.changed != 0) return false;
+    SOTTO_ASSIGN_OR_RETURN(const bool awaits_load, IsSystemsEmpty(transaction));
+    if (awaits_load) return false;
     constexpr std::array<std::string_view, 8> kColumns = {
         "Id", "Type", "ClusterName", "Hostname", "GossipPort", "Port", "CreateAt", "LastPingAt"};
-    return transaction
-        .Run(SqlInsertIfAbsent(transaction.dialect(), "ClusterDiscovery", kColumns),
-             {std::string_view(id_), kDiscoveryType, std::string_view(cluster_), host, number,
-              number, now_ms, now_ms})
-        .status();
+    const absl::StatusOr<SqlResult> inserted =
+        transaction.Run(SqlInsertIfAbsent(transaction.dialect(), "ClusterDiscovery", kColumns),
+                        {std::string_view(id_), kDiscoveryType, std::string_view(cluster_), host,
+                         number, number, now_ms, now_ms});
+    SOTTO_RETURN_IF_ERROR(inserted.status());
+    return true;
   };
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, write, deadline));
-  return is_new;
+  return TransactIfOwner(*database_, SqlMode::kLocked, write, deadline);
 }
 
 absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline, bool any_age) {
-  DiscoveryRows rows;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    rows = DiscoveryRows();
+  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<DiscoveryRows> {
+    DiscoveryRows rows;
     const int64_t now_ms = clock_();
     // One with a host of a megabyte is not even fetched.
     SOTTO_ASSIGN_OR_RETURN(
@@ -216,33 +203,26 @@ absl::StatusOr<DiscoveryRows> DiscoveryTable::Read(SqlTime deadline, bool any_ag
         rows.others.push_back(*std::move(row));
       }
     }
-    return absl::OkStatus();
+    return rows;
   };
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
-  return rows;
+  return TransactIfOwner(*database_, SqlMode::kRead, read, deadline);
 }
 
 absl::StatusOr<std::vector<DiscoveryRow>> DiscoveryTable::ReadByIds(
     const std::vector<std::string>& ids, SqlTime deadline) {
-  std::vector<DiscoveryRow> rows;
-  if (ids.empty()) return rows;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    rows.clear();
+  if (ids.empty()) return std::vector<DiscoveryRow>();
+  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<std::vector<DiscoveryRow>> {
+    std::vector<DiscoveryRow> rows;
     for (const std::string& id : ids) SOTTO_RETURN_IF_ERROR(AddRowById(transaction, id, &rows));
-    return absl::OkStatus();
+    return rows;
   };
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
-  return rows;
+  return TransactIfOwner(*database_, SqlMode::kRead, read, deadline);
 }
 
 absl::StatusOr<DiscoveryPage> DiscoveryTable::ReadNextPage(SqlTime deadline) {
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  DiscoveryPage page;
   std::string last_id;
-  const auto read = [&](SqlTransaction& transaction) -> absl::Status {
-    page = DiscoveryPage();
+  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<DiscoveryPage> {
+    DiscoveryPage page;
     size_t left = kDiscoveryPageRows;
     for (const char* comparison : {">", "<="}) {
       SOTTO_ASSIGN_OR_RETURN(const SqlResult result,
@@ -250,37 +230,33 @@ absl::StatusOr<DiscoveryPage> DiscoveryTable::ReadNextPage(SqlTime deadline) {
       AddToPage(result, cluster_, clock_(), &page);
       if (result.rows.size() >= left) {
         if (const std::string* id = result.Text(left - 1, 0)) last_id = *id;
-        return absl::OkStatus();
+        return page;
       }
       left -= result.rows.size();
     }
     page.is_whole_table = true;
-    return absl::OkStatus();
+    return page;
   };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, read, deadline));
+  SOTTO_ASSIGN_OR_RETURN(DiscoveryPage page,
+                         TransactIfOwner(*database_, SqlMode::kRead, read, deadline));
   if (!page.is_whole_table) page_after_ = std::move(last_id);
   std::erase_if(page.others, [this](const DiscoveryRow& row) { return row.id == id_; });
   return page;
 }
 
 absl::StatusOr<bool> DiscoveryTable::Remove(SqlTime deadline) {
-  bool had_row = false;
-  const auto remove = [&](SqlTransaction& transaction) -> absl::Status {
+  const auto remove = [&](SqlTransaction& transaction) -> absl::StatusOr<bool> {
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult result,
         transaction.Run("DELETE FROM ClusterDiscovery WHERE Id = ?", {std::string_view(id_)}));
-    had_row = result.changed > 0;
-    return absl::OkStatus();
+    return result.changed > 0;
   };
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, remove, deadline));
-  return had_row;
+  return TransactIfOwner(*database_, SqlMode::kLocked, remove, deadline);
 }
 
 absl::StatusOr<size_t> DiscoveryTable::CleanUp(SqlTime deadline) {
-  size_t deleted = 0;
-  const auto clean = [&](SqlTransaction& transaction) -> absl::Status {
-    deleted = 0;
+  const auto clean = [&](SqlTransaction& transaction) -> absl::StatusOr<size_t> {
+    size_t deleted = 0;
     const int64_t before_ms = clock_() - kDiscoveryKeepMs;
     SOTTO_ASSIGN_OR_RETURN(
         const SqlResult result,
@@ -291,13 +267,16 @@ absl::StatusOr<size_t> DiscoveryTable::CleanUp(SqlTime deadline) {
     for (size_t i = 0; i < result.rows.size(); ++i) {
       const std::string* id = result.Text(i, 0);
       if (id == nullptr || !IsOfCluster(result, i, 1, cluster_)) continue;
-      SOTTO_RETURN_IF_ERROR(DeleteOld(transaction, *id, before_ms, &deleted));
+      // The row may have been refreshed since it was read.
+      SOTTO_ASSIGN_OR_RETURN(
+          const SqlResult deletion,
+          transaction.Run("DELETE FROM ClusterDiscovery WHERE Id = ? AND LastPingAt < ?",
+                          {std::string_view(*id), before_ms}));
+      deleted += static_cast<size_t>(std::max<int64_t>(deletion.changed, 0));
     }
-    return absl::OkStatus();
+    return deleted;
   };
-  SOTTO_RETURN_IF_ERROR(CheckDiscoveryOwner(*database_, deadline));
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kLocked, clean, deadline));
-  return deleted;
+  return TransactIfOwner(*database_, SqlMode::kLocked, clean, deadline);
 }
 
 }  // namespace sotto

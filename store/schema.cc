@@ -147,15 +147,9 @@ absl::Status DoSteps(Database& database, SqlTransaction& transaction, int64_t ve
 }  // namespace
 
 absl::StatusOr<int64_t> ReadSchemaVersion(Database& database, SqlTime deadline) {
-  int64_t version = 0;
-  const auto read = [&version](SqlTransaction& transaction) {
-    const absl::StatusOr<int64_t> found = VersionIn(transaction);
-    version = found.value_or(0);
-    return found.status();
-  };
-  const absl::Status status = database.Transact(SqlMode::kRead, read, deadline);
-  if (!status.ok() && ErrorCode(status) != codes::kDbTableMissing) return status;
-  return version;
+  const absl::StatusOr<int64_t> version =
+      internal::TransactForValue(database, SqlMode::kRead, &VersionIn, deadline);
+  return ErrorCode(version.status()) == codes::kDbTableMissing ? 0 : version;
 }
 
 absl::Status EnsureSchema(Database& database, SqlTime deadline, int64_t version) {

@@ -43,13 +43,9 @@ std::string SystemsTable::DisplayUrl() const { return database().display_url(); 
 
 absl::StatusOr<std::string> SystemsTable::Get(std::string_view name) {
   SOTTO_RETURN_IF_ERROR(CheckSizes(name, {}));
-  absl::StatusOr<std::string> value;
-  const absl::Status status = database().Transact(SqlMode::kRead, [&](SqlTransaction& transaction) {
-    value = ReadSystemsRow(transaction, name);
-    return value.status();
+  return internal::TransactForValue(database(), SqlMode::kRead, [&](SqlTransaction& transaction) {
+    return ReadSystemsRow(transaction, name);
   });
-  if (!status.ok()) return status;
-  return value;
 }
 
 absl::StatusOr<std::string> SystemsTable::InsertIfAbsent(std::string_view name,
@@ -94,14 +90,10 @@ absl::Status SystemsTable::Replace(std::string_view name,
 
 absl::StatusOr<std::string> SystemsTable::RowForKey(std::string_view cluster, std::string_view row,
                                                     std::string_view value) {
-  std::string chosen(row);
-  if (database_ == nullptr || !IsWrappedKey(value)) return chosen;
-  const auto choose = [&](SqlTransaction& transaction) -> absl::Status {
-    SOTTO_ASSIGN_OR_RETURN(chosen, ChooseKeyRow(transaction, cluster, row, value));
-    return absl::OkStatus();
-  };
-  SOTTO_RETURN_IF_ERROR(database_->Transact(SqlMode::kRead, choose));
-  return chosen;
+  if (database_ == nullptr || !IsWrappedKey(value)) return std::string(row);
+  return internal::TransactForValue(*database_, SqlMode::kRead, [&](SqlTransaction& transaction) {
+    return ChooseKeyRow(transaction, cluster, row, value);
+  });
 }
 
 }  // namespace sotto
