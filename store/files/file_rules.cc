@@ -25,11 +25,6 @@ namespace {
 // Of a file that is written at that moment.
 constexpr int kReadsMax = 10;
 
-std::string NameOf(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  return slash == std::string::npos ? path : path.substr(slash + 1);
-}
-
 // A file that is no secret: links are followed as the kernel does.
 absl::StatusOr<Descriptor> OpenPlain(const std::string& path, struct stat* info) {
   // O_NONBLOCK: a FIFO must not hold us until somebody writes to it.
@@ -129,7 +124,7 @@ absl::Status WriteWhole(const std::string& path, std::string_view bytes, mode_t 
   if (!folder.ok()) return WriteError(path, errno);
   struct stat folder_info {};
   if (fstat(folder.get(), &folder_info) != 0) return WriteError(path, errno);
-  const std::string name = NameOf(path);
+  const std::string name = path.substr(path.rfind('/') + 1);
   // One name for each process and call: two writers never share a half-written file, and what a
   // killed one left behind stands in nobody's way.
   static std::atomic<uint64_t> calls{0};

@@ -509,7 +509,8 @@ class MysqlDriver : public SqlDriver {
           HandshakeDeadline handshake(url_, until);
           SOTTO_ASSIGN_OR_RETURN(auto connection, ConnectAndProbe(place, handshake));
           if (attrs == "any") return connection;
-          SOTTO_RETURN_IF_ERROR(CheckWritable(*connection, handshake.get()));
+          SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection->IsReadOnly(handshake.get()));
+          if (is_read_only) return internal::DbReadOnly(url_.display);
           return connection;
         });
   }
@@ -575,11 +576,6 @@ class MysqlDriver : public SqlDriver {
       return internal::DbLost(url_.display, "cannot make the socket non-blocking");
     }
     return std::make_unique<MysqlConnection>(lib_, url_.display, std::move(handle));
-  }
-
-  absl::Status CheckWritable(SqlConnection& connection, SqlTime deadline) const {
-    SOTTO_ASSIGN_OR_RETURN(const bool is_read_only, connection.IsReadOnly(deadline));
-    return is_read_only ? internal::DbReadOnly(url_.display) : absl::OkStatus();
   }
 
   // With TLS, libmariadb verifies the server before it sends any credentials. Version 3.4 skips

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "gossip/base/check.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
@@ -19,16 +20,10 @@ void WipeRows(std::vector<SqlRow>* rows) {
 }
 
 std::string InsertText(std::string_view table, std::span<const std::string_view> columns) {
-  std::string names, marks;
-  for (const std::string_view column : columns) {
-    if (!names.empty()) {
-      names += ", ";
-      marks += ", ";
-    }
-    names += column;
-    marks += '?';
-  }
-  return absl::StrCat("INSERT INTO ", std::string(table), " (", names, ") VALUES (", marks, ")");
+  const std::vector<std::string> names(columns.begin(), columns.end());
+  const std::vector<std::string> marks(columns.size(), "?");
+  return absl::StrCat("INSERT INTO ", std::string(table), " (", absl::StrJoin(names, ", "),
+                      ") VALUES (", absl::StrJoin(marks, ", "), ")");
 }
 
 absl::Status NoNotify() {

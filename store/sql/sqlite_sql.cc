@@ -24,15 +24,8 @@ constexpr int kSqliteBytesMax = 1 << 20;
 // A look at the clock each so many steps of SQLite's machine.
 constexpr int kStepsBetweenLooks = 10'000;
 
-struct StatementCloser {
-  void operator()(sqlite3_stmt* statement) const { sqlite3_finalize(statement); }
-};
-using Statement = std::unique_ptr<sqlite3_stmt, StatementCloser>;
-
-struct Closer {
-  void operator()(sqlite3* db) const { sqlite3_close_v2(db); }
-};
-using Handle = std::unique_ptr<sqlite3, Closer>;
+using Statement = std::unique_ptr<sqlite3_stmt, decltype(&sqlite3_finalize)>;
+using Handle = std::unique_ptr<sqlite3, decltype(&sqlite3_close_v2)>;
 
 // Which file this is, so that a replaced one is noticed.
 struct FileId {
@@ -152,7 +145,7 @@ class SqliteConnection : public SqlConnection {
     deadline_ = deadline;
     sqlite3_stmt* raw = nullptr;
     int rc = sqlite3_prepare_v2(db_.get(), sql.data(), static_cast<int>(sql.size()), &raw, nullptr);
-    const Statement statement(raw);
+    const Statement statement(raw, &sqlite3_finalize);
     if (rc != SQLITE_OK) return LastError(rc);
     for (size_t i = 0; i < params.size(); ++i) {
       rc = Bind(raw, static_cast<int>(i) + 1, params[i]);
@@ -267,7 +260,7 @@ class SqliteDriver : public SqlDriver {
     const int rc = sqlite3_open_v2(
         path_.c_str(), &raw, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,
         vfs_.empty() ? nullptr : vfs_.c_str());
-    Handle db(raw);
+    Handle db(raw, &sqlite3_close_v2);
     if (rc != SQLITE_OK) return FromSqlite(rc, path_, raw ? sqlite3_errmsg(raw) : nullptr);
     auto connection =
         std::make_unique<SqliteConnection>(path_, std::move(db), FileId{info.st_dev, info.st_ino});

@@ -8,6 +8,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "store/sql/store_url.h"
 
 namespace sotto {
@@ -42,11 +43,8 @@ bool IsHost(std::string_view text) {
 // "h1:1,h2", also as Go's driver writes it: "tcp(h1:1)".
 bool AreHosts(std::string_view text) {
   if (text.starts_with("tcp(") && text.ends_with(')')) text = text.substr(4, text.size() - 5);
-  while (Has(text, ",")) {
-    if (!IsHost(text.substr(0, text.find(',')))) return false;
-    text.remove_prefix(text.find(',') + 1);
-  }
-  return IsHost(text);
+  const std::vector<std::string> hosts = absl::StrSplit(std::string(text), ',');
+  return std::ranges::all_of(hosts, IsHost);
 }
 
 struct Parts {
@@ -79,16 +77,6 @@ Parts Split(std::string_view url) {
   return out;
 }
 
-std::vector<std::string> ParametersOf(std::string_view query) {
-  std::vector<std::string> out;
-  while (!query.empty()) {
-    const size_t end = std::min(query.find('&'), query.size());
-    if (end > 0) out.emplace_back(query.substr(0, end));
-    query.remove_prefix(std::min(end + 1, query.size()));
-  }
-  return out;
-}
-
 std::string Line(std::string_view url) { return absl::StrCat("url = \"", std::string(url), "\""); }
 
 std::string AnyServer(std::string_view scheme) {
@@ -104,9 +92,11 @@ std::string FixServer(const Parts& parts) {
                                  std::string(parts.database));
   bool is_good = ParseStoreUrl(url).ok();
   bool had_password = Has(parts.before, ":");
+  const std::vector<std::string> parameters =
+      absl::StrSplit(std::string(parts.query), '&', absl::SkipEmpty());
   // Twice: the place of a Unix socket may stand behind what needs one.
   for (int round = 0; round < 2; ++round) {
-    for (const std::string& parameter : ParametersOf(parts.query)) {
+    for (const std::string& parameter : parameters) {
       had_password |= Has(absl::AsciiStrToLower(parameter.substr(0, parameter.find('='))), "pass");
       const std::string start = url + (Has(url, "?") ? "&" : "?");
       std::string longer = start + parameter;
