@@ -47,9 +47,6 @@ class ScopedFlag {
   const bool before_;
 };
 
-Duration FromChrono(std::chrono::nanoseconds span) { return Duration::Nanos(span.count()); }
-std::chrono::nanoseconds ToChrono(Duration span) { return std::chrono::nanoseconds(span.nanos()); }
-
 uint64_t Seed(uint64_t wanted) {
   if (const Trial* trial = Trial::Current()) return trial->plan.seed;
   return PlanFromEnvironment().value_or(TrialPlan{.seed = wanted}).seed;
@@ -133,12 +130,6 @@ class SimCluster::Impl {
     if (trial->log == log_.get()) trial->log = nullptr;
   }
 
-  Cluster& cluster(uint32_t node) {
-    if (!members_[node]) Abort("start " + world_.name(node) + " before calling cluster()");
-    used_members_.insert(members_[node]);
-    return *members_[node];
-  }
-
   SimBus& bus() { return bus_; }
   SimLog& log() { return *log_; }
   sim::World& world() { return world_; }
@@ -171,29 +162,8 @@ class SimCluster::Impl {
     return {is_in_run_, true};
   }
 
-  bool RunUntil(const std::function<bool()>& done, Duration limit) {
-    const ScopedFlag in_run = EnterRun();
-    const auto is_done = [&] {
-      const ScopedFlag between_events(is_in_run_, false);
-      return done();
-    };
-    return world_.RunUntil(is_done, limit);
-  }
-
-  std::chrono::nanoseconds Now() const { return ToChrono(world_.now() - Instant::FromNanos(0)); }
-
   void Say(const std::string& text) { log_->AddRoutine(text); }
   void LogFault(const std::string& text) { log_->AddFault(text); }
-
-  void Start(uint32_t node) {
-    contacts_[node].configured = std::min(kFirstContacts, world_.size());
-    Boot(node);
-  }
-
-  void Restart(uint32_t node) {
-    if (!members_[node]) Warn("Restart gives a new node no contacts; use Start the first time");
-    Boot(node);
-  }
 
   // A process begins: its listeners begin anew as well.
   void Boot(uint32_t node) {
@@ -240,33 +210,13 @@ class SimCluster::Impl {
     return version();
   }
 
-  void Add(uint32_t node, WatchCallback callback) {
-    Ear& ear = ears_[node];
-    ear.callbacks.push_back(std::move(callback));
-    ear.snapshots.push_back(true);
-    Schedule(node);
-  }
-
-  void AddStateWatcher(uint32_t node, StateWatcher watcher) {
-    ears_[node].state_watchers.push_back({std::move(watcher), nullptr});
-    Schedule(node);
-  }
-
-  ClusterStateRef State(uint32_t node) const {
-    return world_.running(node) ? ears_[node].state : std::make_shared<const ClusterState>();
-  }
-
-  void SetDatagramCallback(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
-    ears_[node].on_datagram = std::move(callback);
-  }
-
   // Callbacks run apart from the protocol, as a node's do; what a stopped process has not told yet
   // waits.
-  void Schedule(uint32_t node) {
+  void Schedule(uint32_t node, Duration delay = {}) {
     Ear& ear = ears_[node];
     if ((ear.callbacks.empty() && ear.state_watchers.empty()) || ear.scheduled) return;
     ear.scheduled = true;
-    world_.After(Duration(), [this, node] {
+    world_.After(delay, [this, node] {
       ears_[node].scheduled = false;
       Deliver(node);
     });
@@ -319,6 +269,8 @@ class SimCluster::Impl {
   }
 
  private:
+  friend class SimCluster;
+
   struct Contacts {
     uint32_t configured = 0;  // the nodes below this number
     std::set<uint32_t> remembered;
@@ -408,15 +360,8 @@ class SimCluster::Impl {
 
   void Deliver(uint32_t node) {
     if (!world_.running(node)) return;
-    if (world_.paused(node)) {
-      // Looked at again until the process wakes up or ends.
-      ears_[node].scheduled = true;
-      world_.After(Duration::Millis(10), [this, node] {
-        ears_[node].scheduled = false;
-        Deliver(node);
-      });
-      return;
-    }
+    // Looked at again until the process wakes up or ends.
+    if (world_.paused(node)) return Schedule(node, Duration::Millis(10));
     const uint64_t epoch = ears_[node].epoch;
     std::deque<WatchItem> items = std::exchange(ears_[node].queue, {});
     const auto view = View(node);
@@ -469,7 +414,10 @@ const std::string& SimCluster::Name(uint32_t node) const {
 
 Cluster& SimCluster::cluster(uint32_t node) {
   impl_->CheckNode(node);
-  return impl_->cluster(node);
+  const std::shared_ptr<SimMember>& member = impl_->members_[node];
+  if (!member) impl_->Abort("start " + Name(node) + " before calling cluster()");
+  impl_->used_members_.insert(member);
+  return *member;
 }
 
 // ---- processes ----------------------------------------------------------------------------------
@@ -478,7 +426,8 @@ void SimCluster::Start(uint32_t node) {
   impl_->CheckNode(node);
   if (running(node)) impl_->Abort("Start: " + Name(node) + " is running or has left; use Restart");
   impl_->LogFault("start " + Name(node));
-  impl_->Start(node);
+  impl_->contacts_[node].configured = std::min(kFirstContacts, size());
+  impl_->Boot(node);
 }
 
 void SimCluster::StartAll() {
@@ -496,7 +445,10 @@ void SimCluster::Crash(uint32_t node) {
 void SimCluster::Restart(uint32_t node) {
   impl_->CheckNode(node);
   impl_->LogFault("restart " + Name(node));
-  impl_->Restart(node);
+  if (!impl_->members_[node]) {
+    impl_->Warn("Restart gives a new node no contacts; use Start the first time");
+  }
+  impl_->Boot(node);
 }
 
 void SimCluster::Leave(uint32_t node) {
@@ -563,28 +515,28 @@ absl::Status SimCluster::Withdraw(uint32_t node, std::string_view id) {
 }
 
 ClusterStateRef SimCluster::State(uint32_t node) const {
-  impl_->CheckNode(node);
-  return impl_->State(node);
+  return running(node) ? impl_->ears_[node].state : std::make_shared<const ClusterState>();
 }
 
 void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
   impl_->CheckNode(node);
   if (!watcher) impl_->Abort("WatchState: the watcher is null");
-  impl_->AddStateWatcher(node, std::move(watcher));
+  impl_->ears_[node].state_watchers.push_back({std::move(watcher), nullptr});
+  impl_->Schedule(node);
 }
 
 // ---- leases -------------------------------------------------------------------------------------
 
 Leases& SimCluster::leases(uint32_t node) {
   impl_->CheckRunning(node, "leases()");
-  return impl_->cluster(node).leases();
+  return cluster(node).leases();
 }
 
 // ---- topics and messages ------------------------------------------------------------------------
 
 Topics& SimCluster::topics(uint32_t node) {
   impl_->CheckRunning(node, "topics()");
-  return impl_->cluster(node).topics();
+  return cluster(node).topics();
 }
 
 absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::string payload,
@@ -676,21 +628,26 @@ void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds 
 
 // ---- time ---------------------------------------------------------------------------------------
 
-std::chrono::nanoseconds SimCluster::Now() const { return impl_->Now(); }
+std::chrono::nanoseconds SimCluster::Now() const { return impl_->world().now() - Instant(); }
 
 void SimCluster::RunFor(std::chrono::nanoseconds span) {
   if (span.count() < 0) impl_->Warn("RunFor with a negative time turns the clock back");
   const ScopedFlag in_run = impl_->EnterRun();
-  impl_->world().RunFor(FromChrono(span));
+  impl_->world().RunFor(span);
 }
 
 bool SimCluster::RunUntil(const std::function<bool()>& done, std::chrono::nanoseconds limit) {
-  return impl_->RunUntil(done, FromChrono(limit));
+  const ScopedFlag in_run = impl_->EnterRun();
+  const auto is_done = [&] {
+    const ScopedFlag between_events(impl_->is_in_run_, false);
+    return done();
+  };
+  return impl_->world().RunUntil(is_done, limit);
 }
 
 void SimCluster::After(std::chrono::nanoseconds delay, std::function<void()> action) {
   if (delay.count() < 0) impl_->Abort("After: the delay is negative");
-  impl_->world().After(FromChrono(delay), std::move(action));
+  impl_->world().After(delay, std::move(action));
 }
 
 // ---- what nodes see -----------------------------------------------------------------------------
@@ -714,21 +671,19 @@ bool SimCluster::Agreed() const {
 void SimCluster::OnEvent(uint32_t node, WatchCallback callback) {
   impl_->CheckNode(node);
   if (!callback) impl_->Abort("OnEvent: the callback is null");
-  impl_->Add(node, std::move(callback));
+  impl_->ears_[node].callbacks.push_back(std::move(callback));
+  impl_->ears_[node].snapshots.push_back(true);
+  impl_->Schedule(node);
 }
 
 void SimCluster::OnDatagram(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
   impl_->CheckNode(node);
-  impl_->SetDatagramCallback(node, std::move(callback));
+  impl_->ears_[node].on_datagram = std::move(callback);
 }
 
-std::chrono::nanoseconds SimCluster::DetectionBound() const {
-  return ToChrono(impl_->world().DeathBound());
-}
+std::chrono::nanoseconds SimCluster::DetectionBound() const { return impl_->world().DeathBound(); }
 
-std::chrono::nanoseconds SimCluster::HealBound() const {
-  return ToChrono(impl_->world().HealBound());
-}
+std::chrono::nanoseconds SimCluster::HealBound() const { return impl_->world().HealBound(); }
 
 // ---- failures -----------------------------------------------------------------------------------
 
