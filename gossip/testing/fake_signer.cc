@@ -181,15 +181,6 @@ StatementRef FakeSign(const StatementDraft& draft, const FakeProcess& by) {
   return s;
 }
 
-StatementRef FakeSign(const StatementDraft& draft, std::string_view name, const BootId& boot_id,
-                      const std::vector<Endpoint>& addresses, int64_t not_after_unix_s) {
-  return FakeSign(draft, FakeProcess{std::string(name), boot_id, addresses, not_after_unix_s});
-}
-
-StatementRef FakeSign(const SelfIdentity& by, const StatementDraft& draft) {
-  return FakeSign(draft, FakeProcess{by.name, by.boot_id, by.addresses, 0});
-}
-
 StatementRef FakeAlive(const FakeProcess& by, Incarnation incarnation, std::vector<Tag> tags) {
   return FakeSign({StatementKind::kAlive, by.name, incarnation, std::move(tags)}, by);
 }

@@ -44,11 +44,6 @@ FakeProcess MakeFakeProcess(std::string_view name, uint32_t life = 1);
 
 // What `by` says. For an owner's kind the draft's subject must be `by.name`.
 StatementRef FakeSign(const StatementDraft& draft, const FakeProcess& by);
-StatementRef FakeSign(const StatementDraft& draft, std::string_view name, const BootId& boot_id,
-                      const std::vector<Endpoint>& addresses, int64_t not_after_unix_s = 0);
-
-// What the process described by `by` says: the answer to a core's SignStatement.
-StatementRef FakeSign(const SelfIdentity& by, const StatementDraft& draft);
 
 // Shorthands.
 StatementRef FakeAlive(const FakeProcess& by, Incarnation incarnation, std::vector<Tag> tags = {});

@@ -29,12 +29,6 @@ std::string Show(Incarnation incarnation) {
   return std::to_string(incarnation.boot_number()) + "." + std::to_string(incarnation.counter());
 }
 
-uint64_t Key(const Hash256& hash) {
-  uint64_t key = 0;
-  for (int i = 0; i < 8; ++i) key = key << 8 | hash.bytes[static_cast<size_t>(i)];
-  return key;
-}
-
 void Invariants::Fail(std::string invariant, uint32_t node, const std::string& member,
                       std::string text) {
   if (violation_) return;
@@ -53,11 +47,11 @@ void Invariants::OnStart(uint32_t node, const std::string& name) {
 }
 
 void Invariants::OnSigned(std::string_view signer, const Statement& statement) {
-  signed_.emplace(Key(statement.hash), signer);
+  signed_.emplace(PrefixOf(statement.hash), signer);
 }
 
 bool Invariants::IsSigned(const Statement& statement) const {
-  auto found = signed_.find(Key(statement.hash));
+  auto found = signed_.find(PrefixOf(statement.hash));
   if (found == signed_.end() || found->second != statement.signer) return false;
   return !IsOwnersKind(statement.kind) || statement.signer == statement.subject;
 }
@@ -223,7 +217,7 @@ void Invariants::OnSend(uint32_t node, const SendPacket& send, size_t members, b
       continue;
     }
     // Twice: a row that was dropped, or lost a tie, may be told anew.
-    const uint32_t sends = ++process.sends[Key(statement->hash)];
+    const uint32_t sends = ++process.sends[PrefixOf(statement->hash)];
     if (sends > 2 * limit + kSendsSlack) {
       Fail("beyond a limit", node, statement->subject,
            "one statement sent on " + std::to_string(sends) + " times, the limit is " +

@@ -92,8 +92,6 @@ class Invariants {
 
 // "3.2": boot number and counter.
 std::string Show(Incarnation incarnation);
-// The first 8 bytes of a statement's hash.
-uint64_t Key(const Hash256& hash);
 
 }  // namespace sotto::sim
 

@@ -122,7 +122,7 @@ void World::Boot(Node& node) {
   self.name = node.name;
   for (uint8_t& byte : self.boot_id.bytes) byte = static_cast<uint8_t>(ids_.Next());
   self.boot_number = node.disk_boot;
-  self.addresses = {AddressOfNode(node.index)};
+  self.addresses = {testing::FakeEndpoint(node.index)};
   invariants_.OnStart(node.index, node.name);
   Note(node, "boot", kNobody, nullptr, "number " + std::to_string(node.disk_boot));
   node.core = std::make_unique<Protocol>(node.protocol.value_or(options_.protocol), self,
@@ -309,7 +309,7 @@ void World::CarryOut(Node& node, Action& action) {
   if (auto* send = std::get_if<SendPacket>(&action)) {
     Transmit(node, *send);
   } else if (auto* sign = std::get_if<SignStatement>(&action)) {
-    Sign(node, sign->draft);
+    Sign(node, "sign", sign->draft);
   } else if (auto* persist = std::get_if<PersistBoot>(&action)) {
     Persist(node, persist->boot_number);
   } else if (auto* start = std::get_if<StartSync>(&action)) {
@@ -329,13 +329,13 @@ void World::CarryOut(Node& node, Action& action) {
   }
 }
 
-void World::Sign(Node& node, const StatementDraft& draft) {
-  StatementRef statement = node.Sign(draft);
-  invariants_.OnSigned(node.name, *statement);
-  Mix(Key(statement->hash));
-  Note(node, "sign", kNobody, nullptr, Describe(*statement));
+Hash256 World::Sign(Node& node, const char* what, const StatementDraft& draft) {
+  const StatementRef statement = SignAs(node.index, draft);
+  Mix(PrefixOf(statement->hash));
+  Note(node, what, kNobody, nullptr, Describe(*statement));
   if (draft.kind == StatementKind::kAlive) node.own_alive = statement;
   node.core->HandleSigned(Local(node), statement);
+  return statement->hash;
 }
 
 void World::Persist(Node& node, uint32_t boot_number) {

@@ -45,7 +45,7 @@ struct WorldCounters {
   uint64_t syncs_equal = 0, syncs_merged = 0, syncs_failed = 0, syncs_busy = 0, syncs_self = 0;
   uint64_t suspected = 0, refuted = 0, left = 0, returned = 0, forgotten = 0, accused = 0;
   uint64_t conflicts = 0, pauses_noticed = 0, boots_persisted = 0;
-  uint64_t events_told = 0, events_replayed = 0, event_syncs = 0, events_synced = 0;
+  uint64_t event_syncs = 0, events_synced = 0;
   uint64_t stream_queries = 0;
   uint64_t acks = 0, message_bytes = 0;
   uint64_t state_bytes = 0, state_syncs = 0;  // heads and deltas in datagrams; streams opened
@@ -235,7 +235,8 @@ class World {
   void Arm(Node& node);
   void CallEarly(Node& node, Duration delay);
   void OnTimer(Node& node, uint64_t process, Instant at);
-  void Sign(Node& node, const StatementDraft& draft);
+  // Hands the signed statement to the core, and returns its hash.
+  Hash256 Sign(Node& node, const char* what, const StatementDraft& draft);
   void Persist(Node& node, uint32_t boot_number);
   void Tell(Node& node, const Event& event);
   void TellSaid(Node& node, const Action& action);

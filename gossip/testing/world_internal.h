@@ -44,6 +44,7 @@ struct World::Node {
         draft, testing::FakeProcess{identity.name, identity.boot_id, identity.addresses, 0,
                                     certificate, group});
   }
+  Source AsSource() const { return {name, identity.boot_id}; }
   bool Rejects(const StatementRef& statement) const {
     return revoked.contains(statement->certificate);
   }
@@ -128,8 +129,6 @@ struct World::Exchange {
 
 inline constexpr uint32_t kNobody = UINT32_MAX;
 
-Endpoint AddressOfNode(uint32_t node);
-std::optional<uint32_t> NodeAtAddress(const Endpoint& address);
 std::string Describe(const Packet& packet);
 std::string Describe(const Statement& statement);
 

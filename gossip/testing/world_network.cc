@@ -10,7 +10,7 @@ namespace {
 
 // A datagram socket's receive queue, in datagrams: 212,992 B (Linux's default) of about 1 KiB each.
 constexpr size_t kSocketQueue = 208;
-constexpr uint16_t kPort = 7950;
+constexpr uint16_t kPort = 7950;  // as in FakeEndpoint
 
 // A new message kind does not compile until it has a line here.
 struct MessageText {
@@ -32,21 +32,6 @@ struct MessageText {
 std::string Describe(const Message& message) { return std::visit(MessageText(), message); }
 
 }  // namespace
-
-Endpoint AddressOfNode(uint32_t node) {
-  Endpoint endpoint;
-  endpoint.ip = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 10, 0, 0, 0};
-  endpoint.ip[13] = static_cast<uint8_t>(node >> 16);
-  endpoint.ip[14] = static_cast<uint8_t>(node >> 8);
-  endpoint.ip[15] = static_cast<uint8_t>(node);
-  endpoint.port = kPort;
-  return endpoint;
-}
-
-std::optional<uint32_t> NodeAtAddress(const Endpoint& address) {
-  if (address.port != kPort || address.ip[12] != 10) return std::nullopt;
-  return uint32_t{address.ip[13]} << 16 | uint32_t{address.ip[14]} << 8 | address.ip[15];
-}
 
 std::string Describe(const Statement& statement) {
   static constexpr const char* kWords[] = {"?",      "alive", "leave", "suspect", "dead",
@@ -71,9 +56,11 @@ std::string Describe(const Packet& packet) {
 
 std::optional<uint32_t> World::AddressOf(const Statement& alive) const {
   if (!alive.alive || alive.alive->addresses.empty()) return std::nullopt;
-  std::optional<uint32_t> index = NodeAtAddress(alive.alive->addresses.front());
-  if (!index || *index >= size()) return std::nullopt;
-  return index;
+  const Endpoint& address = alive.alive->addresses.front();
+  if (address.port != kPort || address.ip[12] != 10) return std::nullopt;
+  const uint32_t index =
+      uint32_t{address.ip[13]} << 16 | uint32_t{address.ip[14]} << 8 | address.ip[15];
+  return index < size() ? std::optional(index) : std::nullopt;
 }
 
 void World::Transmit(Node& from, const SendPacket& send) {

@@ -9,12 +9,7 @@ namespace sotto::sim {
 bool World::FinishSay(Node& node, const Say& say) {
   if (say.result.verdict != SayVerdict::kOk) return false;
   if (!say.draft) return true;
-  StatementRef statement = node.Sign(*say.draft);
-  invariants_.OnSigned(node.name, *statement);
-  Mix(Key(statement->hash));
-  Note(node, "say", kNobody, nullptr, Describe(*statement));
-  node.core->HandleSigned(Local(node), statement);
-  node.last_said = statement->hash;
+  node.last_said = Sign(node, "say", *say.draft);
   return true;
 }
 
@@ -61,9 +56,7 @@ void World::SendLeaseDatagram(uint32_t index, const std::string& to, const std::
 
 void World::TellSaid(Node& node, const Action& action) {
   if (const auto* said = std::get_if<DeliverUserEvent>(&action)) {
-    ++counters_.events_told;
-    counters_.events_replayed += said->event.replayed;
-    Mix(Key(said->event.id));
+    Mix(PrefixOf(said->event.id));
     Note(node, "user event", kNobody, nullptr, said->event.name + " of " + said->event.from);
   }
   // Afterwards: who listens may say something in turn.

@@ -70,7 +70,7 @@ void World::ServerGetsState(const std::shared_ptr<Exchange>& exchange, StateExch
   std::erase_if(request.documents, [&server](const auto& one) { return server.Rejects(one.head); });
   StateExchange answer;
   Input(server, "state", [&](Protocol& core, Instant now) {
-    answer = core.AnswerStateExchange(now, {client.name, client.identity.boot_id}, request);
+    answer = core.AnswerStateExchange(now, client.AsSource(), request);
   });
   Continue(exchange, 1, [this, exchange, answer] { ClientGetsState(exchange, answer); });
 }
@@ -81,7 +81,7 @@ void World::ClientGetsState(const std::shared_ptr<Exchange>& exchange, StateExch
   std::erase_if(answer.documents, [&client](const auto& one) { return client.Rejects(one.head); });
   std::optional<StateExchange> request;
   Input(client, "state", [&](Protocol& core, Instant now) {
-    request = core.ContinueStateExchange(now, {server.name, server.identity.boot_id}, answer);
+    request = core.ContinueStateExchange(now, server.AsSource(), answer);
   });
   if (!request) return Finish(exchange, SyncOutcome::kEqual, true);
   Continue(exchange, 1, [this, exchange, request] { ServerGetsState(exchange, *request); });

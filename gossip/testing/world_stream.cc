@@ -38,26 +38,20 @@ void World::Dial(Node& client, const StartSync& start) {
     expected = alive->subject;
   }
   Note(client, "dial", address.value_or(kNobody), nullptr, std::string(ToString(start.reason)));
-  if (!address) {
-    return After(Duration::Millis(1),
-                 [this, exchange] { Finish(exchange, SyncOutcome::kUnreachable, false); });
-  }
+  const auto fail_after = [&](Duration delay, SyncOutcome outcome) {
+    After(delay, [this, exchange, outcome] { Finish(exchange, outcome, false); });
+  };
+  if (!address) return fail_after(Duration::Millis(1), SyncOutcome::kUnreachable);
   exchange->server = *address;
   Node& server = At(*address);
   exchange->server_process = server.process;
   Duration there = network_.StreamDelay(client.index, server.index);
   Duration back = network_.StreamDelay(server.index, client.index);
-  if (!PathStands(*exchange)) {
-    return After(kDialDeadline,
-                 [this, exchange] { Finish(exchange, SyncOutcome::kUnreachable, false); });
-  }
-  if (!server.core) {  // its machine answers with a reset
-    return After(there + back,
-                 [this, exchange] { Finish(exchange, SyncOutcome::kUnreachable, false); });
-  }
+  if (!PathStands(*exchange)) return fail_after(kDialDeadline, SyncOutcome::kUnreachable);
+  // Without a process, the machine answers with a reset.
+  if (!server.core) return fail_after(there + back, SyncOutcome::kUnreachable);
   if (!expected.empty() && server.name != expected) {
-    return After(2 * (there + back),
-                 [this, exchange] { Finish(exchange, SyncOutcome::kRefused, false); });
+    return fail_after(2 * (there + back), SyncOutcome::kRefused);
   }
   exchange->deadline = now_ + kWholeDeadline;
   // Only the handshake shows that it leads back here.
@@ -132,7 +126,7 @@ void World::Finish(const std::shared_ptr<Exchange>& exchange, SyncOutcome outcom
     static constexpr const char* kWords[] = {"equal",   "merged", "unreachable",
                                              "refused", "busy",   "self"};
     Note(here, "sync done", exchange->server, nullptr, kWords[static_cast<size_t>(outcome)]);
-    Source peer{At(exchange->server).name, At(exchange->server).identity.boot_id};
+    Source peer = At(exchange->server).AsSource();
     Input(here, "done", [&](Protocol& core, Instant now) {
       core.HandleSyncFinished(now, exchange->id, outcome, with_peer ? &peer : nullptr);
     });
@@ -186,12 +180,11 @@ void World::ServerGetsHash(const std::shared_ptr<Exchange>& exchange) {
 void World::ClientGetsTable(const std::shared_ptr<Exchange>& exchange) {
   Node& client = At(exchange->client);
   const Node& server = At(exchange->server);
-  Source source{server.name, server.identity.boot_id};
   Note(client, "table from", server.index);
   Input(client, "table", [&](Protocol& core, Instant now) {
     SyncTable table = client.Verified(exchange->server_table);
     table.is_requested = true;
-    core.HandleSyncTable(now, source, table);
+    core.HandleSyncTable(now, server.AsSource(), table);
   });
   if (!client.core) return;
   SyncReply reply = client.core->ReplyTo(exchange->server_table, exchange->ids);
@@ -204,14 +197,13 @@ void World::ClientGetsTable(const std::shared_ptr<Exchange>& exchange) {
 void World::ServerGetsTable(const std::shared_ptr<Exchange>& exchange) {
   const Node& client = At(exchange->client);
   Node& server = At(exchange->server);
-  Source source{client.name, client.identity.boot_id};
   SyncTable table = exchange->client_table;
   table.statements.insert(table.statements.end(), exchange->tombstones.begin(),
                           exchange->tombstones.end());
   exchange->server_table = {Pick(server.core->MakeSyncTable().statements, exchange->ids), {}};
   Note(server, "table from", client.index);
   Input(server, "table", [&](Protocol& core, Instant now) {
-    core.HandleSyncTable(now, source, server.Verified(table));
+    core.HandleSyncTable(now, client.AsSource(), server.Verified(table));
   });
   if (!server.core) return;
   exchange->tombstones = server.core->TombstonesFor(exchange->client_table);
@@ -225,9 +217,8 @@ void World::ClientGetsTombstones(const std::shared_ptr<Exchange>& exchange) {
   table.statements.insert(table.statements.end(), exchange->tombstones.begin(),
                           exchange->tombstones.end());
   if (!table.statements.empty()) {
-    Source source{server.name, server.identity.boot_id};
     Input(client, "tombstones", [&](Protocol& core, Instant now) {
-      core.HandleSyncTable(now, source, client.Verified(table));
+      core.HandleSyncTable(now, server.AsSource(), client.Verified(table));
     });
   }
   if (!client.core) return;
@@ -252,9 +243,8 @@ void World::CompareEvents(const std::shared_ptr<Exchange>& exchange, SyncOutcome
     return Continue(exchange, 1,
                     [this, exchange, outcome] { ServerGetsEventIds(exchange, outcome); });
   }
-  const Source source{server.name, server.identity.boot_id};
   Input(client, "events", [&](Protocol& core, Instant now) {
-    core.HandleSyncEvents(now, source, SyncSide::kClient, {}, their_clock);
+    core.HandleSyncEvents(now, server.AsSource(), SyncSide::kClient, {}, their_clock);
   });
   Finish(exchange, outcome, true);
 }
@@ -271,10 +261,9 @@ void World::ServerGetsEventIds(const std::shared_ptr<Exchange>& exchange, SyncOu
 void World::ClientGetsEvents(const std::shared_ptr<Exchange>& exchange, SyncOutcome outcome) {
   Node& client = At(exchange->client);
   Node& server = At(exchange->server);
-  const Source source{server.name, server.identity.boot_id};
   Note(client, "events from", server.index);
   Input(client, "events", [&](Protocol& core, Instant now) {
-    core.HandleSyncEvents(now, source, SyncSide::kClient, exchange->events.lacking,
+    core.HandleSyncEvents(now, server.AsSource(), SyncSide::kClient, exchange->events.lacking,
                           exchange->event_clock);
   });
   if (!client.core) return;
@@ -291,8 +280,8 @@ void World::ClientGetsEvents(const std::shared_ptr<Exchange>& exchange, SyncOutc
 void World::Tell(const Node& client, const Node& server, const char* what,
                  std::function<void(Protocol&, Instant, const Source&)> input) {
   After(network_.StreamDelay(client.index, server.index),
-        [this, process = server.process, index = server.index, what,
-         from = Source{client.name, client.identity.boot_id}, input = std::move(input)] {
+        [this, process = server.process, index = server.index, what, from = client.AsSource(),
+         input = std::move(input)] {
           Node& there = At(index);
           if (there.process != process || there.paused) return;
           Input(there, what, [&](Protocol& core, Instant now) { input(core, now, from); });
@@ -346,8 +335,8 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
     Node& here = At(exchange->client);
     const Node& server = At(exchange->server);
     Input(here, "ack", [&](Protocol& core, Instant now) {
-      core.HandleStreamReply(now, ping, {server.name, server.identity.boot_id},
-                             server.core->MakeAck(ping.nonce), !server.runs_old_release);
+      core.HandleStreamReply(now, ping, server.AsSource(), server.core->MakeAck(ping.nonce),
+                             !server.runs_old_release);
     });
     FetchRefutation(exchange);
   });
@@ -355,10 +344,9 @@ void World::StreamPing(Node& client, const SendStreamPing& ping) {
 
 void World::FetchRefutation(const std::shared_ptr<Exchange>& exchange) {
   const auto deliver = [this](Node& to, const Node& from, const StatementRef& statement) {
-    const Source source{from.name, from.identity.boot_id};
     Note(to, "stream statement", from.index, nullptr, Describe(*statement));
     Input(to, "statement", [&](Protocol& core, Instant now) {
-      core.HandleSyncTable(now, source, to.Verified(SyncTable{{statement}, {}}));
+      core.HandleSyncTable(now, from.AsSource(), to.Verified(SyncTable{{statement}, {}}));
     });
   };
   Node& client = At(exchange->client);
@@ -396,8 +384,7 @@ void World::RequestAnswer(Node& client, const SendStreamQuery& request,
   Continue(exchange, kHandshakeLegs, [this, exchange, &client, &server, request, reply] {
     StreamQueryStep step;
     Input(server, "stream query", [&](Protocol& core, Instant now) {
-      step = core.HandleStreamQuery(now, {client.name, client.identity.boot_id}, request.query,
-                                    request.member);
+      step = core.HandleStreamQuery(now, client.AsSource(), request.query, request.member);
     });
     if (step.is_pending) PollAnswer(exchange, request.query->hash, reply);
     if (!step.relay_to) return;
