@@ -5,23 +5,15 @@
 #include <variant>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/rng.h"
 
 namespace sotto::testing {
 namespace {
 
-// splitmix64's finaliser: every input bit reaches every output bit.
-uint64_t Mix(uint64_t x) {
-  x ^= x >> 30;
-  x *= 0xbf58476d1ce4e5b9;
-  x ^= x >> 27;
-  x *= 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
-
 uint64_t HashText(std::string_view text, uint64_t seed) {
-  uint64_t hash = Mix(seed + 0x9e3779b97f4a7c15 * (text.size() + 1));
-  for (const char c : text) hash = Mix(hash ^ static_cast<uint8_t>(c)) + 0x9e3779b97f4a7c15;
-  return Mix(hash);
+  uint64_t hash = MixBits(seed + 0x9e3779b97f4a7c15 * (text.size() + 1));
+  for (const char c : text) hash = MixBits(hash ^ static_cast<uint8_t>(c)) + 0x9e3779b97f4a7c15;
+  return MixBits(hash);
 }
 
 template <size_t N>

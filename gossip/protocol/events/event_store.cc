@@ -5,16 +5,10 @@
 #include <utility>
 
 #include "gossip/base/check.h"
+#include "gossip/protocol/rng.h"
 
 namespace sotto {
 namespace {
-
-// splitmix64's finaliser: sums of prefixes that differ in few bits must differ in many.
-uint64_t Mixed(uint64_t x) {
-  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-  return x ^ (x >> 31);
-}
 
 const SaidEvent& EventOf(const Statement& statement) {
   SOTTO_CHECK(statement.said && std::holds_alternative<SaidEvent>(*statement.said));
@@ -57,7 +51,8 @@ UserEventStore::Verdict UserEventStore::Insert(const StatementRef& event) {
   const Verdict verdict = Judge(*event);
   if (verdict != Verdict::kNew) return verdict;
   events_.emplace(KeyOf(*event), event);
-  sum_ += Mixed(PrefixOf(event->hash));
+  // Sums of prefixes that differ in few bits must differ in many.
+  sum_ += MixBits(PrefixOf(event->hash));
   if (++per_origin_[event->signer] > kPerOriginMax) Erase(LowestOf(event->signer));
   if (events_.size() > kEventsMax) {
     floor_ = events_.begin()->first;
@@ -76,7 +71,7 @@ bool UserEventStore::IsTooOld(const std::string& origin, uint64_t lamport) const
 }
 
 void UserEventStore::Erase(Events::const_iterator it) {
-  sum_ -= Mixed(PrefixOf(it->first.hash));
+  sum_ -= MixBits(PrefixOf(it->first.hash));
   const auto of_origin = per_origin_.find(it->first.origin);
   if (--of_origin->second == 0) per_origin_.erase(of_origin);
   events_.erase(it);
