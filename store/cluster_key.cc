@@ -1,10 +1,6 @@
 #include "store/cluster_key.h"
 
-#include <ifaddrs.h>
-#include <netinet/in.h>
-
 #include <algorithm>
-#include <cstring>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -18,6 +14,7 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_text.h"
@@ -113,22 +110,9 @@ std::string HostOf(std::string_view address) {
 }
 
 bool IsLocalInterface(const Endpoint& ip) {
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return false;
-  const auto cleanup = absl::MakeCleanup([list] { freeifaddrs(list); });
-  for (const ifaddrs* entry = list; entry != nullptr; entry = entry->ifa_next) {
-    if (entry->ifa_addr == nullptr) continue;
-    if (entry->ifa_addr->sa_family == AF_INET) {
-      sockaddr_in v4{};
-      std::memcpy(&v4, entry->ifa_addr, sizeof v4);
-      if (IsV4(ip) && std::memcmp(&v4.sin_addr, ip.ip.data() + 12, 4) == 0) return true;
-    } else if (entry->ifa_addr->sa_family == AF_INET6) {
-      sockaddr_in6 v6{};
-      std::memcpy(&v6, entry->ifa_addr, sizeof v6);
-      if (std::memcmp(&v6.sin6_addr, ip.ip.data(), ip.ip.size()) == 0) return true;
-    }
-  }
-  return false;
+  return std::ranges::any_of(
+      ListInterfaces().value_or(std::vector<InterfaceEntry>()),
+      [&ip](const InterfaceEntry& entry) { return entry.ip && entry.ip->ip == ip.ip; });
 }
 
 }  // namespace

@@ -1,14 +1,10 @@
 #include "cmd/config/own_address.h"
 
-#include <ifaddrs.h>
 #include <net/if.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cstring>
 #include <memory>
 #include <set>
 #include <utility>
@@ -21,28 +17,11 @@
 #include "cmd/config/settings.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
 namespace {
-
-std::optional<Endpoint> FromSockaddr(const sockaddr* address) {
-  Endpoint out{};
-  if (address == nullptr) return std::nullopt;
-  if (address->sa_family == AF_INET) {
-    sockaddr_in v4{};
-    std::memcpy(&v4, address, sizeof v4);
-    out.ip[10] = out.ip[11] = 0xff;
-    std::memcpy(out.ip.data() + 12, &v4.sin_addr, 4);
-  } else if (address->sa_family == AF_INET6) {
-    sockaddr_in6 v6{};
-    std::memcpy(&v6, address, sizeof v6);
-    std::memcpy(out.ip.data(), &v6.sin6_addr, 16);
-  } else {
-    return std::nullopt;
-  }
-  return out;
-}
 
 bool IsLinkLocalV4(const Endpoint& ip) { return IsV4(ip) && ip.ip[12] == 169 && ip.ip[13] == 254; }
 
@@ -53,15 +32,12 @@ bool IsLinkLocal(const Endpoint& ip) {
 std::vector<HostView::Address> InterfaceAddresses() {
   const FlaggedAddresses flagged = ReadFlaggedAddresses();
   std::vector<HostView::Address> out;
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return out;
-  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(list, &freeifaddrs);
-  for (const ifaddrs* at = list; at != nullptr; at = at->ifa_next) {
-    const std::optional<Endpoint> ip = FromSockaddr(at->ifa_addr);
-    if (!ip.has_value() || (at->ifa_flags & IFF_UP) == 0) continue;
+  for (const InterfaceEntry& entry : ListInterfaces().value_or(std::vector<InterfaceEntry>())) {
+    const std::optional<Endpoint>& ip = entry.ip;
+    if (!ip.has_value() || (entry.flags & IFF_UP) == 0) continue;
     if (absl::c_linear_search(flagged.tentative, *ip)) continue;
     out.push_back(
-        {at->ifa_name, *ip,
+        {entry.label, *ip,
          IsLinkLocal(*ip) || IsLinkLocalV4(*ip) || absl::c_linear_search(flagged.short_lived, *ip),
          absl::c_linear_search(flagged.virtual_ips, *ip)});
   }
@@ -84,29 +60,13 @@ std::vector<Endpoint> LookUp(const std::string& host) {
 // The source address of the route to an address that only documents use. Connecting a UDP socket
 // sends nothing.
 std::optional<Endpoint> Outward(bool is_ipv6) {
-  const int fd = socket(is_ipv6 ? AF_INET6 : AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return std::nullopt;
   constexpr uint16_t kPort = 7950;
-  const std::optional<Endpoint> there = ParseIp(is_ipv6 ? "2001:db8::1" : "192.0.2.1");
-  sockaddr_in v4{};
-  v4.sin_family = AF_INET;
-  v4.sin_port = htons(kPort);
-  std::memcpy(&v4.sin_addr, there->ip.data() + 12, 4);
-  sockaddr_in6 v6{};
-  v6.sin6_family = AF_INET6;
-  v6.sin6_port = htons(kPort);
-  std::memcpy(&v6.sin6_addr, there->ip.data(), 16);
-  const auto* to =
-      is_ipv6 ? reinterpret_cast<const sockaddr*>(&v6) : reinterpret_cast<const sockaddr*>(&v4);
-  sockaddr_storage here{};
-  socklen_t size = sizeof here;
-  std::optional<Endpoint> out;
-  if (connect(fd, to, is_ipv6 ? sizeof v6 : sizeof v4) == 0 &&
-      getsockname(fd, reinterpret_cast<sockaddr*>(&here), &size) == 0) {
-    out = FromSockaddr(reinterpret_cast<const sockaddr*>(&here));
-  }
-  close(fd);
-  return out;
+  const Endpoint there{ParseIp(is_ipv6 ? "2001:db8::1" : "192.0.2.1")->ip, kPort};
+  const Descriptor fd = OpenSocketFor(there, SOCK_DGRAM);
+  if (!fd.ok() || ConnectSocket(fd.get(), there) != 0) return std::nullopt;
+  std::optional<Endpoint> here = LocalEndpoint(fd.get());
+  if (here.has_value()) here->port = 0;
+  return here;
 }
 
 std::string HostText(const Endpoint& ip) {

@@ -1,8 +1,6 @@
 #include "cmd/demo/lab.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -23,6 +21,8 @@
 #include "cmd/api/client/api_client.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "store/cluster_key.h"
 #include "store/open_store.h"
@@ -43,34 +43,20 @@ constexpr char kPollLine[] = "poll = \"1s\"\n";
 constexpr char kLogLines[] = "\n[log]\nlevel = \"info\"\nformat = \"text\"\n";
 
 // The result is not ok if the address is in use. `port` 0 is replaced by a free port.
-Descriptor Bind(const std::string& ip, bool v6, int type, uint16_t* port) {
-  Descriptor fd(socket(v6 ? AF_INET6 : AF_INET, type | SOCK_CLOEXEC, 0));
-  sockaddr_storage address{};
-  socklen_t size = v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-  auto* in6 = reinterpret_cast<sockaddr_in6*>(&address);
-  auto* in4 = reinterpret_cast<sockaddr_in*>(&address);
-  if (v6) {
-    in6->sin6_family = AF_INET6;
-    in6->sin6_port = htons(*port);
-    inet_pton(AF_INET6, ip.c_str(), &in6->sin6_addr);
-  } else {
-    in4->sin_family = AF_INET;
-    in4->sin_port = htons(*port);
-    inet_pton(AF_INET, ip.c_str(), &in4->sin_addr);
-  }
-  if (::bind(fd.get(), reinterpret_cast<sockaddr*>(&address), size) != 0) return Descriptor();
-  if (getsockname(fd.get(), reinterpret_cast<sockaddr*>(&address), &size) == 0) {
-    *port = ntohs(v6 ? in6->sin6_port : in4->sin_port);
-  }
+Descriptor Bind(const std::string& ip, int type, uint16_t* port) {
+  const Endpoint wanted{ParseIp(ip).value_or(Endpoint()).ip, *port};
+  Descriptor fd = OpenSocketFor(wanted, type);
+  if (BindSocket(fd.get(), wanted) != 0) return Descriptor();
+  *port = LocalEndpoint(fd.get()).value_or(wanted).port;
   return fd;
 }
 
 // Whether UDP and TCP are both free at an address; `port` 0 takes one and says which.
-bool IsFree(const std::string& ip, bool v6, uint16_t* port) {
+bool IsFree(const std::string& ip, uint16_t* port) {
   for (int tries = 0; tries < 20; tries++) {
     uint16_t taken = *port;
-    const Descriptor udp = Bind(ip, v6, SOCK_DGRAM, &taken);
-    if (udp.ok() && Bind(ip, v6, SOCK_STREAM, &taken).ok()) {
+    const Descriptor udp = Bind(ip, SOCK_DGRAM, &taken);
+    if (udp.ok() && Bind(ip, SOCK_STREAM, &taken).ok()) {
       *port = taken;
       return true;
     }
@@ -159,9 +145,9 @@ absl::Status Lab::ChooseAddresses() {
     net_ = absl::StrCat("127.", 16 + number % 199, ".", 1 + (number / 199) % 253, ".");
     uint16_t port = kPort, relay_port = kPort;
     // The nodes bind their addresses later, so a check alone would race with another lab.
-    reservation_ = Bind(net_ + "254", false, SOCK_DGRAM, &port);
-    if (reservation_.ok() && IsFree(net_ + "1", false, &port) &&
-        IsFree(absl::StrCat(net_, kRelayHost + 1), false, &relay_port)) {
+    reservation_ = Bind(net_ + "254", SOCK_DGRAM, &port);
+    if (reservation_.ok() && IsFree(net_ + "1", &port) &&
+        IsFree(absl::StrCat(net_, kRelayHost + 1), &relay_port)) {
       return absl::OkStatus();
     }
   }
@@ -193,7 +179,7 @@ std::string Lab::IpOf(int index) const {
 absl::Status Lab::ChooseEndpoints(Node& node, int index) {
   if (options_.ipv6) {
     uint16_t port = 0;
-    if (!IsFree("::1", true, &port)) {
+    if (!IsFree("::1", &port)) {
       return CodedError(absl::StatusCode::kUnavailable, codes::kLabNoAddress,
                         "no free port on ::1");
     }

@@ -18,17 +18,15 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/subprocess.h"
 
 namespace sotto {
 namespace {
 
-sockaddr_in WebAddress(const std::string& ip, uint16_t port) {
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(port);
-  inet_pton(AF_INET, ip.c_str(), &address.sin_addr);
-  return address;
+Endpoint WebAddress(const std::string& ip, uint16_t port) {
+  return {ParseIp(ip).value_or(Endpoint()).ip, port};
 }
 
 // Runs in the child after fork, so it allocates nothing.
@@ -50,11 +48,10 @@ absl::StatusOr<std::unique_ptr<DemoWebServer>> DemoWebServer::Start(const std::s
                                                                     uint16_t port,
                                                                     const std::string& body) {
   const Descriptor listener(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  sockaddr_in address = WebAddress(ip, port);
-  auto* const raw = reinterpret_cast<sockaddr*>(&address);
-  socklen_t size = sizeof address;
-  if (::bind(listener.get(), raw, size) != 0 || listen(listener.get(), SOMAXCONN) != 0 ||
-      getsockname(listener.get(), raw, &size) != 0) {
+  const bool listens = BindSocket(listener.get(), WebAddress(ip, port)) == 0 &&
+                       listen(listener.get(), SOMAXCONN) == 0;
+  const std::optional<Endpoint> bound = listens ? LocalEndpoint(listener.get()) : std::nullopt;
+  if (!bound) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kLabNoAddress,
                       absl::StrCat("cannot listen on ", ip, ":", port, ": ", std::strerror(errno)));
   }
@@ -67,7 +64,7 @@ absl::StatusOr<std::unique_ptr<DemoWebServer>> DemoWebServer::Start(const std::s
     return CodedError(absl::StatusCode::kInternal, codes::kProcessStartFailed,
                       absl::StrCat("cannot start a web server: ", std::strerror(errno)));
   }
-  return std::unique_ptr<DemoWebServer>(new DemoWebServer(pid, ntohs(address.sin_port)));
+  return std::unique_ptr<DemoWebServer>(new DemoWebServer(pid, bound->port));
 }
 
 DemoWebServer::~DemoWebServer() {
@@ -79,9 +76,8 @@ std::optional<std::string> FetchPage(const std::string& ip, uint16_t port) {
   const Descriptor server(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   const timeval limit{.tv_sec = 2};
   setsockopt(server.get(), SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-  const sockaddr_in address = WebAddress(ip, port);
   constexpr std::string_view kRequest = "GET / HTTP/1.0\r\n\r\n";
-  if (connect(server.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 ||
+  if (ConnectSocket(server.get(), WebAddress(ip, port)) != 0 ||
       send(server.get(), kRequest.data(), kRequest.size(), MSG_NOSIGNAL) < 0) {
     return std::nullopt;
   }
@@ -99,7 +95,7 @@ std::vector<std::string> LookUpAddresses(const std::string& name, const std::str
   if (res_ninit(&resolver) != 0) return {};
   // res_nclose frees the IPv6 servers of resolv.conf only up to this count.
   const int configured = std::exchange(resolver.nscount, 1);
-  resolver.nsaddr_list[0] = WebAddress(server_ip, server_port);
+  resolver.nsaddr_list[0] = ToSockaddrV4(WebAddress(server_ip, server_port));
   resolver.retrans = 1;
   std::array<unsigned char, NS_PACKETSZ> reply{};
   const int size = res_nquery(&resolver, name.c_str(), ns_c_in, ns_t_a, reply.data(), reply.size());

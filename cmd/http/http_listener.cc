@@ -9,6 +9,7 @@
 #include <cerrno>
 
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/network/udp_transport.h"
 
@@ -28,13 +29,9 @@ absl::StatusOr<int> OpenDualStackListener(const Endpoint& endpoint) {
     return OpenHttpListener({ParseIp("0.0.0.0").value_or(Endpoint()).ip, endpoint.port});
   }
   const int on = 1, off = 0;
-  sockaddr_in6 address{};
-  address.sin6_family = AF_INET6;
-  address.sin6_port = htons(endpoint.port);
   if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
       setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0 &&
-      bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0 &&
-      listen(fd, SOMAXCONN) == 0) {
+      BindSocket(fd, endpoint) == 0 && listen(fd, SOMAXCONN) == 0) {
     return fd;
   }
   // Another program may have the port for IPv4. Any other error occurs again, and gets its code.

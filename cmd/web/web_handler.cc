@@ -1,6 +1,3 @@
-#include <arpa/inet.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <boost/asio/post.hpp>
 #include <boost/json/object.hpp>
@@ -22,6 +19,8 @@
 #include "cmd/web/page_files.h"
 #include "cmd/web/web_handler_internal.h"
 #include "gossip/base/clock.h"
+#include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/url_text.h"
 
 namespace sotto {
@@ -316,16 +315,8 @@ std::string WebHandler::AddressOf(const HttpRequest& request, const Call& call) 
   if (settings_.behind_proxy) {
     if (auto client = LoginLimit::ClientOf(request.forwarded_for)) return *std::move(client);
   }
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
-  if (getpeername(call->socket(), reinterpret_cast<sockaddr*>(&address), &size) != 0) return {};
-  char text[INET6_ADDRSTRLEN] = "";
-  if (address.ss_family == AF_INET) {
-    inet_ntop(AF_INET, &reinterpret_cast<sockaddr_in*>(&address)->sin_addr, text, sizeof text);
-  } else {
-    inet_ntop(AF_INET6, &reinterpret_cast<sockaddr_in6*>(&address)->sin6_addr, text, sizeof text);
-  }
-  return LoginLimit::ClientOf(text).value_or("");
+  const std::optional<Endpoint> peer = PeerEndpoint(call->socket());
+  return peer ? LoginLimit::ClientOf(IpText(*peer)).value_or("") : "";
 }
 
 // ---- login and logout ---------------------------------------------------------------------------

@@ -1,8 +1,5 @@
 #include "cmd/web/web_server.h"
 
-#include <netinet/in.h>
-#include <sys/socket.h>
-
 #include <future>
 #include <stdexcept>
 #include <utility>
@@ -19,6 +16,7 @@
 #include "crypto/secure_random.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto {
@@ -26,13 +24,6 @@ namespace {
 
 constexpr HttpLimits kLimits{.connections_max = 256, .streams_max = 64, .body_bytes_max = 4 * 1024};
 constexpr size_t kLinkLetters = 32;
-
-uint16_t PortOf(int listener) {
-  sockaddr_in6 address{};
-  socklen_t size = sizeof address;
-  getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size);
-  return ntohs(address.sin6_port);  // sockaddr_in has the port at the same offset
-}
 
 using Tls = std::shared_ptr<boost::asio::ssl::context>;
 
@@ -102,7 +93,7 @@ absl::StatusOr<std::unique_ptr<WebServer>> WebServer::Open(const WebSettings& se
   SOTTO_ASSIGN_OR_RETURN(SecretBytes secret, CookieSecretOf(settings));
   SOTTO_ASSIGN_OR_RETURN(const int listener, OpenHttpListener(settings.bind));
   WebSettings bound = settings;
-  bound.bind.port = PortOf(listener);
+  bound.bind.port = LocalEndpoint(listener).value_or(Endpoint()).port;
   try {
     return std::unique_ptr<WebServer>(new WebServer(std::make_unique<Impl>(
         std::move(bound), std::move(secret), once, std::move(tls), listener)));

@@ -48,14 +48,16 @@ bool IsUnroutable(const Endpoint& endpoint) {
   return is_multicast || is_broadcast || endpoint.ip[12] == 0;
 }
 
-std::string ToString(const Endpoint& endpoint) {
+std::string IpText(const Endpoint& endpoint) {
   char text[INET6_ADDRSTRLEN] = {};
-  if (IsV4(endpoint)) {
-    inet_ntop(AF_INET, endpoint.ip.data() + 12, text, sizeof text);
-    return absl::StrCat(text, ":", endpoint.port);
-  }
-  inet_ntop(AF_INET6, endpoint.ip.data(), text, sizeof text);
-  return absl::StrCat("[", text, "]:", endpoint.port);
+  const bool is_v4 = IsV4(endpoint);
+  inet_ntop(is_v4 ? AF_INET : AF_INET6, endpoint.ip.data() + (is_v4 ? 12 : 0), text, sizeof text);
+  return text;
+}
+
+std::string ToString(const Endpoint& endpoint) {
+  if (IsV4(endpoint)) return absl::StrCat(IpText(endpoint), ":", endpoint.port);
+  return absl::StrCat("[", IpText(endpoint), "]:", endpoint.port);
 }
 
 absl::StatusOr<HostPort> SplitHostPort(std::string_view text) {

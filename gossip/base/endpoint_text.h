@@ -14,6 +14,8 @@ namespace sotto {
 
 // "10.0.3.11:7950", "[2001:db8::1]:7950".
 std::string ToString(const Endpoint& endpoint);
+// "10.0.3.11", "2001:db8::1".
+std::string IpText(const Endpoint& endpoint);
 
 // Addresses only, no host names. INVALID_ARGUMENT ADDRESS_INVALID.
 absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text);

@@ -1,11 +1,8 @@
 #include "gossip/network/datagram_batch.h"
 
-#include <arpa/inet.h>
-#include <netinet/in.h>
-
-#include <algorithm>
-#include <cstring>
 #include <memory>
+
+#include "gossip/base/socket_address.h"
 
 namespace sotto {
 
@@ -29,20 +26,7 @@ size_t DatagramBatch::Receive(int socket) {
 }
 
 Endpoint DatagramBatch::sender(size_t i) const {
-  Endpoint endpoint;
-  if (senders_[i].ss_family == AF_INET) {
-    sockaddr_in v4;
-    std::memcpy(&v4, &senders_[i], sizeof(v4));
-    endpoint.port = ntohs(v4.sin_port);
-    endpoint.ip[10] = endpoint.ip[11] = 0xff;  // mapped into IPv6
-    std::memcpy(endpoint.ip.data() + 12, &v4.sin_addr, sizeof(v4.sin_addr));
-  } else {
-    sockaddr_in6 v6;
-    std::memcpy(&v6, &senders_[i], sizeof(v6));
-    endpoint.port = ntohs(v6.sin6_port);
-    std::memcpy(endpoint.ip.data(), &v6.sin6_addr, sizeof(v6.sin6_addr));
-  }
-  return endpoint;
+  return FromSockaddr(reinterpret_cast<const sockaddr*>(&senders_[i])).value_or(Endpoint());
 }
 
 }  // namespace sotto

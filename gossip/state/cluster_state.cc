@@ -19,7 +19,7 @@ namespace {
 ServiceInstance MakeInstance(Service service, const StateDocument& owner) {
   Endpoint endpoint = ParseIp(service.address).value_or(owner.address);
   endpoint.port = service.port;
-  service.address = SplitHostPort(ToString(endpoint)).value_or(HostPort()).host;
+  service.address = IpText(endpoint);
   const bool served = owner.visible && service.status == ServiceStatus::kPassing;
   return {std::move(service), owner.member, owner.member_state, endpoint, served};
 }

@@ -1,17 +1,15 @@
 #include "cmd/agent/catalog/port_probes.h"
 
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstring>
 #include <string_view>
 #include <utility>
 
-#include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 
 namespace sotto {
 namespace {
@@ -39,17 +37,6 @@ bool HasReceivedGreeting(int fd) {
 }
 
 }  // namespace
-
-int StartConnecting(int fd, const Endpoint& target) {
-  if (IsV4(target)) {
-    sockaddr_in address{.sin_family = AF_INET, .sin_port = htons(target.port)};
-    std::memcpy(&address.sin_addr, target.ip.data() + 12, 4);
-    return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-  }
-  sockaddr_in6 address{.sin6_family = AF_INET6, .sin6_port = htons(target.port)};
-  std::memcpy(&address.sin6_addr, target.ip.data(), 16);
-  return connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
-}
 
 void PortProbes::SetTargets(const std::set<Endpoint>& targets, Instant now) {
   for (auto& [target, backoff] : greeters_) {
@@ -97,10 +84,9 @@ void PortProbes::StartDueProbes(Instant now) {
   }
   for (auto next = waiting.begin(); next != waiting.end() && room > 0; ++next, --room) {
     const Endpoint& target = next->second;
-    Descriptor fd(
-        socket(IsV4(target) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    Descriptor fd = OpenSocketFor(target, SOCK_STREAM | SOCK_NONBLOCK);
     // Advance sees an immediate failure as a hang-up.
-    if (fd.ok()) StartConnecting(fd.get(), target);
+    if (fd.ok()) ConnectSocket(fd.get(), target);
     Probe& probe = probes_[target];
     probe.socket = std::move(fd);
     probe.deadline = now + kPortProbeTimeout;

@@ -17,9 +17,6 @@
 
 namespace sotto {
 
-// Calls connect(2), and returns its result.
-int StartConnecting(int fd, const Endpoint& target);
-
 class PortProbes {
  public:
   // A port that has sent a greeting keeps its pause this long after it was last a target.

@@ -1,6 +1,5 @@
 #include "cmd/agent/enroll/join_server.h"
 
-#include <arpa/inet.h>
 #include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -14,8 +13,10 @@
 #include "crypto/pki/guest_channel.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/endpoint_text.h"
 #include "gossip/base/member.h"
 #include "gossip/base/no_sigpipe.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -28,18 +29,6 @@ constexpr int kConnectionsMax = 32;
 constexpr int kConnectionsPerAddressMax = 8;
 // The distance of a joining host is unknown. A shutdown does not wait for a request to arrive.
 constexpr std::chrono::seconds kRequestWithin{10};
-
-std::string AddressOf(int fd) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof(address);
-  if (getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return {};
-  char text[INET6_ADDRSTRLEN] = "";
-  const void* ip =
-      address.ss_family == AF_INET6
-          ? static_cast<const void*>(&reinterpret_cast<sockaddr_in6*>(&address)->sin6_addr)
-          : &reinterpret_cast<sockaddr_in*>(&address)->sin_addr;
-  return inet_ntop(address.ss_family, ip, text, sizeof(text)) != nullptr ? text : "";
-}
 
 }  // namespace
 
@@ -64,7 +53,7 @@ bool JoinServer::IsOpen() {
 }
 
 void JoinServer::Receive(int fd) {
-  const std::string address = AddressOf(fd);
+  const std::string address = IpText(PeerEndpoint(fd).value_or(Endpoint()));
   {
     const MutexLock lock(mutex_);
     if (!is_open_) {

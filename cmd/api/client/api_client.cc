@@ -33,6 +33,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/error_lines.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 
 namespace sotto::api {
@@ -96,13 +97,10 @@ class Connection {
   explicit Connection(std::string path) : path_(std::move(path)), socket_(io_) {}
 
   absl::Status Open(Clock::time_point deadline) {
-    sockaddr_un address{};
-    if (path_.size() >= sizeof address.sun_path) {
+    if (path_.size() >= sizeof(sockaddr_un::sun_path)) {
       return CodedError(absl::StatusCode::kInvalidArgument, codes::kSocketPathTooLong,
                         path_ + " is too long for a Unix socket path (at most 107 bytes)");
     }
-    address.sun_family = AF_UNIX;
-    std::memcpy(address.sun_path, path_.data(), path_.size());
     const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) return absl::InternalError(std::strerror(errno));
     // A blocking connect with a time limit: one that must not block fails at once when the queue of
@@ -115,7 +113,7 @@ class Connection {
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
     int result;
     do {
-      result = ::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+      result = ConnectSocket(fd, path_);
     } while (result != 0 && errno == EINTR && Clock::now() < deadline);
     if (result != 0) {
       const int error = errno;

@@ -22,6 +22,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/fork_watch.h"
 #include "gossip/base/retry.h"
+#include "gossip/base/socket_address.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
 
@@ -47,13 +48,6 @@ absl::Status FolderUnusable(std::string_view what, const std::string& path, int 
 absl::Status InUse(const std::string& path) {
   return CodedError(absl::StatusCode::kAlreadyExists, codes::kAdminSocketInUse,
                     absl::StrCat("another process is already listening on ", path));
-}
-
-sockaddr_un AddressOf(const std::string& path) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  std::memcpy(address.sun_path, path.data(), std::min(path.size(), sizeof address.sun_path - 1));
-  return address;
 }
 
 // Whether systemd has made the folder for this service alone (RuntimeDirectory=).
@@ -209,8 +203,7 @@ absl::Status AdminSocket::ClearStale() {
   }
   const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (fd < 0) return Unusable("cannot create a socket for", path_, errno);
-  const sockaddr_un address = AddressOf(path_);
-  const int result = connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address);
+  const int result = ConnectSocket(fd, path_);
   const int error = result == 0 ? 0 : errno;
   close(fd);
   // A full backlog (EAGAIN) is somebody, too.
@@ -226,8 +219,7 @@ absl::Status AdminSocket::Bind() {
   listen_fd_ = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
   if (listen_fd_ < 0) return Unusable("cannot create a socket for", path_, errno);
   MarkParentOnly(listen_fd_);
-  const sockaddr_un address = AddressOf(path_);
-  if (bind(listen_fd_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
+  if (BindSocket(listen_fd_, path_) != 0) {
     return Unusable("cannot bind", path_, errno);
   }
   bound_ = true;

@@ -17,7 +17,6 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "cmd/agent/catalog/port_probes.h"
 #include "cmd/config/handlers.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/server/services/check_address.h"
@@ -26,6 +25,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 
 namespace sotto {
 namespace {
@@ -81,10 +81,9 @@ class SocketProbe {
         stop_(stop) {}
 
   CheckResult Connect(const ServiceCheck& check) {
-    socket_ = Descriptor(
-        socket(IsV4(target_) ? AF_INET : AF_INET6, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+    socket_ = OpenSocketFor(target_, SOCK_STREAM | SOCK_NONBLOCK);
     if (!socket_.ok()) return Failure(errno);
-    if (StartConnecting(socket_.get(), target_) != 0 && errno != EINPROGRESS) return Failure(errno);
+    if (ConnectSocket(socket_.get(), target_) != 0 && errno != EINPROGRESS) return Failure(errno);
     if (!AwaitDescriptor(socket_.get(), POLLOUT, deadline_, stop_)) return Timeout();
     int error = 0;
     socklen_t size = sizeof error;

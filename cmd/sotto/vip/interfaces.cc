@@ -1,20 +1,16 @@
 #include "cmd/sotto/vip/interfaces.h"
 
-#include <ifaddrs.h>
-#include <net/ethernet.h>
 #include <net/if.h>
-#include <net/if_arp.h>
-#include <netinet/in.h>
-#include <netpacket/packet.h>
 
 #include <algorithm>
 #include <bit>
 #include <cerrno>
-#include <memory>
+#include <optional>
 
 #include "cmd/config/address_flags.h"
 #include "cmd/sotto/vip/netlink.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 
 namespace sotto::cli {
 namespace {
@@ -22,24 +18,14 @@ namespace {
 // IFF_LOWER_UP, which <net/if.h> lacks. IFF_RUNNING can follow it a second late.
 constexpr unsigned kCarrierFlag = 1U << 16;
 
-std::vector<uint8_t> RawBytes(const void* data, size_t size) {
-  const auto* const first = static_cast<const uint8_t*>(data);
-  return {first, first + size};
-}
-
-std::vector<uint8_t> IpBytes(const sockaddr* any) {
-  if (any == nullptr) return {};
-  return any->sa_family == AF_INET
-             ? RawBytes(&reinterpret_cast<const sockaddr_in*>(any)->sin_addr, 4)
-             : RawBytes(&reinterpret_cast<const sockaddr_in6*>(any)->sin6_addr, 16);
-}
-
-VirtualAddress AddressOfEntry(const ifaddrs& entry) {
+VirtualAddress AddressOfEntry(const InterfaceEntry& entry) {
+  const auto bytes_of = [&entry](const std::optional<Endpoint>& ip) {
+    if (!ip) return std::vector<uint8_t>();
+    return std::vector<uint8_t>(ip->ip.end() - (entry.family == AF_INET ? 4 : 16), ip->ip.end());
+  };
   int prefix = 0;
-  for (const uint8_t byte : IpBytes(entry.ifa_netmask)) prefix += std::popcount(byte);
-  const std::string label = entry.ifa_name;  // such as eth0:1
-  return {"", IpBytes(entry.ifa_addr), static_cast<uint8_t>(prefix),
-          label.substr(0, label.find(':'))};
+  for (const uint8_t byte : bytes_of(entry.netmask)) prefix += std::popcount(byte);
+  return {"", bytes_of(entry.ip), static_cast<uint8_t>(prefix), entry.device()};
 }
 
 }  // namespace
@@ -52,23 +38,17 @@ bool IsConfiguredAsVirtual(const VirtualAddress& address) {
 }
 
 absl::StatusOr<HostInterfaces> HostInterfaces::Read() {
-  ifaddrs* first = nullptr;
-  if (getifaddrs(&first) != 0) return VipStatus(errno, "list the network devices");
-  const std::unique_ptr<ifaddrs, void (*)(ifaddrs*)> owner(first, freeifaddrs);
+  const std::optional<std::vector<InterfaceEntry>> entries = ListInterfaces();
+  if (!entries) return VipStatus(errno, "list the network devices");
   HostInterfaces host;
-  for (const ifaddrs* entry = first; entry != nullptr; entry = entry->ifa_next) {
-    Device& device = host.devices[entry->ifa_name];
-    device.has_carrier = (entry->ifa_flags & kCarrierFlag) != 0;
-    device.has_arp = (entry->ifa_flags & IFF_NOARP) == 0;
-    const sockaddr* const any = entry->ifa_addr;
-    if (any == nullptr) continue;
-    if (any->sa_family == AF_INET || any->sa_family == AF_INET6) {
-      host.addresses.push_back(AddressOfEntry(*entry));
-    } else if (any->sa_family == AF_PACKET) {
-      const auto* const link = reinterpret_cast<const sockaddr_ll*>(any);
-      device.index = link->sll_ifindex;
-      if (link->sll_hatype == ARPHRD_ETHER) device.mac = RawBytes(link->sll_addr, ETH_ALEN);
-    }
+  for (const InterfaceEntry& entry : *entries) {
+    Device& device = host.devices[entry.label];
+    device.has_carrier = (entry.flags & kCarrierFlag) != 0;
+    device.has_arp = (entry.flags & IFF_NOARP) == 0;
+    if (entry.ip) host.addresses.push_back(AddressOfEntry(entry));
+    if (entry.family != AF_PACKET) continue;
+    device.index = entry.index;
+    device.mac = entry.mac;
   }
   return host;
 }

@@ -9,16 +9,12 @@
 namespace sotto::consul {
 namespace {
 
-std::string HostText(const Endpoint& endpoint) {
-  return SplitHostPort(ToString(endpoint)).value_or(HostPort()).host;
-}
-
 std::map<std::string, CatalogNode> MembersOf(const NodeView& view) {
   std::map<std::string, CatalogNode> nodes;
   for (const MemberInfo& member : view.members) {
     if (member.state > MemberState::kDead || member.claims->addresses.empty()) continue;
     nodes[member.name] = {.name = member.name,
-                          .address = HostText(member.claims->addresses.front()),
+                          .address = IpText(member.claims->addresses.front()),
                           .meta = member.claims->tags,
                           .passing = member.state != MemberState::kDead};
   }

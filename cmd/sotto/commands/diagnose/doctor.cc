@@ -1,6 +1,5 @@
 // sotto doctor: checks the cluster's prerequisites from this host, and suggests a fix for each
 // problem. It changes nothing.
-#include <arpa/inet.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/timex.h>
@@ -38,6 +37,7 @@
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/socket_address.h"
 
 namespace sotto::cli {
 namespace {
@@ -367,22 +367,14 @@ class Doctor {
   static int MtuTo(const std::string& address) {
     const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(address);
     if (!endpoint.ok()) return 0;
-    sockaddr_in6 to{};
-    to.sin6_family = AF_INET6;
-    to.sin6_port = htons(endpoint->port);
-    std::copy(endpoint->ip.begin(), endpoint->ip.end(), to.sin6_addr.s6_addr);
-    const int fd = socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd < 0) return 0;
+    const sockaddr_in6 to = ToSockaddrV6(*endpoint);
+    const Descriptor fd(socket(AF_INET6, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    if (connect(fd.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) != 0) return 0;
     int mtu = 0;
     socklen_t size = sizeof mtu;
-    const bool is_v4 = IN6_IS_ADDR_V4MAPPED(&to.sin6_addr);
-    if (connect(fd, reinterpret_cast<sockaddr*>(&to), sizeof to) != 0 ||
-        getsockopt(fd, is_v4 ? IPPROTO_IP : IPPROTO_IPV6, is_v4 ? IP_MTU : IPV6_MTU, &mtu, &size) !=
-            0) {
-      mtu = 0;
-    }
-    close(fd);
-    return mtu;
+    const auto [level, option] = IsV4(*endpoint) ? std::pair<int, int>(IPPROTO_IP, IP_MTU)
+                                                 : std::pair<int, int>(IPPROTO_IPV6, IPV6_MTU);
+    return getsockopt(fd.get(), level, option, &mtu, &size) == 0 ? mtu : 0;
   }
 
   Finding LookAtKey() {

@@ -2,7 +2,6 @@
 
 #include <signal.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -16,6 +15,7 @@
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
+#include "gossip/base/socket_address.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
 
@@ -30,15 +30,11 @@ constexpr double kAskWithoutStateWithinS = 10;
 
 // The kernel's answer is valid in this PID namespace, and does not need a responsive daemon.
 pid_t ListenerOf(const std::string& socket_path) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  socket_path.copy(address.sun_path, sizeof(address.sun_path) - 1);
   const Descriptor fd(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   ucred peer{};
   socklen_t size = sizeof(peer);
-  const bool is_known =
-      fd.ok() && connect(fd.get(), reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0 &&
-      getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
+  const bool is_known = fd.ok() && ConnectSocket(fd.get(), socket_path) == 0 &&
+                        getsockopt(fd.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
   return is_known ? peer.pid : 0;
 }
 
