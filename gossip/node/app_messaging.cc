@@ -1,5 +1,6 @@
 #include "gossip/node/app_messaging.h"
 
+#include <atomic>
 #include <boost/asio/steady_timer.hpp>
 #include <optional>
 #include <utility>
@@ -19,6 +20,8 @@ namespace sotto {
 namespace {
 
 constexpr size_t kPendingPingsMax = 64;
+// Like a socket buffer, a full queue drops further datagrams.
+constexpr int kWaitingDatagramsMax = 1'024;
 
 absl::Status DatagramStatus(const SayResult& result, size_t bytes) {
   switch (result.verdict) {
@@ -61,6 +64,12 @@ absl::StatusOr<StreamTarget> LocateMember(const Protocol& protocol, const Dialer
 
 }  // namespace
 
+// Shared with the queued datagrams, which keep the callback alive.
+struct AppMessaging::DatagramReceiver {
+  const std::function<void(const ReceivedMessage&)> callback;  // may be null
+  std::atomic<int> waiting{0};
+};
+
 struct AppMessaging::PendingPing {
   boost::asio::steady_timer timer;
   PingCallback done;  // null once it has been called
@@ -79,7 +88,7 @@ AppMessaging::AppMessaging(const SessionParts& sessions, Dialer& dialer, BusStre
                                              return LocateMember(context_.protocol(), dialer_,
                                                                  member);
                                            })),
-      datagrams_(context_.runner(), options.on_datagram),
+      datagrams_(new DatagramReceiver{options.on_datagram}),
       on_lease_datagram_(options.on_lease_datagram) {}
 
 AppMessaging::~AppMessaging() = default;
@@ -112,7 +121,16 @@ absl::Status AppMessaging::SendDatagram(std::string_view member, std::string_vie
 }
 
 void AppMessaging::Perform(const DeliverDatagram& action) {
-  context_.stats().datagrams_dropped += !datagrams_.Deliver({action.from, action.payload});
+  if (!datagrams_->callback || datagrams_->waiting >= kWaitingDatagramsMax) {
+    ++context_.stats().datagrams_dropped;
+    return;
+  }
+  ++datagrams_->waiting;
+  context_.runner()->PostCall(
+      [receiver = datagrams_, datagram = ReceivedMessage{action.from, action.payload}] {
+        --receiver->waiting;
+        receiver->callback(datagram);
+      });
 }
 
 void AppMessaging::SendLeaseDatagram(std::string_view member, std::string payload) {

@@ -15,7 +15,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "gossip/node.h"
-#include "gossip/node/datagram_inbox.h"
 #include "gossip/protocol/action.h"
 
 namespace sotto {
@@ -48,6 +47,7 @@ class AppMessaging {
   void Stop(const absl::Status& status);
 
  private:
+  struct DatagramReceiver;
   struct PendingPing;
 
   // Finishes the ping if it has timed out, or if neither the UDP nor the TCP ping is pending.
@@ -57,7 +57,7 @@ class AppMessaging {
   Dialer& dialer_;
   BusStreams& bus_;
   const std::unique_ptr<Outboxes> outboxes_;
-  DatagramInbox datagrams_;
+  const std::shared_ptr<DatagramReceiver> datagrams_;
   const decltype(NodeOptions::on_lease_datagram) on_lease_datagram_;
   std::vector<std::shared_ptr<PendingPing>> pings_;
 };
