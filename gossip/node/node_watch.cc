@@ -34,15 +34,7 @@ void WatchQueue::Push(std::span<const WatchItem> items,
       first_.reset();
     }
     if (!resync_) items_.insert(items_.end(), items.begin(), items.end());
-  }
-  Schedule();
-}
-
-void WatchQueue::Schedule() {
-  {
-    const std::lock_guard lock(mutex_);
-    if (closed_ || scheduled_) return;
-    scheduled_ = true;
+    if (std::exchange(scheduled_, true)) return;
   }
   runner_->Post([self = shared_from_this()] { self->Drain(); });
 }

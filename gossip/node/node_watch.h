@@ -34,7 +34,6 @@ class WatchQueue : public std::enable_shared_from_this<WatchQueue> {
   bool answers_queries() const { return answers_queries_; }
 
  private:
-  void Schedule();
   void Drain();
   // False if there is nothing to tell.
   bool Next(WatchItem* item);
