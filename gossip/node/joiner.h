@@ -21,13 +21,21 @@
 #include "absl/status/statusor.h"
 #include "gossip/node.h"
 #include "gossip/node/one_off_joins.h"
-#include "gossip/node/sync_result.h"
 #include "gossip/protocol/action.h"
+#include "gossip/protocol/protocol_values.h"
 
 namespace sotto {
 
 class NodeContext;
 class ViewPublisher;
+
+// The result of one outgoing state sync.
+struct SyncResult {
+  SyncOutcome outcome = SyncOutcome::kUnreachable;
+  absl::Status status;    // the reason, unless the outcome is kEqual or kMerged
+  bool answered = false;  // `peer` was authenticated
+  Source peer;
+};
 
 class Joiner {
  public:

@@ -12,16 +12,15 @@
 
 #include "absl/status/statusor.h"
 #include "gossip/base/member.h"
+#include "gossip/node/joiner.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/node/stream/kept_streams.h"
 #include "gossip/node/stream/session_parts.h"
-#include "gossip/node/sync_result.h"
 #include "gossip/protocol/action.h"
 
 namespace sotto {
 
 class Dialer;
-class Joiner;
 
 class SyncDriver {
  public:

@@ -118,7 +118,6 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   }
   if (const auto* busy = std::get_if<StreamBusy>(&*answer)) {
     result.outcome = SyncOutcome::kBusy;
-    result.retry_after_ms = busy->retry_after_ms;
     result.status = CodedError(
         absl::StatusCode::kUnavailable, codes::kSyncBusy,
         absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));

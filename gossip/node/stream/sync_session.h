@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "gossip/node/joiner.h"
 #include "gossip/node/stream/bus_streams.h"
 #include "gossip/node/stream/conversation.h"
 #include "gossip/node/stream/kept_streams.h"
 #include "gossip/node/stream/query_streams.h"
 #include "gossip/node/stream/stream_admission.h"
-#include "gossip/node/sync_result.h"
 #include "gossip/protocol/action.h"
 
 namespace sotto {
