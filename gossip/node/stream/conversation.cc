@@ -245,14 +245,10 @@ absl::Status Conversation::BeginSealed(const Preamble& preamble) {
   return absl::OkStatus();
 }
 
-awaitable<absl::StatusOr<Preamble>> Conversation::ReadPreamble() {
+awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
   const absl::StatusOr<std::string> bytes = co_await channel_->ReadPreamble();
   if (!bytes.ok()) co_return bytes.status();
-  co_return DecodePreamble(*bytes);
-}
-
-awaitable<absl::Status> Conversation::HearPreamble(Preamble* theirs) {
-  absl::StatusOr<Preamble> preamble = co_await ReadPreamble();
+  absl::StatusOr<Preamble> preamble = DecodePreamble(*bytes);
   if (!preamble.ok()) co_return preamble.status();
   *theirs = *std::move(preamble);
   co_return AcceptPreamble(*theirs);
@@ -406,14 +402,24 @@ awaitable<absl::StatusOr<StreamMessage>> Conversation::Next() {
   co_return co_await ReadMessage();
 }
 
+absl::Status Conversation::Malformed(const char* complaint) const {
+  return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
+                    absl::StrCat(peer_.name, " ", complaint));
+}
+
+absl::Status Conversation::BusyError(const StreamBusy& reply) const {
+  return CodedError(
+      absl::StatusCode::kUnavailable, codes::kSyncBusy,
+      absl::StrCat(peer_.name, " is busy; try again in ", reply.retry_after_ms, " ms"));
+}
+
 awaitable<absl::StatusOr<CertificateBundle>> Conversation::NextBundle() {
   while (true) {
     absl::StatusOr<StreamMessage> message = co_await ReadMessage();
     if (!message.ok()) co_return message.status();
     if (auto* bundle = std::get_if<CertificateBundle>(&*message)) co_return std::move(*bundle);
     if (aside_.size() >= kAsideMax) {
-      co_return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-                           absl::StrCat(peer_.name, " did not answer a request for certificates"));
+      co_return Malformed("did not answer a request for certificates");
     }
     aside_.push_back(*std::move(message));
   }
@@ -556,13 +562,8 @@ awaitable<absl::StatusOr<Conversation::Table>> Conversation::ReceiveTable(SyncRo
       whole.events = SyncEqual{part.events, part.clock};
       co_return whole;
     }
-    absl::StatusOr<StreamMessage> next = co_await Next();
-    if (!next.ok()) co_return next.status();
-    auto* more = std::get_if<SyncRows>(&*next);
-    if (more == nullptr) {
-      co_return CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-                           absl::StrCat(peer_.name, " sent an incomplete member list"));
-    }
+    absl::StatusOr<SyncRows> more = co_await Expect<SyncRows>("sent an incomplete member list");
+    if (!more.ok()) co_return more.status();
     part = std::move(*more);
   }
 }

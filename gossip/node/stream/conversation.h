@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -75,6 +76,19 @@ class Conversation {
   boost::asio::awaitable<absl::Status> Send(StreamMessage message);
   // The next message; requests for certificates are answered on the way.
   boost::asio::awaitable<absl::StatusOr<StreamMessage>> Next();
+  // Next(), which must be a `Kind`. Any other message gives Malformed(complaint).
+  template <typename Kind>
+  boost::asio::awaitable<absl::StatusOr<Kind>> Expect(const char* complaint) {
+    absl::StatusOr<StreamMessage> message = co_await Next();
+    if (!message.ok()) co_return message.status();
+    auto* expected = std::get_if<Kind>(&*message);
+    if (expected == nullptr) co_return Malformed(complaint);
+    co_return std::move(*expected);
+  }
+  // INVALID_ARGUMENT STREAM_MALFORMED. `complaint` follows the peer's name.
+  absl::Status Malformed(const char* complaint) const;
+  // UNAVAILABLE SYNC_BUSY.
+  absl::Status BusyError(const StreamBusy& reply) const;
   // The answer to a request for certificates. What comes before it was sent before the other end
   // had read the request: it is kept, in order, for Next().
   boost::asio::awaitable<absl::StatusOr<CertificateBundle>> NextBundle();
@@ -128,7 +142,6 @@ class Conversation {
   const ClusterRecord& record() const { return parts_->context.cache().trust()->record(); }
   ClusterKeyRef StreamKey(const Preamble& theirs) const;
   absl::Status AcceptPreamble(const Preamble& preamble);
-  boost::asio::awaitable<absl::StatusOr<Preamble>> ReadPreamble();
   // The next of the other end's, accepted.
   boost::asio::awaitable<absl::Status> HearPreamble(Preamble* theirs);
   // Our next part of the evictions, and theirs.

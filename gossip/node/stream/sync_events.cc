@@ -5,9 +5,6 @@
 #include <variant>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
-
 namespace sotto {
 
 using boost::asio::awaitable;
@@ -52,17 +49,11 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   if (!status.ok()) co_return status;
   absl::StatusOr<StreamMessage> answer = co_await talk->Next();
   if (!answer.ok()) co_return answer.status();
-  if (const auto* busy = std::get_if<StreamBusy>(&*answer)) {
-    co_return CodedError(
-        absl::StatusCode::kUnavailable, codes::kSyncBusy,
-        absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));
-  }
+  if (const auto* busy = std::get_if<StreamBusy>(&*answer)) co_return talk->BusyError(*busy);
   auto* rows = std::get_if<EventRows>(&*answer);
   if (rows == nullptr) {
-    co_return CodedError(
-        absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-        absl::StrCat(talk->peer().name,
-                     " sent an unexpected reply when this node asked for its recent events"));
+    co_return talk->Malformed(
+        "sent an unexpected reply when this node asked for its recent events");
   }
   const std::vector<uint64_t> wanted = std::move(rows->wanted);
   status = co_await TakeEvents(talk, SyncSide::kClient, std::move(*rows));
@@ -70,12 +61,9 @@ awaitable<absl::Status> ExchangeEvents(std::shared_ptr<Conversation> talk) {
   StreamMessage told = EventRows{RawOf(protocol.FindEvents(wanted)), {}, protocol.event_clock()};
   status = co_await talk->Send(std::move(told));
   if (!status.ok()) co_return status;
-  const absl::StatusOr<StreamMessage> taken = co_await talk->Next();
-  if (!taken.ok()) co_return taken.status();
-  if (std::holds_alternative<SyncDone>(*taken)) co_return absl::OkStatus();
-  co_return CodedError(
-      absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-      absl::StrCat(talk->peer().name, " did not acknowledge the events that this node sent to it"));
+  const absl::StatusOr<SyncDone> done =
+      co_await talk->Expect<SyncDone>("did not acknowledge the events that this node sent to it");
+  co_return done.status();
 }
 
 awaitable<absl::Status> CompareEvents(std::shared_ptr<Conversation> talk, SyncEqual theirs) {

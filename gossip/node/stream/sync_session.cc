@@ -118,9 +118,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
   }
   if (const auto* busy = std::get_if<StreamBusy>(&*answer)) {
     result.outcome = SyncOutcome::kBusy;
-    result.status = CodedError(
-        absl::StatusCode::kUnavailable, codes::kSyncBusy,
-        absl::StrCat(talk->peer().name, " is busy; try again in ", busy->retry_after_ms, " ms"));
+    result.status = talk->BusyError(*busy);
   } else if (const auto* equal = std::get_if<SyncEqual>(&*answer)) {
     result.status = co_await CompareEvents(talk, *equal);
     if (result.status.ok()) result.outcome = SyncOutcome::kEqual;
@@ -128,9 +126,7 @@ awaitable<SyncResult> SyncAsClient(std::shared_ptr<Conversation> talk, SyncReaso
     result.status = co_await ExchangeTables(talk, std::move(*rows));
     if (result.status.ok()) result.outcome = SyncOutcome::kMerged;
   } else {
-    result.status =
-        CodedError(absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-                   absl::StrCat(talk->peer().name, " sent an invalid reply to a member list sync"));
+    result.status = talk->Malformed("sent an invalid reply to a member list sync");
   }
   co_return result;
 }

@@ -6,8 +6,6 @@
 #include <variant>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/node/stream/sync_events.h"
 #include "gossip/protocol/statement_ids.h"
 
@@ -23,19 +21,12 @@ void TakeTable(Conversation& talk, const SyncTable& table) {
   context.RunActions();
 }
 
-absl::Status OutOfPlace(const Conversation& talk, const char* missing) {
-  return CodedError(
-      absl::StatusCode::kInvalidArgument, codes::kStreamMalformed,
-      absl::StrCat(talk.peer().name, " did not send its ", missing, " during a member list sync"));
-}
-
 // Receives up to `wanted` rows that were requested by id, and appends them to `table`.
 awaitable<absl::Status> ReceiveWanted(std::shared_ptr<Conversation> talk, size_t wanted,
                                       SyncTable* table) {
-  absl::StatusOr<StreamMessage> answer = co_await talk->Next();
-  if (!answer.ok()) co_return answer.status();
-  auto* rows = std::get_if<SyncRows>(&*answer);
-  if (rows == nullptr) co_return OutOfPlace(*talk, "rows");
+  absl::StatusOr<SyncRows> rows =
+      co_await talk->Expect<SyncRows>("did not send its rows during a member list sync");
+  if (!rows.ok()) co_return rows.status();
   absl::StatusOr<Conversation::Table> sent = co_await talk->ReceiveTable(std::move(*rows), wanted);
   if (!sent.ok()) co_return sent.status();
   TakeTable(*talk, sent->rows);
@@ -45,10 +36,9 @@ awaitable<absl::Status> ReceiveWanted(std::shared_ptr<Conversation> talk, size_t
 }
 
 awaitable<absl::Status> ReceiveTombstones(std::shared_ptr<Conversation> talk) {
-  absl::StatusOr<StreamMessage> message = co_await talk->Next();
-  if (!message.ok()) co_return message.status();
-  auto* tombstones = std::get_if<SyncTombstones>(&*message);
-  if (tombstones == nullptr) co_return OutOfPlace(*talk, "tombstones");
+  absl::StatusOr<SyncTombstones> tombstones = co_await talk->Expect<SyncTombstones>(
+      "did not send its tombstones during a member list sync");
+  if (!tombstones.ok()) co_return tombstones.status();
   absl::StatusOr<std::vector<StatementRef>> verified =
       co_await talk->Resolve(std::move(tombstones->statements));
   if (!verified.ok()) co_return verified.status();
