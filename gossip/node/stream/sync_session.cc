@@ -57,10 +57,7 @@ awaitable<absl::Status> ApplyStatements(std::shared_ptr<Conversation> talk, Stre
 // Gives a suspect its accusation and fetches the refutation, because its datagrams may be lost.
 awaitable<void> FetchRefutation(std::shared_ptr<Conversation> talk) {
   NodeContext& context = talk->context();
-  StreamStatements accusations;
-  for (const StatementRef& one : context.protocol().AccusationsForStream(talk->peer().name)) {
-    accusations.statements.push_back(one->bytes);
-  }
+  StreamStatements accusations{RawOf(context.protocol().AccusationsForStream(talk->peer().name))};
   if (accusations.statements.empty()) co_return;
   StreamMessage told = std::move(accusations);
   absl::Status status = co_await talk->Send(std::move(told));
@@ -297,16 +294,20 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
                                StreamAdmission::Place* sync_place, bool is_first_sync) {
   NodeContext& context = talk->context();
   Protocol& protocol = context.protocol();
-  if (const auto* request = std::get_if<SyncRequest>(&message)) {
-    if (!*sync_place) {
-      *sync_place = co_await AwaitSync(talk, admission);
-      const bool is_joiner = is_first_sync && request->reason == SyncReason::kJoin;
-      if (*sync_place && is_joiner) talk->cipher().ExpectHello();
-    }
+  const auto* request = std::get_if<SyncRequest>(&message);
+  const auto* ids = std::get_if<EventIds>(&message);
+  auto* state = std::get_if<StateRows>(&message);
+  const bool begins_sync = request != nullptr || ids != nullptr || state != nullptr;
+  if (begins_sync && !*sync_place) {
+    *sync_place = co_await AwaitSync(talk, admission);
     if (!*sync_place) {
       StreamMessage busy = StreamBusy{kBusyRetryMs};
       co_return co_await talk->Send(std::move(busy));
     }
+    const bool is_join = request != nullptr && request->reason == SyncReason::kJoin;
+    if (is_join && is_first_sync) talk->cipher().ExpectHello();
+  }
+  if (request != nullptr) {
     talk->channel().LimitMessages(kStreamMessageBytesMax);
     if (request->set_hash == protocol.set_hash()) {
       StreamMessage equal = SyncEqual{protocol.event_digest(), protocol.event_clock()};
@@ -318,17 +319,8 @@ awaitable<absl::Status> Answer(std::shared_ptr<Conversation> talk, StreamMessage
     if (!*sync_place) co_return absl::CancelledError();
     co_return co_await AnswerTable(talk, std::move(*rows));
   }
-  if (std::holds_alternative<EventIds>(message) || std::holds_alternative<StateRows>(message)) {
-    if (!*sync_place) *sync_place = co_await AwaitSync(talk, admission);
-    if (!*sync_place) {
-      StreamMessage busy = StreamBusy{kBusyRetryMs};
-      co_return co_await talk->Send(std::move(busy));
-    }
-    if (const auto* ids = std::get_if<EventIds>(&message)) {
-      co_return co_await AnswerEventIds(talk, *ids);
-    }
-    co_return co_await AnswerStateRows(talk, std::get<StateRows>(std::move(message)));
-  }
+  if (ids != nullptr) co_return co_await AnswerEventIds(talk, *ids);
+  if (state != nullptr) co_return co_await AnswerStateRows(talk, std::move(*state));
   if (auto* events = std::get_if<EventRows>(&message)) {
     if (!*sync_place) co_return absl::CancelledError();
     co_return co_await AnswerEventRows(talk, std::move(*events));
