@@ -34,23 +34,8 @@ class Writer {
 
   void Write(const json::value& value, size_t depth) {
     switch (value.kind()) {
-      case json::kind::null:
-        *out_ += "null";
-        break;
-      case json::kind::bool_:
-        *out_ += value.get_bool() ? "true" : "false";
-        break;
-      case json::kind::int64:
-        *out_ += std::to_string(value.get_int64());
-        break;
-      case json::kind::uint64:
-        *out_ += std::to_string(value.get_uint64());
-        break;
       case json::kind::double_:
         AppendNumber(value.get_double(), out_);
-        break;
-      case json::kind::string:
-        *out_ += json::serialize(value.get_string());
         break;
       case json::kind::array:
         WriteArray(value.get_array(), depth);
@@ -58,6 +43,8 @@ class Writer {
       case json::kind::object:
         WriteObject(value.get_object(), depth);
         break;
+      default:
+        *out_ += json::serialize(value);
     }
   }
 
