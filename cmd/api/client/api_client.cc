@@ -134,16 +134,11 @@ class Connection {
     return absl::OkStatus();
   }
 
-  // Runs one asynchronous step; timed_out if the deadline passes first.
+  // Runs one asynchronous step; timed_out if the deadline passes first. Calls `tick` every `tick_s`
+  // meanwhile; operation_aborted once that returns false.
   template <typename Start>
-  error_code Await(Clock::time_point deadline, Start start) {
-    return AwaitTicking(deadline, 0, nullptr, std::move(start));
-  }
-
-  // As Await, calling `tick` every `tick_s` meanwhile; operation_aborted once it returns false.
-  template <typename Start>
-  error_code AwaitTicking(Clock::time_point deadline, double tick_s,
-                          const std::function<bool()>& tick, Start start) {
+  error_code Await(Clock::time_point deadline, Start start, double tick_s = 0,
+                   const std::function<bool()>& tick = nullptr) {
     std::optional<error_code> result;
     start([&result](error_code error, size_t) { result = error; });
     io_.restart();
@@ -433,10 +428,10 @@ absl::Status ApiClient::ReadStream(const char* method, const std::string& path,
     if (parser.is_done()) {
       return connection.Failed(http::error::end_of_stream, tried, handler.quiet_s, true);
     }
-    error = connection.AwaitTicking(
-        After(handler.quiet_s), handler.tick_s, handler.on_tick, [&](auto done) {
-          http::async_read_some(connection.socket(), buffer, parser, std::move(done));
-        });
+    const auto read = [&](auto done) {
+      http::async_read_some(connection.socket(), buffer, parser, std::move(done));
+    };
+    error = connection.Await(After(handler.quiet_s), read, handler.tick_s, handler.on_tick);
     if (error == asio::error::operation_aborted) return absl::OkStatus();
     if (error) return connection.Failed(error, tried, handler.quiet_s, true);
   }

@@ -3,16 +3,11 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <cstdio>
+
+#include "absl/strings/str_format.h"
 
 namespace sotto::api {
 namespace {
-
-std::string Fixed(double value, int digits, const char* unit) {
-  char buffer[64];
-  std::snprintf(buffer, sizeof buffer, "%.*f%s", digits, value, unit);
-  return buffer;
-}
 
 std::string TwoUnits(uint64_t large, const char* large_unit, uint64_t small,
                      const char* small_unit) {
@@ -27,10 +22,10 @@ std::string HumanDuration(double seconds) {
   if (!std::isfinite(seconds)) return "-";
   const double s = std::max(seconds, 0.0);
   if (s == 0) return "0s";
-  if (s < 0.00995) return Fixed(s * 1e3, 1, "ms");
-  if (s < 0.9995) return Fixed(s * 1e3, 0, "ms");
-  if (s < 9.95) return Fixed(s, 1, "s");
-  if (s < 59.5) return Fixed(s, 0, "s");
+  if (s < 0.00995) return absl::StrFormat("%.1fms", s * 1e3);
+  if (s < 0.9995) return absl::StrFormat("%.0fms", s * 1e3);
+  if (s < 9.95) return absl::StrFormat("%.1fs", s);
+  if (s < 59.5) return absl::StrFormat("%.0fs", s);
   if (s > 1e15) return "forever";
   const auto whole = static_cast<uint64_t>(s + 0.5);
   if (whole < 600) return TwoUnits(whole / 60, "m", whole % 60, "s");
