@@ -31,39 +31,30 @@ constexpr size_t kMemberLookupsMax = 16;
 constexpr size_t kMemberNameMax = 255;
 constexpr char kLinkUser[] = "the link";
 
-// Adds the security headers, which forbid content from other origins and framing.
-void AddRules(HttpResponse* reply) {
-  reply->headers.emplace_back("Content-Security-Policy",
-                              "default-src 'none'; script-src 'self'; style-src 'self'; "
-                              "img-src 'self' data:; connect-src 'self'; form-action 'self'; "
-                              "frame-ancestors 'none'; base-uri 'none'");
-  reply->headers.emplace_back("X-Content-Type-Options", "nosniff");
-  // With "no-referrer", browsers would send "Origin: null" for the login form.
-  reply->headers.emplace_back("Referrer-Policy", "same-origin");
-  if (reply->http_status == 401) {
-    reply->headers.emplace_back("WWW-Authenticate", "Bearer realm=\"sotto\"");
-  }
+// Has the security headers, which forbid content from other origins and framing.
+HttpResponse WebReply(int http_status, std::string_view content_type, std::string body) {
+  HttpResponse reply{http_status, std::string(content_type), std::move(body)};
+  reply.headers = {{"Content-Security-Policy",
+                    "default-src 'none'; script-src 'self'; style-src 'self'; "
+                    "img-src 'self' data:; connect-src 'self'; form-action 'self'; "
+                    "frame-ancestors 'none'; base-uri 'none'"},
+                   {"X-Content-Type-Options", "nosniff"},
+                   // With "no-referrer", browsers would send "Origin: null" for the login form.
+                   {"Referrer-Policy", "same-origin"}};
+  if (http_status == 401) reply.headers.emplace_back("WWW-Authenticate", "Bearer realm=\"sotto\"");
+  return reply;
 }
 
 HttpResponse Page(const PageFile& file, int http_status = 200) {
-  HttpResponse reply{http_status, std::string(file.content_type), std::string(file.text), {}, false,
-                     {}};
-  AddRules(&reply);
-  return reply;
+  return WebReply(http_status, file.content_type, std::string(file.text));
 }
 
 HttpResponse Say(int http_status, std::string_view text) {
-  HttpResponse reply{
-      http_status, "text/plain; charset=utf-8", absl::StrCat(std::string(text), "\n"), {}, false,
-      {}};
-  AddRules(&reply);
-  return reply;
+  return WebReply(http_status, "text/plain; charset=utf-8", std::string(text) + "\n");
 }
 
 HttpResponse JsonReply(std::string json) {
-  HttpResponse reply{200, "application/json", std::move(json), {}, false, {}};
-  AddRules(&reply);
-  return reply;
+  return WebReply(200, "application/json", std::move(json));
 }
 
 // `path` is relative, like all links of the page, so that a proxy can serve it under any prefix.
