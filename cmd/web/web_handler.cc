@@ -108,9 +108,7 @@ std::string FormValue(std::string_view body, std::string_view key) {
     const size_t equals = one.find('=');
     if (one.substr(0, equals) != key || equals == std::string_view::npos) continue;
     std::string value(one.substr(equals + 1));
-    for (char& c : value) {
-      if (c == '+') c = ' ';
-    }
+    std::ranges::replace(value, '+', ' ');
     return PercentDecode(value).value_or("");
   }
   return {};

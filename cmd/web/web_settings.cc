@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cmd/config/http_bind.h"
@@ -112,14 +113,12 @@ std::optional<std::string> TextOf(const toml::node& node) {
   if (const auto yes = node.value_exact<bool>()) return *yes ? "true" : "false";
   const toml::array* const list = node.as_array();
   if (list == nullptr) return std::nullopt;
-  std::vector<std::string> parts;
+  std::string joined;
   for (const toml::node& one : *list) {
     const auto text = one.value_exact<std::string>();
     if (!text || text->find(',') != std::string::npos) return std::nullopt;
-    parts.push_back(*text);
+    absl::StrAppend(&joined, joined.empty() ? "" : ",", *text);
   }
-  std::string joined;
-  for (const std::string& part : parts) absl::StrAppend(&joined, joined.empty() ? "" : ",", part);
   return joined;
 }
 
@@ -197,10 +196,7 @@ absl::StatusOr<WebSettings> LoadWebSettings(const std::string& path,
   if (!read.ok() && !may_lack) return read;
   for (const char* const key : {"bind", "nodes", "certificate", "key", "cookie_secret",
                                 "logout_file", "session", "behind_proxy"}) {
-    std::string name = absl::StrCat("SOTTO_WEB_", key);
-    for (char& c : name) {
-      if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 32);
-    }
+    const std::string name = "SOTTO_WEB_" + absl::AsciiStrToUpper(key);
     const auto found = env.find(name);
     if (found == env.end()) continue;
     SOTTO_RETURN_IF_ERROR(Set(&settings, key, found->second, name, "."));
