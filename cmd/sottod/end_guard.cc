@@ -35,16 +35,12 @@ void EndGuard::Arm(std::chrono::milliseconds limit, int exit_code) {
 
 void EndGuard::Run() {
   std::unique_lock lock(mutex_);
-  while (!disarmed_) {
-    if (!deadline_) {
-      changed_.wait(lock);
-    } else if (std::chrono::steady_clock::now() < *deadline_) {
-      changed_.wait_until(lock, *deadline_);
-    } else {
-      last_words_();
-      std::_Exit(exit_code_);
-    }
+  while (!disarmed_ && std::chrono::steady_clock::now() < deadline_) {
+    changed_.wait_until(lock, deadline_);
   }
+  if (disarmed_) return;
+  last_words_();
+  std::_Exit(exit_code_);
 }
 
 }  // namespace sotto

@@ -8,7 +8,6 @@
 #include <condition_variable>
 #include <functional>
 #include <mutex>
-#include <optional>
 #include <thread>
 
 namespace sotto {
@@ -31,7 +30,7 @@ class EndGuard {
   const std::function<void()> last_words_;
   std::mutex mutex_;  // guards what follows
   std::condition_variable changed_;
-  std::optional<std::chrono::steady_clock::time_point> deadline_;
+  std::chrono::steady_clock::time_point deadline_;
   int exit_code_ = 0;
   bool disarmed_ = false;
   std::thread thread_;
