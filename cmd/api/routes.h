@@ -80,73 +80,211 @@ struct TypedRoute : Route {
   }
 };
 
-extern const TypedRoute<EmptyRequest, Version> kGetVersion;
-extern const TypedRoute<EmptyRequest, Status> kGetStatus;
-extern const TypedRoute<MembersRequest, std::vector<Member>> kGetMembers;
-extern const TypedRoute<MemberRequest, Member> kGetMember;
-extern const TypedRoute<EmptyRequest, Map<std::string>> kGetTags;
-extern const TypedRoute<TagsRequest, Map<std::string>> kPostTags;
-extern const TypedRoute<JoinRequest, Joined> kPostJoin;
-extern const TypedRoute<LeaveRequest, Left> kPostLeave;
-extern const TypedRoute<CostRequest, Warnings> kGetCost;
-extern const TypedRoute<NameRequest, Forgotten> kPostForget;
-extern const TypedRoute<EvictRequest, Eviction> kPostEvict;
-extern const TypedRoute<EmptyRequest, Reloaded> kPostReload;
-extern const TypedRoute<EventsRequest, std::vector<Event>> kGetEvents;
-extern const TypedRoute<StreamRequest, std::vector<Member>> kGetStream;
-extern const TypedRoute<EventRequest, EventSent> kPostEvent;
-extern const TypedRoute<QueryRequest, QuerySummary> kPostQuery;
-extern const TypedRoute<PublishRequest, Published> kPostTopic;
-extern const TypedRoute<SubscribeRequest, EmptyRequest> kGetTopic;
-extern const TypedRoute<PingRequest, Ping> kGetPing;
-extern const TypedRoute<RttRequest, Rtt> kGetRtt;
-extern const TypedRoute<TimeoutRequest, Reach> kGetReach;
-extern const TypedRoute<KeysRequest, std::vector<Key>> kGetKeys;
-extern const TypedRoute<KeyStatusRequest, KeyStatus> kGetKeyStatus;
-extern const TypedRoute<KeyHistoryRequest, std::vector<KeyChange>> kGetKeyHistory;
-extern const TypedRoute<PrepareKeyRequest, PreparedKey> kPostKeyPrepare;
-extern const TypedRoute<ReplaceKeyRequest, PreparedKey> kPostKeyReplace;
-extern const TypedRoute<ActivateKeyRequest, KeyStep> kPostKeyActivate;
-extern const TypedRoute<RemoveKeyRequest, KeyStep> kPostKeyRemove;
-extern const TypedRoute<VerifyKeysRequest, std::vector<KeyCheck>> kPostKeyVerify;
-extern const TypedRoute<EmptyRequest, std::vector<Certificate>> kGetCerts;
-extern const TypedRoute<EmptyRequest, std::vector<MemberCertificate>> kGetMemberCerts;
-extern const TypedRoute<NameRequest, IssuerAdded> kPostIssuer;
-extern const TypedRoute<RemoveIssuerRequest, IssuerRemoved> kPostIssuerRemove;
-extern const TypedRoute<EmptyRequest, CaStatus> kGetCa;
-extern const TypedRoute<PrepareCaRequest, CaRecovery> kPostCaPrepare;
-extern const TypedRoute<RotateCaRequest, CaStatus> kPostCaRotate;
-extern const TypedRoute<EmptyRequest, CaRecovery> kPostCaRecovery;
-extern const TypedRoute<InviteRequest, Invitation> kPostInvite;
-extern const TypedRoute<EmptyRequest, std::vector<Token>> kGetTokens;
-extern const TypedRoute<RevokeTokenRequest, TokenRevoked> kPostTokenRevoke;
-extern const TypedRoute<EmptyRequest, InvitationsEnded> kPostInviteEnd;
-extern const TypedRoute<EmptyRequest, std::vector<Group>> kGetGroups;
-extern const TypedRoute<GroupRuleRequest, GroupRuleSet> kPostGroup;
-extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState;
-extern const TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream;
-extern const TypedRoute<StateUpdateRequest, StateUpdated> kPostState;
-extern const TypedRoute<ServicesRequest, std::vector<Instance>> kGetServices;
-extern const TypedRoute<ServicesRequest, std::vector<Instance>> kGetServicesStream;
-extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kGetLocalServices;
-extern const TypedRoute<AddServiceRequest, LocalInstance> kPostService;
-extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceRemove;
-extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceDrain;
-extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceUndrain;
-extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostDrain;
-extern const TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostUndrain;
-extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass;
-extern const TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail;
-extern const TypedRoute<RenderReport, RenderReport> kPostRenderReport;
-extern const TypedRoute<VipReport, VipNotice> kPostVipReport;
-extern const TypedRoute<VipsRequest, std::vector<VipStatus>> kGetVips;
-extern const TypedRoute<EmptyRequest, EvictedMembers> kGetEvictions;
-extern const TypedRoute<OwnerRequest, KeyOwners> kGetOwner;
-extern const TypedRoute<EmptyRequest, LeaseOverview> kGetLeases;
-extern const TypedRoute<AcquireLeaseRequest, GrantedLease> kPostLeaseAcquire;
-extern const TypedRoute<LeaseHandleRequest, GrantedLease> kPostLeaseRenew;
-extern const TypedRoute<LeaseHandleRequest, ReleasedLease> kPostLeaseRelease;
-extern const TypedRoute<LeaseVotersRequest, LeaseVotersNamed> kPostLeaseVoters;
+inline constexpr TypedRoute<EmptyRequest, Version> kGetVersion(
+    {"GET", "/v1/version", Permission::kRead, Pool::kInline, "sotto.version/1",
+     "Get the versions of the daemon, the API and the frame format"});
+inline constexpr TypedRoute<EmptyRequest, Status> kGetStatus(
+    {"GET", "/v1/status", Permission::kRead, Pool::kStatus, "sotto.status/1",
+     "Get the health and counters of this node"});
+inline constexpr TypedRoute<MembersRequest, std::vector<Member>> kGetMembers(
+    {"GET", "/v1/members", Permission::kRead, Pool::kInline, "sotto.members/1",
+     "List the members"});
+inline constexpr TypedRoute<MemberRequest, Member> kGetMember(
+    {"GET", "/v1/members/{name}", Permission::kRead, Pool::kStatus, "sotto.member/1",
+     "Get one member and its suspicions"});
+inline constexpr TypedRoute<EmptyRequest, Map<std::string>> kGetTags(
+    {"GET", "/v1/tags", Permission::kRead, Pool::kInline, "sotto.tags/1", "Get this node's tags"});
+inline constexpr TypedRoute<TagsRequest, Map<std::string>> kPostTags(
+    {"POST", "/v1/tags", Permission::kAdmin, Pool::kCommands, "sotto.tags/1",
+     "Change this node's tags"});
+inline constexpr TypedRoute<JoinRequest, Joined> kPostJoin({"POST", "/v1/join", Permission::kAdmin,
+                                                            Pool::kCommands, "sotto.join/1",
+                                                            "Connect to the given members"});
+inline constexpr TypedRoute<LeaveRequest, Left> kPostLeave(
+    {"POST", "/v1/leave", Permission::kAdmin, Pool::kCommands, "sotto.leave/1",
+     "Leave the cluster and stop the daemon"});
+inline constexpr TypedRoute<CostRequest, Warnings> kGetCost(
+    {"GET", "/v1/cost", Permission::kAdmin, Pool::kCommands, "sotto.cost/1",
+     "Get the warnings for a change without making it"});
+inline constexpr TypedRoute<NameRequest, Forgotten> kPostForget({"POST", "/v1/forget",
+                                                                 Permission::kAdmin,
+                                                                 Pool::kCommands, "sotto.forget/1",
+                                                                 "Remove a member from the list"});
+inline constexpr TypedRoute<EvictRequest, Eviction> kPostEvict({"POST", "/v1/evict",
+                                                                Permission::kOwner, Pool::kCommands,
+                                                                "sotto.evict/1",
+                                                                "Evict a host permanently"});
+inline constexpr TypedRoute<EmptyRequest, Reloaded> kPostReload({"POST", "/v1/reload",
+                                                                 Permission::kAdmin,
+                                                                 Pool::kCommands, "sotto.reload/1",
+                                                                 "Reload the configuration"});
+inline constexpr TypedRoute<EventsRequest, std::vector<Event>> kGetEvents(
+    {"GET", "/v1/events", Permission::kRead, Pool::kInline, "sotto.events/1", "List recent events",
+     Style::kPaged});
+inline constexpr TypedRoute<StreamRequest, std::vector<Member>> kGetStream(
+    {"GET", "/v1/stream", Permission::kRead, Pool::kInline, "sotto.members/1",
+     "Follow events as they happen", Style::kEventStream});
+inline constexpr TypedRoute<EventRequest, EventSent> kPostEvent({"POST", "/v1/event",
+                                                                 Permission::kApp, Pool::kCommands,
+                                                                 "sotto.event/1",
+                                                                 "Broadcast a user event"});
+inline constexpr TypedRoute<QueryRequest, QuerySummary> kPostQuery(
+    {"POST", "/v1/query", Permission::kApp, Pool::kCommands, "sotto.query/1",
+     "Send a query and follow the replies", Style::kQueryStream});
+inline constexpr TypedRoute<PublishRequest, Published> kPostTopic(
+    {"POST", "/v1/topics/{name}", Permission::kApp, Pool::kInline, "sotto.published/1",
+     "Publish a message, or a batch of messages", Style::kRawBody});
+inline constexpr TypedRoute<SubscribeRequest, EmptyRequest> kGetTopic(
+    {"GET", "/v1/topics/{name}", Permission::kApp, Pool::kInline, "", "Subscribe to a topic",
+     Style::kTopicStream});
+inline constexpr TypedRoute<PingRequest, Ping> kGetPing({"GET", "/v1/ping/{name}",
+                                                         Permission::kAdmin, Pool::kCommands,
+                                                         "sotto.ping/1",
+                                                         "Ping a member over UDP and TCP"});
+inline constexpr TypedRoute<RttRequest, Rtt> kGetRtt(
+    {"GET", "/v1/rtt", Permission::kApp, Pool::kStatus, "sotto.rtt/1",
+     "Estimate the round-trip time between two members"});
+inline constexpr TypedRoute<TimeoutRequest, Reach> kGetReach(
+    {"GET", "/v1/reach", Permission::kRead, Pool::kCommands, "sotto.reach/1",
+     "Check which members can reach each other"});
+inline constexpr TypedRoute<KeysRequest, std::vector<Key>> kGetKeys(
+    {"GET", "/v1/keys", Permission::kAdmin, Pool::kCommands, "sotto.keys/1",
+     "List the cluster keys"});
+inline constexpr TypedRoute<KeyStatusRequest, KeyStatus> kGetKeyStatus(
+    {"GET", "/v1/keys/status", Permission::kRead, Pool::kCommands, "sotto.key_status/1",
+     "Get the state of key rotation"});
+inline constexpr TypedRoute<KeyHistoryRequest, std::vector<KeyChange>> kGetKeyHistory(
+    {"GET", "/v1/keys/history", Permission::kRead, Pool::kCommands, "sotto.key_history/1",
+     "List key changes"});
+inline constexpr TypedRoute<PrepareKeyRequest, PreparedKey> kPostKeyPrepare(
+    {"POST", "/v1/keys/prepare", Permission::kAdmin, Pool::kCommands, "sotto.key_prepare/1",
+     "Store a new key"});
+inline constexpr TypedRoute<ReplaceKeyRequest, PreparedKey> kPostKeyReplace(
+    {"POST", "/v1/keys/replace", Permission::kAdmin, Pool::kCommands, "sotto.key_prepare/1",
+     "Store the key that replaces the exposed keys"});
+inline constexpr TypedRoute<ActivateKeyRequest, KeyStep> kPostKeyActivate(
+    {"POST", "/v1/keys/activate", Permission::kAdmin, Pool::kCommands, "sotto.key_activate/1",
+     "Activate a key"});
+inline constexpr TypedRoute<RemoveKeyRequest, KeyStep> kPostKeyRemove(
+    {"POST", "/v1/keys/remove", Permission::kAdmin, Pool::kCommands, "sotto.key_remove/1",
+     "Remove a key"});
+inline constexpr TypedRoute<VerifyKeysRequest, std::vector<KeyCheck>> kPostKeyVerify(
+    {"POST", "/v1/keys/verify", Permission::kAdmin, Pool::kCommands, "sotto.key_verify/1",
+     "Check the stored keys for consistency"});
+inline constexpr TypedRoute<EmptyRequest, std::vector<Certificate>> kGetCerts(
+    {"GET", "/v1/certs", Permission::kRead, Pool::kInline, "sotto.certs/1",
+     "List the certificates that this node uses"});
+inline constexpr TypedRoute<EmptyRequest, std::vector<MemberCertificate>> kGetMemberCerts(
+    {"GET", "/v1/certs/members", Permission::kRead, Pool::kStatus, "sotto.member_certs/1",
+     "List the members' certificates"});
+inline constexpr TypedRoute<NameRequest, IssuerAdded> kPostIssuer(
+    {"POST", "/v1/issuers", Permission::kOwner, Pool::kCommands, "sotto.issuer_added/1",
+     "Make a member an issuer"});
+inline constexpr TypedRoute<RemoveIssuerRequest, IssuerRemoved> kPostIssuerRemove(
+    {"POST", "/v1/issuers/remove", Permission::kOwner, Pool::kCommands, "sotto.issuer_removed/1",
+     "Delete this node's CA key"});
+inline constexpr TypedRoute<EmptyRequest, CaStatus> kGetCa({"GET", "/v1/ca", Permission::kAdmin,
+                                                            Pool::kCommands, "sotto.ca/1",
+                                                            "Get the state of CA rotation"});
+inline constexpr TypedRoute<PrepareCaRequest, CaRecovery> kPostCaPrepare(
+    {"POST", "/v1/ca/prepare", Permission::kOwner, Pool::kCommands, "sotto.ca_recovery/1",
+     "Create the next CA"});
+inline constexpr TypedRoute<RotateCaRequest, CaStatus> kPostCaRotate(
+    {"POST", "/v1/ca/rotate", Permission::kOwner, Pool::kCommands, "sotto.ca/1",
+     "Start or continue a CA rotation"});
+inline constexpr TypedRoute<EmptyRequest, CaRecovery> kPostCaRecovery(
+    {"POST", "/v1/ca/recovery", Permission::kOwner, Pool::kCommands, "sotto.ca_recovery/1",
+     "Export the CA and its private key"});
+inline constexpr TypedRoute<InviteRequest, Invitation> kPostInvite(
+    {"POST", "/v1/invite", Permission::kOwner, Pool::kCommands, "sotto.invite/1",
+     "Create a join token"});
+inline constexpr TypedRoute<EmptyRequest, std::vector<Token>> kGetTokens(
+    {"GET", "/v1/invite/tokens", Permission::kOwner, Pool::kCommands, "sotto.tokens/1",
+     "List the join tokens"});
+inline constexpr TypedRoute<RevokeTokenRequest, TokenRevoked> kPostTokenRevoke(
+    {"POST", "/v1/invite/revoke", Permission::kOwner, Pool::kCommands, "sotto.token_revoked/1",
+     "Revoke one join token"});
+inline constexpr TypedRoute<EmptyRequest, InvitationsEnded> kPostInviteEnd(
+    {"POST", "/v1/invite/end", Permission::kOwner, Pool::kCommands, "sotto.invitations_ended/1",
+     "Revoke all join tokens of this issuer", Style::kIgnoresBody});
+inline constexpr TypedRoute<EmptyRequest, std::vector<Group>> kGetGroups(
+    {"GET", "/v1/groups", Permission::kRead, Pool::kStatus, "sotto.groups/1",
+     "List the rules of limited groups"});
+inline constexpr TypedRoute<GroupRuleRequest, GroupRuleSet> kPostGroup(
+    {"POST", "/v1/groups", Permission::kOwner, Pool::kCommands, "sotto.group_rule/1",
+     "Set or lift the rule of a group"});
+inline constexpr TypedRoute<StateRequest, std::vector<MemberDocument>> kGetState(
+    {"GET", "/v1/state", Permission::kRead, Pool::kStatus, "sotto.state/1",
+     "Get the state of the live members"});
+inline constexpr TypedRoute<StateRequest, std::vector<MemberDocument>> kGetStateStream(
+    {"GET", "/v1/state/stream", Permission::kRead, Pool::kInline, "sotto.state/1",
+     "Follow changes of the members' state", Style::kStateStream});
+inline constexpr TypedRoute<StateUpdateRequest, StateUpdated> kPostState(
+    {"POST", "/v1/state", Permission::kApp, Pool::kCommands, "sotto.state_updated/1",
+     "Change this node's state"});
+inline constexpr TypedRoute<ServicesRequest, std::vector<Instance>> kGetServices(
+    {"GET", "/v1/services", Permission::kRead, Pool::kStatus, "sotto.services/1",
+     "List the service instances of all members"});
+inline constexpr TypedRoute<ServicesRequest, std::vector<Instance>> kGetServicesStream(
+    {"GET", "/v1/services/stream", Permission::kRead, Pool::kInline, "sotto.services/1",
+     "Follow the list of service instances", Style::kListStream});
+inline constexpr TypedRoute<EmptyRequest, std::vector<LocalInstance>> kGetLocalServices(
+    {"GET", "/v1/services/local", Permission::kApp, Pool::kStatus, "sotto.local_services/1",
+     "List this node's instances with their check results"});
+inline constexpr TypedRoute<AddServiceRequest, LocalInstance> kPostService(
+    {"POST", "/v1/services", Permission::kApp, Pool::kCommands, "sotto.local_service/1",
+     "Add or replace an instance on this node"});
+inline constexpr TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceRemove(
+    {"POST", "/v1/services/remove", Permission::kApp, Pool::kCommands, "sotto.local_service/1",
+     "Remove an instance from this node"});
+inline constexpr TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceDrain(
+    {"POST", "/v1/services/drain", Permission::kApp, Pool::kCommands, "sotto.local_service/1",
+     "Stop serving an instance"});
+inline constexpr TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceUndrain(
+    {"POST", "/v1/services/undrain", Permission::kApp, Pool::kCommands, "sotto.local_service/1",
+     "Serve a drained instance again"});
+inline constexpr TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostDrain(
+    {"POST", "/v1/host/drain", Permission::kAdmin, Pool::kCommands, "sotto.local_services/1",
+     "Stop serving this node's present and future instances"});
+inline constexpr TypedRoute<EmptyRequest, std::vector<LocalInstance>> kPostHostUndrain(
+    {"POST", "/v1/host/undrain", Permission::kAdmin, Pool::kCommands, "sotto.local_services/1",
+     "Serve all instances of this node again"});
+inline constexpr TypedRoute<ServiceIdRequest, LocalInstance> kPostServicePass(
+    {"POST", "/v1/services/pass", Permission::kApp, Pool::kStatus, "sotto.local_service/1",
+     "Report that an instance with a TTL check is healthy"});
+inline constexpr TypedRoute<ServiceIdRequest, LocalInstance> kPostServiceFail(
+    {"POST", "/v1/services/fail", Permission::kApp, Pool::kStatus, "sotto.local_service/1",
+     "Report that an instance with a TTL check is unhealthy"});
+inline constexpr TypedRoute<RenderReport, RenderReport> kPostRenderReport(
+    {"POST", "/v1/render/report", Permission::kApp, Pool::kStatus, "sotto.render_report/1",
+     "Report whether a rendered file is up to date"});
+inline constexpr TypedRoute<VipReport, VipNotice> kPostVipReport(
+    {"POST", "/v1/vips/report", Permission::kAdmin, Pool::kStatus, "sotto.vip_notice/1",
+     "Report the state of a candidate for a virtual IP address"});
+inline constexpr TypedRoute<VipsRequest, std::vector<VipStatus>> kGetVips(
+    {"GET", "/v1/vips", Permission::kRead, Pool::kStatus, "sotto.vips/1",
+     "List the holder and the standbys of each virtual IP address"});
+inline constexpr TypedRoute<EmptyRequest, EvictedMembers> kGetEvictions(
+    {"GET", "/v1/evictions", Permission::kRead, Pool::kStatus, "sotto.evictions/1",
+     "List the names of the evicted hosts"});
+inline constexpr TypedRoute<OwnerRequest, KeyOwners> kGetOwner(
+    {"GET", "/v1/owner", Permission::kRead, Pool::kStatus, "sotto.owner/1",
+     "Find the instances that own a key"});
+inline constexpr TypedRoute<EmptyRequest, LeaseOverview> kGetLeases(
+    {"GET", "/v1/leases", Permission::kRead, Pool::kInline, "sotto.leases/1",
+     "List the held leases and the voters"});
+inline constexpr TypedRoute<AcquireLeaseRequest, GrantedLease> kPostLeaseAcquire(
+    {"POST", "/v1/leases/acquire", Permission::kApp, Pool::kInline, "sotto.lease/1",
+     "Acquire a lease"});
+inline constexpr TypedRoute<LeaseHandleRequest, GrantedLease> kPostLeaseRenew(
+    {"POST", "/v1/leases/renew", Permission::kApp, Pool::kInline, "sotto.lease/1",
+     "Renew a lease"});
+inline constexpr TypedRoute<LeaseHandleRequest, ReleasedLease> kPostLeaseRelease(
+    {"POST", "/v1/leases/release", Permission::kApp, Pool::kInline, "sotto.lease_released/1",
+     "Release a lease"});
+inline constexpr TypedRoute<LeaseVotersRequest, LeaseVotersNamed> kPostLeaseVoters(
+    {"POST", "/v1/leases/voters", Permission::kAdmin, Pool::kInline, "sotto.lease_voters/1",
+     "Name or reset the voters"});
 
 std::span<const Route* const> AllRoutes();
 
