@@ -27,6 +27,7 @@ from source_tree import ROOT  # noqa: E402
 from verdict import Difference, Result, find_problems, read_results  # noqa: E402
 from waiting import Failure  # noqa: E402
 
+# Up to 0.8.0, the Python client's test is in cmd/python.
 PATTERNS = ("cmd/python/*_test.py", "tests/container/*_test.py", "tests/discovery/*_test.py",
             "tests/e2e/*_test.py", "tests/examples/*_test.py", "tests/lease/*_test.py",
             "tests/e2e/*_test.cc")
