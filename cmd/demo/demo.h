@@ -6,6 +6,8 @@
 #ifndef SOTTO_CMD_DEMO_DEMO_H_
 #define SOTTO_CMD_DEMO_DEMO_H_
 
+#include <sys/types.h>
+
 #include <iosfwd>
 #include <string>
 
@@ -30,6 +32,27 @@ absl::Status RunDemo(const DemoOptions& options);
 
 // Creates a private directory. `parent` must be short enough for Unix sockets. INTERNAL LAB_FILE.
 absl::StatusOr<std::string> MakeDemoDirectory(const std::string& parent);
+
+// Removes a folder when this process ends without having done so itself, also after SIGKILL: a
+// small child waits for our end. Make it before any thread is started.
+class FolderGuard {
+ public:
+  explicit FolderGuard(const std::string& folder);
+  // Removes the folder now, unless it was released.
+  ~FolderGuard();
+  FolderGuard(const FolderGuard&) = delete;
+  FolderGuard& operator=(const FolderGuard&) = delete;
+
+  // The folder stays.
+  void Release();
+
+ private:
+  void EndChild(char word);
+
+  std::string folder_;
+  int pipe_ = -1;
+  pid_t child_ = -1;
+};
 
 // The sottod that belongs to this program: beside it, or where the build puts it.
 // NOT_FOUND DEMO_NO_SOTTOD.

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/demo/process.h"
+#include "gossip/base/subprocess.h"
 
 namespace sotto {
 

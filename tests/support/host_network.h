@@ -16,7 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "cmd/demo/process.h"
+#include "gossip/base/subprocess.h"
 #include "tests/support/temp_dir.h"
 
 namespace sotto {

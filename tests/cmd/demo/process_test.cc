@@ -1,5 +1,4 @@
 // Children end with us, and so does the demo's folder, also when we are killed.
-#include "cmd/demo/process.h"
 
 #include <gtest/gtest.h>
 #include <poll.h>
@@ -13,6 +12,8 @@
 #include <iterator>
 #include <string>
 
+#include "cmd/demo/demo.h"
+#include "gossip/base/subprocess.h"
 #include "tests/support/read_file.h"
 #include "tests/support/temp_dir.h"
 #include "tests/support/wait.h"
