@@ -9,11 +9,11 @@
 
 #include "cmd/api/codec.h"
 #include "cmd/api/services/instance_lists.h"
+#include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/render/minimum.h"
 #include "cmd/sotto/render/output_file.h"
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
-#include "cmd/sotto/render/timed_command.h"
 #include "gossip/base/coded_error.h"
 #include "store/files/file_rules.h"
 #include "tests/support/temp_dir.h"
