@@ -5,13 +5,11 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <csignal>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <ostream>
 #include <system_error>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cmd/demo/keyboard.h"
@@ -25,30 +23,6 @@
 namespace sotto {
 
 namespace {
-
-volatile std::sig_atomic_t stop_asked = 0;
-
-void OnSignal(int) { stop_asked = 1; }
-
-// SIGINT, SIGTERM and SIGHUP ask the story to end; what they did before comes back at the end.
-class StopSignals {
- public:
-  StopSignals() {
-    stop_asked = 0;
-    struct sigaction action {};
-    action.sa_handler = OnSignal;
-    for (size_t i = 0; i < kSignals.size(); i++) sigaction(kSignals[i], &action, &before_[i]);
-  }
-  ~StopSignals() {
-    for (size_t i = 0; i < kSignals.size(); i++) sigaction(kSignals[i], &before_[i], nullptr);
-  }
-  StopSignals(const StopSignals&) = delete;
-  StopSignals& operator=(const StopSignals&) = delete;
-
- private:
-  const std::vector<int> kSignals{SIGINT, SIGTERM, SIGHUP};
-  std::vector<struct sigaction> before_{kSignals.size()};
-};
 
 // The page of all five nodes, by a program of its own: this one may have no threads. Null where it
 // does not come about, for the story goes on without it.
@@ -164,7 +138,6 @@ absl::Status FindSottod(std::string* path) {
 }
 
 absl::Status RunDemo(const DemoOptions& options) {
-  StopSignals signals;
   SOTTO_ASSIGN_OR_RETURN(const std::string folder, MakeDemoDirectory("/tmp"));
   FolderGuard guard(folder);
   LabOptions lab_options;
@@ -176,7 +149,7 @@ absl::Status RunDemo(const DemoOptions& options) {
   absl::Status told;
   {
     SOTTO_ASSIGN_OR_RETURN(const std::unique_ptr<Lab> lab, Lab::Create(lab_options));
-    lab->interrupted = [] { return stop_asked != 0; };
+    lab->interrupted = options.interrupted;
     told = TellAll(options, *lab, say);
     say.Step(told.ok() ? "Done. Stopping the daemons." : "Stopping the daemons.");
   }
@@ -186,7 +159,7 @@ absl::Status RunDemo(const DemoOptions& options) {
   } else {
     say.Say(absl::StrCat("Stopped all daemons and removed ", folder, "."));
   }
-  if (stop_asked != 0) return absl::CancelledError("stopped");
+  if (options.interrupted()) return absl::CancelledError("stopped");
   return told;
 }
 

@@ -8,6 +8,7 @@
 
 #include <sys/types.h>
 
+#include <functional>
 #include <iosfwd>
 #include <string>
 
@@ -22,6 +23,7 @@ struct DemoOptions {
   bool keep = false;         // the folder stays
   bool color = false;
   std::ostream* out = nullptr;
+  std::function<bool()> interrupted;  // whether the user has asked to stop
 };
 
 // OK: every step was seen in time.

@@ -10,6 +10,7 @@
 
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/context.h"
+#include "cmd/sotto/interrupt.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 
@@ -39,6 +40,8 @@ int Demo(Context& context, const DemoFlags& flags) {
   options.keep = flags.keep;
   options.color = context.color_out();
   options.out = &context.out();
+  const Interrupt stop({SIGINT, SIGTERM, SIGHUP}, /*flags=*/0, /*catches_ignored=*/true);
+  options.interrupted = [&stop] { return stop.raised(); };
   const absl::Status told = RunDemo(options);
   if (told.ok()) return kExitOk;
   if (absl::IsCancelled(told)) {

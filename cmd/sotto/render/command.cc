@@ -3,7 +3,6 @@
 #include <signal.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
@@ -180,26 +179,6 @@ bool MayBeHidden(const api::Instance& instance, const api::Status& node) {
   return instance.member != node.node &&
          (IsStartingAlone(node) || (node.members.alive <= 1 && node.members.dead > 0));
 }
-
-// Records SIGHUP while it exists.
-class HangupFlag {
- public:
-  HangupFlag() {
-    struct sigaction action {};
-    action.sa_handler = [](int) { raised_ = true; };
-    action.sa_flags = SA_RESTART;
-    sigaction(SIGHUP, &action, &before_);
-  }
-  ~HangupFlag() { sigaction(SIGHUP, &before_, nullptr); }
-  HangupFlag(const HangupFlag&) = delete;
-  HangupFlag& operator=(const HangupFlag&) = delete;
-
-  bool Take() { return raised_.exchange(false); }
-
- private:
-  static inline std::atomic<bool> raised_ = false;
-  struct sigaction before_ {};
-};
 
 // Follows the services until SIGINT or SIGTERM, through any number of restarts of sottod.
 class RenderLoop {
@@ -383,7 +362,7 @@ class RenderLoop {
   OutputFile& file_;
   ApiClient calls_;  // with a short timeout
   Interrupt interrupt_;
-  HangupFlag hangup_;
+  Interrupt hangup_{{SIGHUP}, SA_RESTART, /*catches_ignored=*/true};
   RenderSchedule schedule_ = flags_.schedule;
   LastGoodLists lists_{file_.LoadLists()};
   boost::json::value snapshot_;                          // the last one

@@ -284,6 +284,21 @@ TEST(Interrupt, CatchesTheFirstSignalAndLeavesTheSecond) {
   signal(SIGTERM, SIG_DFL);
 }
 
+TEST(Interrupt, CatchesAnIgnoredHangupRepeatedlyAndSeparately) {
+  const auto before = signal(SIGHUP, SIG_IGN);
+  {
+    cli::Interrupt interrupt;
+    cli::Interrupt hangup({SIGHUP}, SA_RESTART, /*catches_ignored=*/true);
+    for (int i = 0; i < 2; ++i) {
+      raise(SIGHUP);
+      EXPECT_TRUE(hangup.Take());
+      EXPECT_FALSE(hangup.Take());
+    }
+    EXPECT_TRUE(interrupt.Sleep(0.001));
+  }
+  EXPECT_EQ(signal(SIGHUP, before), SIG_IGN);
+}
+
 TEST_F(Keys, ADaemonThatGoesAwayInTheMiddleIsExit3) {
   // Its answers are gone once the key is prepared.
   daemon_->Answer(kAsk, StatusOf({}));
