@@ -48,7 +48,7 @@ void AddGlobalFlags(Verb& root, GlobalFlags* flags) {
       .Switch("-q,--quiet", &flags->quiet, "Print only results and errors");
 }
 
-void AddVerbs(Verb& root, Context& context) {
+void AddVerbs(Verb& root) {
   // `sotto --help` lists each command under the last title that was set before it was added.
   const auto group = [&root](const char* title) { root.app()->group(title); };
   group("Add and remove nodes");
@@ -101,7 +101,7 @@ void AddVerbs(Verb& root, Context& context) {
   AddConfig(root);
   AddReload(root);
   AddMkpasswd(root);
-  AddDemo(*root.app(), context);
+  AddDemo(root);
   AddCompletion(root);
   AddVersion(root);
 }
@@ -456,7 +456,7 @@ void BuildTree(CLI::App& app, Context& context) {
   root.Example("sotto init edge", "Create a cluster named edge on this host")
       .Example("sotto keys rotate", "Replace the cluster key without downtime");
   AddGlobalFlags(root, &context.flags());
-  AddVerbs(root, context);
+  AddVerbs(root);
 }
 
 int RunCli(const std::vector<std::string>& args, const Streams& streams) {

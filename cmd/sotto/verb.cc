@@ -182,8 +182,11 @@ Verb& Verb::Example(const std::string& command, const std::string& meaning) {
   return *this;
 }
 
-Verb& Verb::Run(std::function<int()> run) {
-  context_->OnRun(app_, std::move(run));
+Verb& Verb::Run(std::function<absl::StatusOr<int>()> run) {
+  context_->OnRun(app_, [context = context_, run = std::move(run)] {
+    const absl::StatusOr<int> exit = run();
+    return exit.ok() ? *exit : context->Fail(exit.status());
+  });
   return *this;
 }
 

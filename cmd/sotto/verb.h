@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -51,8 +52,13 @@ class Verb {
   Verb& Word(const std::string& name, std::string* target, bool required, const std::string& help);
 
   Verb& Example(const std::string& command, const std::string& meaning);
-  // What the verb does; the result is the exit code.
-  Verb& Run(std::function<int()> run);
+  // What the verb does. The result is the exit code, or an error for Context::Fail.
+  Verb& Run(std::function<absl::StatusOr<int>()> run);
+  // The same for `run(context, *flags...)`. The verb keeps the flags alive.
+  template <typename Function, typename... Flags>
+  Verb& RunWith(Function run, std::shared_ptr<Flags>... flags) {
+    return Run([run, context = context_, flags...] { return run(*context, *flags...); });
+  }
 
   CLI::App* app() const { return app_; }
   Context& context() const { return *context_; }

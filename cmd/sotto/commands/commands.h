@@ -1,13 +1,9 @@
 // The verbs of `sotto`, one a file. Each adds itself to the tree: its sub-verbs, flags and
-// examples, and through Context::OnRun what it does.
+// examples, and through Verb::Run what it does.
 #ifndef SOTTO_CMD_SOTTO_COMMANDS_COMMANDS_H_
 #define SOTTO_CMD_SOTTO_COMMANDS_COMMANDS_H_
 
 #include "cmd/sotto/context.h"
-
-namespace CLI {
-class App;
-}
 
 namespace sotto::cli {
 
@@ -52,7 +48,7 @@ void AddVersion(Verb& root);
 void AddWait(Verb& root);
 void AddWatch(Verb& root);
 
-void AddDemo(CLI::App& root, Context& context);
+void AddDemo(Verb& root);
 void AddDemoRelay(Verb& demo);
 
 }  // namespace sotto::cli

@@ -175,7 +175,7 @@ std::string CheckLine(const std::string& path) {
   return "sotto --config " + ShellQuote(path) + " config check";
 }
 
-int InitFile(Context& context, ConfigFlags flags) {
+absl::StatusOr<int> InitFile(Context& context, ConfigFlags flags) {
   if (flags.cluster.empty() || flags.bind.empty()) {
     Complaint complaint{kExitUsage,
                         codes::kUsage,
@@ -218,8 +218,7 @@ int InitFile(Context& context, ConfigFlags flags) {
     complaint.exit = kExitUsage;
     return context.Fail(complaint);
   }
-  const absl::Status written = WriteFirstConfig({flags.params}, path, flags.create_store);
-  if (!written.ok()) return context.Fail(written);
+  SOTTO_RETURN_IF_ERROR(WriteFirstConfig({flags.params}, path, flags.create_store));
   const json::value envelope =
       LocalEnvelope("sotto.config/1", {{"file", path}, {"store_created", flags.create_store}});
   const int exit = PrintDone(context, envelope, "Wrote " + path);
@@ -230,7 +229,6 @@ int InitFile(Context& context, ConfigFlags flags) {
 }  // namespace
 
 void AddConfig(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<ConfigFlags>();
   Verb verb = root.Sub("config", "Create, check or show the sottod configuration");
   verb.Example("sotto config init --cluster edge-prod --bind 10.0.3.11:7950",
@@ -265,7 +263,7 @@ void AddConfig(Verb& root) {
               "Also create the SQLite file and its directory, or the table on the database server")
       .Example("sotto --config a/sottod.toml config init --cluster c --bind 127.0.0.1:7950",
                "Write a/sottod.toml for a node whose certificates are in a/pki")
-      .Run([&context, flags] { return InitFile(context, *flags); });
+      .RunWith(InitFile, flags);
   verb.Sub("check", "Check the configuration without starting sottod")
       .Details(
           "Reports each problem with its file, line and column. The check changes nothing. The "
@@ -277,11 +275,11 @@ void AddConfig(Verb& root) {
       .Switch(
           "--shallow", &flags->shallow,
           "Check only the file itself, not the certificates, directories or database it refers to")
-      .Run([&context, flags] { return CheckFile(context, *flags); });
+      .RunWith(CheckFile, flags);
   verb.Sub("reference", "Print the reference of all settings as Markdown")
       .Example("sotto config reference",
                "List every setting with its default, allowed values and meaning")
-      .Run([&context] { return ShowReference(context); });
+      .RunWith(ShowReference);
   verb.Sub("show", "Show the effective settings")
       .Example("sotto config show --origin gossip",
                "Show the gossip settings and where each value comes from")
@@ -289,7 +287,7 @@ void AddConfig(Verb& root) {
               "Also show where each value comes from: a file, the environment or the default")
       .Words("KEY", &flags->keys, 0, 64,
              "Section or setting to show, such as gossip or gossip.bind (default: all)")
-      .Run([&context, flags] { return ShowSettings(context, *flags); });
+      .RunWith(ShowSettings, flags);
 }
 
 }  // namespace sotto::cli

@@ -13,6 +13,7 @@
 #include "cmd/sotto/interrupt.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 
@@ -24,12 +25,11 @@ struct DemoFlags {
   std::string sottod;
 };
 
-int Demo(Context& context, const DemoFlags& flags) {
+absl::StatusOr<int> Demo(Context& context, const DemoFlags& flags) {
   DemoOptions options;
   options.sottod = flags.sottod;
   if (options.sottod.empty()) {
-    const absl::Status found = FindSottod(&options.sottod);
-    if (!found.ok()) return context.Fail(found);
+    SOTTO_RETURN_IF_ERROR(FindSottod(&options.sottod));
   } else if (std::error_code error; !std::filesystem::is_regular_file(options.sottod, error) ||
                                     access(options.sottod.c_str(), X_OK) != 0) {
     return context.Fail(CodedError(absl::StatusCode::kNotFound, codes::kDemoNoSottod,
@@ -53,9 +53,9 @@ int Demo(Context& context, const DemoFlags& flags) {
 
 }  // namespace
 
-void AddDemo(CLI::App& root, Context& context) {
+void AddDemo(Verb& root) {
   auto flags = std::make_shared<DemoFlags>();
-  Verb demo = Verb(&root, &context).Sub("demo", "Run a five-node demo cluster on this machine");
+  Verb demo = root.Sub("demo", "Run a five-node demo cluster on this machine");
   demo.Details(
           "The demo shows how the cluster handles a crash and a network partition, and how a "
           "service keeps answering when one of its three web servers is killed. It is "
@@ -67,7 +67,7 @@ void AddDemo(CLI::App& root, Context& context) {
             "Path of the sottod binary (default: the one next to sotto)")
       .Example("sotto demo", "Start the cluster and trigger failures from the keyboard")
       .Example("sotto demo --once", "Run all steps automatically, then clean up")
-      .Run([&context, flags] { return Demo(context, *flags); });
+      .RunWith(Demo, flags);
   AddDemoRelay(demo);
 }
 

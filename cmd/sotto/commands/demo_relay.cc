@@ -132,12 +132,11 @@ void AddDemoRelay(Verb& demo) {
   demo.Sub("relay", "Run a command beside the demo's relay, for `with-cluster --relay`")
       .Words("COMMAND", words.get(), 0, 0, "The command and its arguments, after --")
       .Example("sotto demo relay -- printenv CLUSTER_NET", "Check that the relay works here")
-      .Run([&context = demo.context(), words] {
+      .Run([&context = demo.context(), words]() -> absl::StatusOr<int> {
         if (context.command().empty() || !words->empty()) {
           return context.Fail(Complaint{kExitUsage, codes::kUsage, "put a command after --", {}});
         }
-        const absl::StatusOr<int> exit = RunBesideRelay(context.command());
-        return exit.ok() ? *exit : context.Fail(exit.status());
+        return RunBesideRelay(context.command());
       });
 }
 

@@ -129,7 +129,6 @@ int Make(Context& context, const MkpasswdFlags& flags) {
 }  // namespace
 
 void AddMkpasswd(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<MkpasswdFlags>();
   Verb verb = root.Sub("mkpasswd", "Hash a password or create an API token for sotto-web")
                   .Details(
@@ -144,7 +143,7 @@ void AddMkpasswd(Verb& root) {
       .Example("sotto mkpasswd alice", "Prompt for alice's password and print its hash")
       .Example("sotto mkpasswd --token grafana",
                "Create a token for Grafana; the token is shown only once")
-      .Run([&context, flags] { return Make(context, *flags); });
+      .RunWith(Make, flags);
 }
 
 }  // namespace sotto::cli

@@ -7,6 +7,7 @@
 #include "cmd/sotto/local_setup.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -14,33 +15,30 @@ namespace {
 // Shorter than the 90 s that systemd allows a reload.
 constexpr double kReloadWithinS = 60;
 
-int RunReload(Context& context) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kReloadWithinS));
-  const auto envelope = client->Call(api::kPostReload);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const std::string applied = absl::StrJoin(envelope->data.applied, ", ");
-  const std::string pending = absl::StrJoin(envelope->data.needs_restart, ", ");
-  std::string sentence = envelope->observer + " reloaded its configuration.";
+absl::StatusOr<int> RunReload(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kReloadWithinS));
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostReload));
+  const std::string applied = absl::StrJoin(envelope.data.applied, ", ");
+  const std::string pending = absl::StrJoin(envelope.data.needs_restart, ", ");
+  std::string sentence = envelope.observer + " reloaded its configuration.";
   if (!applied.empty()) sentence += " Applied: " + applied + ".";
   const std::string program = EmbeddedConfigPath(context) ? "the program" : "sottod";
   if (!pending.empty()) sentence += " Restart " + program + " to apply: " + pending + ".";
   if (applied.empty() && pending.empty()) sentence += " Nothing has changed.";
-  return PrintDone(context, *envelope, sentence);
+  return PrintDone(context, envelope, sentence);
 }
 
 }  // namespace
 
 void AddReload(Verb& root) {
-  Context& context = root.context();
   root.Sub("reload", "Make sottod reload its configuration")
       .Details(
           "The command waits for the result. If the configuration is invalid, sottod applies "
           "nothing and the command fails. Settings that need a restart are named here and in "
           "`sotto status`; they do not make the command fail.")
       .Example("sotto reload", "Apply changed tags, handlers and certificates")
-      .Run([&context] { return RunReload(context); });
+      .RunWith(RunReload);
 }
 
 }  // namespace sotto::cli

@@ -53,11 +53,10 @@ int RunVersion(Context& context) {
 }  // namespace
 
 void AddVersion(Verb& root) {
-  Context& context = root.context();
   Verb verb =
       root.Sub("version", "Show the versions of sotto and of the running sottod")
           .Example("sotto version", "Print the version of sotto, and of sottod if it is running");
-  verb.Run([&context] { return RunVersion(context); });
+  verb.RunWith(RunVersion);
 }
 
 }  // namespace sotto::cli

@@ -76,12 +76,11 @@ void AddBootstrap(Verb& root) {
               "SECONDS", "Do nothing after this Unix time, so that a replayed job is harmless");
   verb.Example("sotto bootstrap --issuers a,b,c --issuer-secret-file s",
                "Create the cluster of the issuers a, b and c")
-      .Run([&context, flags] {
-        const absl::StatusOr<BootstrapOutcome> outcome = BootstrapCluster(context, *flags);
-        if (!outcome.ok()) return context.Fail(outcome.status());
-        const bool is_new = *outcome == BootstrapOutcome::kCreated;
+      .Run([&context, flags]() -> absl::StatusOr<int> {
+        SOTTO_ASSIGN_OR_RETURN(const BootstrapOutcome outcome, BootstrapCluster(context, *flags));
+        const bool is_new = outcome == BootstrapOutcome::kCreated;
         return PrintDone(context, LocalEnvelope("sotto.bootstrap/1", {{"changed", is_new}}),
-                         DescribeBootstrap(*outcome));
+                         DescribeBootstrap(outcome));
       });
 }
 

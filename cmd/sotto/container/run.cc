@@ -311,7 +311,6 @@ absl::StatusOr<int> RunNode(Context& context, RunFlags flags) {
 }  // namespace
 
 void AddRun(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<RunFlags>();
   Verb verb = root.Sub("run", "Run a node in the foreground, as the entry point of a container");
   verb.Details(
@@ -344,10 +343,7 @@ void AddRun(Verb& root) {
       .Example("sotto run --cluster edge --issuers a,b,c --issuer-secret-file s --bootstrap",
                "Run this on the hosts a, b and c to get a cluster of three issuers")
       .Example("sotto run --token-file token", "Join an existing cluster, or resume")
-      .Run([&context, flags] {
-        const absl::StatusOr<int> code = RunNode(context, *flags);
-        return code.ok() ? *code : context.Fail(code.status());
-      });
+      .RunWith(RunNode, flags);
 }
 
 }  // namespace sotto::cli

@@ -262,7 +262,6 @@ absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
 }  // namespace
 
 void AddBackup(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<BackupFlags>();
   root.Sub("backup", "Write a consistent backup of this node to one file")
       .Details(
@@ -273,10 +272,7 @@ void AddBackup(Verb& root) {
             "File to write, or - for standard output; an earlier backup is replaced")
       .Text("--dir", &flags->dir, "DIR", "Back up the node that was set up with --dir DIR")
       .Example("sotto backup /var/backups/gw-1.backup", "Back up this node, as root")
-      .Run([&context, flags] {
-        const absl::StatusOr<int> code = Backup(context, *flags);
-        return code.ok() ? *code : context.Fail(code.status());
-      });
+      .RunWith(Backup, flags);
 }
 
 }  // namespace sotto::cli

@@ -222,52 +222,49 @@ int Print(Context& context, const Host& host, const ResetPlan& plan) {
   });
 }
 
-int RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
-  const absl::StatusOr<Host> host = FindHost(context, dir);
-  if (!host.ok()) return context.Fail(host.status());
-  if (!host->has_node) return Print(context, *host, {});
-  const Config::Node& node = host->config.node;
-  const std::string warning = IssuerWarning(*host);
+absl::StatusOr<int> RunReset(Context& context, const std::string& dir, bool may_stop_locks) {
+  SOTTO_ASSIGN_OR_RETURN(const Host host, FindHost(context, dir));
+  if (!host.has_node) return Print(context, host, {});
+  const Config::Node& node = host.config.node;
+  const std::string warning = IssuerWarning(host);
   if (!warning.empty()) context.err() << "warning: " << warning << '\n';
-  if (EndsWithDaemon(*host)) {
+  if (EndsWithDaemon(host)) {
     context.err() << "warning: sottod is PID 1, so the container will end before any file is "
                      "deleted. To finish the reset, run this command again in a one-off container "
                      "with the same volume. Then run `sotto forget NAME` on a member.\n";
   }
   if (IsStoredLockVoter(node.state_dir, node.name)) {
     const absl::Status allowed = CheckVoterLoss(context, VoterLoss::kReset, may_stop_locks, [&] {
-      return SurveyVoters(context, ApiClient(host->config.admin.socket, 2), node.name);
+      return SurveyVoters(context, ApiClient(host.config.admin.socket, 2), node.name);
     });
     if (!allowed.ok()) return context.Fail(allowed);
   }
   const std::string who =
       node.name.empty() ? "The node" : node.name + " of cluster " + node.cluster;
   if (!context.Confirm(who + " will leave, and its keys, state and configuration in " +
-                       host->place.folder + " and " + node.state_dir +
+                       host.place.folder + " and " + node.state_dir +
                        " will be deleted. Continue?")) {
     return context.Fail(context.NotConfirmed());
   }
   // `sotto run` keeps its container running while this lock is held.
-  const AuthorityLock one_command_at_a_time(host->place.folder);
-  const absl::StatusOr<api::Left> left = StopNode(*host);
-  if (!left.ok()) return context.Fail(left.status());
-  const absl::StatusOr<ResetPlan> plan = PlanReset(host->place, host->config);
-  const absl::Status applied = plan.ok() ? Apply(*plan, host->place) : plan.status();
+  const AuthorityLock one_command_at_a_time(host.place.folder);
+  SOTTO_ASSIGN_OR_RETURN(const api::Left left, StopNode(host));
+  const absl::StatusOr<ResetPlan> plan = PlanReset(host.place, host.config);
+  const absl::Status applied = plan.ok() ? Apply(*plan, host.place) : plan.status();
   if (!applied.ok()) {
     Complaint complaint = ComplaintOf(applied);
     complaint.exit = kExitPartial;
     return context.Fail(complaint.Add("state", "sottod is stopped, and the reset is incomplete.")
                             .Add("do", "Fix the cause, then run the same command again."));
   }
-  const int exit = Print(context, *host, *plan);
-  if (!node.name.empty()) NoteLeftovers(context, host->config, *left);
+  const int exit = Print(context, host, *plan);
+  if (!node.name.empty()) NoteLeftovers(context, host.config, left);
   return exit;
 }
 
 }  // namespace
 
 void AddReset(Verb& root) {
-  Context& context = root.context();
   const auto dir = std::make_shared<std::string>();
   const auto may_stop_locks = std::make_shared<bool>();
   Verb verb =
@@ -279,7 +276,7 @@ void AddReset(Verb& root) {
       .Text("--dir", dir.get(), "DIR", "Reset the node that was set up with --dir DIR")
       .Example("sotto reset", "Decommission this host, as root")
       .Example("sotto reset --dir a --yes", "Remove a test node without a confirmation prompt")
-      .Run([&context, dir, may_stop_locks] { return RunReset(context, *dir, *may_stop_locks); });
+      .RunWith(RunReset, dir, may_stop_locks);
   AddStopLocksFlag(verb, may_stop_locks.get());
 }
 

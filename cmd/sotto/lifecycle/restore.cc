@@ -208,46 +208,42 @@ void AwaitLocks(Context& context, const RestoreFlags& flags, const HostPlace& pl
   if (config.ok()) AwaitRestoredVote(context, ApiClient(config->admin.socket, 2));
 }
 
-int RunRestore(Context& context, RestoreFlags flags) {
-  const absl::StatusOr<HostPlace> place = DefaultPlace(context, flags.dir);
-  if (!place.ok()) return context.Fail(place.status());
-  const absl::StatusOr<RestorePlan> plan = Prepare(context, flags, *place);
-  if (!plan.ok()) return context.Fail(plan.status());
-  if (!ConfirmSettings(context, flags, plan->config)) return context.Fail(context.NotConfirmed());
-  const absl::Status written = WriteFiles(*plan, *place);
-  if (!written.ok()) return context.Fail(written);
-  for (const std::string& note : plan->notes) context.Note(note);
-  if (place->IsEmbedded()) flags.no_start = true;
-  const absl::Status started = Start(context, flags, *place);
+absl::StatusOr<int> RunRestore(Context& context, RestoreFlags flags) {
+  SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
+  SOTTO_ASSIGN_OR_RETURN(const RestorePlan plan, Prepare(context, flags, place));
+  if (!ConfirmSettings(context, flags, plan.config)) return context.Fail(context.NotConfirmed());
+  SOTTO_RETURN_IF_ERROR(WriteFiles(plan, place));
+  for (const std::string& note : plan.notes) context.Note(note);
+  if (place.IsEmbedded()) flags.no_start = true;
+  const absl::Status started = Start(context, flags, place);
   if (!started.ok()) {
     Complaint complaint = ComplaintOf(started);
     complaint.exit = kExitPartial;
     if (complaint.code == codes::kStartFailed) {
       // StartHost advises repeating the command, but a second restore would be refused.
       std::erase_if(complaint.lines, [](const auto& line) { return line.first == "do"; });
-      complaint.Add("do", ToolFor(*place) + " config check");
+      complaint.Add("do", ToolFor(place) + " config check");
     }
     return context.Fail(complaint.Add("state", "The files are restored, but sottod is not running.")
-                            .Add("do", StartInstruction(*place, "After fixing the cause, run: ")));
+                            .Add("do", StartInstruction(place, "After fixing the cause, run: ")));
   }
-  AwaitLocks(context, flags, *place);
-  const Config::Node& node = plan->config.node;
+  AwaitLocks(context, flags, place);
+  const Config::Node& node = plan.config.node;
   const boost::json::object data{{"cluster", node.cluster},
                                  {"node", node.name},
-                                 {"config", place->config},
+                                 {"config", place.config},
                                  {"started", !flags.no_start},
                                  {"changed", true}};
   return PrintDone(
       context, LocalEnvelope("sotto.restore/1", data),
       "Restored " + node.name + " of cluster " + node.cluster +
-          (flags.no_start ? ". " + StartInstruction(*place, "Start it with: ")
-                          : " and started sottod. Check it with: " + ToolFor(*place) + " status"));
+          (flags.no_start ? ". " + StartInstruction(place, "Start it with: ")
+                          : " and started sottod. Check it with: " + ToolFor(place) + " status"));
 }
 
 }  // namespace
 
 void AddRestore(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<RestoreFlags>();
   root.Sub("restore", "Restore a node from a backup and start it")
       .Details(
@@ -258,7 +254,7 @@ void AddRestore(Verb& root) {
       .Text("--dir", &flags->dir, "DIR", "Keep all files in DIR and run without systemd")
       .Switch("--no-start", &flags->no_start, "Write the files, but do not start sottod")
       .Example("sotto restore /var/backups/gw-1.backup", "Restore gw-1 on this host, as root")
-      .Run([&context, flags] { return RunRestore(context, *flags); });
+      .RunWith(RunRestore, flags);
 }
 
 }  // namespace sotto::cli

@@ -13,6 +13,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/web/web_server.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -32,22 +33,18 @@ std::string PortForwardCommand(const std::string& port) {
   return "ssh -L " + port + ":127.0.0.1:" + port + " THIS-HOST";
 }
 
-int Show(Context& context, const DashboardFlags& flags) {
+absl::StatusOr<int> Show(Context& context, const DashboardFlags& flags) {
   std::vector<std::string> sockets = flags.sockets;
   if (sockets.empty()) {
-    const absl::StatusOr<std::string> socket = context.SocketPath();
-    if (!socket.ok()) return context.Fail(socket.status());
-    sockets.push_back(*socket);
+    SOTTO_ASSIGN_OR_RETURN(sockets.emplace_back(), context.SocketPath());
   }
   for (std::string& socket : sockets) {
     if (socket.starts_with("unix:")) socket.erase(0, 5);
-    const auto answer = ApiClient(socket, context.TimeoutOr(5)).Call(api::kGetVersion);
-    if (!answer.ok()) return context.Fail(answer.status());
+    SOTTO_RETURN_IF_ERROR(ApiClient(socket, context.TimeoutOr(5)).Call(api::kGetVersion).status());
   }
   Interrupt interrupt;
-  const auto server = WebServer::StartWithLink(sockets);
-  if (!server.ok()) return context.Fail(server.status());
-  const std::string link = (*server)->link();
+  SOTTO_ASSIGN_OR_RETURN(const auto server, WebServer::StartWithLink(sockets));
+  const std::string link = server->link();
   const std::string port = link.substr(0, link.rfind('/')).substr(link.find(':', 6) + 1);
   const int printed = PrintOne(
       context, LocalEnvelope("sotto.dashboard/1", {{"link", link}}), [&](std::ostream& out) {
@@ -67,7 +64,6 @@ int Show(Context& context, const DashboardFlags& flags) {
 }  // namespace
 
 void AddDashboard(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<DashboardFlags>();
   Verb verb = root.Sub("dashboard", "Open a read-only web UI for the cluster")
                   .Details(
@@ -78,7 +74,7 @@ void AddDashboard(Verb& root) {
           "Admin sockets of the nodes on this machine to show (default: the local node's socket)")
       .Switch("--no-open", &flags->no_open, "Print the link without opening a browser")
       .Example("sotto dashboard", "Open the web UI in the default browser")
-      .Run([&context, flags] { return Show(context, *flags); });
+      .RunWith(Show, flags);
 }
 
 }  // namespace sotto::cli

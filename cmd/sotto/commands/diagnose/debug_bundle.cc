@@ -37,6 +37,7 @@
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/member.h"
+#include "gossip/base/status_macros.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -185,17 +186,16 @@ absl::Status WriteBundle(Context& context, const std::string& out, const std::st
                   "Name a writable file with --out FILE, or use --out - for standard output.");
 }
 
-int Collect(Context& context, std::string out) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> Collect(Context& context, std::string out) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   Bundle bundle;
-  const ApiClient patient(client->socket_path(), context.TimeoutOr(kQueryTimeoutS));
+  const ApiClient patient(client.socket_path(), context.TimeoutOr(kQueryTimeoutS));
   api::Response<api::Status> status;
   std::vector<std::string> failed;
   for (const auto& [file, target] : BundleRequests()) {
     // The key status takes a query of all members. A hung daemon does not get that extra time.
     const bool is_query = std::string_view(file) == "keys.json" && !status.json.is_null();
-    auto got = (is_query ? patient : *client).Get(target);
+    auto got = (is_query ? patient : client).Get(target);
     if (got.ok()) DropPayloads(&*got);
     if (!got.ok()) failed.emplace_back(file);
     // A failed request is useful for diagnosis too, so its error goes into the bundle.
@@ -211,9 +211,7 @@ int Collect(Context& context, std::string out) {
   const std::string name = BundleName(status);
   if (out.empty()) out = name + ".tar.gz";
   const std::string archive = MakeTarball(name, bundle.contents(), NowUnixMs() / 1000);
-  if (const absl::Status written = WriteBundle(context, out, archive); !written.ok()) {
-    return context.Fail(written);
-  }
+  SOTTO_RETURN_IF_ERROR(WriteBundle(context, out, archive));
   if (out == "-") return kExitOk;
   const uint64_t bytes = archive.size();
   const std::string failures =
@@ -232,7 +230,6 @@ int Collect(Context& context, std::string out) {
 }  // namespace
 
 void AddDebug(Verb& root) {
-  Context& context = root.context();
   const auto out = std::make_shared<std::string>();
   Verb debug =
       root.Sub("debug", "Collect diagnostic data for a bug report")
@@ -246,7 +243,7 @@ void AddDebug(Verb& root) {
             "File to write, or - for standard output (default: sotto-bundle-NODE-DATE.tar.gz in "
             "the current directory)")
       .Example("sotto debug bundle", "Write the archive to the current directory")
-      .Run([&context, out] { return Collect(context, *out); });
+      .RunWith(Collect, out);
 }
 
 }  // namespace sotto::cli

@@ -561,7 +561,6 @@ int Examine(Context& context, const std::string& only) {
 }  // namespace
 
 void AddDoctor(Verb& root) {
-  Context& context = root.context();
   const auto only = std::make_shared<std::string>();
   Verb verb =
       root.Sub("doctor", "Diagnose common problems and suggest fixes")
@@ -571,7 +570,7 @@ void AddDoctor(Verb& root) {
             "Run only these checks, separated by commas: " + std::string(kNames))
       .Example("sotto doctor", "Run all checks")
       .Example("sotto doctor --only ports,clock", "Check only network reachability and the clock")
-      .Run([&context, only] { return Examine(context, *only); });
+      .RunWith(Examine, only);
 }
 
 }  // namespace sotto::cli

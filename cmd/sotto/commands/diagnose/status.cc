@@ -14,6 +14,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -159,28 +160,25 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
       << '\n';
 }
 
-int RunStatus(Context& context) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetStatus);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const int exit = PrintOne(context, *envelope,
-                            [&](std::ostream& out) { PrintStatus(context, *envelope, out); });
-  const bool critical = envelope->data.health == "critical";
+absl::StatusOr<int> RunStatus(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetStatus));
+  const int exit =
+      PrintOne(context, envelope, [&](std::ostream& out) { PrintStatus(context, envelope, out); });
+  const bool critical = envelope.data.health == "critical";
   return exit == kExitOk && critical ? kExitFailed : exit;
 }
 
 }  // namespace
 
 void AddStatus(Verb& root) {
-  Context& context = root.context();
   Verb verb = root.Sub("status", "Show the health of this node")
                   .Details("The exit status is 1 if the health is CRITICAL.");
   verb.Example("sotto status",
                "Show member counts, the cluster key, traffic, the database, the certificate and "
                "problems")
       .Example("sotto status -o json", "Print the status as JSON")
-      .Run([&context] { return RunStatus(context); });
+      .RunWith(RunStatus);
 }
 
 }  // namespace sotto::cli

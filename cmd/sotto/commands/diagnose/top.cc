@@ -269,16 +269,14 @@ class Screen {
   absl::Status failure_;
 };
 
-int RunTop(Context& context, const TopFlags& flags) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  auto look = TakeLook(*client);
-  if (!look.ok()) return context.Fail(look.status());
+absl::StatusOr<int> RunTop(Context& context, const TopFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(auto look, TakeLook(client));
   const bool is_table = context.format() == Format::kTable || context.format() == Format::kWide;
   const bool live =
       is_table && context.streams().out_is_terminal && context.streams().in_is_terminal;
-  if (live) return Screen(context, *client, flags, *std::move(look)).Run();
-  const int exit = PrintOnce(context, *look);
+  if (live) return Screen(context, client, flags, std::move(look)).Run();
+  const int exit = PrintOnce(context, look);
   if (is_table) {
     context.Note(
         "note: printed one snapshot because there is no terminal. Use `sotto watch` to follow "
@@ -290,7 +288,6 @@ int RunTop(Context& context, const TopFlags& flags) {
 }  // namespace
 
 void AddTop(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<TopFlags>();
   Verb verb = root.Sub("top", "Show a live view of members, health and traffic")
                   .Details(
@@ -300,7 +297,7 @@ void AddTop(Verb& root) {
   AddEndWithDaemon(verb, &flags->end_with_daemon);
   verb.Example("sotto top", "Open the live view")
       .Example("sotto top | cat", "Print one snapshot and exit")
-      .Run([&context, flags] { return RunTop(context, *flags); });
+      .RunWith(RunTop, flags);
 }
 
 }  // namespace sotto::cli

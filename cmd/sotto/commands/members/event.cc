@@ -9,6 +9,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -20,24 +21,20 @@ struct EventFlags {
   bool no_coalesce = false;
 };
 
-int RunEvent(Context& context, const EventFlags& flags) {
-  const auto payload = ReadPayload(context, flags.payload, flags.file);
-  if (!payload.ok()) return context.Fail(payload.status());
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> RunEvent(Context& context, const EventFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto payload, ReadPayload(context, flags.payload, flags.file));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   const api::EventRequest body{
-      .name = flags.name, .coalesce = !flags.no_coalesce, .content = RequestPayloadOf(*payload)};
-  const auto envelope = client->Call(api::kPostEvent, body);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintDone(context, *envelope,
-                   envelope->observer + " sent an event to all members: " + flags.name +
-                       (payload->empty() ? "" : ", " + Plural(payload->size(), "byte")));
+      .name = flags.name, .coalesce = !flags.no_coalesce, .content = RequestPayloadOf(payload)};
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostEvent, body));
+  return PrintDone(context, envelope,
+                   envelope.observer + " sent an event to all members: " + flags.name +
+                       (payload.empty() ? "" : ", " + Plural(payload.size(), "byte")));
 }
 
 }  // namespace
 
 void AddEvent(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<EventFlags>();
   Verb verb =
       root.Sub("event", "Send a user event to all members")
@@ -53,7 +50,7 @@ void AddEvent(Verb& root) {
                "Run the \"user_event:deploy\" handlers on every member, with the payload v7")
       .Example("sotto event config --file new.json", "Send a file as the payload")
       .Example("date | sotto event tick -", "Read the payload from standard input")
-      .Run([&context, flags] { return RunEvent(context, *flags); });
+      .RunWith(RunEvent, flags);
 }
 
 }  // namespace sotto::cli

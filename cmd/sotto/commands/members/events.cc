@@ -154,12 +154,11 @@ void PrintFollowed(Context& context, const json::value& event) {
   }
 }
 
-int Follow(Context& context, const ApiClient& client, const EventsFlags& flags,
-           const Since& since) {
-  const auto past = Fetch(client, flags, since);
-  if (!past.ok()) return context.Fail(past.status());
-  for (size_t i = 0; i < past->data.size(); ++i)
-    PrintFollowed(context, api::DataOf(past->json).at(i));
+absl::StatusOr<int> Follow(Context& context, const ApiClient& client, const EventsFlags& flags,
+                           const Since& since) {
+  SOTTO_ASSIGN_OR_RETURN(const auto past, Fetch(client, flags, since));
+  for (size_t i = 0; i < past.data.size(); ++i)
+    PrintFollowed(context, api::DataOf(past.json).at(i));
   context.out().flush();
   ApiClient::StreamHandler handler;
   handler.on_event = [&](const api::StreamEvent& event) {
@@ -171,13 +170,13 @@ int Follow(Context& context, const ApiClient& client, const EventsFlags& flags,
     return static_cast<bool>(context.out());
   };
   // From the number after the last one shown, so that nothing falls between the two calls.
-  const FollowOptions options{.since = past->next.value_or(0),
+  const FollowOptions options{.since = past.next.value_or(0),
                               .end_with_daemon = flags.end_with_daemon};
   const absl::Status status = Follow(context, client, options, handler);
   return status.ok() ? kExitOk : context.Fail(status);
 }
 
-int RunEvents(Context& context, const EventsFlags& flags) {
+absl::StatusOr<int> RunEvents(Context& context, const EventsFlags& flags) {
   const auto since = ParseSince(flags.since);
   if (!since.has_value()) {
     Complaint complaint{
@@ -187,20 +186,17 @@ int RunEvents(Context& context, const EventsFlags& flags) {
         {}};
     return context.Fail(complaint.Add("do", "sotto events --since 10m"));
   }
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  if (flags.follow) return Follow(context, *client, flags, *since);
-  const auto envelope = Fetch(*client, flags, *since);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  ListView view = EventsView(envelope->data);
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  if (flags.follow) return Follow(context, client, flags, *since);
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, Fetch(client, flags, *since));
+  ListView view = EventsView(envelope.data);
   if (flags.last == 0 && flags.since.empty()) view.empty.clear();
-  return PrintList(context, envelope->json, view);
+  return PrintList(context, envelope.json, view);
 }
 
 }  // namespace
 
 void AddEvents(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<EventsFlags>();
   Verb verb = root.Sub("events", "Show the history of membership changes and user events");
   verb.Text("--since", &flags->since, "AGE|SEQ",
@@ -212,7 +208,7 @@ void AddEvents(Verb& root) {
   verb.Example("sotto events --since 10m", "Show the events of the last ten minutes")
       .Example("sotto events -f -o jsonl", "Stream events as one JSON object per line")
       .Example("sotto explain events", "List the event types and their meanings")
-      .Run([&context, flags] { return RunEvents(context, *flags); });
+      .RunWith(RunEvents, flags);
 }
 
 }  // namespace sotto::cli

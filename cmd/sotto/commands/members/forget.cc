@@ -14,6 +14,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -83,20 +84,17 @@ int ForgetEach(Context& context, const ApiClient& client, const std::vector<std:
   return done.empty() || failures.empty() ? exit : kExitPartial;
 }
 
-int RunForget(Context& context, const std::vector<std::string>& words) {
+absl::StatusOr<int> RunForget(Context& context, const std::vector<std::string>& words) {
   std::vector<std::string> names;
   for (const std::string& word : words) {
-    const absl::Status named = CheckMemberWord(word);
-    if (!named.ok()) return context.Fail(named);
+    SOTTO_RETURN_IF_ERROR(CheckMemberWord(word));
     if (std::ranges::find(names, word) == names.end()) names.push_back(word);
   }
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kQueryTimeoutS));  // the database may be far away
-  const auto members = client->Call(api::kGetMembers, {.all = true});
-  if (!members.ok()) return context.Fail(members.status());
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kQueryTimeoutS));  // the database may be far away
+  SOTTO_ASSIGN_OR_RETURN(const auto members, client.Call(api::kGetMembers, {.all = true}));
   std::vector<std::string> known, alive;
-  for (const api::Member& row : members->data) {
+  for (const api::Member& row : members.data) {
     known.push_back(row.name);
     const bool is_named = std::ranges::find(names, known.back()) != names.end();
     if (is_named && row.state == "alive") alive.push_back(known.back());
@@ -107,20 +105,19 @@ int RunForget(Context& context, const std::vector<std::string>& words) {
            ? " is alive, so it will reappear in the member list. Forget it anyway?"
            : " are alive, so they will reappear in the member list. Forget them anyway?");
   if (!alive.empty() && !context.Confirm(question)) return context.Fail(context.NotConfirmed());
-  return ForgetEach(context, *client, names, known);
+  return ForgetEach(context, client, names, known);
 }
 
 }  // namespace
 
 void AddForget(Verb& root) {
-  Context& context = root.context();
   const auto names = std::make_shared<std::vector<std::string>>();
   Verb verb = root.Sub("forget", "Remove a permanently stopped member from the member list")
                   .Details("The member can still rejoin. To prevent that, use `sotto evict`.");
   verb.Words("MEMBER", names.get(), 1, 0, "Names of the members")
       .Example("sotto forget gw-6", "Remove gw-6 from the member list on every node")
       .Example("sotto forget web-1 web-2 web-3", "Remove several members")
-      .Run([&context, names] { return RunForget(context, *names); });
+      .RunWith(RunForget, names);
 }
 
 }  // namespace sotto::cli

@@ -51,13 +51,11 @@ absl::Status WithNearest(const ApiClient& client, const std::string& name, absl:
   return near.empty() ? status : WithLine(status, "what", "did you mean \"" + near + "\"?");
 }
 
-int ShowMember(Context& context, const MembersFlags& flags) {
-  const absl::Status named = CheckMemberWord(flags.name);
-  if (!named.ok()) return context.Fail(named);
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetMember, {.name = flags.name});
-  if (!envelope.ok()) return context.Fail(WithNearest(*client, flags.name, envelope.status()));
+absl::StatusOr<int> ShowMember(Context& context, const MembersFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckMemberWord(flags.name));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  const auto envelope = client.Call(api::kGetMember, {.name = flags.name});
+  if (!envelope.ok()) return context.Fail(WithNearest(client, flags.name, envelope.status()));
   return PrintOne(context, *envelope, [&](std::ostream& out) { PrintMember(envelope->data, out); });
 }
 
@@ -137,13 +135,11 @@ class Watch {
   absl::Status failure_;
 };
 
-int ListMembers(Context& context, const MembersFlags& flags) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  if (flags.watch) return Watch(context, *client, flags).Run();
-  const auto envelope = FetchMembers(*client, flags);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintList(context, envelope->json, MembersView(*envelope, flags.columns));
+absl::StatusOr<int> ListMembers(Context& context, const MembersFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  if (flags.watch) return Watch(context, client, flags).Run();
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, FetchMembers(client, flags));
+  return PrintList(context, envelope.json, MembersView(envelope, flags.columns));
 }
 
 void AddListFlags(Verb& verb, MembersFlags* flags) {
@@ -181,7 +177,7 @@ void AddMembers(Verb& root) {
   show.Word("MEMBER", &flags->name, true, "Name of the member")
       .Example("sotto members show gw-3",
                "Show the addresses, tags and certificate of gw-3, and which members suspected it")
-      .Run([&context, flags] { return ShowMember(context, *flags); });
+      .RunWith(ShowMember, flags);
 }
 
 }  // namespace sotto::cli

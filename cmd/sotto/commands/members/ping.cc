@@ -22,6 +22,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -144,15 +145,13 @@ void PrintPing(Context& context, const PingFlags& flags, const api::Response<api
   context.out().flush();
 }
 
-int RunPing(Context& context, const PingFlags& flags) {
-  const absl::Status named = CheckMemberWord(flags.name);
-  if (!named.ok()) return context.Fail(named);
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> RunPing(Context& context, const PingFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(CheckMemberWord(flags.name));
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   double timeout_s = std::min(context.TimeoutOr(2), 60.0);
   const auto ping = [&] {
-    client->set_timeout_s(timeout_s + 3);
-    return client->Call(api::kGetPing, {.name = flags.name, .timeout_s = timeout_s});
+    client.set_timeout_s(timeout_s + 3);
+    return client.Call(api::kGetPing, {.name = flags.name, .timeout_s = timeout_s});
   };
   const bool one_document = context.format() == Format::kJson && flags.count > 1;
   Trips udp, tcp;
@@ -191,26 +190,22 @@ int RunPing(Context& context, const PingFlags& flags) {
   return JudgePing(context, flags, udp, tcp);
 }
 
-int RunRtt(Context& context, const RttFlags& flags) {
+absl::StatusOr<int> RunRtt(Context& context, const RttFlags& flags) {
   for (const std::string& name : {flags.a, flags.b}) {
-    const absl::Status named = name.empty() ? absl::OkStatus() : CheckMemberWord(name);
-    if (!named.ok()) return context.Fail(named);
+    SOTTO_RETURN_IF_ERROR(name.empty() ? absl::OkStatus() : CheckMemberWord(name));
   }
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetRtt, {flags.a, flags.b});
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const auto& data = envelope->data;
-  return PrintOne(context, *envelope, [&](std::ostream& out) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetRtt, {flags.a, flags.b}));
+  const auto& data = envelope.data;
+  return PrintOne(context, envelope, [&](std::ostream& out) {
     out << Escape(data.a) << " to " << Escape(data.b) << ": about " << TripText(data.rtt_s)
-        << " round trip, estimated by " << Escape(envelope->observer) << '\n';
+        << " round trip, estimated by " << Escape(envelope.observer) << '\n';
   });
 }
 
 }  // namespace
 
 void AddPing(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<PingFlags>();
   Verb verb =
       root.Sub("ping", "Measure the round-trip time to a member over UDP and TCP")
@@ -224,11 +219,10 @@ void AddPing(Verb& root) {
       .Seconds("--interval", &flags->interval_s, "Time between pings (default: 1s)")
       .Example("sotto ping gw-2", "Ping gw-2 once over each protocol")
       .Example("sotto ping gw-2 -c 5", "Send five pings and show the minimum, maximum and mean")
-      .Run([&context, flags] { return RunPing(context, *flags); });
+      .RunWith(RunPing, flags);
 }
 
 void AddRtt(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<RttFlags>();
   Verb verb =
       root.Sub("rtt", "Estimate the round-trip time between two members")
@@ -237,7 +231,7 @@ void AddRtt(Verb& root) {
       .Word("OTHER", &flags->b, false, "Name of the second member (default: this node)")
       .Example("sotto rtt gw-2", "Estimate the round-trip time between gw-2 and this node")
       .Example("sotto rtt gw-2 gw-3", "Estimate the round-trip time between gw-2 and gw-3")
-      .Run([&context, flags] { return RunRtt(context, *flags); });
+      .RunWith(RunRtt, flags);
 }
 
 }  // namespace sotto::cli

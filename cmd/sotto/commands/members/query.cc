@@ -17,6 +17,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -153,26 +154,22 @@ class Asking {
   api::Response<api::QuerySummary> summary_;
 };
 
-int RunQuery(Context& context, const QueryFlags& flags) {
-  const auto payload = ReadPayload(context, flags.payload, flags.file);
-  if (!payload.ok()) return context.Fail(payload.status());
-  const auto tags = TagsOf(flags.tags);
-  if (!tags.ok()) return context.Fail(tags.status());
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> RunQuery(Context& context, const QueryFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto payload, ReadPayload(context, flags.payload, flags.file));
+  SOTTO_ASSIGN_OR_RETURN(const auto tags, TagsOf(flags.tags));
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   api::QueryRequest body{.name = flags.name,
                          .names = flags.nodes,
-                         .tags = *tags,
+                         .tags = tags,
                          .acks = !flags.no_ack,
                          .relays = flags.relays,
-                         .content = RequestPayloadOf(*payload)};
+                         .content = RequestPayloadOf(payload)};
   if (context.flags().timeout_s > 0) body.timeout_s = context.flags().timeout_s;
   Asking asking(context);
   ApiClient::StreamHandler handler;
   handler.on_event = [&asking](const api::StreamEvent& event) { return asking.OnPiece(event); };
   handler.on_tick = [&context] { return !context.ReaderGone(); };
-  const absl::Status status = client->Query(body, handler);
-  if (!status.ok()) return context.Fail(status);
+  SOTTO_RETURN_IF_ERROR(client.Query(body, handler));
   if (context.ReaderGone()) return kExitOk;
   return asking.ended() ? asking.Finish(flags.name) : kExitFailed;
 }
@@ -180,7 +177,6 @@ int RunQuery(Context& context, const QueryFlags& flags) {
 }  // namespace
 
 void AddQuery(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<QueryFlags>();
   Verb verb = root.Sub("query", "Send a query to members and print their answers")
                   .Details(
@@ -204,7 +200,7 @@ void AddQuery(Verb& root) {
                "Query only the members that match a name and a tag")
       .Example("sotto query version -o jsonl --timeout 2s",
                "Print each answer as a JSON line, then a summary")
-      .Run([&context, flags] { return RunQuery(context, *flags); });
+      .RunWith(RunQuery, flags);
 }
 
 }  // namespace sotto::cli

@@ -14,6 +14,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -87,24 +88,23 @@ void PrintRows(Context& context, const api::Reach& data, bool as_json) {
   }
 }
 
-int RunReach(Context& context) {
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+absl::StatusOr<int> RunReach(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   const double timeout_s = std::min(context.TimeoutOr(5), 60.0);
-  client->set_timeout_s(timeout_s + 3);
-  const auto envelope = client->Call(api::kGetReach, {.timeout_s = timeout_s});
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const api::Reach& data = envelope->data;
+  client.set_timeout_s(timeout_s + 3);
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope,
+                         client.Call(api::kGetReach, {.timeout_s = timeout_s}));
+  const api::Reach& data = envelope.data;
   int exit = kExitOk;
   if (context.format() == Format::kTsv || context.format() == Format::kJsonl) {
     if (context.format() == Format::kTsv && !context.flags().no_headers) {
       context.out() << "from\tto\thow\n";
     }
     PrintRows(context, data, context.format() == Format::kJsonl);
-    exit = envelope->complete ? kExitOk : kExitPartial;
+    exit = envelope.complete ? kExitOk : kExitPartial;
   } else {
-    exit = PrintOne(context, *envelope,
-                    [&](std::ostream& out) { PrintReach(context, *envelope, out); });
+    exit =
+        PrintOne(context, envelope, [&](std::ostream& out) { PrintReach(context, envelope, out); });
   }
   return data.findings.empty() ? exit : kExitFailed;
 }
@@ -112,13 +112,12 @@ int RunReach(Context& context) {
 }  // namespace
 
 void AddReach(Verb& root) {
-  Context& context = root.context();
   Verb verb = root.Sub("reach", "Show which members can reach each other, in both directions")
                   .Details("The exit status is 1 if a network problem is found.");
   verb.Example("sotto reach", "Show the reachability matrix and a suggested fix for each problem")
       .Example("sotto reach -o tsv",
                "Print one line per pair: from, to, and udp, tcp, nothing or not_asked")
-      .Run([&context] { return RunReach(context); });
+      .RunWith(RunReach);
 }
 
 }  // namespace sotto::cli

@@ -11,6 +11,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -25,20 +26,16 @@ int PrintTags(Context& context, const api::Response<api::Map<std::string>>& enve
   });
 }
 
-int ListTags(Context& context) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kGetTags);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  return PrintTags(context, *envelope);
+absl::StatusOr<int> ListTags(Context& context) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kGetTags));
+  return PrintTags(context, envelope);
 }
 
-int ChangeTags(Context& context, const api::TagsRequest& body) {
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto envelope = client->Call(api::kPostTags, body);
-  if (!envelope.ok()) return context.Fail(envelope.status());
-  const int exit = PrintTags(context, *envelope);
+absl::StatusOr<int> ChangeTags(Context& context, const api::TagsRequest& body) {
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto envelope, client.Call(api::kPostTags, body));
+  const int exit = PrintTags(context, envelope);
   if (!body.persist) {
     context.Note(
         "This change is temporary: it ends when sottod restarts. Add --persist to keep it.");
@@ -46,7 +43,7 @@ int ChangeTags(Context& context, const api::TagsRequest& body) {
   return exit;
 }
 
-int SetTags(Context& context, const std::vector<std::string>& words, bool persist) {
+absl::StatusOr<int> SetTags(Context& context, const std::vector<std::string>& words, bool persist) {
   api::TagsRequest request{.persist = persist};
   std::set<std::string> keys;
   for (const std::string& word : words) {
@@ -65,14 +62,14 @@ int SetTags(Context& context, const std::vector<std::string>& words, bool persis
   return ChangeTags(context, request);
 }
 
-int UnsetTags(Context& context, const std::vector<std::string>& keys, bool persist) {
+absl::StatusOr<int> UnsetTags(Context& context, const std::vector<std::string>& keys,
+                              bool persist) {
   return ChangeTags(context, {.unset = keys, .persist = persist});
 }
 
 }  // namespace
 
 void AddTags(Verb& root) {
-  Context& context = root.context();
   const auto words = std::make_shared<std::vector<std::string>>();
   const auto persist = std::make_shared<bool>(false);
   const std::string persist_help = "Keep the change when sottod restarts";
@@ -83,20 +80,20 @@ void AddTags(Verb& root) {
                       "until you change the same key there.");
   verb.Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
       .Example("sotto tags unset --persist zone", "Remove the tag zone")
-      .Run([&context] { return ListTags(context); });
+      .RunWith(ListTags);
   verb.Sub("ls", "List this node's tags (same as `sotto tags`)")
       .Example("sotto tags ls", "Print one KEY=VALUE per line")
-      .Run([&context] { return ListTags(context); });
+      .RunWith(ListTags);
   verb.Sub("set", "Add or change tags")
       .Example("sotto tags set --persist role=gateway zone=fra1-a", "Set two tags on this node")
       .Words("TAG", words.get(), 1, 64, "Tag to add or change, as KEY=VALUE")
       .Switch("--persist", persist.get(), persist_help)
-      .Run([&context, words, persist] { return SetTags(context, *words, *persist); });
+      .RunWith(SetTags, words, persist);
   verb.Sub("unset", "Remove tags")
       .Example("sotto tags unset --persist zone", "Remove the tag zone")
       .Words("KEY", words.get(), 1, 64, "Key of the tag to remove")
       .Switch("--persist", persist.get(), persist_help)
-      .Run([&context, words, persist] { return UnsetTags(context, *words, *persist); });
+      .RunWith(UnsetTags, words, persist);
 }
 
 }  // namespace sotto::cli

@@ -164,12 +164,11 @@ absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublis
   return bytes.ok() ? publisher.PublishOne(*bytes) : bytes.status();
 }
 
-int RunTopicPublish(Context& context, const TopicFlags& flags) {
-  if (const absl::Status name = ValidateTopic(flags.name); !name.ok()) return context.Fail(name);
-  absl::StatusOr<ApiClient> client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  client->set_timeout_s(context.TimeoutOr(kPublishTimeoutS));
-  TopicPublisher publisher(context, *client, flags.name);
+absl::StatusOr<int> RunTopicPublish(Context& context, const TopicFlags& flags) {
+  SOTTO_RETURN_IF_ERROR(ValidateTopic(flags.name));
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
+  client.set_timeout_s(context.TimeoutOr(kPublishTimeoutS));
+  TopicPublisher publisher(context, client, flags.name);
   const absl::Status status = api::ExplainOldDaemon(PublishInput(context, flags, publisher));
   const api::Published& total = publisher.total();
   const std::string messages = Plural(total.published, "message");
@@ -243,7 +242,7 @@ class TopicPrinter {
   int64_t messages_ = 0;
 };
 
-absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
+absl::StatusOr<int> FollowTopic(Context& context, const TopicFlags& flags) {
   SOTTO_RETURN_IF_ERROR(ValidateTopic(flags.name));
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   const std::chrono::duration<double> patience(context.TimeoutOr(FollowOptions::kAwaySeconds));
@@ -268,7 +267,8 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
     };
     const absl::Status status = client.Watch(api::kGetTopic, {flags.name, flags.prefix}, handler);
     SOTTO_RETURN_IF_ERROR(parsed);
-    if (status.ok()) return has_timed_out() ? printer.StatusAtTimeout() : status;
+    if (status.ok() && has_timed_out()) SOTTO_RETURN_IF_ERROR(printer.StatusAtTimeout());
+    if (status.ok()) return kExitOk;
     if (flags.prefix && ErrorCode(status) == codes::kApiBadRequest) {
       return CodedError(absl::StatusCode::kUnimplemented, codes::kDaemonTooOld,
                         "the running sottod is too old: prefix subscriptions need 0.4.0 or later");
@@ -284,13 +284,12 @@ absl::Status FollowTopic(Context& context, const TopicFlags& flags) {
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
-  return absl::OkStatus();
+  return kExitOk;
 }
 
 }  // namespace
 
 void AddTopic(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<TopicFlags>();
   Verb verb = root.Sub("topic", "Publish messages to a topic, or subscribe to one");
   verb.Details(
@@ -307,7 +306,7 @@ void AddTopic(Verb& root) {
             "Publish this file (- for standard input) as one message of up to 1 MiB")
       .Example("sotto topic publish cache user/17", "Publish one message")
       .Example("tail -F app.log | sotto topic publish logs", "Publish each new line of a log")
-      .Run([&context, flags] { return RunTopicPublish(context, *flags); });
+      .RunWith(RunTopicPublish, flags);
   Verb subscribe = verb.Sub("subscribe", "Print the messages of a topic, one per line");
   subscribe
       .Details(
@@ -321,10 +320,7 @@ void AddTopic(Verb& root) {
               "Exit after N messages (default: no limit)")
       .Example("sotto topic subscribe cache -o jsonl", "Print messages and gaps as JSON lines")
       .Example("sotto topic subscribe --prefix rooms/", "Print the messages of all rooms")
-      .Run([&context, flags] {
-        const absl::Status status = FollowTopic(context, *flags);
-        return status.ok() ? kExitOk : context.Fail(status);
-      });
+      .RunWith(FollowTopic, flags);
   AddEndWithDaemon(subscribe, &flags->end_with_daemon);
 }
 

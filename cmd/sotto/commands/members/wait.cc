@@ -20,6 +20,7 @@
 #include "cmd/sotto/run_lock_file.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -221,7 +222,7 @@ void AwaitConfiguration(Context& context, double timeout_s) {
   }
 }
 
-int RunWait(Context& context, WaitFlags flags) {
+absl::StatusOr<int> RunWait(Context& context, WaitFlags flags) {
   if (flags.service.empty() && (flags.instances != 1 || !flags.tag.empty())) {
     Complaint complaint{kExitUsage, codes::kUsage, "--instances and --tag need --service NAME", {}};
     return context.Fail(complaint.Add("do", "sotto wait --service web --instances 3"));
@@ -239,28 +240,27 @@ int RunWait(Context& context, WaitFlags flags) {
   const auto begin = Clock::now();
   const auto elapsed = [&] { return std::chrono::duration<double>(Clock::now() - begin).count(); };
   AwaitConfiguration(context, timeout_s);
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   Progress progress(context);
   Views views;
   Standing standing;
   while (true) {
-    client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
-    auto envelope = client->Call(api::kGetStatus);
+    client.set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
+    auto envelope = client.Call(api::kGetStatus);
     absl::Status failed = envelope.status();
     if (failed.ok() && flags.views_agree) {
-      views.Improve(*client, std::max(timeout_s - elapsed(), 0.05), &*envelope);
+      views.Improve(client, std::max(timeout_s - elapsed(), 0.05), &*envelope);
     }
     api::KeyStatus keys;
     if (failed.ok() && flags.key_agreed) {
-      client->set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
-      const auto answer = client->Call(api::kGetKeyStatus, {.ask = true});
+      client.set_timeout_s(std::max(timeout_s - elapsed(), 0.05));
+      const auto answer = client.Call(api::kGetKeyStatus, {.ask = true});
       failed = answer.status();
       if (answer.ok()) keys = answer->data;
     }
     if (failed.ok()) {
       standing = Judge(envelope->data, keys, flags);
-      if (!flags.service.empty()) failed = JudgeService(*client, flags, &standing);
+      if (!flags.service.empty()) failed = JudgeService(client, flags, &standing);
     }
     if (failed.ok()) {
       if (standing.missing.empty()) {
@@ -273,7 +273,7 @@ int RunWait(Context& context, WaitFlags flags) {
     }
     const std::string text =
         failed.ok() ? "waiting for " + JoinWords(standing.missing) + ": " + standing.text
-                    : "waiting for sottod on " + client->socket_path();
+                    : "waiting for sottod on " + client.socket_path();
     json::array missing;
     for (const std::string& phrase : standing.missing) missing.emplace_back(phrase);
     progress.Update(text, {{"step", "wait"}, {"missing", std::move(missing)}, {"text", text}});
@@ -288,7 +288,6 @@ int RunWait(Context& context, WaitFlags flags) {
 }  // namespace
 
 void AddWait(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<WaitFlags>();
   Verb verb = root.Sub("wait", "Wait until the cluster reaches a given state")
                   .Details(
@@ -313,7 +312,7 @@ void AddWait(Verb& root) {
       .Example("sotto wait --members 3 --views-agree --timeout 60s",
                "Wait up to a minute for three members that all see each other")
       .Example("sotto wait --healthy", "After a restart, wait until this node has rejoined")
-      .Run([&context, flags] { return RunWait(context, *flags); });
+      .RunWith(RunWait, flags);
 }
 
 }  // namespace sotto::cli

@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -96,7 +97,7 @@ class Watching {
   int64_t seen_ = 0;
 };
 
-int RunWatch(Context& context, WatchFlags flags) {
+absl::StatusOr<int> RunWatch(Context& context, WatchFlags flags) {
   std::vector<std::string> known;
   for (const EventWord& word : EventWords()) known.emplace_back(word.word);
   std::vector<std::string> words;
@@ -118,20 +119,18 @@ int RunWatch(Context& context, WatchFlags flags) {
     return context.Fail(complaint.Add("do", "sotto explain events"));
   }
   flags.only = std::move(words);
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   Watching watching(context, flags);
   ApiClient::StreamHandler handler;
   handler.on_event = [&watching](const api::StreamEvent& event) { return watching.OnEvent(event); };
   const FollowOptions options{.end_with_daemon = flags.end_with_daemon};
-  const absl::Status status = Follow(context, *client, options, handler);
+  const absl::Status status = Follow(context, client, options, handler);
   return status.ok() ? kExitOk : context.Fail(status);
 }
 
 }  // namespace
 
 void AddWatch(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<WatchFlags>();
   Verb verb = root.Sub("watch", "Print membership changes, user events and queries as they happen");
   verb.ListOfWords(
@@ -143,7 +142,7 @@ void AddWatch(Verb& root) {
   verb.Example("sotto watch", "Print events until you press Ctrl-C")
       .Example("sotto watch -o jsonl", "Print the member list, then each event, as JSON lines")
       .Example("sotto watch --only died -c 1", "Wait until a member is declared dead")
-      .Run([&context, flags] { return RunWatch(context, *flags); });
+      .RunWith(RunWatch, flags);
 }
 
 }  // namespace sotto::cli

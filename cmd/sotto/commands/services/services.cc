@@ -95,11 +95,12 @@ ListView InstanceView(const std::vector<api::Instance>& rows) {
   return view;
 }
 
-int ListServices(Context& context, const ServiceFlags& flags) {
-  const auto response = CallStateRoute(
-      context, api::kGetServices, {.name = flags.name, .all = !flags.served, .tag = flags.tag});
-  if (!response.ok()) return context.Fail(response.status());
-  const std::vector<api::Instance>& rows = response->data;
+absl::StatusOr<int> ListServices(Context& context, const ServiceFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(
+      const auto response,
+      CallStateRoute(context, api::kGetServices,
+                     {.name = flags.name, .all = !flags.served, .tag = flags.tag}));
+  const std::vector<api::Instance>& rows = response.data;
   ListView view = InstanceView(rows);
   if (!flags.tag.empty()) {
     view.empty = "No instance matches.";
@@ -114,7 +115,7 @@ int ListServices(Context& context, const ServiceFlags& flags) {
     view.footer = {absl::StrCat(Plural(rows.size(), "instance"), ", ",
                                 std::ranges::count_if(rows, &api::Instance::served), " served")};
   }
-  return PrintList(context, response->json, view);
+  return PrintList(context, response.json, view);
 }
 
 std::string SourceWithOwner(const api::LocalInstance& instance) {
@@ -122,11 +123,10 @@ std::string SourceWithOwner(const api::LocalInstance& instance) {
   return absl::StrCat(instance.source, " (user ", *instance.owner_uid, ")");
 }
 
-int ListLocalServices(Context& context) {
+absl::StatusOr<int> ListLocalServices(Context& context) {
   using Row = api::LocalInstance;
-  const auto response = CallStateRoute(context, api::kGetLocalServices);
-  if (!response.ok()) return context.Fail(response.status());
-  const std::vector<Row>& rows = response->data;
+  SOTTO_ASSIGN_OR_RETURN(const auto response, CallStateRoute(context, api::kGetLocalServices));
+  const std::vector<Row>& rows = response.data;
   ListView view;
   view.fields = {
       {.name = "ID", .text = Cells(rows, &Row::id)},
@@ -150,7 +150,7 @@ int ListLocalServices(Context& context) {
   }
   view.empty =
       "This node has no instances that you can manage. `sotto services` lists all services.";
-  return PrintList(context, response->json, view);
+  return PrintList(context, response.json, view);
 }
 
 absl::Status ServiceUsage(const std::string& message) {
@@ -236,12 +236,10 @@ std::string StatusSentence(const api::LocalInstance& instance) {
              : "It is served once its check passes; see `sotto services local`.";
 }
 
-int AddService(Context& context, const ServiceFlags& flags) {
-  const absl::StatusOr<api::AddServiceRequest> request = AddRequestOf(flags);
-  if (!request.ok()) return context.Fail(request.status());
-  const auto response = CallStateRoute(context, api::kPostService, *request);
-  if (!response.ok()) return context.Fail(response.status());
-  const api::LocalInstance& added = response->data;
+absl::StatusOr<int> AddService(Context& context, const ServiceFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const api::AddServiceRequest request, AddRequestOf(flags));
+  SOTTO_ASSIGN_OR_RETURN(const auto response, CallStateRoute(context, api::kPostService, request));
+  const api::LocalInstance& added = response.data;
   if (added.owner_uid && *added.owner_uid != geteuid()) {
     context.Note(absl::StrCat("The instance ", added.id, " belongs to user ", *added.owner_uid,
                               ", who can change or remove it."));
@@ -262,12 +260,11 @@ int AddService(Context& context, const ServiceFlags& flags) {
                  "advertises a link-local address too");
   }
   return PrintDone(
-      context, *response,
+      context, response,
       absl::StrCat("Added ", added.id, " on port ", added.port, ". ", StatusSentence(added)));
 }
 
 void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
-  Context& context = verb.context();
   verb.Sub("add", "Offer a service on this node, or replace the instance with the same id")
       .Details(
           "The instance survives restarts of sottod. Without a check, it is always served. A check "
@@ -302,7 +299,7 @@ void AddServiceAdd(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
       .Number("--rise", &flags->rise, 1, 100, "N", "Successes in a row to pass (default: 2)")
       .Number("--fall", &flags->fall, 1, 100, "N", "Failures in a row to fail (default: 2)")
       .Example("sotto services add web 8080 --http /healthz", "Offer web while it is healthy")
-      .Run([&context, flags] { return AddService(context, *flags); });
+      .RunWith(AddService, flags);
 }
 
 void WarnIfNoneIsServed(Context& context, const std::string& service) {
@@ -414,7 +411,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
                  "All present and future instances of this node");
     sub.Word("ID", &flags->id, !takes_all, "Id of the instance, by default the service's name")
         .Example(absl::StrCat("sotto services ", change.name, " web"), change.example)
-        .Run([&context, &change, flags] {
+        .Run([&context, &change, flags]() -> absl::StatusOr<int> {
           if (flags->all != flags->id.empty()) {
             return context.Fail(
                 Complaint{kExitUsage, codes::kUsage, "give either an ID or --all", {}}.Add(
@@ -423,34 +420,34 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
           const bool drains = change.route == &api::kPostServiceDrain;
           if (flags->all) return ChangeHost(context, drains, change.done);
           const auto start = std::chrono::steady_clock::now();
-          auto response = CallStateRoute(context, *change.route, {flags->id});
-          if (!response.ok()) return context.Fail(response.status());
+          SOTTO_ASSIGN_OR_RETURN(auto response,
+                                 CallStateRoute(context, *change.route, {flags->id}));
           if (change.route == &api::kPostServiceUndrain) {
-            AwaitCheckResults(context, *response, {&response->data, 1}, start);
+            AwaitCheckResults(context, response, {&response.data, 1}, start);
           }
           const bool is_gone = change.route == &api::kPostServiceRemove;
-          if (is_gone) WarnIfVipHasNoSuccessor(context, response->data.service);
-          if (drains) WarnIfApplicationStaysDrained(context, response->data);
-          if (drains) WarnIfNoneIsServed(context, response->data.service);
-          return PrintDone(context, *response,
+          if (is_gone) WarnIfVipHasNoSuccessor(context, response.data.service);
+          if (drains) WarnIfApplicationStaysDrained(context, response.data);
+          if (drains) WarnIfNoneIsServed(context, response.data.service);
+          return PrintDone(context, response,
                            absl::StrCat(change.done, flags->id, ".",
-                                        is_gone ? "" : " " + StatusSentence(response->data)));
+                                        is_gone ? "" : " " + StatusSentence(response.data)));
         });
   }
 }
 
-int PrintOwners(Context& context, const OwnerFlags& flags) {
+absl::StatusOr<int> PrintOwners(Context& context, const OwnerFlags& flags) {
   if (flags.service.empty()) {
     return context.Fail(
         Complaint{kExitUsage, codes::kUsage, "\"sotto owner\" needs --service NAME", {}}.Add(
             "do", "sotto owner --help"));
   }
-  const auto response = CallStateRoute(
-      context, api::kGetOwner,
-      {flags.service, flags.key, IfGiven(flags.count), IfGiven(flags.min), flags.tag});
-  if (!response.ok()) return context.Fail(response.status());
-  if (context.format() == Format::kJson) return PrintList(context, response->json, {});
-  const api::KeyOwners& result = response->data;
+  SOTTO_ASSIGN_OR_RETURN(const auto response,
+                         CallStateRoute(context, api::kGetOwner,
+                                        {flags.service, flags.key, IfGiven(flags.count),
+                                         IfGiven(flags.min), flags.tag}));
+  if (context.format() == Format::kJson) return PrintList(context, response.json, {});
+  const api::KeyOwners& result = response.data;
   ListView view = InstanceView(result.owners);
   view.columns = "member,id,address";
   if (context.format() == Format::kWide) {
@@ -463,13 +460,12 @@ int PrintOwners(Context& context, const OwnerFlags& flags) {
 }  // namespace
 
 void AddServices(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<ServiceFlags>();
-  const auto add_list = [&context, &flags](Verb& list) {
+  const auto add_list = [&flags](Verb& list) {
     list.Word("NAME", &flags->name, false, "List only this service")
         .TextWithoutVariable("--tag", &flags->tag, "TEXT", "List only the instances with this tag")
         .Switch("--served", &flags->served, "List only the instances that clients should use")
-        .Run([&context, flags] { return ListServices(context, *flags); });
+        .RunWith(ListServices, flags);
   };
   Verb verb = root.Sub("services", "List the services of all members, or change this node's");
   verb.Details(
@@ -483,13 +479,12 @@ void AddServices(Verb& root) {
   add_list(list);
   verb.Sub("local", "List this node's instances with the result of their last check")
       .Example("sotto services local", "See why an instance is failing")
-      .Run([&context] { return ListLocalServices(context); });
+      .RunWith(ListLocalServices);
   AddServiceAdd(verb, flags);
   AddServiceChanges(verb, flags);
 }
 
 void AddOwner(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<OwnerFlags>();
   root.Sub("owner", "Show which instance of a service owns a key")
       .Details(
@@ -503,7 +498,7 @@ void AddOwner(Verb& root) {
       .Number("--min", &flags->min, 1, 65'535, "N",
               "Fail if fewer than N instances are served (default: 1)")
       .Example("sotto owner customer-17 --service worker", "Find the worker for customer-17")
-      .Run([&context, flags] { return PrintOwners(context, *flags); });
+      .RunWith(PrintOwners, flags);
 }
 
 }  // namespace sotto::cli

@@ -94,13 +94,12 @@ absl::StatusOr<api::Response<std::vector<api::MemberDocument>>> FetchState(
   return CallStateRoute(context, api::kGetState, request);
 }
 
-int PrintStateKeys(Context& context, const StateFlags& flags) {
-  const auto response = FetchState(context, flags);
-  if (!response.ok()) return context.Fail(response.status());
-  if (context.format() == Format::kJson) return PrintList(context, response->json, {});
+absl::StatusOr<int> PrintStateKeys(Context& context, const StateFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto response, FetchState(context, flags));
+  if (context.format() == Format::kJson) return PrintList(context, response.json, {});
   boost::json::array rows;
   std::vector<std::string> values;
-  for (const auto& [name, value] : RowsOf(response->data)) {
+  for (const auto& [name, value] : RowsOf(response.data)) {
     rows.push_back(RowJson(name.first, name.second, &value));
     values.push_back(value);
   }
@@ -111,22 +110,21 @@ int PrintStateKeys(Context& context, const StateFlags& flags) {
       {.name = "VALUE", .text = [&values](size_t row) { return values[row]; }, .cut = true}};
   view.empty = flags.key.empty() ? "No keys. Add one with `sotto state set KEY VALUE`."
                                  : "No key starts with \"" + Escape(flags.key) + "\".";
-  if (!flags.member.empty() && flags.member.front() != response->observer) {
+  if (!flags.member.empty() && flags.member.front() != response.observer) {
     view.empty = "No live member named \"" + Escape(flags.member.front()) + "\" has " +
                  (flags.key.empty() ? "keys." : "such a key.");
   }
-  for (const api::MemberDocument& document : response->data) {
+  for (const api::MemberDocument& document : response.data) {
     if (!document.self || context.format() != Format::kWide) continue;
     view.footer.push_back(absl::StrCat("This node's state has version ", document.version, "."));
   }
   return PrintList(context, LocalEnvelope("sotto.state_keys/1", rows), view);
 }
 
-int GetStateKey(Context& context, const StateFlags& flags) {
-  const auto response = FetchState(context, flags);
-  if (!response.ok()) return context.Fail(response.status());
-  const std::string& member = flags.member.empty() ? response->observer : flags.member.front();
-  const StateRows rows = RowsOf(response->data);
+absl::StatusOr<int> GetStateKey(Context& context, const StateFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto response, FetchState(context, flags));
+  const std::string& member = flags.member.empty() ? response.observer : flags.member.front();
+  const StateRows rows = RowsOf(response.data);
   const auto found = rows.find({member, flags.key});
   if (found == rows.end()) {
     return context.Fail(CodedError(absl::StatusCode::kNotFound, codes::kStateKeyUnknown,
@@ -134,7 +132,7 @@ int GetStateKey(Context& context, const StateFlags& flags) {
   }
   const std::string& value = found->second;
   boost::json::object row = RowJson(member, flags.key, &value);
-  for (const api::MemberDocument& document : response->data) {
+  for (const api::MemberDocument& document : response.data) {
     if (document.member == member) row["version"] = document.version;
   }
   return PrintOne(context, LocalEnvelope("sotto.state_key/1", row), [&](std::ostream& out) {
@@ -142,24 +140,23 @@ int GetStateKey(Context& context, const StateFlags& flags) {
   });
 }
 
-int UpdateState(Context& context, const StateFlags& flags, api::StateUpdateRequest request,
-                const std::string& done) {
+absl::StatusOr<int> UpdateState(Context& context, const StateFlags& flags,
+                                api::StateUpdateRequest request, const std::string& done) {
   if (flags.if_version >= 0) request.if_version = static_cast<uint64_t>(flags.if_version);
-  auto response = CallStateRoute(context, api::kPostState, request);
-  if (!response.ok()) return context.Fail(response.status());
-  for (const std::string& key : response->data.taken_over) {
+  SOTTO_ASSIGN_OR_RETURN(auto response, CallStateRoute(context, api::kPostState, request));
+  for (const std::string& key : response.data.taken_over) {
     context.err() << "warning: an application had set " << Escape(key)
                   << ", and can no longer change it. To give it back, run `sotto state unset "
                   << Escape(key) << "`.\n";
   }
   // Scripts count the lines of this output.
-  if (context.format() == Format::kTsv) response->json.at("data").as_object().erase("taken_over");
+  if (context.format() == Format::kTsv) response.json.at("data").as_object().erase("taken_over");
   return PrintDone(
-      context, *response,
-      absl::StrCat(done, ". This node's state has version ", response->data.version, "."));
+      context, response,
+      absl::StrCat(done, ". This node's state has version ", response.data.version, "."));
 }
 
-int SetStateKey(Context& context, const StateFlags& flags) {
+absl::StatusOr<int> SetStateKey(Context& context, const StateFlags& flags) {
   const bool has_value = flags.value != kNoValue;
   if (has_value != flags.file.empty()) {
     return context.Fail(
@@ -250,7 +247,7 @@ class StateWatcher {
   StateRows rows_;
 };
 
-absl::Status WatchState(Context& context, const StateFlags& flags) {
+absl::StatusOr<int> WatchState(Context& context, const StateFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const api::StateRequest request, StateRequestOf(flags));
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   StateWatcher watcher(context, flags.count);
@@ -261,8 +258,8 @@ absl::Status WatchState(Context& context, const StateFlags& flags) {
   std::optional<Clock::time_point> lost;
   while (!context.ReaderGone()) {
     const absl::Status status = client.Watch(api::kGetStateStream, request, handler);
-    if (status.ok() || flags.end_with_daemon || !MayPass(status))
-      return api::ExplainOldDaemon(status);
+    if (status.ok()) return kExitOk;
+    if (flags.end_with_daemon || !MayPass(status)) return api::ExplainOldDaemon(status);
     if (watcher.TakeHasEvents() || (!lost && ErrorCode(status) == codes::kStateNotReady)) {
       lost = Clock::now();
       context.Note("note: " + std::string(status.message()) + "; trying again");
@@ -270,7 +267,7 @@ absl::Status WatchState(Context& context, const StateFlags& flags) {
     if (!lost || Clock::now() - *lost > patience) return status;
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
   }
-  return absl::OkStatus();
+  return kExitOk;
 }
 
 void AddStateWrites(Verb& verb, const std::shared_ptr<StateFlags>& flags) {
@@ -285,7 +282,7 @@ void AddStateWrites(Verb& verb, const std::shared_ptr<StateFlags>& flags) {
       .Text("--file", &flags->file, "FILE", "Read the value from this file")
       .Example("sotto state set app/version 1.4.2", "Publish a value")
       .Example("sotto state set app/routes --file routes.json", "Publish a file's content")
-      .Run([&context, flags] { return SetStateKey(context, *flags); });
+      .RunWith(SetStateKey, flags);
   add_if_version(set);
   Verb unset = verb.Sub("unset", "Remove keys from this node's state");
   unset.Words("KEY", &flags->keys, 1, 512, "Key to remove")
@@ -321,7 +318,7 @@ void AddState(Verb& root) {
       .Word("KEY", &flags->key, true, "Key to read")
       .ListOfWords("--member", &flags->member, "MEMBER", "Owner of the key (default: this node)")
       .Example("sotto state get app/version --member gw-2", "Read a value of gw-2")
-      .Run([&context, flags] { return GetStateKey(context, *flags); });
+      .RunWith(GetStateKey, flags);
   AddStateWrites(verb, flags);
   Verb watch = verb.Sub("watch", "Print the current keys, then each change");
   watch.Word("PREFIX", &flags->key, false, "Watch only the keys that start with this text")
@@ -329,10 +326,7 @@ void AddState(Verb& root) {
       .Number("-c,--count", &flags->count, 0, 1'000'000'000, "N",
               "Exit after N lines (default: no limit)")
       .Example("sotto state watch app/ -o jsonl", "Follow the keys that start with app/")
-      .Run([&context, flags] {
-        const absl::Status status = WatchState(context, *flags);
-        return status.ok() ? kExitOk : context.Fail(status);
-      });
+      .RunWith(WatchState, flags);
   AddEndWithDaemon(watch, &flags->end_with_daemon);
 }
 

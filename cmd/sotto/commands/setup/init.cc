@@ -314,17 +314,16 @@ std::vector<std::string> InitDifferences(const ConfiguredHost& host, const InitF
 }
 
 // It creates no token and no recovery file.
-int RepeatInit(Context& context, const InitFlags& flags, const std::string& config_path) {
+absl::StatusOr<int> RepeatInit(Context& context, const InitFlags& flags,
+                               const std::string& config_path) {
   const AuthorityLock one_command_at_a_time(FolderOf(config_path));
-  const absl::StatusOr<ConfiguredHost> host = FindConfiguredHost(config_path);
-  if (!host.ok()) return context.Fail(host.status());
-  const std::vector<std::string> differences = InitDifferences(*host, flags);
-  if (!differences.empty()) return context.Fail(SetUpDifferently(*host, differences));
-  RemoveUnfinishedWrites(host->place, flags);
-  const absl::StatusOr<bool> is_started = Resume(context, *host, flags);
-  if (!is_started.ok()) return context.Fail(is_started.status());
-  const std::string& name = host->config.node.name;
-  if (IsEvictedHost(*host)) {
+  SOTTO_ASSIGN_OR_RETURN(const ConfiguredHost host, FindConfiguredHost(config_path));
+  const std::vector<std::string> differences = InitDifferences(host, flags);
+  if (!differences.empty()) return context.Fail(SetUpDifferently(host, differences));
+  RemoveUnfinishedWrites(host.place, flags);
+  SOTTO_ASSIGN_OR_RETURN(const bool is_started, Resume(context, host, flags));
+  const std::string& name = host.config.node.name;
+  if (IsEvictedHost(host)) {
     context.err() << "warning: this host was evicted. To rejoin, use a token from `sotto invite "
                   << name << "` on an issuer.\n";
   }
@@ -333,11 +332,11 @@ int RepeatInit(Context& context, const InitFlags& flags, const std::string& conf
                                                                      {"address", nullptr},
                                                                      {"recovery", nullptr},
                                                                      {"token", nullptr},
-                                                                     {"changed", *is_started}});
+                                                                     {"changed", is_started}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
     out << "This host already belongs to cluster " << flags.cluster << " as " << name
-        << (*is_started ? ". Started sottod." : ". Nothing was changed.")
-        << "\nTo create a token for other hosts, run:\n  " << ToolFor(host->place) << " invite\n";
+        << (is_started ? ". Started sottod." : ". Nothing was changed.")
+        << "\nTo create a token for other hosts, run:\n  " << ToolFor(host.place) << " invite\n";
   });
 }
 
@@ -368,7 +367,7 @@ int PrintNotStarted(Context& context, const InitFlags& flags, const Founded& fou
   });
 }
 
-int RunInit(Context& context, const InitFlags& flags) {
+absl::StatusOr<int> RunInit(Context& context, const InitFlags& flags) {
   IgnoreOtherConfig(context, flags);
   const std::string config =
       flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
@@ -377,22 +376,19 @@ int RunInit(Context& context, const InitFlags& flags) {
     return RepeatInit(context, flags,
                       std::filesystem::absolute(config, ignored).lexically_normal());
   }
-  const absl::StatusOr<Founded> founded = Found(context, flags);
-  if (!founded.ok()) return context.Fail(founded.status());
-  if (flags.no_start || founded->place.IsEmbedded()) {
-    return PrintNotStarted(context, flags, *founded);
+  SOTTO_ASSIGN_OR_RETURN(const Founded founded, Found(context, flags));
+  if (flags.no_start || founded.place.IsEmbedded()) {
+    return PrintNotStarted(context, flags, founded);
   }
-  const std::string &name = founded->name, &recovery = founded->recovery;
-  if (!founded->place.socket.empty()) context.flags().target = "unix:" + founded->place.socket;
-  const auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
-  const auto status = client->Call(api::kGetStatus);
-  if (!status.ok()) return context.Fail(status.status());
-  const auto invited = client->Call(api::kPostInvite, {.uses = flags.hosts, .valid_s = 3'600});
-  if (!invited.ok()) return context.Fail(invited.status());
+  const std::string &name = founded.name, &recovery = founded.recovery;
+  if (!founded.place.socket.empty()) context.flags().target = "unix:" + founded.place.socket;
+  SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
+  SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetStatus));
+  SOTTO_ASSIGN_OR_RETURN(const auto invited,
+                         client.Call(api::kPostInvite, {.uses = flags.hosts, .valid_s = 3'600}));
 
-  const std::string& token = invited->data.token;
-  const std::string address = absl::StrJoin(status->data.advertised, ", ");
+  const std::string& token = invited.data.token;
+  const std::string address = absl::StrJoin(status.data.advertised, ", ");
   const boost::json::value envelope = LocalEnvelope("sotto.init/1", {{"cluster", flags.cluster},
                                                                      {"node", name},
                                                                      {"address", address},
@@ -401,8 +397,8 @@ int RunInit(Context& context, const InitFlags& flags) {
                                                                      {"changed", true}});
   return PrintOne(context, envelope, [&](std::ostream& out) {
     out << FoundedLine(flags, name) << " at " << address << " (UDP and TCP).\n"
-        << founded->address_choice << RecoveryLine(recovery);
-    const std::string hint = JoinDatabaseHint(status->data.store.url);
+        << founded.address_choice << RecoveryLine(recovery);
+    const std::string hint = JoinDatabaseHint(status.data.store.url);
     if (!hint.empty()) out << hint << '\n';
     out << "Run this on each other host. The token is valid for " << Plural(flags.hosts, "host")
         << " and 1 hour. Keep it secret.\n"
@@ -423,7 +419,6 @@ absl::Status CreateCluster(Context& context, const HostOptions& options, const s
 }
 
 void AddInit(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<InitFlags>();
   Verb verb = root.Sub("init", "Create a cluster on this host and print a join token");
   verb.Word("CLUSTER", &flags->cluster, true,
@@ -442,7 +437,7 @@ void AddInit(Verb& root) {
       .Example("sotto init edge", "Create the cluster edge, as root with the package installed")
       .Example("sotto init edge --dir a --name a --bind 127.0.0.1:7950",
                "Create a test cluster without root")
-      .Run([&context, flags] { return RunInit(context, *flags); });
+      .RunWith(RunInit, flags);
 }
 
 }  // namespace sotto::cli

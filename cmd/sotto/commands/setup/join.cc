@@ -15,25 +15,24 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "gossip/base/error_codes.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
 
-int RunJoin(Context& context, const std::vector<std::string>& contacts) {
+absl::StatusOr<int> RunJoin(Context& context, const std::vector<std::string>& contacts) {
   api::Strings list;
   for (const std::string& contact : contacts) {
-    const auto address = ParseConfigAddress(contact, kDefaultPort);
-    if (!address.ok()) return context.Fail(address.status());
-    list.emplace_back(ToString(*address));
+    SOTTO_ASSIGN_OR_RETURN(const auto address, ParseConfigAddress(contact, kDefaultPort));
+    list.emplace_back(ToString(address));
   }
-  auto client = context.Client();
-  if (!client.ok()) return context.Fail(client.status());
+  SOTTO_ASSIGN_OR_RETURN(ApiClient client, context.Client());
   // The daemon's own deadline lies before ours, so that it can say why nobody answered.
   const double deadline = context.TimeoutOr(10);
-  client->set_timeout_s(deadline);
+  client.set_timeout_s(deadline);
   const api::JoinRequest body{.contacts = std::move(list),
                               .timeout_s = std::min(deadline * 0.8, 60.0)};
-  const auto envelope = client->Call(api::kPostJoin, body);
+  const auto envelope = client.Call(api::kPostJoin, body);
   if (!envelope.ok()) {
     Complaint complaint = ComplaintOf(envelope.status());
     if (complaint.code == codes::kJoinFailed)
@@ -51,16 +50,14 @@ struct JoinFlags : JoinHostFlags {
   std::string token_file;
 };
 
-int Run(Context& context, const JoinFlags& flags) {
-  const auto token = ReadToken(context, flags.words, flags.token_file);
-  if (!token.ok()) return context.Fail(token.status());
-  return token->has_value() ? RunJoinHost(context, **token, flags) : RunJoin(context, flags.words);
+absl::StatusOr<int> Run(Context& context, const JoinFlags& flags) {
+  SOTTO_ASSIGN_OR_RETURN(const auto token, ReadToken(context, flags.words, flags.token_file));
+  return token.has_value() ? RunJoinHost(context, *token, flags) : RunJoin(context, flags.words);
 }
 
 }  // namespace
 
 void AddJoin(Verb& root) {
-  Context& context = root.context();
   const auto flags = std::make_shared<JoinFlags>();
   Verb verb = root.Sub("join", "Join or rejoin a cluster with a token, or contact more members");
   verb.Details(
@@ -80,7 +77,7 @@ void AddJoin(Verb& root) {
       .Example("sotto join --token-file token --tag role=gateway", "Join from a script")
       .Example("sotto join sotto1-… --new-ca", "Rejoin after a compromised CA was replaced")
       .Example("sotto join gw-2.internal:7950", "Make the running node contact a member")
-      .Run([&context, flags] { return Run(context, *flags); });
+      .RunWith(Run, flags);
   AddStopLocksFlag(verb, &flags->may_stop_locks);
 }
 
