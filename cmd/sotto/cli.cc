@@ -106,6 +106,16 @@ void AddVerbs(Verb& root) {
   AddVersion(root);
 }
 
+Complaint UsageComplaint(const CLI::App& verb, const std::string& text) {
+  return {kExitUsage, codes::kUsage, text, {{"do", PathOf(verb) + " --help"}}};
+}
+
+std::vector<std::string> CommandNamesOf(const CLI::App& verb) {
+  std::vector<std::string> names;
+  for (const CLI::App* sub : verb.get_subcommands(Any)) names.push_back(sub->get_name());
+  return names;
+}
+
 // A look at the words before CLI11 sees them. It finds the verb, and what is wrong with the words,
 // so that an error names the right word and the nearest one that exists; CLI11 then only reads
 // values.
@@ -218,13 +228,11 @@ class Scan {
     if (const size_t start = flag.find_first_not_of('-'); near.empty() && start != flag.npos) {
       near = SuggestCommand(*verb_, flag.substr(start), "");
     }
-    if (!near.empty()) text += "; did you mean \"" + near + "\"?";
-    return Usage(text);
+    return Usage(text + DidYouMean(near));
   }
 
   std::optional<Complaint> UnknownWord(const std::string& word, size_t capacity) const {
-    std::vector<std::string> known;
-    for (const CLI::App* sub : verb_->get_subcommands(Any)) known.push_back(sub->get_name());
+    const std::vector<std::string> known = CommandNamesOf(*verb_);
     if (known.empty()) {
       return Usage("\"" + PathOf(*verb_) + "\" takes " +
                    (capacity == 0 ? "no arguments" : "at most " + Plural(capacity, "argument")) +
@@ -232,19 +240,12 @@ class Scan {
     }
     std::string text = "\"" + PathOf(*verb_) + "\" has no command \"" + Escape(first_word_) + "\"";
     const std::string near = SuggestCommand(*verb_, first_word_, second_word_);
-    if (!near.empty()) {
-      text += "; did you mean \"" + near + "\"?";
-    } else if (verb_->get_parent() != nullptr) {
+    if (near.empty() && verb_->get_parent() != nullptr)
       text += "; its commands are " + JoinWords(known);
-    }
-    return Usage(text);
+    return Usage(text + DidYouMean(near));
   }
 
-  Complaint Usage(const std::string& text) const {
-    Complaint complaint{kExitUsage, codes::kUsage, text, {}};
-    complaint.Add("do", PathOf(*verb_) + " --help");
-    return complaint;
-  }
+  Complaint Usage(const std::string& text) const { return UsageComplaint(*verb_, text); }
 
   const CLI::App* verb_;
   size_t words_ = 0;
@@ -274,9 +275,7 @@ Complaint UsageOf(const CLI::ParseError& error, const CLI::App& verb) {
     const size_t end = text.find(" is required");
     if (end != std::string::npos) text = "\"" + PathOf(verb) + "\" needs " + text.substr(0, end);
   }
-  Complaint complaint{kExitUsage, codes::kUsage, text, {}};
-  complaint.Add("do", PathOf(verb) + " --help");
-  return complaint;
+  return UsageComplaint(verb, text);
 }
 
 // Whether a program reads: also where the words have no meaning, so that no flag has been read.
@@ -417,8 +416,7 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
   } catch (const CLI::ParseError& error) {
     return fail(UsageOf(error, *verb));
   }
-  if (is_version_flag &&
-      (context.format() == Format::kTable || context.format() == Format::kWide)) {
+  if (is_version_flag && context.prints_table()) {
     context.out() << "sotto " << BuildVersion() << '\n';
     return kExitOk;
   }
@@ -433,13 +431,8 @@ int Dispatch(CLI::App& root, Context& context, const std::vector<std::string>& a
     context.out() << HelpOf(root, context);
     return kExitOk;
   }
-  std::vector<std::string> known;
-  for (const CLI::App* sub : verb->get_subcommands(Any)) known.push_back(sub->get_name());
-  Complaint missing{kExitUsage,
-                    codes::kUsage,
-                    "\"" + PathOf(*verb) + "\" needs a command: " + JoinWords(known, " or "),
-                    {}};
-  return context.Fail(missing.Add("do", PathOf(*verb) + " --help"));
+  const std::string known = JoinWords(CommandNamesOf(*verb), " or ");
+  return context.Fail(UsageComplaint(*verb, "\"" + PathOf(*verb) + "\" needs a command: " + known));
 }
 
 }  // namespace

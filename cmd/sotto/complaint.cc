@@ -32,6 +32,11 @@ Complaint& Complaint::Add(std::string label, std::string text) {
   return *this;
 }
 
+absl::Status UsageStatus(std::string_view message, std::string_view fix) {
+  absl::Status status = CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
+  return fix.empty() ? status : WithLine(status, "do", fix);
+}
+
 bool IsRefusal(std::string_view code) {
   constexpr std::string_view kRefusals[] = {
       codes::kKeyInUse,         codes::kKeyNotSpread,      codes::kKeyReturns,

@@ -12,6 +12,9 @@
 
 namespace sotto::cli {
 
+// A USAGE error. Without `fix`, the user gets the general advice for that code.
+absl::Status UsageStatus(std::string_view message, std::string_view fix = "");
+
 // Whether a safety rule says no, whatever kind of status the code comes with: exit 5.
 bool IsRefusal(std::string_view code);
 // Whether a little time may heal it: the daemon starts or restarts, a row was just written.

@@ -213,6 +213,10 @@ int Context::Fail(const Complaint& complaint) {
   return complaint.exit;
 }
 
+int Context::FailUsage(std::string message, std::string fix) {
+  return Fail(Complaint{kExitUsage, codes::kUsage, std::move(message), {{"do", std::move(fix)}}});
+}
+
 void Context::Note(std::string_view text) {
   if (flags_.quiet) return;
   err() << Escape(text) << '\n';

@@ -105,6 +105,8 @@ class Context {
   const GlobalFlags& flags() const { return flags_; }
 
   Format format() const;
+  bool prints_table() const { return format() == Format::kTable || format() == Format::kWide; }
+  bool prints_json() const { return format() == Format::kJson || format() == Format::kJsonl; }
   bool color_out() const;  // whether escape sequences may be written to out()
   bool color_err() const;
 
@@ -115,6 +117,8 @@ class Context {
   // there already, and returns the exit code.
   int Fail(const Complaint& complaint);
   int Fail(const absl::Status& status) { return Fail(ComplaintOf(status)); }
+  // Fails with USAGE and exit code 2. `fix` is the only line below the message.
+  int FailUsage(std::string message, std::string fix);
   // A line of talk to err(); silent with --quiet.
   void Note(std::string_view text);
   // Asks on the terminal. True without asking with --yes; false where there is no terminal.

@@ -11,9 +11,7 @@ namespace sotto::cli {
 
 bool ConfirmOnTerminal(Context& context, std::string_view question) {
   const Streams& streams = context.streams();
-  const bool is_for_people =
-      context.format() == Format::kTable || context.format() == Format::kWide;
-  return !is_for_people || !streams.in_is_terminal || !streams.err_is_terminal ||
+  return !context.prints_table() || !streams.in_is_terminal || !streams.err_is_terminal ||
          context.Confirm(question);
 }
 

@@ -155,9 +155,8 @@ Verb& Verb::Choice(const std::string& names, std::string* target,
     for (const std::string& choice : choices) {
       if (choice == text) return "";
     }
-    const std::string near = Nearest(text, choices);
     return "expected " + JoinWords(choices, " or ") + ", got \"" + Escape(text) + "\"" +
-           (near.empty() ? "" : "; did you mean \"" + near + "\"?");
+           DidYouMean(Nearest(text, choices));
   }));
   SetEnvironment(*app_, option);
   return *this;

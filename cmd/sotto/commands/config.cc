@@ -71,7 +71,7 @@ int CheckFile(Context& context, const ConfigFlags& flags) {
   const json::array rows = FindingsJson(findings);
   const json::value envelope = LocalEnvelope("sotto.findings/1", rows);
   const size_t errors = CountFindings(findings, FindingLevel::kError);
-  if (context.format() == Format::kTable || context.format() == Format::kWide) {
+  if (context.prints_table()) {
     for (const ConfigFinding& finding : findings) {
       context.out() << Escape(FindingLine(finding)) << '\n';
       const bool shown =
@@ -107,10 +107,8 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
       return other == key || other.rfind(key + ".", 0) == 0;
     };
     if (std::any_of(known.begin(), known.end(), fits)) continue;
-    const std::string near = Nearest(key, known);
-    Complaint complaint{kExitUsage, codes::kUsage, "unknown setting \"" + key + "\"", {}};
-    if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
-    return context.Fail(complaint.Add("do", "sotto config show"));
+    return context.FailUsage("unknown setting \"" + key + "\"" + DidYouMean(Nearest(key, known)),
+                             "sotto config show");
   }
   json::array rows;
   for (const ConfigValue& value : loaded.values) {
@@ -126,10 +124,9 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
                     {"reloadable", value.reloadable}});
   }
   ListView view;
-  const bool for_people = context.format() == Format::kTable || context.format() == Format::kWide;
   for (const std::string key : {"key", "value", "origin", "reloadable"}) {
     const std::string name = absl::AsciiStrToUpper(key);
-    const bool with_chosen = key == "value" && for_people;
+    const bool with_chosen = key == "value" && context.prints_table();
     view.fields.push_back({.name = name, .text = [&rows, key, with_chosen](size_t row) {
                              // What names came to, as a comment of TOML.
                              const std::string chosen = PlainOf(rows[row].at("chosen"));
@@ -177,13 +174,9 @@ std::string CheckLine(const std::string& path) {
 
 absl::StatusOr<int> InitFile(Context& context, ConfigFlags flags) {
   if (flags.cluster.empty() || flags.bind.empty()) {
-    Complaint complaint{kExitUsage,
-                        codes::kUsage,
-                        std::string("\"sotto config init\" needs ") +
-                            (flags.cluster.empty() ? "--cluster NAME" : "--bind ADDR"),
-                        {}};
-    return context.Fail(
-        complaint.Add("do", "sotto config init --cluster edge-prod --bind 10.0.3.11:7950"));
+    const std::string missing = flags.cluster.empty() ? "--cluster NAME" : "--bind ADDR";
+    return context.FailUsage("\"sotto config init\" needs " + missing,
+                             "sotto config init --cluster edge-prod --bind 10.0.3.11:7950");
   }
   flags.params.cluster = flags.cluster;
   flags.params.bind = flags.bind;

@@ -13,6 +13,7 @@
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
 #include "cmd/sotto/commands/setup/token_text.h"
+#include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -79,10 +80,9 @@ absl::Status AddPresharedToken(const std::optional<std::string>& secret, JoinRol
 }  // namespace
 
 absl::Status UsageError(const std::string& message, const std::string& fix) {
-  const absl::Status status =
-      CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
-  return WithLine(WithLine(status, "why", "An option or its variable is missing or unsuitable."),
-                  "do", fix);
+  return WithLine(
+      WithLine(UsageStatus(message), "why", "An option or its variable is missing or unsuitable."),
+      "do", fix);
 }
 
 void AddAccessOptions(Verb& verb, AccessFlags* flags, const std::string& issuers_help) {

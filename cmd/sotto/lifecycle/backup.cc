@@ -220,8 +220,7 @@ int ReportDamage(Context& context, const std::vector<std::string>& damage, bool 
 // Returns the exit code.
 absl::StatusOr<int> Backup(Context& context, const BackupFlags& flags) {
   if (flags.file.empty() || (flags.file == "-" && context.streams().out_is_terminal)) {
-    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                      "\"sotto backup\" needs a file name, or - with standard output redirected");
+    return UsageStatus("\"sotto backup\" needs a file name, or - with standard output redirected");
   }
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, DefaultPlace(context, flags.dir));
   if (!FileExists(place.config) && !context.HasReplicaVariables() &&

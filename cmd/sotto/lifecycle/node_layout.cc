@@ -105,10 +105,9 @@ absl::Status CheckTarget(const Context& context, const std::string& dir,
   if (context.flags().target.empty() || !dir.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string target, context.SocketPath());
   if (Absolute(target) == Absolute(socket)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                             "this command works on the files of " + context.ConfigPath() +
-                                 ", but --target names the socket of another node"),
-                  "do", "Select the node with --dir DIR or --config FILE instead of --target.");
+  return UsageStatus("this command works on the files of " + context.ConfigPath() +
+                         ", but --target names the socket of another node",
+                     "Select the node with --dir DIR or --config FILE instead of --target.");
 }
 
 absl::StatusOr<std::vector<std::string>> ListDirectory(const std::string& path) {

@@ -6,6 +6,7 @@
 #include <ostream>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
@@ -33,16 +34,8 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
     const std::string name = absl::AsciiStrToLower(view.columns.substr(at, end - at));
     const auto found = std::find(names.begin(), names.end(), name);
     if (found == names.end()) {
-      const std::string near = Nearest(name, names);
-      Complaint complaint{kExitUsage, codes::kUsage, "unknown column \"" + name + "\"", {}};
-      if (!near.empty()) complaint.message += "; did you mean \"" + near + "\"?";
-      complaint.Add(
-          "do", "--columns " + [&] {
-            std::string text;
-            for (const std::string& known : names) text += (text.empty() ? "" : ",") + known;
-            return text;
-          }());
-      context.Fail(complaint);
+      context.FailUsage("unknown column \"" + name + "\"" + DidYouMean(Nearest(name, names)),
+                        "--columns " + absl::StrJoin(names, ","));
       return false;
     }
     chosen->push_back(&view.fields[static_cast<size_t>(found - names.begin())]);

@@ -61,6 +61,10 @@ std::string Nearest(std::string_view word, std::span<const std::string> words) {
   return best;
 }
 
+std::string DidYouMean(const std::string& word) {
+  return word.empty() ? "" : "; did you mean \"" + word + "\"?";
+}
+
 std::string JoinWords(const std::vector<std::string>& words, std::string_view last) {
   std::string out;
   for (size_t i = 0; i < words.size(); ++i) {

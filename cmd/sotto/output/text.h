@@ -31,6 +31,9 @@ int64_t NowUnixMs();
 // the letters differ, or it begins with `word`. A swap of neighbours counts as one.
 std::string Nearest(std::string_view word, std::span<const std::string> words);
 
+// `; did you mean "WORD"?` for the end of a message, or empty if `word` is empty.
+std::string DidYouMean(const std::string& word);
+
 // "a, b and c".
 std::string JoinWords(const std::vector<std::string>& words, std::string_view last = " and ");
 

@@ -383,21 +383,19 @@ class RenderLoop {
 };
 
 int RunRender(Context& context, RenderFlags flags) {
+  constexpr char kHelp[] = "sotto render --help";
   if (const std::string error = ParseRenderLimits(flags); !error.empty()) {
-    Complaint complaint{kExitUsage, codes::kUsage, error};
-    return context.Fail(complaint.Add("do", "sotto render --help"));
+    return context.FailUsage(error, kHelp);
   }
   const bool prints = flags.to.empty();
-  if (flags.template_path.empty() || (prints && !(flags.check.empty() && flags.reload.empty()))) {
-    Complaint complaint{kExitUsage, codes::kUsage,
-                        flags.template_path.empty() ? "--template is required"
-                                                    : "a check or a reload command needs --to"};
-    return context.Fail(complaint.Add("do", "sotto render --help"));
+  if (flags.template_path.empty()) return context.FailUsage("--template is required", kHelp);
+  if (prints && !(flags.check.empty() && flags.reload.empty())) {
+    return context.FailUsage("a check or a reload command needs --to", kHelp);
   }
   if (std::error_code ignored;
       std::filesystem::equivalent(flags.to, flags.template_path, ignored)) {
-    Complaint complaint{kExitUsage, codes::kUsage, "--to and --template are the same file"};
-    return context.Fail(complaint.Add("do", "Give the output another name."));
+    return context.FailUsage("--to and --template are the same file",
+                             "Give the output another name.");
   }
   const absl::StatusOr<ServiceTemplate> source = LoadTemplate(flags.template_path);
   if (!source.ok()) return FailRender(context, source.status());

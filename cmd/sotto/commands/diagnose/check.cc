@@ -98,10 +98,9 @@ absl::StatusOr<Limits> ParseLimits(const std::string& flag, const std::string& t
       limits.warning.has_value() && (comma == std::string::npos || limits.critical.has_value());
   const auto refuse = [&](const std::string& rule) {
     const std::string example = parse == ParseMembers ? "5,3" : at_least ? "5d,1d" : "40d,60d";
-    const absl::Status usage =
-        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                   absl::StrCat(flag, ": ", rule, ", such as ", example, ", got \"", text, "\""));
-    return WithLine(usage, "do", "sotto check --help");
+    return UsageStatus(
+        absl::StrCat(flag, ": ", rule, ", such as ", example, ", got \"", text, "\""),
+        "sotto check --help");
   };
   if (!is_read) return refuse("expected WARNING or WARNING,CRITICAL");
   const int64_t critical = limits.critical.value_or(*limits.warning);

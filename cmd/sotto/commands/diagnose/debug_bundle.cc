@@ -28,6 +28,7 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/members/payload.h"
 #include "cmd/sotto/commands/run_program.h"
+#include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
@@ -169,9 +170,8 @@ std::string BundleName(const api::Response<api::Status>& status) {
 // Not AtomicWrite, because `out` may be a device or a pipe.
 absl::Status WriteBundle(Context& context, const std::string& out, const std::string& archive) {
   if (out == "-" && context.streams().out_is_terminal) {
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                               "standard output is a terminal"),
-                    "do", "Redirect it to a file: sotto debug bundle --out - > bundle.tar.gz");
+    return UsageStatus("standard output is a terminal",
+                       "Redirect it to a file: sotto debug bundle --out - > bundle.tar.gz");
   }
   std::ofstream file;
   if (out != "-") {

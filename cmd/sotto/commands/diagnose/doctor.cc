@@ -547,8 +547,7 @@ int Examine(Context& context, const std::string& only) {
   }
   if (rows.empty()) {
     return context.Fail(
-        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                   "unknown check \"" + only + "\"; the checks are " + std::string(kNames)));
+        UsageStatus("unknown check \"" + only + "\"; the checks are " + std::string(kNames)));
   }
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begin;
   ListView view = DoctorView(doctor, rows, std::move(results));

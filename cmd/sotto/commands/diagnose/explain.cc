@@ -70,12 +70,13 @@ void PrintWrapped(std::ostream& out, const char* label, std::string_view text, s
 int ExplainCode(Context& context, const std::string& code) {
   const CodeInfo* info = FindCode(code);
   if (info == nullptr) {
-    Complaint complaint{
-        kExitFailed, codes::kCodeUnknown, "unknown error code \"" + code + "\"", {}};
     const std::string near(NearestCode(code));
-    if (near.empty()) return context.Fail(complaint.Add("do", "sotto explain"));
-    complaint.message += "; did you mean \"" + near + "\"?";
-    return context.Fail(complaint.Add("do", "sotto explain " + near));
+    Complaint complaint{kExitFailed,
+                        codes::kCodeUnknown,
+                        "unknown error code \"" + code + "\"" + DidYouMean(near),
+                        {}};
+    return context.Fail(
+        complaint.Add("do", near.empty() ? "sotto explain" : "sotto explain " + near));
   }
   const json::value envelope = LocalEnvelope("sotto.code/1", {{"code", Text(info->code)},
                                                               {"what", Text(info->what)},

@@ -184,7 +184,7 @@ std::vector<std::string> FrameOf(const Look& look, const std::optional<Look>& be
 }
 
 int PrintOnce(Context& context, const Look& look) {
-  if (context.format() == Format::kJson || context.format() == Format::kJsonl) {
+  if (context.prints_json()) {
     const json::object both{{"status", look.status.json}, {"members", look.members.json}};
     const json::object envelope = LocalEnvelope("sotto.top/1", both);
     context.out() << (context.format() == Format::kJson ? JsonPretty(envelope) : JsonLine(envelope))
@@ -272,7 +272,7 @@ class Screen {
 absl::StatusOr<int> RunTop(Context& context, const TopFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   SOTTO_ASSIGN_OR_RETURN(auto look, TakeLook(client));
-  const bool is_table = context.format() == Format::kTable || context.format() == Format::kWide;
+  const bool is_table = context.prints_table();
   const bool live =
       is_table && context.streams().out_is_terminal && context.streams().in_is_terminal;
   if (live) return Screen(context, client, flags, std::move(look)).Run();

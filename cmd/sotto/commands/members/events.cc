@@ -179,12 +179,9 @@ absl::StatusOr<int> Follow(Context& context, const ApiClient& client, const Even
 absl::StatusOr<int> RunEvents(Context& context, const EventsFlags& flags) {
   const auto since = ParseSince(flags.since);
   if (!since.has_value()) {
-    Complaint complaint{
-        kExitUsage,
-        codes::kUsage,
+    return context.FailUsage(
         "--since expects a duration such as 10m or a sequence number, got \"" + flags.since + "\"",
-        {}};
-    return context.Fail(complaint.Add("do", "sotto events --since 10m"));
+        "sotto events --since 10m");
   }
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());
   if (flags.follow) return Follow(context, client, flags, *since);

@@ -9,7 +9,6 @@
 #include "absl/strings/str_join.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 
 namespace sotto::cli {
@@ -85,10 +84,8 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   const std::string key = filter.substr(0, equals);
   if (equals == std::string::npos ||
       (key != "state" && key != "name" && key.rfind("tag.", 0) != 0)) {
-    return WithLine(
-        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                   "--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\""),
-        "do", "sotto members --filter state=suspect,dead");
+    return UsageStatus("--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\"",
+                       "sotto members --filter state=suspect,dead");
   }
   std::vector<std::string> wanted;
   for (size_t at = equals + 1; at <= filter.size();) {
@@ -100,11 +97,10 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
   for (const std::string& word : wanted) {
     if (key != "state" || std::find(states.begin(), states.end(), word) != states.end()) continue;
     const std::string near = Nearest(word, states);
-    return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                               "unknown state \"" + word + "\"; " +
-                                   (near.empty() ? "the states are " + JoinWords(states)
-                                                 : "did you mean \"" + near + "\"?")),
-                    "do", "sotto members --filter state=suspect,dead");
+    return UsageStatus("unknown state \"" + word + "\"; " +
+                           (near.empty() ? "the states are " + JoinWords(states)
+                                         : "did you mean \"" + near + "\"?"),
+                       "sotto members --filter state=suspect,dead");
   }
   const auto is_wanted = [&](const std::string& value) {
     return absl::c_linear_search(wanted, value);
@@ -206,9 +202,7 @@ ListView MembersView(const MemberList& envelope, const std::string& columns) {
 
 absl::Status CheckMemberWord(const std::string& name) {
   if (IsValidMemberName(name)) return absl::OkStatus();
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                             "\"" + name + "\" is not a valid member name"),
-                  "do", "sotto members ls");
+  return UsageStatus("\"" + name + "\" is not a valid member name", "sotto members ls");
 }
 
 absl::Status FilterMembers(const std::vector<std::string>& filters, MemberList* envelope) {

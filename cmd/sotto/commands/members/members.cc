@@ -64,11 +64,7 @@ absl::StatusOr<int> ShowMember(Context& context, const MembersFlags& flags) {
 class Watch {
  public:
   Watch(Context& context, const ApiClient& client, const MembersFlags& flags)
-      : context_(context), client_(client), flags_(flags) {
-    const Format format = context.format();
-    json_ = format == Format::kJson || format == Format::kJsonl;
-    live_ = !json_ && context.streams().out_is_terminal && format != Format::kTsv;
-  }
+      : context_(context), client_(client), flags_(flags) {}
 
   int Run() {
     ApiClient::StreamHandler handler;
@@ -127,8 +123,8 @@ class Watch {
   Context& context_;
   const ApiClient& client_;
   const MembersFlags& flags_;
-  bool json_ = false;
-  bool live_ = false;
+  const bool json_ = context_.prints_json();
+  const bool live_ = context_.prints_table() && context_.streams().out_is_terminal;
   bool dirty_ = false;
   Clock::time_point drawn_;
   int exit_ = kExitOk;

@@ -23,8 +23,7 @@ absl::Status TooLong() {
 absl::StatusOr<std::string> ReadPayload(Context& context, const std::string& word,
                                         const std::string& file) {
   if (!file.empty() && !word.empty()) {
-    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                      "pass the payload either as an argument or with --file, not both");
+    return UsageStatus("pass the payload either as an argument or with --file, not both");
   }
   if (file.empty() && word != "-") {
     if (word.size() > kPayloadBytesMax) return TooLong();

@@ -183,8 +183,7 @@ absl::StatusOr<int> RunPing(Context& context, const PingFlags& flags) {
     if (!context.out()) return kExitFailed;
   }
   if (!failed.ok()) return context.Fail(failed);
-  const bool for_people = context.format() == Format::kTable || context.format() == Format::kWide;
-  if (flags.count > 1 && for_people) {
+  if (flags.count > 1 && context.prints_table()) {
     context.out() << "udp " << udp.Text(flags.count) << "; tcp " << tcp.Text(flags.count) << '\n';
   }
   return JudgePing(context, flags, udp, tcp);

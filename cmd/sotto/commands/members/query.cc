@@ -40,8 +40,7 @@ absl::StatusOr<api::Map<std::string>> TagsOf(const std::vector<std::string>& wor
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
     if (equals == 0 || equals == std::string::npos) {
-      return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                        "--tag expects KEY=GLOB, got \"" + word + "\"");
+      return UsageStatus("--tag expects KEY=GLOB, got \"" + word + "\"");
     }
     tags.emplace_back(word.substr(0, equals), word.substr(equals + 1));
   }

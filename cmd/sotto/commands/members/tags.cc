@@ -44,20 +44,18 @@ absl::StatusOr<int> ChangeTags(Context& context, const api::TagsRequest& body) {
 }
 
 absl::StatusOr<int> SetTags(Context& context, const std::vector<std::string>& words, bool persist) {
+  constexpr char kExample[] = "sotto tags set role=gateway";
   api::TagsRequest request{.persist = persist};
   std::set<std::string> keys;
   for (const std::string& word : words) {
     const size_t equals = word.find('=');
-    if (equals == std::string::npos || equals == 0 || !keys.insert(word.substr(0, equals)).second) {
-      const bool twice = equals != std::string::npos && equals != 0;
-      Complaint complaint{kExitUsage,
-                          codes::kUsage,
-                          twice ? "\"" + word.substr(0, equals) + "\" is given twice"
-                                : "expected a tag as KEY=VALUE, got \"" + word + "\"",
-                          {}};
-      return context.Fail(complaint.Add("do", "sotto tags set role=gateway"));
+    if (equals == std::string::npos || equals == 0) {
+      return context.FailUsage("expected a tag as KEY=VALUE, got \"" + word + "\"", kExample);
     }
-    request.set.emplace_back(word.substr(0, equals), word.substr(equals + 1));
+    const std::string key = word.substr(0, equals);
+    if (!keys.insert(key).second)
+      return context.FailUsage("\"" + key + "\" is given twice", kExample);
+    request.set.emplace_back(key, word.substr(equals + 1));
   }
   return ChangeTags(context, request);
 }

@@ -155,8 +155,7 @@ absl::Status PublishInput(Context& context, const TopicFlags& flags, TopicPublis
                                                : publisher.PublishLines(context.in());
   }
   if (has_message) {
-    return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage,
-                      "pass the message either as an argument or with --file, not both");
+    return UsageStatus("pass the message either as an argument or with --file, not both");
   }
   const absl::StatusOr<std::string> bytes =
       ReadFileOrInput(context, flags.file, kTopicMessageBytesMax);
@@ -193,7 +192,7 @@ class TopicPrinter {
     const char* const kind = frame.kind == Kind::kMessage ? "message"
                              : frame.kind == Kind::kGap   ? "gap"
                                                           : "ready";
-    if (context_.format() == Format::kJson || context_.format() == Format::kJsonl) {
+    if (context_.prints_json()) {
       boost::json::object line{{"kind", kind}, {"from", nullptr}};
       if (!frame.from.empty()) line["from"] = frame.from;
       if (!frame.topic.empty()) line["topic"] = frame.topic;

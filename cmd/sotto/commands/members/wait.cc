@@ -224,17 +224,15 @@ void AwaitConfiguration(Context& context, double timeout_s) {
 
 absl::StatusOr<int> RunWait(Context& context, WaitFlags flags) {
   if (flags.service.empty() && (flags.instances != 1 || !flags.tag.empty())) {
-    Complaint complaint{kExitUsage, codes::kUsage, "--instances and --tag need --service NAME", {}};
-    return context.Fail(complaint.Add("do", "sotto wait --service web --instances 3"));
+    return context.FailUsage("--instances and --tag need --service NAME",
+                             "sotto wait --service web --instances 3");
   }
   if (flags.members == 0 && !flags.key_agreed && !flags.views_agree && !flags.healthy &&
       !flags.ready && flags.service.empty()) {
-    Complaint complaint{kExitUsage,
-                        codes::kUsage,
-                        "\"sotto wait\" needs a condition: --members, --key-agreed, --views-agree, "
-                        "--healthy, --ready or --service",
-                        {}};
-    return context.Fail(complaint.Add("do", "sotto wait --members 3 --views-agree --timeout 60s"));
+    return context.FailUsage(
+        "\"sotto wait\" needs a condition: --members, --key-agreed, --views-agree, "
+        "--healthy, --ready or --service",
+        "sotto wait --members 3 --views-agree --timeout 60s");
   }
   const double timeout_s = context.TimeoutOr(60);
   const auto begin = Clock::now();

@@ -31,9 +31,7 @@ struct WatchFlags {
 
 class Watching {
  public:
-  Watching(Context& context, const WatchFlags& flags) : context_(context), flags_(flags) {
-    json_ = context.format() == Format::kJson || context.format() == Format::kJsonl;
-  }
+  Watching(Context& context, const WatchFlags& flags) : context_(context), flags_(flags) {}
 
   bool OnEvent(const api::StreamEvent& event) {
     const std::optional<json::value> value = api::ParseJson(event.data);
@@ -60,7 +58,7 @@ class Watching {
   }
 
   void PrintSnapshot(const api::Response<std::vector<api::Member>>& envelope) {
-    if (json_) {
+    if (context_.prints_json()) {
       context_.out() << JsonLine(envelope.json) << '\n';
       return;
     }
@@ -78,7 +76,7 @@ class Watching {
   }
 
   void PrintChange(const api::Event& event, const json::value& raw) {
-    if (json_) {
+    if (context_.prints_json()) {
       context_.out() << JsonLine(raw) << '\n';
     } else if (context_.format() == Format::kTsv) {
       for (const std::string& text :
@@ -93,7 +91,6 @@ class Watching {
 
   Context& context_;
   const WatchFlags& flags_;
-  bool json_ = false;
   int64_t seen_ = 0;
 };
 
@@ -110,13 +107,9 @@ absl::StatusOr<int> RunWatch(Context& context, WatchFlags flags) {
   }
   for (const std::string& word : words) {
     if (std::find(known.begin(), known.end(), word) != known.end()) continue;
-    const std::string near = Nearest(word, known);
-    Complaint complaint{kExitUsage,
-                        codes::kUsage,
-                        "unknown event type \"" + word + "\"" +
-                            (near.empty() ? "" : "; did you mean \"" + near + "\"?"),
-                        {}};
-    return context.Fail(complaint.Add("do", "sotto explain events"));
+    return context.FailUsage(
+        "unknown event type \"" + word + "\"" + DidYouMean(Nearest(word, known)),
+        "sotto explain events");
   }
   flags.only = std::move(words);
   SOTTO_ASSIGN_OR_RETURN(const ApiClient client, context.Client());

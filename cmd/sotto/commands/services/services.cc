@@ -154,8 +154,7 @@ absl::StatusOr<int> ListLocalServices(Context& context) {
 }
 
 absl::Status ServiceUsage(const std::string& message) {
-  return WithLine(CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message), "do",
-                  "sotto services add --help");
+  return UsageStatus(message, "sotto services add --help");
 }
 
 std::optional<uint64_t> IfGiven(int64_t number) {
@@ -413,9 +412,8 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
         .Example(absl::StrCat("sotto services ", change.name, " web"), change.example)
         .Run([&context, &change, flags]() -> absl::StatusOr<int> {
           if (flags->all != flags->id.empty()) {
-            return context.Fail(
-                Complaint{kExitUsage, codes::kUsage, "give either an ID or --all", {}}.Add(
-                    "do", absl::StrCat("sotto services ", change.name, " --help")));
+            return context.FailUsage("give either an ID or --all",
+                                     absl::StrCat("sotto services ", change.name, " --help"));
           }
           const bool drains = change.route == &api::kPostServiceDrain;
           if (flags->all) return ChangeHost(context, drains, change.done);
@@ -438,9 +436,7 @@ void AddServiceChanges(Verb& verb, const std::shared_ptr<ServiceFlags>& flags) {
 
 absl::StatusOr<int> PrintOwners(Context& context, const OwnerFlags& flags) {
   if (flags.service.empty()) {
-    return context.Fail(
-        Complaint{kExitUsage, codes::kUsage, "\"sotto owner\" needs --service NAME", {}}.Add(
-            "do", "sotto owner --help"));
+    return context.FailUsage("\"sotto owner\" needs --service NAME", "sotto owner --help");
   }
   SOTTO_ASSIGN_OR_RETURN(const auto response,
                          CallStateRoute(context, api::kGetOwner,

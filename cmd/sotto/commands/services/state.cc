@@ -51,12 +51,8 @@ struct StateFlags {
 // The values by member and key.
 using StateRows = std::map<std::pair<std::string, std::string>, std::string>;
 
-absl::Status StateUsage(const std::string& message) {
-  return CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, message);
-}
-
 absl::StatusOr<api::StateRequest> StateRequestOf(const StateFlags& flags) {
-  if (flags.member.size() > 1) return StateUsage("--member can be given only once");
+  if (flags.member.size() > 1) return UsageStatus("--member can be given only once");
   return api::StateRequest{flags.key, flags.member.empty() ? "" : flags.member.front()};
 }
 
@@ -160,8 +156,8 @@ absl::StatusOr<int> SetStateKey(Context& context, const StateFlags& flags) {
   const bool has_value = flags.value != kNoValue;
   if (has_value != flags.file.empty()) {
     return context.Fail(
-        WithLine(StateUsage("pass the value either as an argument or with --file"), "do",
-                 "Separate the key and the value with a space: sotto state set KEY VALUE"));
+        UsageStatus("pass the value either as an argument or with --file",
+                    "Separate the key and the value with a space: sotto state set KEY VALUE"));
   }
   const absl::StatusOr<std::string> value =
       ReadPayload(context, has_value ? flags.value : "", flags.file);
@@ -227,7 +223,7 @@ class StateWatcher {
     ++printed_;
     const char* const event = value != nullptr ? "set" : "unset";
     std::ostream& out = context_.out();
-    if (context_.format() == Format::kJson || context_.format() == Format::kJsonl) {
+    if (context_.prints_json()) {
       boost::json::object row = RowJson(member, key, value);
       row["event"] = event;
       out << JsonLine(row) << '\n';

@@ -5,7 +5,6 @@
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/group_rule.h"
 
 namespace sotto::cli {
@@ -13,9 +12,8 @@ namespace sotto::cli {
 absl::Status CheckRuleOption(const std::string& option, const std::string& text) {
   std::string error;
   if (GroupRule::Parse(text, &error)) return absl::OkStatus();
-  return WithLine(
-      CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, option + ": " + error), "do",
-      "Write a rule such as 'service:web,lock:web-*', or 'none'.");
+  return UsageStatus(option + ": " + error,
+                     "Write a rule such as 'service:web,lock:web-*', or 'none'.");
 }
 
 std::string DescribeGroupRule(const std::string& group, const std::string& allow) {

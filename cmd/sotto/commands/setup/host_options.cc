@@ -42,9 +42,8 @@ absl::StatusOr<std::vector<std::string>> ParseAddresses(const std::vector<std::s
 
 absl::StatusOr<std::vector<Tag>> ParseTags(const std::vector<std::string>& given) {
   const auto usage = [](const std::string& message) {
-    return WithLine(
-        CodedError(absl::StatusCode::kInvalidArgument, codes::kUsage, "--tag: " + message), "do",
-        "Repeat the option for each tag: --tag role=gateway --tag zone=a");
+    return UsageStatus("--tag: " + message,
+                       "Repeat the option for each tag: --tag role=gateway --tag zone=a");
   };
   std::vector<Tag> tags;
   for (const std::string& text : given) {
