@@ -5,6 +5,9 @@
 #include <functional>
 #include <vector>
 
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/verb.h"
 
@@ -47,11 +50,7 @@ FlagInfo DescribeFlag(const CLI::Option& option) {
   const bool is_kind =
       std::any_of(type.begin(), type.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
   if (flag.has_value && !is_kind && type.find('|') != std::string::npos) {
-    for (size_t at = 0; at <= type.size();) {
-      const size_t end = std::min(type.find('|', at), type.size());
-      flag.choices.push_back(type.substr(at, end - at));
-      at = end + 1;
-    }
+    flag.choices = absl::StrSplit(type, '|');
   }
   return flag;
 }
@@ -84,24 +83,11 @@ std::vector<VerbInfo> Walk(const CLI::App& root) {
 
 // For single quotes of bash and zsh.
 std::string Quote(const std::string& text) {
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
+  return "'" + absl::StrReplaceAll(text, {{"'", "'\\''"}}) + "'";
 }
 
 std::string QuoteFish(const std::string& text) {
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "'";
-}
-
-std::string Pattern(const std::vector<std::string>& names) {
-  std::string out;
-  for (const std::string& name : names) out += (out.empty() ? "" : "|") + name;
-  return out;
+  return "'" + absl::StrReplaceAll(text, {{"'", "\\'"}, {"\\", "\\\\"}}) + "'";
 }
 
 // The part that bash and zsh share: a function that sets `sotto_kind` and `sotto_words` from the
@@ -124,13 +110,12 @@ std::string ShellCases(const std::vector<VerbInfo>& verbs) {
              " ;;\n";
     for (const FlagInfo& flag : verb.flags) {
       if (!flag.has_value) continue;
-      for (const std::string& name : flag.names) {
-        takes += (takes.empty() ? "" : "|") + name;
-      }
+      const std::string names = absl::StrJoin(flag.names, "|");
+      takes += (takes.empty() ? "" : "|") + names;
       std::string choices;
       for (const std::string& choice : flag.choices) choices += choice + " ";
-      values += "    " + Pattern(flag.names) +
-                ") sotto_kind=" + (flag.is_file ? "files" : "values") + "; sotto_words=" +
+      values += "    " + names + ") sotto_kind=" + (flag.is_file ? "files" : "values") +
+                "; sotto_words=" +
                 (flag.is_member ? "\"$(" + std::string(kMembers) + ")\"" : Quote(choices)) +
                 "; return ;;\n";
     }
@@ -238,12 +223,7 @@ std::string FishCompletion(const CLI::App& root) {
       out += " -d " + QuoteFish(flag.help);
       if (flag.has_value) out += flag.is_file ? " -r -F" : " -x";
       if (flag.is_member) out += " -a '(" + std::string(kMembers) + ")'";
-      if (!flag.choices.empty()) {
-        std::string choices;
-        for (const std::string& choice : flag.choices)
-          choices += (choices.empty() ? "" : " ") + choice;
-        out += " -a " + QuoteFish(choices);
-      }
+      if (!flag.choices.empty()) out += " -a " + QuoteFish(absl::StrJoin(flag.choices, " "));
       out += "\n";
     }
   }

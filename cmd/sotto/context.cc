@@ -12,6 +12,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
 #include "cmd/api/client/advice.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/config.h"
@@ -32,14 +33,8 @@ namespace json = boost::json;
 constexpr size_t kComplaintLinesMax = 8;
 constexpr char kServiceSocket[] = "/run/sotto/admin.sock";
 
-std::vector<std::string> SplitLines(std::string_view text) {
-  std::vector<std::string> lines;
-  for (size_t at = 0; at <= text.size();) {
-    const size_t end = std::min(text.find('\n', at), text.size());
-    if (end > at) lines.emplace_back(text.substr(at, end - at));
-    at = end + 1;
-  }
-  return lines;
+std::vector<std::string> SplitLines(const std::string& text) {
+  return absl::StrSplit(text, '\n', absl::SkipEmpty());
 }
 
 bool IsClosed(const std::string& path) {

@@ -1,10 +1,14 @@
 #include "cmd/sotto/verb.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/option_variables.h"
 #include "cmd/sotto/output/text.h"
@@ -15,13 +19,12 @@
 namespace sotto::cli {
 namespace {
 
-// Words that mean yes and no for a switch in the environment.
-constexpr const char* kLongPrefix = "--";
-
+// --no-headers gets the variable SOTTO_NO_HEADERS.
 void SetEnvironment(const CLI::App& app, CLI::Option* option) {
   if (option->get_lnames().empty()) return;
-  if (!OptionHasVariable(PathOf(app), option->get_lnames().front())) return;
-  option->envname(EnvironmentNameOf(option->get_lnames().front()));
+  const std::string& name = option->get_lnames().front();
+  if (!OptionHasVariable(PathOf(app), name)) return;
+  option->envname("SOTTO_" + absl::AsciiStrToUpper(absl::StrReplaceAll(name, {{"-", "_"}})));
 }
 
 CLI::Validator Check(std::function<std::string(std::string&)> check) {
@@ -44,16 +47,6 @@ void TakeListValues(CLI::Option* option) {
 }
 
 }  // namespace
-
-std::string EnvironmentNameOf(const std::string& long_flag) {
-  std::string name = "SOTTO_";
-  const size_t start = long_flag.rfind(kLongPrefix, 0) == 0 ? 2 : 0;
-  for (size_t i = start; i < long_flag.size(); ++i) {
-    const char c = long_flag[i];
-    name += c == '-' ? '_' : (c >= 'a' && c <= 'z') ? static_cast<char>(c - 'a' + 'A') : c;
-  }
-  return name;
-}
 
 bool IsFilePlaceholder(const std::string& type) {
   return type == "FILE" || type == "DIR" || type == "PATH" || type == "unix:PATH";
@@ -149,12 +142,9 @@ Verb& Verb::Seconds(const std::string& names, double* target, const std::string&
 Verb& Verb::Choice(const std::string& names, std::string* target,
                    const std::vector<std::string>& choices, const std::string& help) {
   CLI::Option* option = app_->add_option(names, *target, help);
-  std::string value;
-  for (const std::string& choice : choices) value += (value.empty() ? "" : "|") + choice;
+  const std::string value = absl::StrJoin(choices, "|");
   option->type_name(value)->check(Check([choices](std::string& text) -> std::string {
-    for (const std::string& choice : choices) {
-      if (choice == text) return "";
-    }
+    if (std::ranges::count(choices, text) > 0) return "";
     return "expected " + JoinWords(choices, " or ") + ", got \"" + Escape(text) + "\"" +
            DidYouMean(Nearest(text, choices));
   }));

@@ -68,9 +68,6 @@ class Verb {
   Context* context_;
 };
 
-// "--no-headers" as "SOTTO_NO_HEADERS".
-std::string EnvironmentNameOf(const std::string& long_flag);
-
 // Whether a placeholder in the help, such as "DIR", stands for a path in the file system.
 bool IsFilePlaceholder(const std::string& type);
 

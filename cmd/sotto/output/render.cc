@@ -7,6 +7,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/table.h"
 #include "cmd/sotto/output/text.h"
@@ -29,9 +30,8 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
   }
   std::vector<std::string> names;
   for (const Field& field : view.fields) names.push_back(absl::AsciiStrToLower(field.name));
-  for (size_t at = 0; at <= view.columns.size();) {
-    const size_t end = std::min(view.columns.find(',', at), view.columns.size());
-    const std::string name = absl::AsciiStrToLower(view.columns.substr(at, end - at));
+  for (const absl::string_view column : absl::StrSplit(view.columns, ',')) {
+    const std::string name = absl::AsciiStrToLower(column);
     const auto found = std::find(names.begin(), names.end(), name);
     if (found == names.end()) {
       context.FailUsage("unknown column \"" + name + "\"" + DidYouMean(Nearest(name, names)),
@@ -39,7 +39,6 @@ bool ChooseFields(Context& context, const ListView& view, bool all,
       return false;
     }
     chosen->push_back(&view.fields[static_cast<size_t>(found - names.begin())]);
-    at = end + 1;
   }
   return true;
 }

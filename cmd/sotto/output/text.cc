@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
 #include "gossip/base/edit_distance.h"
 
@@ -75,12 +76,7 @@ std::string JoinWords(const std::vector<std::string>& words, std::string_view la
 }
 
 std::string ListItem(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == ',' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out;
+  return absl::StrReplaceAll(std::string(text), {{",", "\\,"}, {"\\", "\\\\"}});
 }
 
 std::string Plural(uint64_t count, std::string_view noun) {
@@ -96,15 +92,7 @@ std::string ShellQuote(std::string_view text) {
            std::string_view("-_./:=@%+,").find(c) != std::string_view::npos;
   });
   if (plain) return std::string(text);
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'') {
-      out += "'\\''";
-    } else {
-      out += c;
-    }
-  }
-  return out + "'";
+  return "'" + absl::StrReplaceAll(std::string(text), {{"'", "'\\''"}}) + "'";
 }
 
 std::string RepeatFlag(std::string_view flag, const std::vector<std::string>& values) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
+
 namespace sotto::cli {
 namespace {
 
@@ -12,8 +14,7 @@ constexpr std::string_view kKeyEnd = "-----END ";
 constexpr size_t kTitleBytesMax = 80;
 
 bool IsBase64Letter(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '+' ||
-         c == '/';
+  return absl::ascii_isalnum(static_cast<unsigned char>(c)) || c == '+' || c == '/';
 }
 
 // Whether `letters` could be a Base64 key of 16, 24 or 32 bytes. A padded key may have a prefix

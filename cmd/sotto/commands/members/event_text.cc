@@ -1,5 +1,6 @@
 #include "cmd/sotto/commands/members/event_text.h"
 
+#include "absl/strings/str_join.h"
 #include "cmd/sotto/commands/members/member_list.h"
 #include "cmd/sotto/output/text.h"
 
@@ -86,11 +87,7 @@ std::string EventLine(const api::Event& event) {
   line += "  " + event.member;
   const std::string said = SaidText(event);
   if (DaemonsWords(event).empty()) line += " " + event.event;
-  std::string by;
-  for (const std::string& name : event.by) {
-    by += (by.empty() ? " by " : ", ") + name;
-  }
-  line += by;
+  if (!event.by.empty()) line += " by " + absl::StrJoin(event.by, ", ");
   if (!said.empty()) line += " " + said;
   if (event.message.replayed) line += " (replayed)";
   const std::string& detail = event.detail;

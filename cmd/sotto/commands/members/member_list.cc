@@ -7,9 +7,11 @@
 #include "absl/algorithm/container.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/output/text.h"
 #include "gossip/base/member.h"
+#include "gossip/base/status_macros.h"
 
 namespace sotto::cli {
 namespace {
@@ -17,8 +19,7 @@ namespace {
 constexpr char kGone[] = "Dead or left:";
 
 bool IsHere(const api::Member& row) {
-  const std::string state = row.state;
-  return state != "dead" && state != "left" && state != "forgotten";
+  return row.state != "dead" && row.state != "left" && row.state != "forgotten";
 }
 
 std::string CertificateCell(const api::Member& row) {
@@ -87,12 +88,7 @@ absl::Status KeepMatching(const std::string& filter, MemberList* list) {
     return UsageStatus("--filter expects state=…, name=… or tag.KEY=…, got \"" + filter + "\"",
                        "sotto members --filter state=suspect,dead");
   }
-  std::vector<std::string> wanted;
-  for (size_t at = equals + 1; at <= filter.size();) {
-    const size_t end = std::min(filter.find(',', at), filter.size());
-    wanted.push_back(filter.substr(at, end - at));
-    at = end + 1;
-  }
+  const std::vector<std::string> wanted = absl::StrSplit(filter.substr(equals + 1), ',');
   const std::vector<std::string> states = {"alive", "suspect", "dead", "left", "forgotten"};
   for (const std::string& word : wanted) {
     if (key != "state" || std::find(states.begin(), states.end(), word) != states.end()) continue;
@@ -206,10 +202,7 @@ absl::Status CheckMemberWord(const std::string& name) {
 }
 
 absl::Status FilterMembers(const std::vector<std::string>& filters, MemberList* envelope) {
-  for (const std::string& filter : filters) {
-    const absl::Status status = KeepMatching(filter, envelope);
-    if (!status.ok()) return status;
-  }
+  for (const std::string& filter : filters) SOTTO_RETURN_IF_ERROR(KeepMatching(filter, envelope));
   return absl::OkStatus();
 }
 

@@ -25,10 +25,6 @@ std::string LetterOf(const std::string& how) {
   return how == "udp" ? "u" : how == "tcp" ? "t" : how == "nothing" ? "x" : "-";
 }
 
-std::string Padded(const std::string& text, size_t width) {
-  return text.size() >= width ? text : text + std::string(width - text.size(), ' ');
-}
-
 // Rows send, columns receive.
 void PrintMatrix(const api::Reach& data, std::ostream& out) {
   std::vector<std::string> names;
@@ -37,14 +33,14 @@ void PrintMatrix(const api::Reach& data, std::ostream& out) {
     names.push_back(Escape(name));
     width = std::max(width, names.back().size());
   }
-  out << Padded("", width);
+  out << std::string(width, ' ');
   for (const std::string& name : names) out << "  " << name;
   out << '\n';
   std::map<std::string, std::map<std::string, std::string>> rows;
   for (const auto& [from, row] : data.rows) rows[from].insert(row.begin(), row.end());
   for (const std::string& from : names) {
     const auto row = rows.find(from);
-    std::string line = Padded(from, width);
+    std::string line = from + std::string(width - from.size(), ' ');
     for (const std::string& to : names) {
       const std::string letter = from == to          ? "."
                                  : row != rows.end() ? LetterOf(row->second[to])

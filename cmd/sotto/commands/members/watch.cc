@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/strings/str_split.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/members/event_text.h"
@@ -99,11 +100,7 @@ absl::StatusOr<int> RunWatch(Context& context, WatchFlags flags) {
   for (const EventWord& word : EventWords()) known.emplace_back(word.word);
   std::vector<std::string> words;
   for (const std::string& text : flags.only) {
-    for (size_t at = 0; at <= text.size();) {
-      const size_t end = std::min(text.find(',', at), text.size());
-      words.push_back(text.substr(at, end - at));
-      at = end + 1;
-    }
+    for (const absl::string_view word : absl::StrSplit(text, ',')) words.emplace_back(word);
   }
   for (const std::string& word : words) {
     if (std::find(known.begin(), known.end(), word) != known.end()) continue;
