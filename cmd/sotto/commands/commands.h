@@ -9,6 +9,8 @@ namespace sotto::cli {
 
 class Verb;
 
+void AddBackup(Verb& root);
+void AddBootstrap(Verb& root);
 void AddCa(Verb& root);
 void AddCerts(Verb& root);
 void AddCheck(Verb& root);
@@ -36,7 +38,11 @@ void AddPing(Verb& root);
 void AddQuery(Verb& root);
 void AddReach(Verb& root);
 void AddReload(Verb& root);
+void AddRender(Verb& root);
+void AddReset(Verb& root);
+void AddRestore(Verb& root);
 void AddRtt(Verb& root);
+void AddRun(Verb& root);
 void AddServices(Verb& root);
 void AddState(Verb& root);
 void AddStatus(Verb& root);

@@ -8,11 +8,12 @@
 #include <memory>
 #include <thread>
 
+#include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/container/cluster_access.h"
-#include "cmd/sotto/container/commands.h"
 #include "cmd/sotto/container/retry_log.h"
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
+#include "cmd/sotto/verb.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"

@@ -1,5 +1,4 @@
-#include "cmd/sotto/render/command.h"
-
+// sotto render: keeps a file equal to a template filled with the served service instances.
 #include <signal.h>
 
 #include <algorithm>
@@ -19,6 +18,7 @@
 #include "absl/strings/str_join.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/api/client/older_daemons.h"
+#include "cmd/sotto/commands/commands.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/run_program.h"
 #include "cmd/sotto/commands/services/state_call.h"
@@ -28,6 +28,7 @@
 #include "cmd/sotto/render/output_file.h"
 #include "cmd/sotto/render/schedule.h"
 #include "cmd/sotto/render/template.h"
+#include "cmd/sotto/verb.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/duration.h"
 #include "gossip/base/escape.h"
