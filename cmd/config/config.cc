@@ -711,6 +711,20 @@ std::string ToString(const ConfigFinding& finding) {
   return absl::StrCat(finding.where, ": ", finding.message);
 }
 
+std::vector<ConfigFinding> WorstFirst(std::vector<ConfigFinding> findings) {
+  std::stable_sort(
+      findings.begin(), findings.end(),
+      [](const ConfigFinding& a, const ConfigFinding& b) { return a.level > b.level; });
+  return findings;
+}
+
+std::string FindingLine(const ConfigFinding& finding) {
+  constexpr size_t kWordWidth = 8;
+  std::string line(ToString(finding.level));
+  line.resize(kWordWidth, ' ');
+  return line + ToString(finding);
+}
+
 size_t CountFindings(const std::vector<ConfigFinding>& findings, FindingLevel level) {
   size_t count = 0;
   for (const ConfigFinding& finding : findings) count += finding.level == level ? finding.count : 0;

@@ -106,6 +106,11 @@ size_t CountFindings(const std::vector<ConfigFinding>& findings, FindingLevel le
 
 // "/etc/sotto/sottod.toml:14:1: unknown key "encription"; did you mean "encryption"?"
 std::string ToString(const ConfigFinding& finding);
+// Sorts errors first, then warnings, then notes. The sort is stable.
+std::vector<ConfigFinding> WorstFirst(std::vector<ConfigFinding> findings);
+
+// "error   /etc/sotto/sottod.toml:14:1: unknown key "encription"". Padding aligns the locations.
+std::string FindingLine(const ConfigFinding& finding);
 
 // One setting as it came out, for `config show --origin` and for reload.
 struct ConfigValue {

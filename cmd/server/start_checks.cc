@@ -9,7 +9,7 @@
 #include "cmd/agent/findings/network.h"
 #include "cmd/config/check_config.h"
 #include "cmd/config/check_places.h"
-#include "cmd/config/finding_text.h"
+#include "cmd/config/config.h"
 #include "cmd/start_exit.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"

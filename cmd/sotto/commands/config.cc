@@ -16,7 +16,6 @@
 #include "absl/strings/ascii.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
-#include "cmd/config/finding_text.h"
 #include "cmd/config/own_address.h"
 #include "cmd/config/reference.h"
 #include "cmd/sotto/commands/commands.h"

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
-#include "cmd/config/finding_text.h"
+#include "cmd/config/config.h"
 #include "cmd/config/own_address.h"
 #include "cmd/sotto/complaint.h"
 #include "gossip/base/coded_error.h"

@@ -21,7 +21,7 @@
 #include "absl/strings/match.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/config/check_config.h"
-#include "cmd/config/finding_text.h"
+#include "cmd/config/config.h"
 #include "cmd/config/own_address.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/keys/store_target.h"
