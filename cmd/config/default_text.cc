@@ -1,5 +1,4 @@
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "cmd/config/config.h"
 #include "cmd/config/first_config.h"
 #include "cmd/config/schema.h"
@@ -7,12 +6,6 @@
 
 namespace sotto {
 namespace {
-
-std::string List(const std::vector<std::string>& texts) {
-  std::vector<std::string> quoted;
-  for (const std::string& text : texts) quoted.push_back(QuoteToml(text));
-  return absl::StrCat("[", absl::StrJoin(quoted, ", "), "]");
-}
 
 std::string EncryptionText(const DefaultConfigParams& params) {
   if (!params.kek.empty()) {
@@ -23,14 +16,12 @@ std::string EncryptionText(const DefaultConfigParams& params) {
 }
 
 std::string OneOrList(const std::vector<std::string>& texts) {
-  return texts.size() == 1 ? QuoteToml(texts.front()) : List(texts);
+  return texts.size() == 1 ? QuoteToml(texts.front()) : ToToml(Value(texts));
 }
 
 std::string TagsText(const std::vector<Tag>& tags) {
   if (tags.empty()) return "# tags    = { role = \"gateway\", zone = \"fra1-a\" }\n";
-  std::vector<std::string> pairs;
-  for (const Tag& tag : tags) pairs.push_back(QuoteToml(tag.key) + " = " + QuoteToml(tag.value));
-  return absl::StrCat("tags      = { ", absl::StrJoin(pairs, ", "), " }\n");
+  return "tags      = " + ToToml(Value(tags)) + "\n";
 }
 
 std::string AddressText(const FirstConfig& first) {
@@ -76,7 +67,7 @@ std::string FirstConfigText(const FirstConfig& first) {
       AddressText(first),
       "# Seed nodes to join. One reachable node is enough. sottod retries indefinitely.\n"
       "join    = ",
-      List(params.join), "\nprofile = ", QuoteToml(params.profile),
+      ToToml(Value(params.join)), "\nprofile = ", QuoteToml(params.profile),
       "              # timer preset: local | lan | wan\n"
       "\n"
       "[store]\n"

@@ -57,12 +57,6 @@ constexpr std::string_view kWords[] = {
     "query",
 };
 
-std::string QuotedList(const std::vector<std::string>& texts) {
-  std::vector<std::string> quoted;
-  for (const std::string& text : texts) quoted.push_back(QuoteToml(text));
-  return absl::StrCat("[", absl::StrJoin(quoted, ", "), "]");
-}
-
 bool IsTrusted(uid_t owner, std::optional<uid_t> also_owner) {
   return owner == 0 || owner == geteuid() || owner == also_owner;
 }
@@ -87,9 +81,7 @@ absl::Status CheckProgramFolder(const std::string& folder, std::optional<uid_t> 
 }  // namespace
 
 absl::Status CheckTrigger(std::string_view trigger) {
-  for (const std::string_view word : kWords) {
-    if (trigger == word) return absl::OkStatus();
-  }
+  if (std::ranges::count(kWords, trigger) > 0) return absl::OkStatus();
   for (const std::string_view prefix : {"user_event:", "query:"}) {
     if (trigger.starts_with(prefix) && trigger.size() > prefix.size() &&
         trigger.size() <= kTriggerBytesMax) {
@@ -175,7 +167,7 @@ std::string ToToml(const std::vector<HandlerConfig>& handlers) {
   std::vector<std::string> tables;
   for (const HandlerConfig& handler : handlers) {
     tables.push_back(absl::StrCat(
-        "{ on = ", QuotedList(handler.on), ", run = ", QuotedList(handler.run),
+        "{ on = ", ToToml(Value(handler.on)), ", run = ", ToToml(Value(handler.run)),
         ", timeout = ", QuoteToml(ToText(handler.timeout)), ", queue = ", handler.queue,
         ", batch = ", handler.batch ? "true" : "false", " }"));
   }

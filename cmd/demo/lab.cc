@@ -19,6 +19,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/schema.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -65,22 +66,10 @@ bool IsFree(const std::string& ip, uint16_t* port) {
   return false;
 }
 
-std::string Quoted(std::string_view text) { return absl::StrCat("\"", std::string(text), "\""); }
-
-std::string QuotedList(const std::vector<std::string>& texts) {
-  std::string out = "[";
-  for (const std::string& text : texts) {
-    absl::StrAppend(&out, out.size() > 1 ? ", " : "", Quoted(text));
-  }
-  return out + "]";
-}
-
 std::string TagsText(const LabNodeSpec& spec) {
-  std::string out;
-  for (const auto& [key, value] : spec.tags) {
-    absl::StrAppend(&out, out.empty() ? "" : ", ", Quoted(key), " = ", Quoted(value));
-  }
-  return absl::StrCat("tags = { ", out, " }\n");
+  std::vector<Tag> tags;
+  for (const auto& [key, value] : spec.tags) tags.push_back({key, value});
+  return "tags = " + ToToml(Value(tags)) + "\n";
 }
 
 std::string TextOfFile(const std::string& path) {
@@ -297,22 +286,23 @@ std::string Lab::ConfigText(const Node& node, const LabNodeSpec& spec) const {
   if (join.empty()) join = DefaultContacts(node);
   const std::string store = spec.store_url.empty() ? "sqlite:" + store_path() : spec.store_url;
   return absl::StrCat(
-      "[node]\ncluster = ", Quoted(options_.cluster), "\nname = ", Quoted(node.name), "\n",
-      TagsText(spec), "state_dir = ", Quoted(node.folder + "/state"),
-      "\n\n[gossip]\nbind = ", QuotedList({node.bind}),
-      "\nadvertise = ", QuotedList({node.advertised}), "\njoin = ", QuotedList(join),
-      "\nprofile = ", Quoted(options_.profile), "\n\n[store]\nurl = ", Quoted(store), "\n",
-      kPollLine, "\n[sync.tls]\nca = ", Quoted(node.folder + "/ca.crt"),
-      "\ncert = ", Quoted(node.folder + "/node.crt"), "\nkey = ", Quoted(node.folder + "/node.key"),
-      "\n\n[admin]\nsocket = ", Quoted(node.folder + "/admin.sock"), "\n", kLogLines,
+      "[node]\ncluster = ", QuoteToml(options_.cluster), "\nname = ", QuoteToml(node.name), "\n",
+      TagsText(spec), "state_dir = ", QuoteToml(node.folder + "/state"),
+      "\n\n[gossip]\nbind = ", ToToml(std::vector{node.bind}),
+      "\nadvertise = ", ToToml(std::vector{node.advertised}), "\njoin = ", ToToml(join),
+      "\nprofile = ", QuoteToml(options_.profile), "\n\n[store]\nurl = ", QuoteToml(store), "\n",
+      kPollLine, "\n[sync.tls]\nca = ", QuoteToml(node.folder + "/ca.crt"),
+      "\ncert = ", QuoteToml(node.folder + "/node.crt"),
+      "\nkey = ", QuoteToml(node.folder + "/node.key"),
+      "\n\n[admin]\nsocket = ", QuoteToml(node.folder + "/admin.sock"), "\n", kLogLines,
       spec.more_config);
 }
 
 // What a lab adds to the configuration that the tool has written.
 std::string Lab::LayerText(const Node& node, const LabNodeSpec& spec) const {
   return absl::StrCat("[node]\n", TagsText(spec),
-                      "\n[gossip]\nadvertise = ", QuotedList({node.advertised}), "\n\n[store]\n",
-                      kPollLine, kLogLines, spec.more_config);
+                      "\n[gossip]\nadvertise = ", ToToml(std::vector{node.advertised}),
+                      "\n\n[store]\n", kPollLine, kLogLines, spec.more_config);
 }
 
 std::string Lab::File(int node, std::string_view file) const {
