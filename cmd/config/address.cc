@@ -33,8 +33,7 @@ bool IsHostName(std::string_view host) {
 
 // "10.0.0" or "300.1.1.1": digits and dots alone are meant as an address and are none.
 bool LooksLikeBadIpv4(std::string_view host) {
-  return std::all_of(host.begin(), host.end(),
-                     [](char c) { return c == '.' || (c >= '0' && c <= '9'); });
+  return host.find_first_not_of("0123456789.") == std::string_view::npos;
 }
 
 }  // namespace
@@ -76,8 +75,7 @@ absl::StatusOr<ConfigAddress> ParseConfigAddress(std::string_view text, uint16_t
   if (has_port) {
     uint32_t port = 0;
     const bool digits = !port_text.empty() && port_text.size() <= 5 &&
-                        std::all_of(port_text.begin(), port_text.end(),
-                                    [](char c) { return c >= '0' && c <= '9'; });
+                        port_text.find_first_not_of("0123456789") == std::string_view::npos;
     if (!digits || !absl::SimpleAtoi(std::string(port_text), &port) || port > 65'535) {
       return Invalid(text, "the port must be a number from 0 to 65535");
     }

@@ -238,9 +238,7 @@ class Checker {
       texts.cert = std::move(pair.certificate_pem);
       texts.key = std::move(pair.key_pem);
     }
-    for (const ConfigFinding& found : CheckCertificates(config_, texts, now_)) {
-      Add(found.level, found.where, found.code, found.message, found.fix);
-    }
+    AddAll(CheckCertificates(config_, texts, now_));
     if (texts.key) WipeText(&*texts.key);
   }
 

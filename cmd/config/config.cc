@@ -235,6 +235,11 @@ class Loader {
     result_.findings.push_back(SettingError(key, code, Where(key), message, std::move(fix)));
   }
 
+  // Does nothing if `status` is OK.
+  void ReportError(std::string_view key, const absl::Status& status, std::string fix = "") {
+    if (!status.ok()) Error(key, ErrorCode(status), std::string(status.message()), std::move(fix));
+  }
+
   const std::string& BaseOf(const Setting& setting) const {
     return setting.folder.empty() ? working_ : setting.folder;
   }
@@ -312,7 +317,7 @@ class Loader {
     const absl::Status status =
         ResolveStoreUrl(&store.url, &password, !store.password_file.empty());
     if (password != store.password) url_password_ = password;
-    if (!status.ok()) Error("store.url", ErrorCode(status), std::string(status.message()));
+    ReportError("store.url", status);
   }
 
   void ApplyReplicaSettings(const std::string& name_suffix) {
@@ -501,8 +506,8 @@ class Loader {
     if (IsVariableSource(store.url)) return;  // WorkOutStoreSources has reported why
     const absl::StatusOr<StoreUrl> url = ParseStoreUrl(store.url);
     if (!url.ok()) {
-      Error("store.url", ErrorCode(url.status()), std::string(url.status().message()),
-            StoreUrlFix(store.url, StateDirectory(config().node.state_dir).DatabaseUrl()));
+      ReportError("store.url", url.status(),
+                  StoreUrlFix(store.url, StateDirectory(config().node.state_dir).DatabaseUrl()));
     } else if (url->hosts.size() > 1) {
       result_.findings.push_back(
           {FindingLevel::kNote, codes::kStoreServers, Where("store.url"),
@@ -512,11 +517,8 @@ class Loader {
            ""});
     }
     if (!store.password.empty()) {
-      const absl::Status source = CheckSecretSource(store.password);
-      if (!source.ok()) {
-        Error("store.password", ErrorCode(source), std::string(source.message()),
-              "password_file = \"/etc/sotto/sql.pass\"");
-      }
+      ReportError("store.password", CheckSecretSource(store.password),
+                  "password_file = \"/etc/sotto/sql.pass\"");
     }
     if (!store.password.empty() && !store.password_file.empty()) {
       Error("store.password", codes::kConfigContradiction,
@@ -546,47 +548,37 @@ class Loader {
   }
 
   void CheckSocket() {
-    const absl::Status status = CheckSocketPath(config().admin.socket);
-    if (!status.ok()) {
-      Error("admin.socket", ErrorCode(status), std::string(status.message()));
-    }
+    ReportError("admin.socket", CheckSocketPath(config().admin.socket));
     for (const std::string& trigger : config().admin.app_triggers) {
       const absl::Status known = CheckTrigger(trigger);
-      if (!known.ok()) {
-        Error("admin.app_triggers", ErrorCode(known), std::string(known.message()));
-      } else if (!trigger.starts_with("user_event") && !trigger.starts_with("query")) {
+      ReportError("admin.app_triggers", known);
+      if (known.ok() && !trigger.starts_with("user_event") && !trigger.starts_with("query")) {
         Error("admin.app_triggers", codes::kConfigOutOfRange,
               "expected user_event, user_event:PATTERN, query or query:PATTERN, not " + trigger);
       }
     }
   }
 
+  // Normalizes the address of a listener that is off by default.
+  void CheckListener(std::string_view key, std::string* text, const std::string& usual_port) {
+    const absl::StatusOr<Endpoint> bind = ParseHttpBind(*text);
+    if (bind.ok()) *text = ToString(*bind);
+    if (!text->empty()) ReportError(key, bind.status(), "bind = " + QuoteToml(usual_port));
+  }
+
   void CheckHttp() {
     Config::Http& http = config().http;
-    const absl::StatusOr<Endpoint> bind = ParseHttpBind(http.bind);
-    if (bind.ok()) http.bind = ToString(*bind);
-    if (!bind.ok() && !http.bind.empty()) {
-      Error("http.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
-            "bind = \"7951\"");
-    }
+    CheckListener("http.bind", &http.bind, "7951");
     if (http.tls_cert.empty() != http.tls_key.empty()) {
       Error(http.tls_key.empty() ? "http.tls.cert" : "http.tls.key", codes::kConfigContradiction,
             "HTTPS needs both http.tls.cert and http.tls.key");
     }
-    for (const std::string& name : http.hosts) {
-      const absl::Status status = CheckHttpHost(name);
-      if (!status.ok()) Error("http.hosts", ErrorCode(status), std::string(status.message()));
-    }
+    for (const std::string& name : http.hosts) ReportError("http.hosts", CheckHttpHost(name));
   }
 
   void CheckConsul() {
     Config::Consul& consul = config().consul;
-    const absl::StatusOr<Endpoint> bind = ParseHttpBind(consul.bind);
-    if (bind.ok()) consul.bind = ToString(*bind);
-    if (!bind.ok() && !consul.bind.empty()) {
-      Error("consul.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
-            "bind = \"8500\"");
-    }
+    CheckListener("consul.bind", &consul.bind, "8500");
     if (!IsValidMemberName(consul.datacenter)) {
       Error("consul.datacenter", codes::kConfigOutOfRange,
             absl::StrCat(QuoteToml(consul.datacenter),
@@ -612,12 +604,7 @@ class Loader {
 
   void CheckDns() {
     Config::Dns& dns = config().dns;
-    const absl::StatusOr<Endpoint> bind = ParseHttpBind(dns.bind);
-    if (bind.ok()) dns.bind = ToString(*bind);
-    if (!bind.ok() && !dns.bind.empty()) {
-      Error("dns.bind", ErrorCode(bind.status()), std::string(bind.status().message()),
-            "bind = \"7953\"");
-    }
+    CheckListener("dns.bind", &dns.bind, "7953");
     if (const std::optional<std::string> domain = NormalizeDnsDomain(dns.domain)) {
       dns.domain = *domain;
     } else {
@@ -732,8 +719,7 @@ size_t CountFindings(const std::vector<ConfigFinding>& findings, FindingLevel le
 }
 
 bool ConfigResult::ok() const {
-  return std::none_of(findings.begin(), findings.end(),
-                      [](const ConfigFinding& f) { return f.level == FindingLevel::kError; });
+  return std::ranges::count(findings, FindingLevel::kError, &ConfigFinding::level) == 0;
 }
 
 absl::Status ConfigResult::status() const {
@@ -794,8 +780,7 @@ ConfigResult LoadConfig(const ConfigSources& sources) {
   loader.Apply(ReadOverrides(sources.overrides));
   ConfigResult result = loader.Finish(sources);
   const auto missing =
-      std::find_if(result.findings.begin(), result.findings.end(),
-                   [](const auto& one) { return one.code == codes::kConfigMissing; });
+      std::ranges::find(result.findings, std::string(codes::kConfigMissing), &ConfigFinding::code);
   if (wants_file && !has_file && missing != result.findings.end()) {
     missing->fix = absl::StrCat(path, " does not exist. ",
                                 !missing->fix.empty()

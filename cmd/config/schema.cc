@@ -79,47 +79,27 @@ Value GetKnob(const Config& config) {
 template <auto kSection, auto kField>
 constexpr KeySpec Key(std::string_view key, ValueType type, std::string_view fallback,
                       std::string_view doc, std::string_view words = "") {
-  return {key,
-          type,
-          fallback,
-          doc,
-          words,
-          0,
-          0,
-          false,
-          false,
-          &Set<kSection, kField>,
-          &Get<kSection, kField>};
+  return {.key = key,
+          .type = type,
+          .fallback = fallback,
+          .doc = doc,
+          .words = words,
+          .set = &Set<kSection, kField>,
+          .get = &Get<kSection, kField>};
 }
 
+// A duration or a count of the protocol, whose default comes from gossip.profile.
 template <auto kKnob>
-constexpr KeySpec Time(std::string_view key, int64_t min, int64_t max, std::string_view doc) {
-  return {key,
-          ValueType::kDuration,
-          "",
-          doc,
-          "",
-          min,
-          max,
-          false,
-          true,
-          &SetKnob<kKnob>,
-          &GetKnob<kKnob>};
-}
-
-template <auto kKnob>
-constexpr KeySpec Count(std::string_view key, int64_t min, int64_t max, std::string_view doc) {
-  return {key,
-          ValueType::kInteger,
-          "",
-          doc,
-          "",
-          min,
-          max,
-          false,
-          true,
-          &SetKnob<kKnob>,
-          &GetKnob<kKnob>};
+constexpr KeySpec Knob(std::string_view key, int64_t min, int64_t max, std::string_view doc) {
+  constexpr bool kIsTime = std::is_same_v<decltype(kKnob), Duration ProtocolOptions::*>;
+  return {.key = key,
+          .type = kIsTime ? ValueType::kDuration : ValueType::kInteger,
+          .doc = doc,
+          .min = min,
+          .max = max,
+          .from_profile = true,
+          .set = &SetKnob<kKnob>,
+          .get = &GetKnob<kKnob>};
 }
 
 constexpr KeySpec Reloadable(KeySpec spec) {
@@ -201,88 +181,88 @@ constexpr KeySpec kSchema[] = {
         "fast detects failures 1 to 2 seconds sooner, but reports a quick restart as a failure; "
         "use the same value on all nodes",
         "steady|fast"),
-    Time<&P::outage_tolerance>(
+    Knob<&P::outage_tolerance>(
         "gossip.outage_tolerance", 0, kHour / 6,
         "longest freeze or network outage that must not count as a failure; real failures take "
         "longer than this to detect; use the same value on all nodes"),
-    Time<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour / 6,
+    Knob<&P::probe_interval>("gossip.probe_interval", 10 * kMs, kHour / 6,
                              "time between probes; each probe checks one member"),
-    Time<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour / 6,
+    Knob<&P::probe_timeout>("gossip.probe_timeout", kMs, kHour / 6,
                             "time to wait for a reply before asking other members to probe; it "
                             "grows by itself for a far member"),
-    Count<&P::indirect_probes>(
+    Knob<&P::indirect_probes>(
         "gossip.indirect_probes", 0, 16,
         "number of members asked to probe a node that did not reply to a direct probe"),
-    Count<&P::nack_percent>(
+    Knob<&P::nack_percent>(
         "gossip.nack_percent", 1, 99,
         "percentage of the probe timeout after which an indirect probe reports no reply (nack)"),
-    Count<&P::suspicion_alpha>("gossip.suspicion_alpha", 1, 100,
-                               "a suspect is declared dead after at least suspicion_alpha * "
-                               "log10(members) * probe_interval"),
-    Count<&P::suspicion_beta>("gossip.suspicion_beta", 1, 100,
-                              "maximum suspicion timeout, as a multiple of the minimum"),
-    Count<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 16,
-                                       "number of confirmations from other members that reduces "
-                                       "the suspicion timeout to its minimum"),
-    Count<&P::health_score_max>("gossip.health_score_max", 0, 64,
-                                "maximum local health score; a degraded node multiplies its probe "
-                                "interval and timeout by its score + 1"),
-    Time<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour / 60,
+    Knob<&P::suspicion_alpha>("gossip.suspicion_alpha", 1, 100,
+                              "a suspect is declared dead after at least suspicion_alpha * "
+                              "log10(members) * probe_interval"),
+    Knob<&P::suspicion_beta>("gossip.suspicion_beta", 1, 100,
+                             "maximum suspicion timeout, as a multiple of the minimum"),
+    Knob<&P::suspicion_confirmations>("gossip.suspicion_confirmations", 0, 16,
+                                      "number of confirmations from other members that reduces "
+                                      "the suspicion timeout to its minimum"),
+    Knob<&P::health_score_max>("gossip.health_score_max", 0, 64,
+                               "maximum local health score; a degraded node multiplies its probe "
+                               "interval and timeout by its score + 1"),
+    Knob<&P::gossip_interval>("gossip.gossip_interval", 5 * kMs, kHour / 60,
                               "time between gossip rounds"),
-    Count<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64,
-                             "number of members to send to in each gossip round"),
-    Count<&P::retransmit_mult>("gossip.retransmit_mult", 1, 64,
-                               "each broadcast is sent this many times, multiplied by the number "
-                               "of digits in the member count"),
-    Count<&P::gossip_bytes_per_s>("gossip.gossip_bytes_per_s", 1024, int64_t{1} << 32,
-                                  "maximum bytes per second when sending a backlog of broadcasts"),
-    Time<&P::gossip_to_dead>(
+    Knob<&P::gossip_fanout>("gossip.gossip_fanout", 1, 64,
+                            "number of members to send to in each gossip round"),
+    Knob<&P::retransmit_mult>("gossip.retransmit_mult", 1, 64,
+                              "each broadcast is sent this many times, multiplied by the number "
+                              "of digits in the member count"),
+    Knob<&P::gossip_bytes_per_s>("gossip.gossip_bytes_per_s", 1024, int64_t{1} << 32,
+                                 "maximum bytes per second when sending a backlog of broadcasts"),
+    Knob<&P::gossip_to_dead>(
         "gossip.gossip_to_dead", 0, kDay,
         "how long to keep gossiping to a dead member, so that it can prove it is alive"),
     {"gossip.datagram_bytes_max", kInteger, "",
      "maximum UDP payload size in bytes; 1232 fits the minimum IPv6 MTU", "",
      1024 + int64_t{kFrameOverheadBytes}, static_cast<int64_t>(kDatagramBytesMax), false, true,
      &SetDatagram, &GetDatagram},
-    Time<&P::sync_interval>("gossip.sync_interval", 100 * kMs, 7 * kDay,
+    Knob<&P::sync_interval>("gossip.sync_interval", 100 * kMs, 7 * kDay,
                             "time between routine full state syncs with a random member"),
-    Time<&P::sync_settle>("gossip.sync_settle", 0, kHour,
+    Knob<&P::sync_settle>("gossip.sync_settle", 0, kHour,
                           "how long the member list must be unchanged before syncing with a member "
                           "whose list differs"),
-    Time<&P::sync_settle_max>("gossip.sync_settle_max", 0, kDay,
+    Knob<&P::sync_settle_max>("gossip.sync_settle_max", 0, kDay,
                               "maximum delay before syncing with a member whose list differs, even "
                               "if broadcasts are pending"),
-    Time<&P::join_settle>("gossip.join_settle", kMs, kHour,
+    Knob<&P::join_settle>("gossip.join_settle", kMs, kHour,
                           "how long a joining node's member list must be unchanged before it is "
                           "compared with other members' lists; also scales the pauses between its "
                           "polls of the seed node"),
-    Time<&P::join_settle_max>("gossip.join_settle_max", kMs, kHour,
+    Knob<&P::join_settle_max>("gossip.join_settle_max", kMs, kHour,
                               "maximum delay before a joining node compares its member list, even "
                               "if the list is still changing; also limits how long it postpones "
                               "probes; up to three times as long while the cluster grows"),
-    Time<&P::retry_min>(
+    Knob<&P::retry_min>(
         "gossip.retry_min", 10 * kMs, kDay,
         "initial delay before retrying a seed node or dead member; doubles after each attempt"),
-    Time<&P::retry_max>("gossip.retry_max", 10 * kMs, kDay,
+    Knob<&P::retry_max>("gossip.retry_max", 10 * kMs, kDay,
                         "maximum delay before retrying a seed node or dead member"),
-    Time<&P::show_dead>("gossip.show_dead", 0, 365 * kDay,
+    Knob<&P::show_dead>("gossip.show_dead", 0, 365 * kDay,
                         "how long dead members are shown in the member list"),
-    Time<&P::show_left>("gossip.show_left", 0, 365 * kDay,
+    Knob<&P::show_left>("gossip.show_left", 0, 365 * kDay,
                         "how long members that left are shown in the member list"),
-    Time<&P::keep_dead>("gossip.keep_dead", 0, 365 * kDay,
+    Knob<&P::keep_dead>("gossip.keep_dead", 0, 365 * kDay,
                         "how long to keep the records of dead members"),
-    Time<&P::keep_left>("gossip.keep_left", 0, 365 * kDay,
+    Knob<&P::keep_left>("gossip.keep_left", 0, 365 * kDay,
                         "how long to keep the records of members that left"),
-    Count<&P::accusers_max>("gossip.accusers_max", 1, 64,
-                            "maximum number of reporting nodes recorded for each suspected member"),
-    Count<&P::members_max>(
+    Knob<&P::accusers_max>("gossip.accusers_max", 1, 64,
+                           "maximum number of reporting nodes recorded for each suspected member"),
+    Knob<&P::members_max>(
         "gossip.members_max", 2, 1 << 20,
         "maximum number of member records, including dead and departed members; limits memory use"),
-    Count<&P::lost_members_max>("gossip.lost_members_max", 0, 1 << 20,
-                                "maximum number of lost members whose addresses are still retried "
-                                "after their records expire"),
-    Count<&P::accusation_burst>("gossip.accusation_burst", 1, 10'000,
-                                "maximum number of suspicions accepted from one member in a burst"),
-    Count<&P::accusations_per_s>(
+    Knob<&P::lost_members_max>("gossip.lost_members_max", 0, 1 << 20,
+                               "maximum number of lost members whose addresses are still retried "
+                               "after their records expire"),
+    Knob<&P::accusation_burst>("gossip.accusation_burst", 1, 10'000,
+                               "maximum number of suspicions accepted from one member in a burst"),
+    Knob<&P::accusations_per_s>(
         "gossip.accusations_per_s", 1, 10'000,
         "sustained number of suspicions per second accepted from one member"),
 

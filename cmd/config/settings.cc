@@ -100,7 +100,8 @@ class TomlWalk {
       if (prefix.empty() && key.str() == kHandlerKey) {
         Handlers(node);
       } else if (prefix.empty() && key.str() == kServiceKey) {
-        services_ = ReadServiceSections(node, name_, std::bind_front(&TomlWalk::Report, this));
+        result_.services =
+            ReadServiceSections(node, name_, std::bind_front(&TomlWalk::Report, this));
       } else if (const KeySpec* spec = is_word ? FindKey(path) : nullptr) {
         Key(*spec, node);
       } else if (!is_word || !IsSection(path)) {
@@ -121,12 +122,8 @@ class TomlWalk {
     std::stable_sort(findings_.begin(), findings_.end(), [](const auto& a, const auto& b) {
       return std::tie(a.line, a.column) < std::tie(b.line, b.column);
     });
-    Settings result;
-    for (Found& found : findings_) result.findings.push_back(std::move(found.finding));
-    result.settings = std::move(settings_);
-    result.handlers = std::move(handlers_);
-    result.services = std::move(services_);
-    return result;
+    for (Found& found : findings_) result_.findings.push_back(std::move(found.finding));
+    return std::move(result_);
   }
 
  private:
@@ -160,7 +157,7 @@ class TomlWalk {
       Report(at, BadValue(spec, status, Where(at)));
       return;
     }
-    settings_.push_back({&spec, **converted, Where(at), folder_});
+    result_.settings.push_back({&spec, **converted, Where(at), folder_});
   }
 
   // Nothing if the node's type does not fit.
@@ -268,7 +265,7 @@ class TomlWalk {
                                 handler.on.empty() ? "list the events that trigger the handler"
                                                    : "give the program and its arguments"));
     }
-    if (findings_.size() == before) handlers_.push_back(std::move(handler));
+    if (findings_.size() == before) result_.handlers.push_back(std::move(handler));
   }
 
   void UnknownHandlerKey(const std::string& word, const toml::source_position& at) {
@@ -348,9 +345,7 @@ class TomlWalk {
   const std::string name_;
   const std::string folder_;
   std::vector<Found> findings_;
-  std::vector<Setting> settings_;
-  std::vector<HandlerConfig> handlers_;
-  std::vector<ServiceConfig> services_;
+  Settings result_;  // Finish adds the findings
 };
 
 void AddText(const KeySpec& spec, std::string_view text, const std::string& where,
@@ -393,11 +388,9 @@ bool HasJoinToken(const std::string& text) {
 
 Settings ReadToml(std::string_view bytes, const std::string& name) {
   const auto fail = [&name](const TomlFault& fault) {
-    Settings result;
-    result.findings.push_back({FindingLevel::kError, codes::kConfigSyntax,
-                               absl::StrCat(name, ":", fault.line, ":", fault.column),
-                               fault.message, ""});
-    return result;
+    const std::string where = absl::StrCat(name, ":", fault.line, ":", fault.column);
+    return Settings{
+        .findings = {{FindingLevel::kError, codes::kConfigSyntax, where, fault.message}}};
   };
   const TomlText clean = CleanToml(bytes);
   if (clean.fault.has_value()) return fail(*clean.fault);
