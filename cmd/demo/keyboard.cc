@@ -26,19 +26,24 @@ int Keyboard::Victim() {
   for (size_t i = running.size(); i-- > 1;) {
     if (!frozen_.contains(running[i])) return running[i];
   }
+  say_.Say("Only one node is running. Press [r] to restart the others.");
   return -1;
+}
+
+void Keyboard::Report(const absl::Status& status) {
+  if (!status.ok()) say_.Say(Describe(status));
 }
 
 void Keyboard::Kill() {
   const int victim = Victim();
-  if (victim < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  if (victim < 0) return;
   say_.Step(absl::StrCat("Killing ", lab_.name(victim), " with SIGKILL."));
   lab_.Kill(victim);
 }
 
 void Keyboard::Freeze() {
   const int victim = Victim();
-  if (victim < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  if (victim < 0) return;
   say_.Step(
       absl::StrCat("Freezing ", lab_.name(victim), " with SIGSTOP. Press [h] to unfreeze it."));
   lab_.process(victim)->Signal(SIGSTOP);
@@ -47,10 +52,9 @@ void Keyboard::Freeze() {
 
 void Keyboard::Leave() {
   const int node = Victim();
-  if (node < 0) return say_.Say("Only one node is running. Press [r] to restart the others.");
+  if (node < 0) return;
   say_.Step(absl::StrCat(lab_.name(node), " is leaving the cluster gracefully."));
-  const auto left = lab_.CommandClient(node).Call(api::kPostLeave, {.timeout_s = 5});
-  if (!left.ok()) say_.Say(Describe(left.status()));
+  Report(lab_.CommandClient(node).Call(api::kPostLeave, {.timeout_s = 5}).status());
 }
 
 void Keyboard::Restart() {
@@ -58,8 +62,7 @@ void Keyboard::Restart() {
     if (lab_.process(node)->Running()) continue;
     say_.Step(absl::StrCat("Starting ", lab_.name(node), "."));
     next_event_.erase(node);
-    const absl::Status started = lab_.Start(node);
-    if (!started.ok()) say_.Say(Describe(started));
+    Report(lab_.Start(node));
   }
 }
 
@@ -75,7 +78,7 @@ bool Keyboard::Act(char key) {
     case 'q':
       return false;
     case 'p':
-      (void)story_.Partition();
+      story_.Partition();
       break;
     case 'k':
       Kill();
@@ -97,20 +100,16 @@ bool Keyboard::Act(char key) {
         if (!frozen_.contains(node)) return story_.ShowMembers(node), true;
       }
       break;
-    case 'x': {
-      const absl::Status done = story_.Foreigners();
-      if (!done.ok()) say_.Say(Describe(done));
+    case 'x':
+      Report(story_.Foreigners());
       break;
-    }
-    case 't': {
+    case 't':
       HealAll();
       Restart();
-      const absl::Status told = story_.Tell();
-      if (!told.ok()) say_.Say(Describe(told));
+      Report(story_.Tell());
       next_event_.clear();
       Help();
       break;
-    }
     default:
       Help();
   }

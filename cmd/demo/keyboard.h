@@ -22,13 +22,14 @@ class Keyboard {
  private:
   void Help();
   bool Act(char key);
+  void Report(const absl::Status& status);  // prints an error
   void Kill();
   void Freeze();
   void Leave();
   void Restart();
   void HealAll();
   void PrintNews();
-  // The last running node that is not frozen; -1 if only one is left.
+  // The last running node that is not frozen; if only one is left, it says so and returns -1.
   int Victim();
 
   Lab& lab_;

@@ -72,6 +72,13 @@ std::string TagsText(const LabNodeSpec& spec) {
   return "tags = " + ToToml(Value(tags)) + "\n";
 }
 
+// The value at `path` in the node's status. Null if there is none.
+boost::json::value StatusValue(const Lab& lab, int node, std::string_view path) {
+  const auto answer = lab.Get(node, "/v1/status");
+  const boost::json::value* at = answer.ok() ? At(*answer, "data." + std::string(path)) : nullptr;
+  return at == nullptr ? boost::json::value() : *at;
+}
+
 std::string TextOfFile(const std::string& path) {
   std::ifstream file(path);
   return std::string(std::istreambuf_iterator<char>(file), {});
@@ -113,7 +120,7 @@ absl::StatusOr<std::unique_ptr<Lab>> Lab::Create(const LabOptions& options) {
                                                           UnixSeconds() - 300));
   SOTTO_RETURN_IF_ERROR(lab->MakeKeyRow());
   if (options.relay && !options.ipv6 && options.hosts.empty()) {
-    lab->relay_ = std::make_unique<RelayNetwork>(options.relay_seed);
+    lab->relay_ = std::make_unique<RelayNetwork>(/*seed=*/1);
   }
   return lab;
 }
@@ -213,8 +220,9 @@ absl::StatusOr<int> Lab::AddMember(const LabNodeSpec& spec) {
                                           "--bind", node.bind,   "--no-start"};
   std::vector<std::string> words = {"init", options_.cluster, "--profile", options_.profile};
   if (size() > 0) {
-    SOTTO_ASSIGN_OR_RETURN(const std::string token, Invite());
-    words = {"join", token};
+    SOTTO_ASSIGN_OR_RETURN(const auto invited,
+                           CommandClient(0).Call(api::kPostInvite, {.uses = 1}));
+    words = {"join", invited.data.token};
   }
   words.insert(words.end(), place.begin(), place.end());
   SOTTO_RETURN_IF_ERROR(RunTool(node, std::move(words)));
@@ -224,11 +232,6 @@ absl::StatusOr<int> Lab::AddMember(const LabNodeSpec& spec) {
   }
   nodes_.push_back(std::move(node));
   return size() - 1;
-}
-
-absl::StatusOr<std::string> Lab::Invite() const {
-  SOTTO_ASSIGN_OR_RETURN(const auto answer, CommandClient(0).Call(api::kPostInvite, {.uses = 1}));
-  return answer.data.token;
 }
 
 absl::Status Lab::RunTool(const Node& node, std::vector<std::string> words) const {
@@ -250,12 +253,8 @@ absl::Status Lab::RunTool(const Node& node, std::vector<std::string> words) cons
 
 absl::Status Lab::WriteFiles(const Node& node, const LabNodeSpec& spec) {
   if (!spec.no_certificate) {
-    PemPair own;
-    if (spec.certificate.has_value()) {
-      own = *spec.certificate;
-    } else {
-      SOTTO_ASSIGN_OR_RETURN(own, Issue(node.name));
-    }
+    SOTTO_ASSIGN_OR_RETURN(const PemPair own,
+                           spec.certificate ? *spec.certificate : Issue(node.name));
     const std::string& ca = spec.ca_pem.empty() ? authority_.certificate_pem : spec.ca_pem;
     SOTTO_RETURN_IF_ERROR(WriteNewFile(node.folder + "/ca.crt", ca, 0644));
     SOTTO_RETURN_IF_ERROR(WriteNewFile(node.folder + "/node.crt", own.certificate_pem, 0644));
@@ -362,20 +361,14 @@ std::map<std::string, std::string> Lab::StatesAt(int node) const {
 }
 
 int64_t Lab::StatusNumber(int node, std::string_view path) const {
-  const auto answer = Get(node, "/v1/status");
-  const boost::json::value* data = answer.ok() ? At(*answer, "data") : nullptr;
-  const boost::json::value* at = data == nullptr ? nullptr : At(*data, path);
-  if (at == nullptr || !at->is_number()) return 0;
   boost::system::error_code error;
-  const int64_t number = at->to_number<int64_t>(error);
+  const int64_t number = StatusValue(*this, node, path).to_number<int64_t>(error);
   return error ? 0 : number;
 }
 
 std::string Lab::StatusText(int node, std::string_view path) const {
-  const auto answer = Get(node, "/v1/status");
-  const boost::json::value* data = answer.ok() ? At(*answer, "data") : nullptr;
-  const boost::json::value* at = data == nullptr ? nullptr : At(*data, path);
-  return at == nullptr || !at->is_string() ? std::string() : at->as_string().c_str();
+  const boost::json::value value = StatusValue(*this, node, path);
+  return value.is_string() ? value.get_string().c_str() : "";
 }
 
 std::string Lab::LogOf(int node) const { return TextOfFile(File(node, "log")); }

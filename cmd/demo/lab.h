@@ -45,9 +45,8 @@ struct LabOptions {
   std::string cluster = "demo";
   std::string profile = "local";
   bool relay = true;
-  bool ipv6 = false;      // all on ::1, each with a port of its own; no relay
-  size_t key_bytes = 32;  // of the cluster's key
-  uint64_t relay_seed = 1;
+  bool ipv6 = false;           // all on ::1, each with a port of its own; no relay
+  size_t key_bytes = 32;       // of the cluster's key
   std::vector<LabHost> hosts;  // one for each node to come, or none; no relay
   std::vector<std::pair<std::string, std::string>> env;  // of every process
 };
@@ -150,7 +149,6 @@ class Lab {
   absl::Status ChooseEndpoints(Node& node, int index);
   absl::StatusOr<Node> PlaceNode(const LabNodeSpec& spec);
   absl::Status RunTool(const Node& node, std::vector<std::string> words) const;
-  absl::StatusOr<std::string> Invite() const;
   std::string LayerText(const Node& node, const LabNodeSpec& spec) const;
   absl::Status WriteFiles(const Node& node, const LabNodeSpec& spec);
   std::vector<std::string> DefaultContacts(const Node& node) const;

@@ -102,7 +102,6 @@ class RelayNetwork::Impl {
       for (auto& weak : streams_) {
         if (auto stream = weak.lock()) stream->Close();
       }
-      return 0;
     });
     work_.reset();
     io.stop();
@@ -235,10 +234,7 @@ absl::StatusOr<std::string> RelayNetwork::AddNode(std::string_view advertised,
 }
 
 void RelayNetwork::SetFaults(int from, int to, const RelayFaults& faults) {
-  impl_->OnLoop([&] {
-    impl_->state.faults()[{from, to}] = faults;
-    return 0;
-  });
+  impl_->OnLoop([&] { impl_->state.faults()[{from, to}] = faults; });
 }
 
 void RelayNetwork::SetAllFaults(const RelayFaults& faults) {
@@ -247,7 +243,6 @@ void RelayNetwork::SetAllFaults(const RelayFaults& faults) {
     for (int from = 0; from < count; from++) {
       for (int to = 0; to < count; to++) impl_->state.faults()[{from, to}] = faults;
     }
-    return 0;
   });
 }
 
@@ -264,29 +259,19 @@ void RelayNetwork::Partition(const std::vector<std::vector<int>>& groups, RelayS
       }
     }
     if (streams == RelayStreams::kClose) impl_->CloseCut();
-    return 0;
   });
 }
 
 void RelayNetwork::CutOneWay(int from, int to) {
-  impl_->OnLoop([&] {
-    impl_->state.faults()[{from, to}].cut = true;
-    return 0;
-  });
+  impl_->OnLoop([&] { impl_->state.faults()[{from, to}].cut = true; });
 }
 
 void RelayNetwork::Heal() {
-  impl_->OnLoop([this] {
-    impl_->state.faults().clear();
-    return 0;
-  });
+  impl_->OnLoop([this] { impl_->state.faults().clear(); });
 }
 
 void RelayNetwork::Record(size_t bytes_max) {
-  impl_->OnLoop([&] {
-    impl_->state.record_room = bytes_max;
-    return 0;
-  });
+  impl_->OnLoop([&] { impl_->state.record_room = bytes_max; });
 }
 
 std::vector<RelayRecord> RelayNetwork::TakeRecords() {
@@ -294,10 +279,7 @@ std::vector<RelayRecord> RelayNetwork::TakeRecords() {
 }
 
 void RelayNetwork::Inject(int from, int to, std::string bytes) {
-  impl_->OnLoop([&] {
-    impl_->Deliver(from, to, bytes);
-    return 0;
-  });
+  impl_->OnLoop([&] { impl_->Deliver(from, to, bytes); });
 }
 
 RelayCounters RelayNetwork::Counters(int from, int to) const {

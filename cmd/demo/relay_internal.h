@@ -90,7 +90,6 @@ class RelayStream : public std::enable_shared_from_this<RelayStream> {
   void Dial();
   void Read(Half& half);
   void Deliver(Half& half);
-  void Write(Half& half);
   void After(std::chrono::milliseconds delay, std::function<void()> then);
 
   RelayState& state_;

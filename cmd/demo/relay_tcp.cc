@@ -11,16 +11,13 @@ constexpr std::chrono::milliseconds kStallPoll{20};
 }  // namespace
 
 RelayStream::RelayStream(RelayState& state, tcp::socket dialer, int from, int to)
-    : state_(state), dialer_(std::move(dialer)), target_(state.io()), from_(from), to_(to) {
-  there_.in = &dialer_;
-  there_.out = &target_;
-  there_.from = from;
-  there_.to = to;
-  back_.in = &target_;
-  back_.out = &dialer_;
-  back_.from = to;
-  back_.to = from;
-}
+    : state_(state),
+      dialer_(std::move(dialer)),
+      target_(state.io()),
+      from_(from),
+      to_(to),
+      there_{&dialer_, &target_, from, to},
+      back_{&target_, &dialer_, to, from} {}
 
 void RelayStream::Start() {
   state_.counters(from_, to_).streams++;
@@ -107,10 +104,6 @@ void RelayStream::Deliver(Half& half) {
     After(kStallPoll, [this, &half] { Deliver(half); });
     return;
   }
-  Write(half);
-}
-
-void RelayStream::Write(Half& half) {
   asio::async_write(*half.out, asio::buffer(half.piece),
                     [self = shared_from_this(), &half](const auto& error, size_t) {
                       if (error || self->closed_) return self->Close();

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_lines.h"
 #include "gossip/base/status_macros.h"
@@ -226,10 +227,9 @@ absl::Status Story::Restart(int node) {
   return absl::OkStatus();
 }
 
-absl::Status Story::Partition() {
+void Story::Partition() {
   say_.Step("Partitioning the network into {n1 n2} and {n3 n4 n5}.");
   lab_.relay()->Partition({{0, 1}, {2, 3, 4}});
-  return absl::OkStatus();
 }
 
 absl::Status Story::Heal() {
@@ -245,7 +245,7 @@ absl::Status Story::Heal() {
 }
 
 absl::Status Story::CutAndHeal() {
-  SOTTO_RETURN_IF_ERROR(Partition());
+  Partition();
   const auto begin = Lab::Clock::now();
   bool few = false, many = false;
   const bool apart = lab_.WaitUntil(kPartitionLimit, [&] {
@@ -262,9 +262,7 @@ absl::Status Story::CutAndHeal() {
   });
   if (!apart) return Missed("the cluster splits into groups of 2 and 3 members");
   for (const int node : {0, 2}) {
-    const auto status = lab_.Client(node).Call(api::kGetStatus);
-    if (!status.ok()) continue;
-    if (status->data.standing.minority) {
+    if (lab_.StatusAt(node).standing.minority) {
       say_.Say(absl::StrCat(lab_.name(node), " reports that it is in the minority partition."));
     }
   }
@@ -287,15 +285,12 @@ absl::StatusOr<int> Story::AddForeigner(bool foreign_certificate) {
   spec.name = foreign_certificate ? "mallory" : "trudy";
   if (foreign_certificate) {
     // Another CA of the same name, and a certificate that claims to be of this cluster.
-    SOTTO_ASSIGN_OR_RETURN(
-        const PemPair ca,
-        CreateAuthority(
-            lab_.options().cluster, SigningKeyKind::kP256,
-            std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()) - 300));
+    const int64_t from_s = UnixSeconds() - 300;
+    SOTTO_ASSIGN_OR_RETURN(const PemPair ca,
+                           CreateAuthority(lab_.options().cluster, SigningKeyKind::kP256, from_s));
     IssueRequest request;
     request.identity = {lab_.options().cluster, CertificateRole::kNode, spec.name};
-    request.not_before_unix_s =
-        std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()) - 300;
+    request.not_before_unix_s = from_s;
     request.not_after_unix_s = request.not_before_unix_s + 86'400;
     SOTTO_ASSIGN_OR_RETURN(spec.certificate, IssueCertificate(ca, request));
     // It trusts its own CA and the cluster's, so that the refusal is the cluster's.
@@ -311,9 +306,7 @@ absl::StatusOr<int> Story::AddForeigner(bool foreign_certificate) {
     SOTTO_ASSIGN_OR_RETURN(key, GenerateKeyText());
   }
   spec.store_url = absl::StrCat("sqlite:", lab_.folder(), "/", spec.name, ".db");
-  StoreOptions options;
-  options.create = true;
-  SOTTO_ASSIGN_OR_RETURN(const auto table, OpenSystemsTable(spec.store_url, options));
+  SOTTO_ASSIGN_OR_RETURN(const auto table, OpenSystemsTable(spec.store_url, {.create = true}));
   SOTTO_RETURN_IF_ERROR(table->InsertIfAbsent(kClusterKeyRow, key).status());
   return lab_.AddNode(spec);
 }
@@ -321,9 +314,8 @@ absl::StatusOr<int> Story::AddForeigner(bool foreign_certificate) {
 std::map<std::string, int64_t> Story::Refusals() {
   std::map<std::string, int64_t> out;
   for (const int node : Running()) {
-    const auto status = lab_.Client(node).Call(api::kGetStatus);
-    if (!status.ok()) continue;
-    for (const auto* counts : {&status->data.sync.refused, &status->data.frames.dropped}) {
+    const api::Status status = lab_.StatusAt(node);
+    for (const auto* counts : {&status.sync.refused, &status.frames.dropped}) {
       for (const auto& [code, count] : *counts) {
         if (count > 0) out[code] += static_cast<int64_t>(count);
       }

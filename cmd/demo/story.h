@@ -58,7 +58,7 @@ class Story {
 
   // Pieces that keys call too.
   void ShowMembers(int observer);
-  absl::Status Partition();
+  void Partition();
   absl::Status Heal();
   // Nodes whose process runs.
   std::vector<int> Running();
