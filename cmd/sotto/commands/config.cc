@@ -5,6 +5,7 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -65,10 +66,16 @@ json::array FindingsJson(const std::vector<ConfigFinding>& findings) {
   return out;
 }
 
+// Prints `rows` with one column for each key.
+int PrintJsonRows(Context& context, std::string_view schema, const json::array& rows,
+                  const std::vector<std::string>& keys) {
+  ListView view;
+  for (const std::string& key : keys) view.fields.push_back({key, JsonCells(rows, key)});
+  return PrintList(context, LocalEnvelope(schema, rows), view);
+}
+
 int CheckFile(Context& context, const ConfigFlags& flags) {
   const std::vector<ConfigFinding> findings = FindingsOf(context, flags.shallow);
-  const json::array rows = FindingsJson(findings);
-  const json::value envelope = LocalEnvelope("sotto.findings/1", rows);
   const size_t errors = CountFindings(findings, FindingLevel::kError);
   if (context.prints_table()) {
     for (const ConfigFinding& finding : findings) {
@@ -83,13 +90,15 @@ int CheckFile(Context& context, const ConfigFlags& flags) {
                   << (notes > 0 ? ", " + Plural(notes, "note") : "")
                   << ". This check did not start sottod.\n";
   } else {
-    ListView view;
-    for (const char* key : {"level", "code", "where", "message", "fix"}) {
-      view.fields.push_back({.name = key, .text = JsonCells(rows, key)});
-    }
-    PrintList(context, envelope, view);
+    PrintJsonRows(context, "sotto.findings/1", FindingsJson(findings),
+                  {"level", "code", "where", "message", "fix"});
   }
   return ExitOfFindings(findings);  // as sottod's own start would
+}
+
+// Whether `name` is `setting` or one of its sections.
+bool SelectsSetting(const std::string& name, const std::string& setting) {
+  return setting == name || setting.starts_with(name + ".");
 }
 
 int ShowSettings(Context& context, const ConfigFlags& flags) {
@@ -102,20 +111,14 @@ int ShowSettings(Context& context, const ConfigFlags& flags) {
   std::vector<std::string> known;
   for (const ConfigValue& value : loaded.values) known.push_back(value.key);
   for (const std::string& key : flags.keys) {
-    const auto fits = [&](const std::string& other) {
-      return other == key || other.rfind(key + ".", 0) == 0;
-    };
-    if (std::any_of(known.begin(), known.end(), fits)) continue;
+    if (std::ranges::any_of(known, std::bind_front(SelectsSetting, key))) continue;
     return context.FailUsage("unknown setting \"" + key + "\"" + DidYouMean(Nearest(key, known)),
                              "sotto config show");
   }
   json::array rows;
   for (const ConfigValue& value : loaded.values) {
-    bool wanted = flags.keys.empty();
-    for (const std::string& key : flags.keys) {
-      wanted = wanted || value.key == key || value.key.rfind(key + ".", 0) == 0;
-    }
-    if (!wanted) continue;
+    const auto selects = [&](const std::string& key) { return SelectsSetting(key, value.key); };
+    if (!flags.keys.empty() && std::ranges::none_of(flags.keys, selects)) continue;
     rows.push_back({{"key", value.key},
                     {"value", value.value},
                     {"chosen", value.chosen},
@@ -153,11 +156,8 @@ int ShowReference(Context& context) {
                     {"meaning", page.meaning},
                     {"reloadable", page.reloadable}});
   }
-  ListView view;
-  for (const char* key : {"key", "default", "values", "meaning", "reloadable"}) {
-    view.fields.push_back({.name = key, .text = JsonCells(rows, key)});
-  }
-  return PrintList(context, LocalEnvelope("sotto.reference/1", rows), view);
+  return PrintJsonRows(context, "sotto.reference/1", rows,
+                       {"key", "default", "values", "meaning", "reloadable"});
 }
 
 std::string Absolute(const std::string& path) {

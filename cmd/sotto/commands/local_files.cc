@@ -125,6 +125,11 @@ std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow) {
   return AllowForRunningNode(CheckConfig(loaded, options), loaded.config);
 }
 
+std::string NormalPath(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::absolute(path, ignored).lexically_normal().string();
+}
+
 bool IsPipeOrDevice(const std::string& path) {
   struct stat info {};
   return stat(path.c_str(), &info) == 0 && (S_ISFIFO(info.st_mode) || S_ISCHR(info.st_mode));

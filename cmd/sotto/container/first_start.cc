@@ -78,9 +78,7 @@ absl::StatusOr<std::unique_ptr<WaitingIssuer>> StartWaiting(Context& context, co
   WaitingIssuer::Options options{
       flags.cluster,  host.name,     {},
       access.issuers, access.tokens, [place] { return HasNoState(place); }};
-  if (options.name.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(options.name, OwnName());
-  }
+  SOTTO_ASSIGN_OR_RETURN(options.name, OwnName(host.name));
   SOTTO_ASSIGN_OR_RETURN(const FirstConfig first, SettingsOf(host, place));
   const HostView view = LookAtThisHost();
   ConfigResult loaded;
@@ -137,10 +135,7 @@ absl::Status CheckNames(const RunFlags& flags, const ClusterAccess& access) {
     return UsageError("an issuer needs the cluster's name", "Set --cluster or SOTTO_CLUSTER.");
   }
   if (!flags.cluster.empty()) SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
-  std::string name = flags.host.name;
-  if (name.empty()) {
-    SOTTO_ASSIGN_OR_RETURN(name, OwnName());
-  }
+  SOTTO_ASSIGN_OR_RETURN(const std::string name, OwnName(flags.host.name));
   if (IsValidMemberName(name)) return CheckIssuedName(name);
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kMemberNameInvalid,
                     "the value of --name or SOTTO_NAME is not a valid node name");

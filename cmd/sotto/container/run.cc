@@ -24,6 +24,7 @@
 #include "cmd/config/config.h"
 #include "cmd/demo/demo.h"
 #include "cmd/sotto/commands/commands.h"
+#include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/group_rules.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
 #include "cmd/sotto/container/first_start.h"
@@ -59,8 +60,7 @@ absl::StatusOr<std::string> NodeDirectory(const Context& context, const std::str
                       "Use --dir DIR, or run `sottod --config FILE` instead.");
   }
   if (directory.empty()) directory = config.empty() ? kDefaultNodeDirectory : FolderOf(config);
-  std::error_code ignored;
-  return fs::absolute(directory, ignored).lexically_normal().string();
+  return NormalPath(directory);
 }
 
 // The entries of a node's directory that belong to sotto.

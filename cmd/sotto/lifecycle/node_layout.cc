@@ -35,11 +35,6 @@ std::string StartOf(const std::string& path) {
   return {start.data(), static_cast<size_t>(std::max<ssize_t>(size, 0))};
 }
 
-std::string Absolute(const std::string& path) {
-  std::error_code ignored;
-  return std::filesystem::absolute(path, ignored).lexically_normal().string();
-}
-
 absl::StatusOr<ConfigResult> Load(const HostPlace& place, const std::vector<std::string>& sets) {
   // Like sottod, this accepts a node whose settings are all in the environment.
   ConfigSources sources{"", SottoEnvironment(), {}};
@@ -61,7 +56,7 @@ absl::StatusOr<HostPlace> DefaultPlace(const Context& context, const std::string
     return DefaultPlace(context, config.node.state_dir);
   }
   HostPlace place;
-  place.config = Absolute(dir.empty() ? context.ConfigPath() : dir + "/sottod.toml");
+  place.config = NormalPath(dir.empty() ? context.ConfigPath() : dir + "/sottod.toml");
   place.folder = FolderOf(place.config);
   place.is_service = place.config == kDefaultConfigPath;
   place.state_dir = place.is_service ? "/var/lib/sotto" : place.folder + "/state";
@@ -70,7 +65,7 @@ absl::StatusOr<HostPlace> DefaultPlace(const Context& context, const std::string
   const Environment env = SottoEnvironment();
   const auto state_dir = env.find("SOTTO_NODE__STATE_DIR");
   if (state_dir != env.end() && !state_dir->second.empty()) {
-    place.state_dir = Absolute(state_dir->second);
+    place.state_dir = NormalPath(state_dir->second);
   }
   place.state_dir = StateFolderIn(place.state_dir);
   if (access(place.config.c_str(), R_OK) != 0 && errno == EACCES) {
@@ -104,7 +99,7 @@ absl::Status CheckTarget(const Context& context, const std::string& dir,
                          const std::string& socket) {
   if (context.flags().target.empty() || !dir.empty()) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::string target, context.SocketPath());
-  if (Absolute(target) == Absolute(socket)) return absl::OkStatus();
+  if (NormalPath(target) == NormalPath(socket)) return absl::OkStatus();
   return UsageStatus("this command works on the files of " + context.ConfigPath() +
                          ", but --target names the socket of another node",
                      "Select the node with --dir DIR or --config FILE instead of --target.");

@@ -129,16 +129,14 @@ bool ConfirmSettings(Context& context, const RestoreFlags& flags, const Config& 
     context.Note("The backup uses the password from " + password + " to log in to " +
                  RedactStoreUrl(store.url));
   }
-  for (const HandlerConfig& handler : config.handlers) {
-    std::string command;
-    for (const std::string& word : handler.run) command += " " + ShellQuote(word);
-    context.Note("The backup has a handler that runs:" + command);
-  }
+  const auto show = [&context](const std::string& what, const std::vector<std::string>& words) {
+    std::string text = "The backup has a " + what + " that runs:";
+    for (const std::string& word : words) text += " " + ShellQuote(word);
+    context.Note(text);
+  };
+  for (const HandlerConfig& handler : config.handlers) show("handler", handler.run);
   for (const ServiceConfig& service : config.services) {
-    if (!service.RunsCommand()) continue;
-    std::string command;
-    for (const std::string& word : service.check->run) command += " " + ShellQuote(word);
-    context.Note("The backup has a service check that runs:" + command);
+    if (service.RunsCommand()) show("service check", service.check->run);
   }
   if (!config.log.file.empty()) context.Note("The backup sets log.file to " + config.log.file);
   return context.Confirm("Restore the node with these settings?");

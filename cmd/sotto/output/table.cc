@@ -14,6 +14,15 @@ constexpr size_t kGap = 2;         // between two columns
 constexpr size_t kCutWidth = 4;    // no column is cut below this
 constexpr size_t kWrapWidth = 16;  // no column is wrapped below this
 
+std::vector<size_t> ColumnWidths(const std::vector<std::vector<Cell>>& grid) {
+  std::vector<size_t> widths(grid.front().size());
+  for (const std::vector<Cell>& cells : grid) {
+    for (size_t i = 0; i < cells.size(); ++i)
+      widths[i] = std::max(widths[i], WidthOf(cells[i].text));
+  }
+  return widths;
+}
+
 // How wide each column may be in a terminal of `width` columns: the widest of those that may be cut
 // give way first.
 std::vector<size_t> Fit(const std::vector<TableColumn>& columns, std::vector<size_t> widths,
@@ -75,50 +84,38 @@ std::string WrappedLine(const std::vector<TableColumn>& columns, const std::vect
 
 }  // namespace
 
-// The cells as they are shown, cut where they must be.
-std::vector<std::vector<std::string>> Table::Shown(bool headers, int width) const {
-  std::vector<size_t> widths;
-  for (const TableColumn& column : columns_) widths.push_back(headers ? column.name.size() : 0);
-  std::vector<std::vector<std::string>> shown;
-  for (const std::vector<Cell>& row : rows_) {
-    SOTTO_CHECK(row.size() == columns_.size());
-    std::vector<std::string>& texts = shown.emplace_back();
-    for (size_t i = 0; i < row.size(); ++i) {
-      texts.push_back(row[i].text.empty() ? "-" : Measurable(row[i].text));
-      widths[i] = std::max(widths[i], WidthOf(texts[i]));
-    }
-  }
-  if (width <= 0) return shown;
-  const std::vector<size_t> room = Fit(columns_, widths, static_cast<size_t>(width));
-  for (std::vector<std::string>& texts : shown) {
-    for (size_t i = 0; i < texts.size(); ++i) {
-      if (WidthOf(texts[i]) > room[i]) texts[i] = CutToWidth(texts[i], room[i] - 1) + "~";
-    }
-  }
-  return shown;
-}
-
-std::vector<std::string> Table::Lines(bool headers, int width, bool color) const {
-  // A table without rows prints nothing, not even its headings.
-  if (rows_.empty()) return {};
+// The headings and the cells as they are shown, cut where they must be.
+std::vector<std::vector<Cell>> Table::Shown(bool headers, int width, bool color) const {
   std::vector<std::vector<Cell>> grid;
   if (headers) {
     std::vector<Cell>& cells = grid.emplace_back();
     for (const TableColumn& column : columns_) cells.push_back({column.name, ""});
   }
-  const std::vector<std::vector<std::string>> shown = Shown(headers, width);
-  for (size_t row = 0; row < rows_.size(); ++row) {
+  for (const std::vector<Cell>& row : rows_) {
+    SOTTO_CHECK(row.size() == columns_.size());
     std::vector<Cell>& cells = grid.emplace_back();
-    for (size_t i = 0; i < columns_.size(); ++i) {
-      cells.push_back({shown[row][i], color ? rows_[row][i].color : ""});
+    for (const Cell& cell : row) {
+      cells.push_back({cell.text.empty() ? "-" : Measurable(cell.text), color ? cell.color : ""});
     }
   }
-  std::vector<size_t> widths(columns_.size());
-  for (const std::vector<Cell>& cells : grid) {
-    for (size_t i = 0; i < cells.size(); ++i) {
-      widths[i] = std::max(widths[i], WidthOf(cells[i].text));
+  if (width <= 0) return grid;
+
+  const std::vector<size_t> room = Fit(columns_, ColumnWidths(grid), static_cast<size_t>(width));
+  for (size_t row = headers ? 1 : 0; row < grid.size(); ++row) {
+    for (size_t i = 0; i < room.size(); ++i) {
+      std::string& text = grid[row][i].text;
+      if (WidthOf(text) > room[i]) text = CutToWidth(text, room[i] - 1) + "~";
     }
   }
+  return grid;
+}
+
+std::vector<std::string> Table::Lines(bool headers, int width, bool color) const {
+  // A table without rows prints nothing, not even its headings.
+  if (rows_.empty()) return {};
+  const std::vector<std::vector<Cell>> grid = Shown(headers, width, color);
+  const std::vector<size_t> widths = ColumnWidths(grid);
+
   std::vector<std::string> lines;
   lines.reserve(grid.size());
   const bool wraps = width > 0 && columns_.back().wraps;

@@ -30,7 +30,7 @@ class Table {
   std::vector<std::string> Lines(bool headers, int width, bool color) const;
 
  private:
-  std::vector<std::vector<std::string>> Shown(bool headers, int width) const;
+  std::vector<std::vector<Cell>> Shown(bool headers, int width, bool color) const;
 
   std::vector<TableColumn> columns_;
   std::vector<std::vector<Cell>> rows_;

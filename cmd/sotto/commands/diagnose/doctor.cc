@@ -79,17 +79,8 @@ struct Check {
 };
 
 const char* WordOf(Level level) {
-  switch (level) {
-    case Level::kOk:
-      return "ok";
-    case Level::kWarning:
-      return "WARN";
-    case Level::kFailure:
-      return "FAIL";
-    case Level::kSkipped:
-      return "skip";
-  }
-  return "";
+  constexpr const char* kLevelWords[] = {"ok", "WARN", "FAIL", "skip"};
+  return kLevelWords[static_cast<size_t>(level)];
 }
 
 Finding FailureOf(const Context& context, const absl::Status& status) {

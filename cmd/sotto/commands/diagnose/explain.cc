@@ -25,14 +25,16 @@ namespace json = boost::json;
 
 json::string Text(std::string_view text) { return json::string(text.data(), text.size()); }
 
+json::object CodeJson(const CodeInfo& info) {
+  return {{"code", Text(info.code)},
+          {"what", Text(info.what)},
+          {"why", Text(info.why)},
+          {"fix", Text(info.fix)}};
+}
+
 int ListCodes(Context& context, const std::string& columns) {
   json::array rows;
-  for (const CodeInfo& info : AllCodes()) {
-    rows.push_back({{"code", Text(info.code)},
-                    {"what", Text(info.what)},
-                    {"why", Text(info.why)},
-                    {"fix", Text(info.fix)}});
-  }
+  for (const CodeInfo& info : AllCodes()) rows.push_back(CodeJson(info));
   ListView view;
   view.columns = columns;
   const auto add = [&](const char* name, const char* key, bool wide) {
@@ -78,10 +80,7 @@ int ExplainCode(Context& context, const std::string& code) {
     return context.Fail(
         complaint.Add("do", near.empty() ? "sotto explain" : "sotto explain " + near));
   }
-  const json::value envelope = LocalEnvelope("sotto.code/1", {{"code", Text(info->code)},
-                                                              {"what", Text(info->what)},
-                                                              {"why", Text(info->why)},
-                                                              {"fix", Text(info->fix)}});
+  const json::value envelope = LocalEnvelope("sotto.code/1", CodeJson(*info));
   return PrintOne(context, envelope, [&](std::ostream& out) {
     const size_t columns = std::min<size_t>(static_cast<size_t>(context.streams().columns), 100);
     out << info->code << '\n';

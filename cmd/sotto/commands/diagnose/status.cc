@@ -46,20 +46,14 @@ const char* ColorOf(const std::string& health) {
   return health == "healthy" ? "\x1b[32m" : health == "warning" ? "\x1b[33m" : "\x1b[31m";
 }
 
-uint64_t SumOf(const api::Map<uint64_t>& counters) {
-  uint64_t sum = 0;
-  for (const auto& [key, value] : counters) sum += value;
-  return sum;
-}
-
 // "0 dropped", or "31 dropped (bad_tag 30, decode 1)".
-std::string DropsLine(const api::Map<uint64_t>& dropped) {
+std::string DropsLine(const api::FrameCounts& frames) {
   std::string reasons;
-  for (const auto& [key, value] : dropped) {
+  for (const auto& [key, value] : frames.dropped) {
     if (value == 0) continue;
     reasons += (reasons.empty() ? " (" : ", ") + key + " " + HumanCount(value);
   }
-  return HumanCount(SumOf(dropped)) + " dropped" + (reasons.empty() ? "" : reasons + ")");
+  return HumanCount(DropsOf(frames)) + " dropped" + (reasons.empty() ? "" : reasons + ")");
 }
 
 std::string MembersText(const api::Status& data) {
@@ -136,7 +130,7 @@ void PrintStatus(Context& context, const api::Response<api::Status>& envelope, s
   line("members", MembersText(data));
   line("key", KeyInUseText(data.key));
   line("messages", HumanCount(frames.received) + " in, " + HumanCount(frames.sent) + " out, " +
-                       DropsLine(frames.dropped));
+                       DropsLine(frames));
   line("database", StoreText(data.store));
   line("TLS", CertificateText(data.certificate));
   const std::vector<api::Handler>& handlers = data.handlers;

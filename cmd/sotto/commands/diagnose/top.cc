@@ -63,12 +63,6 @@ std::string BytesText(double bytes) {
   return absl::StrFormat("%.1f MB", bytes / 1e6);
 }
 
-uint64_t DropsOf(const api::FrameCounts& frames) {
-  uint64_t sum = 0;
-  for (const auto& [reason, count] : frames.dropped) sum += count;
-  return sum;
-}
-
 // Since the look before; without one, since the start.
 std::string TrafficText(const Look& look, const std::optional<Look>& before) {
   const api::FrameCounts& now = look.status.data.frames;

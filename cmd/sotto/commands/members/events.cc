@@ -133,24 +133,14 @@ ListView EventsView(const std::vector<api::Event>& rows) {
 
 void PrintFollowed(Context& context, const json::value& event) {
   const std::vector<api::Event> rows = {api::FromJson<api::Event>(event)};
-  switch (context.format()) {
-    case Format::kJson:
-    case Format::kJsonl:
-      context.out() << JsonLine(event) << '\n';
-      break;
-    case Format::kTsv: {
-      bool first = true;
-      for (const Field& field : EventsView(rows).fields) {
-        context.out() << (first ? "" : "\t") << EscapeTsv(field.text(0));
-        first = false;
-      }
-      context.out() << '\n';
-      break;
-    }
-    case Format::kTable:
-    case Format::kWide:
-      context.out() << EventLine(rows[0]) << '\n';
-      break;
+  if (context.prints_json()) {
+    context.out() << JsonLine(event) << '\n';
+  } else if (context.prints_table()) {
+    context.out() << EventLine(rows[0]) << '\n';
+  } else {
+    std::vector<std::string> cells;
+    for (const Field& field : EventsView(rows).fields) cells.push_back(EscapeTsv(field.text(0)));
+    context.out() << absl::StrJoin(cells, "\t") << '\n';
   }
 }
 

@@ -184,6 +184,12 @@ std::string CountsText(const api::MemberCounts& counts) {
                       " dead, ", counts.left, " left");
 }
 
+uint64_t DropsOf(const api::FrameCounts& frames) {
+  uint64_t sum = 0;
+  for (const auto& [reason, count] : frames.dropped) sum += count;
+  return sum;
+}
+
 ListView MembersView(const MemberList& envelope, const std::string& columns) {
   ListView view;
   const std::vector<api::Member>& rows = envelope.data;

@@ -21,6 +21,8 @@ std::string IncarnationText(const api::Incarnation& incarnation);
 std::string SecondsText(std::optional<double> seconds);
 // "3 alive, 0 suspect, 1 dead, 0 left".
 std::string CountsText(const api::MemberCounts& counts);
+// The dropped messages, for all reasons together.
+uint64_t DropsOf(const api::FrameCounts& frames);
 
 // The view refers to `envelope`, which must outlive it.
 ListView MembersView(const MemberList& envelope, const std::string& columns);

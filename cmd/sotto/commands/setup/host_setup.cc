@@ -86,11 +86,6 @@ absl::Status InstallFromTarball() {
                   "do", "Fix the error above, then run the same command again.");
 }
 
-std::string SottodBesideUs() {
-  std::string path;
-  return FindSottod(&path).ok() ? path : "sottod";
-}
-
 // The user sotto may have no access to an unpacked tarball, so the service runs the installed copy.
 std::string SottodFor(const HostPlace& place) {
   if (place.is_service && !InstallScriptOf(OwnProgramPath()).empty()) {
@@ -98,7 +93,8 @@ std::string SottodFor(const HostPlace& place) {
       if (FileExists(installed)) return installed;
     }
   }
-  return SottodBesideUs();
+  std::string path;
+  return FindSottod(&path).ok() ? path : "sottod";
 }
 
 // The owner of an existing node's state directory, if root runs this command for another user.
@@ -219,8 +215,7 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
       }
     }
   } else {
-    std::error_code error;
-    const std::string whole = std::filesystem::absolute(dir, error).lexically_normal().string();
+    const std::string whole = NormalPath(dir);
     place = {whole + "/sottod.toml", whole, whole + "/state", whole + "/admin.sock", false};
     SOTTO_RETURN_IF_ERROR(MakeFolders(whole, 0700));
   }
@@ -235,7 +230,8 @@ absl::StatusOr<HostPlace> PlaceFor(const std::string& dir) {
           (dir.empty() ? "" : " --dir " + ShellQuote(dir)));
 }
 
-absl::StatusOr<std::string> OwnName() {
+absl::StatusOr<std::string> OwnName(const std::string& given) {
+  if (!given.empty()) return given;
   std::array<char, 256> host{};
   if (gethostname(host.data(), host.size() - 1) == 0 && IsValidMemberName(host.data())) {
     return std::string(host.data());

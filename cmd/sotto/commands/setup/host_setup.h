@@ -37,7 +37,8 @@ bool HasSystemd();
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir);
 
 // Returns the host name as a member name, or MEMBER_NAME_INVALID if it is not a valid one.
-absl::StatusOr<std::string> OwnName();
+// A name that is `given` takes its place, unchecked.
+absl::StatusOr<std::string> OwnName(const std::string& given);
 
 // Returns the node's private key, and creates its file on first use. The caller must wipe it.
 absl::StatusOr<std::string> KeyOnDisk(const HostPlace& place);

@@ -246,8 +246,7 @@ absl::Status PrepareKeyRow(Context& context, const Config& config,
 }
 
 absl::StatusOr<Founded> Found(Context& context, const InitFlags& flags) {
-  SOTTO_ASSIGN_OR_RETURN(const std::string name,
-                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
+  SOTTO_ASSIGN_OR_RETURN(const std::string name, OwnName(flags.name));
   SOTTO_RETURN_IF_ERROR(CheckClusterName(flags.cluster));
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
   const AuthorityLock one_command_at_a_time(place.folder);
@@ -371,11 +370,7 @@ absl::StatusOr<int> RunInit(Context& context, const InitFlags& flags) {
   IgnoreOtherConfig(context, flags);
   const std::string config =
       flags.dir.empty() ? std::string(kDefaultConfigPath) : flags.dir + "/sottod.toml";
-  if (FileExists(config)) {
-    std::error_code ignored;
-    return RepeatInit(context, flags,
-                      std::filesystem::absolute(config, ignored).lexically_normal());
-  }
+  if (FileExists(config)) return RepeatInit(context, flags, NormalPath(config));
   SOTTO_ASSIGN_OR_RETURN(const Founded founded, Found(context, flags));
   if (flags.no_start || founded.place.IsEmbedded()) {
     return PrintNotStarted(context, flags, founded);

@@ -143,8 +143,7 @@ absl::StatusOr<Joined> Ask(const InviteToken& token, const HostPlace& place,
 absl::StatusOr<JoinedHost> Join(Context& context, const InviteToken& token,
                                 const JoinHostFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const HostPlace place, PlaceFor(flags.dir));
-  SOTTO_ASSIGN_OR_RETURN(const std::string name,
-                         flags.name.empty() ? OwnName() : absl::StatusOr<std::string>(flags.name));
+  SOTTO_ASSIGN_OR_RETURN(const std::string name, OwnName(flags.name));
   const AuthorityLock one_join_at_a_time(place.folder);
   SOTTO_RETURN_IF_ERROR(PlaceFor(flags.dir).status());  // another join may have held the lock
   SOTTO_RETURN_IF_ERROR(CheckNoEmbedderRuns(place.state_dir));

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <filesystem>
 #include <functional>
 #include <utility>
 
@@ -283,9 +282,7 @@ absl::Status InstallAndWipe(const Config& config, const PendingKey& key, Joined*
 
 std::string ExistingConfig(const Context& context, const JoinHostFlags& flags) {
   const std::string path = flags.dir.empty() ? context.ConfigPath() : flags.dir + "/sottod.toml";
-  std::error_code ignored;
-  return FileExists(path) ? std::filesystem::absolute(path, ignored).lexically_normal().string()
-                          : "";
+  return FileExists(path) ? NormalPath(path) : "";
 }
 
 absl::StatusOr<JoinedHost> Rejoin(Context& context, const std::string& config_path,
