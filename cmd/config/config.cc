@@ -7,10 +7,16 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstddef>
 #include <cstdlib>
 #include <memory>
+#include <optional>
 #include <set>
+#include <string>
+#include <string_view>
+#include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
@@ -20,7 +26,6 @@
 #include "cmd/config/own_address.h"
 #include "cmd/config/replica_settings.h"
 #include "cmd/config/schema.h"
-#include "cmd/config/services/dns_domain.h"
 #include "cmd/config/services/ip_network.h"
 #include "cmd/config/services/service_findings.h"
 #include "cmd/config/settings.h"
@@ -92,6 +97,26 @@ bool MustHideSource(const std::string& source, bool is_valid) {
 
 bool IsDenied(const std::string& path) {
   return faccessat(AT_FDCWD, path.c_str(), R_OK, AT_EACCESS) != 0 && errno == EACCES;
+}
+
+// Leaves room for a service's labels within the 253 characters of a DNS name.
+constexpr size_t kDnsDomainBytesMax = 128;
+
+// `text` in lower case and without a final dot. Returns nothing if it is not a domain name.
+std::optional<std::string> NormalizeDnsDomain(std::string_view text) {
+  constexpr size_t kLabelBytesMax = 63;
+  if (text.ends_with('.')) text.remove_suffix(1);
+  if (text.size() > kDnsDomainBytesMax) return std::nullopt;
+  std::string domain = absl::AsciiStrToLower(std::string(text));
+  const std::vector<std::string> labels = absl::StrSplit(domain, '.');
+  for (const std::string& label : labels) {
+    if (label.empty() || label.size() > kLabelBytesMax || label.front() == '-' ||
+        label.back() == '-' ||
+        label.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos) {
+      return std::nullopt;
+    }
+  }
+  return domain;
 }
 
 // Keeps the first findings, and of long messages the beginning.

@@ -9,7 +9,6 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/sotto/commands/commands.h"
-#include "cmd/sotto/commands/diagnose/check.h"
 #include "cmd/sotto/guesses.h"
 #include "cmd/sotto/help.h"
 #include "cmd/sotto/lock/command.h"

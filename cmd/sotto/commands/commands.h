@@ -57,6 +57,11 @@ void AddWatch(Verb& root);
 void AddDemo(Verb& root);
 void AddDemoRelay(Verb& demo);
 
+// The failure of `sotto check`.
+// Prints "SOTTO UNKNOWN: …" to standard output and returns 3. Usage errors also use this, because a
+// monitoring system would read their usual exit code 2 as CRITICAL.
+int FailCheck(Context& context, const Complaint& complaint);
+
 }  // namespace sotto::cli
 
 #endif  // SOTTO_CMD_SOTTO_COMMANDS_COMMANDS_H_

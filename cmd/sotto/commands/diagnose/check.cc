@@ -1,6 +1,5 @@
 // sotto check: a plugin for Nagios, Icinga and compatible systems. It prints one line, with
 // performance data after a "|". Exit codes: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.
-#include "cmd/sotto/commands/diagnose/check.h"
 
 #include <algorithm>
 #include <boost/json/array.hpp>

@@ -7,16 +7,18 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
+#include <string_view>
+#include <thread>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/agent/lease/lease_service.h"
 #include "cmd/api/client/api_client.h"
+#include "cmd/config/config.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/commands/setup/host_daemon.h"
 #include "cmd/sotto/commands/setup/host_repeat.h"
-#include "cmd/sotto/commands/setup/membership_check.h"
 #include "cmd/sotto/complaint.h"
 #include "cmd/sotto/lock/voter_guard.h"
 #include "cmd/sotto/output/text.h"
@@ -30,6 +32,59 @@
 
 namespace sotto::cli {
 namespace {
+
+constexpr double kSeedsContactedWithinS = 4;
+
+template <typename Rows>
+bool ListsCode(const Rows& rows, std::string_view code) {
+  return std::ranges::any_of(rows, [code](const auto& row) { return row.code == code; });
+}
+
+// A node that has just started cannot know yet.
+bool MayHavePeerWithOtherSecrets(const api::Status& status) {
+  if (status.up_s < kSeedsContactedWithinS) return true;
+  if (ListsCode(status.notes, codes::kKeySplit)) return true;
+  return ListsCode(status.notes, codes::kPeersRefused) &&
+         (ListsCode(status.refusals, codes::kCertUntrusted) ||
+          ListsCode(status.refusals, codes::kKeyMismatch));
+}
+
+bool ReachesMemberOverTls(const api::ApiClient& client, bool needs_issuer,
+                          std::chrono::steady_clock::time_point end) {
+  const auto members = client.Call(api::kGetMemberCerts);
+  return members.ok() && std::ranges::any_of(members->data, [&](const api::MemberCertificate& row) {
+           const bool is_issuer = row.ca_key == "yes";
+           if (row.state != "alive" || (needs_issuer && !is_issuer)) return false;
+           if (row.self) return is_issuer;
+           if (std::chrono::steady_clock::now() >= end) return false;
+           // A host that was just evicted still lists the others as alive.
+           const auto ping = client.Call(api::kGetPing, {.name = row.member, .timeout_s = 5});
+           return ping.ok() && ping->data.tcp_s.has_value();
+         });
+}
+
+// Whether the running sottod is an issuer, or reaches one over TLS.
+bool ReachesIssuer(const Config& config) {
+  return ReachesMemberOverTls(api::ApiClient(config.admin.socket, 8), /*needs_issuer=*/true,
+                              std::chrono::steady_clock::time_point::max());
+}
+
+// Waits until the running sottod reaches a member over TLS. Hosts that are locked out together
+// reach each other, so only an issuer counts while a peer has another CA or cluster key.
+// Returns false after `within`, or if the node was evicted.
+bool AwaitMembership(const Config& config, std::chrono::seconds within) {
+  const api::ApiClient client(config.admin.socket, 8);
+  const auto end = std::chrono::steady_clock::now() + within;
+  while (std::chrono::steady_clock::now() < end) {
+    if (const auto status = client.Call(api::kGetStatus); status.ok()) {
+      if (ListsCode(status->data.notes, codes::kEvicted)) return false;
+      const bool needs_issuer = MayHavePeerWithOtherSecrets(status->data);
+      if (ReachesMemberOverTls(client, needs_issuer, end)) return true;
+    }
+    std::this_thread::sleep_for(std::chrono::milliseconds(250));
+  }
+  return false;
+}
 
 absl::Status AlreadySetUp(const ConfiguredHost& host, const std::string& why) {
   const std::string& name = host.config.node.name;
@@ -159,11 +214,8 @@ bool NeedsRejoin(const ConfiguredHost& host) {
   if (host.daemon.pid == 0 || host.daemon.has_peers) return false;
   const auto status = ApiClient(config.admin.socket, 2).Call(api::kGetStatus);
   if (!status.ok()) return false;
-  const auto& notes = status->data.notes;
-  return std::any_of(notes.begin(), notes.end(), [](const api::Note& note) {
-    const std::string& code = note.code;
-    return code == codes::kEvicted || code == codes::kKeyMismatch;
-  });
+  return ListsCode(status->data.notes, codes::kEvicted) ||
+         ListsCode(status->data.notes, codes::kKeyMismatch);
 }
 
 // Whether the host can take part in its cluster with the files that it has.
