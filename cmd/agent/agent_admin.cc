@@ -36,6 +36,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/group_refusal.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
 #include "store/files/file_info.h"
@@ -167,9 +168,7 @@ std::shared_future<bool> BeginRowDeletion(AgentParts& parts) {
   const auto delete_row = [&parts] {
     const absl::Status status = parts.keys->DeleteOwnRow();
     if (status.ok()) return true;
-    parts.log({LogLevel::kWarn,
-               "key_row_not_removed",
-               {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    parts.log(StatusRecord(LogLevel::kWarn, "key_row_not_removed", status));
     return false;
   };
   const std::lock_guard lock(parts.leave_mutex);
@@ -238,9 +237,7 @@ absl::StatusOr<LeaveOutcome> AgentAdmin::LeaveForGood(std::chrono::milliseconds 
           ? absl::OkStatus()
           : StateDirectory(parts_.config.node.state_dir).WriteBytes(StateFile::kLeft, "");
   if (!marked.ok()) {
-    parts_.log({LogLevel::kWarn,
-                "leave_not_recorded",
-                {{"code", ErrorCode(marked)}, {"message", std::string(marked.message())}}});
+    parts_.log(StatusRecord(LogLevel::kWarn, "leave_not_recorded", marked));
   }
   parts_.has_left = true;
   // A distant database must not delay the answer. A reset waits, because it reports a kept row.

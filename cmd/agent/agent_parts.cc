@@ -32,6 +32,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "store/files/pending_writes.h"
 #include "store/files/state_directory.h"
 #include "store/tables/lease_rows.h"
@@ -47,10 +48,7 @@ absl::StatusOr<std::shared_ptr<NodeState>> OpenState(const AgentConfig& config,
   RemoveTemporaryFiles(config.node.state_dir);
   RemoveTemporaryFiles(AuthorityFolderIn(config.node.state_dir));
   if (!state->recovered().ok()) {
-    log({LogLevel::kWarn,
-         "state_recovered",
-         {{"code", ErrorCode(state->recovered())},
-          {"message", std::string(state->recovered().message())}}});
+    log(StatusRecord(LogLevel::kWarn, "state_recovered", state->recovered()));
   }
   return std::shared_ptr<NodeState>(std::move(state));
 }

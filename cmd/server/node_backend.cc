@@ -20,6 +20,7 @@
 #include "cmd/version.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/protocol/events/send_budget.h"
 #include "gossip/wire/statement_codec.h"
 
@@ -178,9 +179,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
   hooks_.on_reload(false);
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
-    log_->Write({LogLevel::kWarn,
-                 "log_not_reopened",
-                 {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    log_->Write(StatusRecord(LogLevel::kWarn, "log_not_reopened", status));
   }
   LogReload(result);
   std::lock_guard lock(mutex_);
@@ -193,10 +192,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
 
 void NodeBackend::LogReload(const absl::StatusOr<ReloadSummary>& result) {
   if (!result.ok()) {
-    log_->Write({LogLevel::kError,
-                 "reload_refused",
-                 {{"code", ErrorCode(result.status())},
-                  {"message", std::string(result.status().message())}}});
+    log_->Write(StatusRecord(LogLevel::kError, "reload_refused", result.status()));
     return;
   }
   LogRecord record{

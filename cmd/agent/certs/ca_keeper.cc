@@ -15,6 +15,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
 #include "store/files/file_rules.h"
@@ -81,9 +82,7 @@ bool CaKeeper::Step() {
   absl::Status status = RemoveForgotten();
   status.Update(Continue(Hosts()));
   if (!status.ok() && ErrorCode(status) != ErrorCode(problem_)) {
-    env_.Log({LogLevel::kWarn,
-              "ca_rotation_failed",
-              {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    env_.Log(StatusRecord(LogLevel::kWarn, "ca_rotation_failed", status));
   }
   problem_ = status;
   const CaStatus published = Publish(Hosts());

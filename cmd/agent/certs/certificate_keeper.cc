@@ -14,6 +14,7 @@
 #include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "store/files/file_rules.h"
 
 namespace sotto {
@@ -255,9 +256,7 @@ absl::StatusOr<PemPair> CertificateKeeper::Verify(const std::string& der, const 
 
 void CertificateKeeper::LogRefusal(const absl::Status& status) const {
   if (log_ == nullptr) return;
-  log_({LogLevel::kWarn,
-        "certificate_not_renewed",
-        {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+  log_(StatusRecord(LogLevel::kWarn, "certificate_not_renewed", status));
 }
 
 }  // namespace sotto

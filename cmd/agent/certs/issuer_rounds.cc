@@ -15,6 +15,7 @@
 #include "crypto/pki/vouching.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 
 namespace sotto {
@@ -70,9 +71,7 @@ bool IssuerRounds::RunRound() {
   const absl::StatusOr<Issuer> issuer = context_.OpenIssuer();
   const std::string code = ErrorCode(issuer.status());
   if (code != std::exchange(open_code_, code) && !issuer.ok() && code != codes::kFileMissing) {
-    env_.Log({LogLevel::kWarn,
-              "issuer_unusable",
-              {{"code", code}, {"message", std::string(issuer.status().message())}}});
+    env_.Log(StatusRecord(LogLevel::kWarn, "issuer_unusable", issuer.status()));
   }
   if (!issuer.ok()) {
     report_ = {};
@@ -104,11 +103,8 @@ bool IssuerRounds::RunRound() {
     if (status.ok()) continue;
     report_.failure = WithContext(status, last_renewed_);
     on_report_(report_);
-    env_.Log({LogLevel::kWarn,
-              "certificate_not_issued",
-              {{"member", last_renewed_},
-               {"code", ErrorCode(status)},
-               {"message", std::string(status.message())}}});
+    env_.Log(StatusRecord(LogLevel::kWarn, "certificate_not_issued", status,
+                          {{"member", last_renewed_}}));
   }
   return false;
 }

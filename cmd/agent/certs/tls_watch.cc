@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/status_record.h"
 
 namespace sotto {
 
@@ -35,9 +36,7 @@ bool TlsWatch::Step() {
     env_.Log({LogLevel::kInfo, "tls_files_applied", {{"valid_s", absl::StrCat(left_s)}}});
   } else if (!is_applied.ok() && std::exchange(refused_, stamp) != stamp) {
     const absl::Status& error = is_applied.status();
-    LogRecord record{LogLevel::kWarn,
-                     "tls_files_refused",
-                     {{"code", ErrorCode(error)}, {"message", std::string(error.message())}}};
+    LogRecord record = StatusRecord(LogLevel::kWarn, "tls_files_refused", error);
     // Otherwise the log adds the general advice for the code.
     if (HasOwnAdvice(error)) record.fields.emplace_back("hint", "The node keeps its certificate.");
     env_.Log(record);

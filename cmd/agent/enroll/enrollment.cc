@@ -22,6 +22,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "store/files/file_info.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
@@ -313,10 +314,7 @@ absl::StatusOr<Enrollment> ResumeOrEnroll(const AgentOptions& options) {
     return enrolled;
   }
   if (options.log) {
-    options.log({LogLevel::kWarn,
-                 "token_not_used",
-                 {{"code", ErrorCode(enrolled.status())},
-                  {"message", std::string(enrolled.status().message())}}});
+    options.log(StatusRecord(LogLevel::kWarn, "token_not_used", enrolled.status()));
   }
   return stored;
 }

@@ -13,6 +13,7 @@
 #include "cmd/agent/keys/scheduling/key_scheduler.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_record.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/reply_wait.h"
 #include "store/files/state_directory.h"
@@ -166,9 +167,7 @@ void EvictionGuard::ReconcileTokens() {
   const absl::Status status = tokens_.Reconcile();
   const MutexLock lock(mutex_);
   if (!status.ok() && token_status_.ok()) {
-    env_.Log({LogLevel::kWarn,
-              "tokens_not_reconciled",
-              {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    env_.Log(StatusRecord(LogLevel::kWarn, "tokens_not_reconciled", status));
   }
   token_status_ = status;
   reconciled_inputs_ = status.ok() ? inputs : "";

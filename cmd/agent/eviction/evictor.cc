@@ -16,6 +16,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/send_budget.h"
 
@@ -224,11 +225,8 @@ absl::StatusOr<EvictOutcome> Evictor::Evict(const EvictOrder& order) {
   // The eviction stands even if a step below fails, so a failure is only logged.
   const absl::Status forgotten = Forget(order.name);
   if (!forgotten.ok() && ErrorCode(forgotten) != codes::kMemberUnknown) {
-    env_.Log({LogLevel::kWarn,
-              "evicted_not_forgotten",
-              {{"member", order.name},
-               {"code", ErrorCode(forgotten)},
-               {"message", std::string(forgotten.message())}}});
+    env_.Log(StatusRecord(LogLevel::kWarn, "evicted_not_forgotten", forgotten,
+                          {{"member", order.name}}));
   }
   const absl::Status told = env_.SendEvent(kEvictedEvent, order.name);
   if (!told.ok()) {

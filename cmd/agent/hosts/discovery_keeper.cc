@@ -12,6 +12,7 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/contacts.h"
 #include "gossip/protocol/event.h"
 #include "store/data_load.h"
@@ -172,9 +173,7 @@ void DiscoveryKeeper::Stop(bool remove) {
   if (!remove || !written_) return;
   const absl::Status status = table_.Remove(In(kLeaveDeadline)).status();
   if (status.ok()) return;
-  options_.log({LogLevel::kWarn,
-                "discovery_row_not_removed",
-                {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+  options_.log(StatusRecord(LogLevel::kWarn, "discovery_row_not_removed", status));
 }
 
 // ---- the thread ---------------------------------------------------------------------------------
@@ -359,11 +358,8 @@ void DiscoveryKeeper::Note(std::string_view doing, const absl::Status& status, a
     *held = status;
   }
   if (status.ok() || ErrorCode(status) == before) return;
-  options_.log({LogLevel::kWarn,
-                "discovery_failed",
-                {{"doing", std::string(doing)},
-                 {"code", ErrorCode(status)},
-                 {"message", std::string(status.message())}}});
+  options_.log(
+      StatusRecord(LogLevel::kWarn, "discovery_failed", status, {{"doing", std::string(doing)}}));
 }
 
 }  // namespace sotto

@@ -9,8 +9,8 @@
 #include "absl/strings/str_join.h"
 #include "cmd/agent/hosts/discovery_keeper.h"
 #include "cmd/agent/settings.h"
-#include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node.h"
 #include "gossip/node/contacts.h"
 
@@ -113,10 +113,7 @@ std::unique_ptr<PeerBook> OpenPeers(const AgentConfig& config, const LogSink& lo
   auto peers =
       std::make_unique<PeerBook>(config.node.state_dir, config.node.cluster, config.node.name);
   if (!peers->recovered().ok()) {
-    log({LogLevel::kWarn,
-         "peers_recovered",
-         {{"code", ErrorCode(peers->recovered())},
-          {"message", std::string(peers->recovered().message())}}});
+    log(StatusRecord(LogLevel::kWarn, "peers_recovered", peers->recovered()));
   }
   return peers;
 }

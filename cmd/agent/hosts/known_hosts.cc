@@ -9,7 +9,7 @@
 #include "cmd/agent/findings/network.h"
 #include "cmd/agent/hosts/host_verdicts.pb.h"
 #include "cmd/agent/hosts/roster_inputs.h"
-#include "gossip/base/coded_error.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 
@@ -522,9 +522,7 @@ void KnownHosts::SavePeers() {
   const absl::Status saved = peers_->Save();
   const bool is_repeated = !std::exchange(are_peers_stored_, saved.ok());
   if (saved.ok() || is_repeated) return;
-  env_.Log({LogLevel::kWarn,
-            "peers_not_kept",
-            {{"code", ErrorCode(saved)}, {"message", std::string(saved.message())}}});
+  env_.Log(StatusRecord(LogLevel::kWarn, "peers_not_kept", saved));
 }
 
 void KnownHosts::BeginLeave() {

@@ -26,6 +26,7 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/retry.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "store/data_load.h"
 #include "store/open_store.h"
 #include "store/schema.h"
@@ -125,9 +126,7 @@ absl::Status StartWithoutTable(const KeyStartup& start, const absl::Status& tabl
   absl::StatusOr<NodeKeys> ring =
       ReadCache(config, keys->policy.keks, keys->policy.generation_seen);
   if (!ring.ok()) {
-    log({LogLevel::kWarn,
-         "key_cache_unusable",
-         {{"code", ErrorCode(ring.status())}, {"message", std::string(ring.status().message())}}});
+    log(StatusRecord(LogLevel::kWarn, "key_cache_unusable", ring.status()));
     return table_status;
   }
   UseCachedKeys(start, table_status, *std::move(ring), keys);
@@ -207,9 +206,7 @@ void UseSingleKey(const KeyStartup& start, ClusterKeyRef key, FirstKeys* keys) {
 absl::Status StartWithRowAlone(const KeyStartup& start, const absl::Status& why, FirstKeys* keys) {
   SOTTO_ASSIGN_OR_RETURN(StoredKey key, KeyOfSystems(start, *keys));
   UseSingleKey(start, std::move(key.key), keys);
-  start.log({LogLevel::kWarn,
-             "no_key_table",
-             {{"code", ErrorCode(why)}, {"message", std::string(why.message())}}});
+  start.log(StatusRecord(LogLevel::kWarn, "no_key_table", why));
   return absl::OkStatus();
 }
 
@@ -334,9 +331,7 @@ absl::Status ReadTable(const KeyStartup& start, FirstKeys* keys) {
   // Write the row before this node appears alive, so that members know that it shares the database.
   const absl::Status acknowledged = table->Acknowledge(keys->keyring->Ack(table->Now()));
   if (!acknowledged.ok()) {
-    log({LogLevel::kWarn,
-         "key_not_acknowledged",
-         {{"code", ErrorCode(acknowledged)}, {"message", std::string(acknowledged.message())}}});
+    log(StatusRecord(LogLevel::kWarn, "key_not_acknowledged", acknowledged));
   }
   return absl::OkStatus();
 }
@@ -372,9 +367,7 @@ std::unique_ptr<KeyCacheKeeper> MakeKeyCache(const KeyStartup& start, const Firs
                                    ? absl::OkStatus()
                                    : RemovePlainKeyCache(KeyCachePlaceOf(start.config));
   if (!removed.ok()) {
-    start.log({LogLevel::kWarn,
-               "key_cache_not_removed",
-               {{"code", ErrorCode(removed)}, {"message", std::string(removed.message())}}});
+    start.log(StatusRecord(LogLevel::kWarn, "key_cache_not_removed", removed));
   }
   if (!UsesKeyCache(start.config)) return nullptr;
   auto cache =

@@ -18,6 +18,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 #include "gossip/lease/lease_text.h"
 #include "gossip/node.h"
 #include "gossip/protocol/reply_wait.h"
@@ -110,11 +111,7 @@ LeaseService::LeaseService(Options options)
       .ephemeral_members = [this] { return EphemeralMembers(); }};
   host.report_change = options_.report_change;
   host.warn = [this](const std::string& lock, const absl::Status& status) {
-    options_.log({LogLevel::kWarn,
-                  "lock_unavailable",
-                  {{"lock", lock},
-                   {"code", ErrorCode(status)},
-                   {"message", std::string(status.message())}}});
+    options_.log(StatusRecord(LogLevel::kWarn, "lock_unavailable", status, {{"lock", lock}}));
   };
   lease::StoredState state = Load();
   runs_at_start_ = state.had_voters || state.list.exists() || options_.rows != nullptr;
@@ -203,9 +200,7 @@ void LeaseService::PostWrite(const lease::StoredState& state) {
   const bool is_posted = disk_.Post([this, state] {
     const absl::Status status = Write(state);
     if (!std::exchange(is_disk_failing_, !status.ok()) && !status.ok()) {
-      options_.log({LogLevel::kWarn,
-                    "lock_state_unwritable",
-                    {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+      options_.log(StatusRecord(LogLevel::kWarn, "lock_state_unwritable", status));
     }
     driver_->OnStored(status.ok());
   });

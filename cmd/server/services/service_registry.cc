@@ -15,6 +15,7 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/escape.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/status_record.h"
 
 namespace sotto {
 namespace {
@@ -450,9 +451,7 @@ absl::Status ServiceRegistry::SaveNow(bool with_health) {
   absl::Status saved = file_.Save(services, with_health);
   lock.lock();
   if (!saved.ok() && save_status_.ok()) {
-    log_({LogLevel::kWarn,
-          "services_not_stored",
-          {{"code", ErrorCode(saved)}, {"message", std::string(saved.message())}}});
+    log_(StatusRecord(LogLevel::kWarn, "services_not_stored", saved));
   }
   save_status_ = saved;
   UpdateSummary();

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_record.h"
 
 namespace sotto {
 namespace {
@@ -45,9 +46,7 @@ void KeyCacheKeeper::Note(const NodeKeys& ring) {
   if (is_fresh && written_ == what && written_kek_ == kek) return;
   const absl::Status status = WriteKeyCache(place_, *keks, cache);
   if (!status.ok()) {
-    log_({LogLevel::kWarn,
-          "key_cache_not_kept",
-          {{"code", ErrorCode(status)}, {"message", std::string(status.message())}}});
+    log_(StatusRecord(LogLevel::kWarn, "key_cache_not_kept", status));
     return;
   }
   written_at_ = Clock::now();
