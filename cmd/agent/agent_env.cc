@@ -43,7 +43,7 @@ AgentEnv::FrameCounts NodeEnv::CountFrames() const {
                                    stats.drops[static_cast<size_t>(DropReason::kBadTag)]};
 }
 
-Instant NodeEnv::Now() const { return Instant::FromNanos(SteadyNanos()); }
+Instant NodeEnv::Now() const { return SteadyNow(); }
 
 int64_t NodeEnv::UnixMs() const { return UnixMillis(); }
 

@@ -132,7 +132,7 @@ std::optional<int64_t> ServerSockets::HttpsExpiry() const {
 }
 
 void ServerSockets::RefreshTls(DaemonLog& log, bool is_requested) {
-  if (monitor_tls_) monitor_tls_->Refresh(Instant::FromNanos(SteadyNanos()), log, is_requested);
+  if (monitor_tls_) monitor_tls_->Refresh(SteadyNow(), log, is_requested);
 }
 
 void ServerSockets::RestoreGroups(DaemonLog& log) const {

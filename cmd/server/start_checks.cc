@@ -14,15 +14,12 @@
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
 
 constexpr char kFindingsPayload[] = "sotto/findings";
-
-std::string Plural(size_t count, std::string_view word) {
-  return absl::StrCat(count, " ", std::string(word), count == 1 ? "" : "s");
-}
 
 }  // namespace
 

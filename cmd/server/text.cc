@@ -1,15 +1,9 @@
 #include "cmd/server/text.h"
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 
 namespace sotto {
-
-std::string UtcMillis(int64_t unix_ms) {
-  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
-                          absl::UTCTimeZone());
-}
 
 std::string UtcSeconds(int64_t unix_s) {
   return absl::FormatTime("%E4Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(unix_s),
@@ -21,11 +15,6 @@ std::string Shorten(std::string_view text, size_t bytes_max) {
   size_t end = bytes_max;
   while (end + 3 > bytes_max && (static_cast<uint8_t>(text[end]) & 0xC0) == 0x80) --end;
   return absl::StrCat(std::string(text.substr(0, end)), "… (", text.size() - end, " more bytes)");
-}
-
-std::string Hex(std::span<const uint8_t> bytes) {
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
 }
 
 }  // namespace sotto

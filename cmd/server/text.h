@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -12,16 +11,12 @@
 
 namespace sotto {
 
-// "2026-11-21T14:02:11.120Z".
-std::string UtcMillis(int64_t unix_ms);
 // "2026-11-21T14:02:11Z".
 std::string UtcSeconds(int64_t unix_s);
 // What a message may fill of a log line or an answer.
 inline constexpr size_t kMessageBytesMax = 4096;
 // `text`, or its beginning and how much more there was; never half a character.
 std::string Shorten(std::string_view text, size_t bytes_max = kMessageBytesMax);
-// Lower case, two digits a byte.
-std::string Hex(std::span<const uint8_t> bytes);
 
 }  // namespace sotto
 

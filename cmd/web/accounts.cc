@@ -7,13 +7,13 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypt.h"  // libxcrypt's Bazel module serves only the quoted form
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
@@ -96,8 +96,7 @@ bool CheckLogin(const std::string& password, const std::string& hash, int highes
 
 std::string HashToken(std::string_view token) {
   const Hash256 hash = Sha256(token);
-  return absl::StrCat(std::string(kTokenPrefix),
-                      absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end())));
+  return absl::StrCat(std::string(kTokenPrefix), Hex(hash.bytes));
 }
 
 bool CheckToken(std::string_view token, std::string_view hash) {

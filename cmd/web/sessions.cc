@@ -13,8 +13,10 @@
 #include "crypto/hkdf.h"
 #include "crypto/secure_random.h"
 #include "crypto/sha256.h"
+#include "gossip/base/bytes.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
@@ -24,15 +26,6 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 
-std::span<const uint8_t> BytesOf(std::string_view text) {
-  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
-}
-
-std::string Hex(std::span<const uint8_t> bytes) {
-  return absl::BytesToHexString(
-      absl::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
-}
-
 }  // namespace
 
 // Cookie format: user in hex "." expiry "." random number "." MAC
@@ -40,16 +33,16 @@ absl::StatusOr<std::string> Sessions::Begin(std::string_view user, std::string_v
                                             int64_t now_unix_s) {
   std::array<uint8_t, 16> number;
   SOTTO_RETURN_IF_ERROR(FillRandom(number));
-  const std::string claim =
-      absl::StrCat(Hex(BytesOf(user)), ".", now_unix_s + lifetime_.count(), ".", Hex(number));
+  const std::string claim = absl::StrCat(Hex(internal::BytesOf(user)), ".",
+                                         now_unix_s + lifetime_.count(), ".", Hex(number));
   return absl::StrCat(claim, ".", SealOf(claim, proof));
 }
 
 std::string Sessions::SealOf(std::string_view claim, std::string_view proof) const {
   std::array<uint8_t, 32> seal;
   const std::string salt = absl::StrCat(std::string(claim), "\n", std::string(proof));
-  const absl::Status made =
-      HkdfSha256(secret_.view(), BytesOf(salt), BytesOf("sotto-web session"), seal);
+  const absl::Status made = HkdfSha256(secret_.view(), internal::BytesOf(salt),
+                                       internal::BytesOf("sotto-web session"), seal);
   return made.ok() ? Hex(seal) : std::string();
 }
 

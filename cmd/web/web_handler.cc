@@ -84,8 +84,6 @@ bool IsCrossOrigin(const HttpRequest& request) {
          !absl::StartsWithIgnoreCase(origin, request.host + ":");
 }
 
-Instant Now() { return Instant::FromNanos(SteadyNanos()); }
-
 void Warn(const std::string& consequence, const absl::Status& status) {
   std::cerr << absl::StrCat("warning: ", consequence, ": ", status.message(),
                             ". Set logout_file in web.toml to a path that sotto-web can write.\n");
@@ -336,7 +334,7 @@ void WebHandler::OpenOnce(std::string_view word, const Call& call) {
 
 void WebHandler::LogIn(const HttpRequest& request, const Call& call) {
   std::string client = AddressOf(request, call);
-  if (logins_.size() >= kLoginsMax || !limit_.MayTry(client, Now())) {
+  if (logins_.size() >= kLoginsMax || !limit_.MayTry(client, SteadyNow())) {
     return call->Answer(TooManyLogins());
   }
   logins_.push_back({FormValue(request.body, "user"), FormValue(request.body, "password"),
@@ -345,7 +343,7 @@ void WebHandler::LogIn(const HttpRequest& request, const Call& call) {
 }
 
 void WebHandler::CheckNextLogin() {
-  while (!logins_.empty() && !limit_.MayTry(logins_.front().client, Now())) {
+  while (!logins_.empty() && !limit_.MayTry(logins_.front().client, SteadyNow())) {
     logins_.front().call->Answer(TooManyLogins());
     logins_.pop_front();
   }
@@ -363,7 +361,7 @@ void WebHandler::CheckNextLogin() {
       if (is_right && ProofOf(login.user) == hash) {
         Welcome(login.user, login.call);
       } else {
-        limit_.CountFailure(login.client, Now());
+        limit_.CountFailure(login.client, SteadyNow());
         login.call->Answer(Page(*FindPageFile("/wrong.html"), 401));
       }
       CheckNextLogin();

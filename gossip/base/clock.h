@@ -5,6 +5,8 @@
 #include <chrono>
 #include <cstdint>
 
+#include "gossip/base/time.h"
+
 namespace sotto {
 
 // Wall-clock time since 1970, for stored timestamps and certificate expiry.
@@ -22,6 +24,7 @@ inline int64_t SteadyNanos() {
              std::chrono::steady_clock::now().time_since_epoch())
       .count();
 }
+inline Instant SteadyNow() { return Instant::FromNanos(SteadyNanos()); }
 
 }  // namespace sotto
 

@@ -58,8 +58,6 @@ bool HasInputHole(int fd) {
          memory[SK_MEMINFO_RMEM_ALLOC] > 0 && ioctl(fd, SIOCINQ, &readable) == 0 && readable == 0;
 }
 
-Instant WatchNow() { return Instant::FromNanos(SteadyNanos()); }
-
 }  // namespace
 
 void UseSmallSegments(int fd) {
@@ -120,7 +118,7 @@ void SegmentWatch::Check() {
   if (!tcp || tcp->bytes_acked == 0 || tcp->snd_mss <= uint32_t{kSmallSegmentBytes}) return Stop();
   const bool is_missing = (tcp->unacked > 0 && HasLargeOutput(fd)) || HasInputHole(fd);
   const bool is_waiting = is_missing || patience_;
-  const Instant now = WatchNow();
+  const Instant now = SteadyNow();
   const uint64_t progress = is_waiting ? tcp->bytes_acked + tcp->bytes_received : 0;
   if (std::exchange(progress_, progress) != progress) {
     progress_at_ = now;
@@ -149,11 +147,11 @@ void SegmentWatch::OpenControl() {
   if (!ec) OpenUninherited(*control_, to.protocol(), ec);
   if (!ec) control_->bind({from.address(), 0}, ec);
   if (ec) return;
-  const Instant deadline = WatchNow() + ReplyWait(kControlAnswerWithin, round_trip_, 2);
+  const Instant deadline = SteadyNow() + ReplyWait(kControlAnswerWithin, round_trip_, 2);
   const auto on_closed = [self = shared_from_this(), control = control_,
                           deadline](const boost::system::error_code& error) {
-    if (error || control != self->control_ || WatchNow() > deadline) return;
-    self->stalls_at_ = WatchNow() + ReplyWait(kRetransmitWithin, self->round_trip_);
+    if (error || control != self->control_ || SteadyNow() > deadline) return;
+    self->stalls_at_ = SteadyNow() + ReplyWait(kRetransmitWithin, self->round_trip_);
     if (self->handlers_.on_peer_alive) self->handlers_.on_peer_alive();
   };
   control_->async_connect(to, [control = control_, on_closed](boost::system::error_code error) {

@@ -38,8 +38,6 @@ class any_io_executor;
 
 namespace sotto {
 
-inline Instant SteadyNow() { return Instant::FromNanos(SteadyNanos()); }
-
 class NodeContext {
  public:
   // `options.seed` must be final: 0 is not replaced by a random seed here.

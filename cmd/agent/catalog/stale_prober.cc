@@ -25,8 +25,6 @@ constexpr Duration kStaleUpdatePause = Duration::Seconds(1);
 constexpr Duration kUnprobedUpdatePause = Duration::Seconds(5);
 constexpr Duration kStaleStorePause = Duration::Seconds(4);
 
-Instant ProberNow() { return Instant::FromNanos(SteadyNanos()); }
-
 const MemberInfo* OwnerIn(const NodeView& view, const std::string& name) {
   const auto found = std::ranges::lower_bound(view.members, name, {}, &MemberInfo::name);
   return found != view.members.end() && found->name == name ? &*found : nullptr;
@@ -96,7 +94,7 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
       roster_(*roster),
       options_(std::move(options)),
       was_alone_(roster->Awaited().empty()),
-      started_(ProberNow()),
+      started_(SteadyNow()),
       file_(options_.state_dir),
       restored_(file_.Load()),
       awaited_(roster->Awaited()) {
@@ -109,11 +107,11 @@ StaleProber::StaleProber(Node* node, const Roster* roster, Options options)
 
 bool StaleProber::IsDue() {
   file_.Refresh();
-  return Observe(ProberNow()) || must_store_;
+  return Observe(SteadyNow()) || must_store_;
 }
 
 bool StaleProber::Step() {
-  const Instant now = ProberNow();
+  const Instant now = SteadyNow();
   if (Observe(now)) Update(now);
   if (probes_.Advance(now)) Update(now);
   if (now >= next_store_) Store();
@@ -122,7 +120,7 @@ bool StaleProber::Step() {
 }
 
 void StaleProber::Stop() {
-  if (Observe(ProberNow())) Update(ProberNow());
+  if (Observe(SteadyNow())) Update(SteadyNow());
   Store();
 }
 

@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "crypto/pki/certificate.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -24,9 +24,7 @@ std::vector<CertificateRef> CertificatesIn(std::string_view pem) {
 }
 
 std::string LineFor(const Certificate& replaced) {
-  const auto& bytes = replaced.sha256().bytes;
-  return absl::StrCat("replaces ", absl::BytesToHexString(std::string(bytes.begin(), bytes.end())),
-                      "\n");
+  return absl::StrCat("replaces ", Hex(replaced.sha256().bytes), "\n");
 }
 
 absl::Status Damaged(const std::string& path) {

@@ -6,12 +6,12 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/pki/admission_entries.h"
 #include "crypto/sha256.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
@@ -35,7 +35,7 @@ bool IsEvicted(const IssuerEntry& issuer, const ClusterRecord& record) {
 
 std::string CaKeyId(const Certificate& authority) {
   const Hash256 hash = Sha256(authority.PublicKeyDer());
-  return absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.begin() + 16));
+  return Hex(std::span(hash.bytes).first(16));
 }
 
 std::string SubjectOf(const IssuerEntry& issuer) {

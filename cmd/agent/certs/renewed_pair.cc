@@ -3,13 +3,13 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
@@ -34,8 +34,7 @@ std::string RenewedPairPath(const std::string& state_dir) {
 }
 
 std::string FingerprintOf(const Certificate& certificate) {
-  const auto& hash = certificate.sha256().bytes;
-  return absl::BytesToHexString(std::string(hash.begin(), hash.end()));
+  return Hex(certificate.sha256().bytes);
 }
 
 std::string FingerprintOf(const PemPair& pair) {

@@ -62,7 +62,7 @@ void EventFeed::ReportMissing(const MemberInfo& member) {
   if (place != view.members.end() && place->name == member.name) return;
   view.members.insert(place, member);  // handlers look up its address
   OnEvent({EventKind::kDied,
-           Instant::FromNanos(SteadyNanos()),
+           SteadyNow(),
            member.name,
            Incarnation(),
            {},

@@ -54,7 +54,7 @@ void EventGate::TellDue() {
   {
     const std::lock_guard in_order(order_mutex_);
     std::unique_lock lock(mutex_);
-    const auto due = damper_.TakeDue(Instant::FromNanos(SteadyNanos()));
+    const auto due = damper_.TakeDue(SteadyNow());
     lock.unlock();
     const std::shared_ptr<const NodeView> view = node_->View();
     for (const Event& event : due) tell_(event, *view);

@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_format.h"
 
+#include "absl/time/time.h"
+
 namespace sotto::api {
 namespace {
 
@@ -32,6 +34,11 @@ std::string HumanDuration(double seconds) {
   if (whole < 3600) return std::to_string(whole / 60) + "m";
   if (whole < 86'400) return TwoUnits(whole / 3600, "h", whole % 3600 / 60, "m");
   return TwoUnits(whole / 86'400, "d", whole % 86'400 / 3600, "h");
+}
+
+std::string FormatUtc(int64_t unix_ms) {
+  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
+                          absl::UTCTimeZone());
 }
 
 }  // namespace sotto::api

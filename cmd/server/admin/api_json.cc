@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "cmd/agent/diagnostics/finding_list.h"
+#include "cmd/api/client/duration_text.h"
 #include "cmd/api/json_text.h"
 #include "cmd/codes/codes.h"
 #include "cmd/server/admin/health.h"
@@ -17,6 +18,7 @@
 #include "crypto/frame/frame_codec.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
+#include "gossip/base/text.h"
 
 namespace sotto {
 namespace {
@@ -164,7 +166,7 @@ api::Handler ToApi(const HandlerStats& handler) {
 
 // Converts an instant of the node's clock to wall-clock time.
 std::string WallTimeOf(const DaemonSnapshot& s, Instant at) {
-  return UtcMillis(s.unix_ms - (s.now - at).nanos() / 1'000'000);
+  return api::FormatUtc(s.unix_ms - (s.now - at).nanos() / 1'000'000);
 }
 
 api::Evidence ToApi(const Evidence& evidence) {
@@ -194,7 +196,7 @@ api::Suspicion ToApi(const DaemonSnapshot& s, const SuspicionCase& one) {
 
 api::Event ToApi(const RingEvent& event) {
   api::Event out{.seq = event.seq,
-                 .t = UtcMillis(event.unix_ms),
+                 .t = api::FormatUtc(event.unix_ms),
                  .event = event.event,
                  .member = event.member,
                  .by = event.by,
@@ -260,7 +262,7 @@ std::string StatusJson(const DaemonSnapshot& s) {
   if (failed != checks.end()) out.not_ready_reason = failed->reason;
   for (const Refusal& refusal : s.refusals) {
     out.refusals.push_back(
-        {UtcMillis(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
+        {api::FormatUtc(refusal.unix_ms), refusal.code, refusal.peer, Shorten(refusal.message)});
   }
   for (const HandlerStats& handler : s.handlers) out.handlers.push_back(ToApi(handler));
   return Respond(api::kGetStatus, ObserverOf(s), out);

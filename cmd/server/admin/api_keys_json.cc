@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cmd/server/text.h"
+#include "cmd/api/client/duration_text.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/protocol/event.h"
 
@@ -13,7 +13,7 @@ namespace sotto {
 namespace {
 
 // 0 means that the time is not set.
-std::string TimeOrEmpty(int64_t unix_ms) { return unix_ms == 0 ? "" : UtcMillis(unix_ms); }
+std::string TimeOrEmpty(int64_t unix_ms) { return unix_ms == 0 ? "" : api::FormatUtc(unix_ms); }
 
 template <typename T>
 std::string TextOrEmpty(const std::optional<T>& value) {
@@ -93,7 +93,7 @@ std::string OriginText(const KeyProvenance& made, int64_t stored_ms) {
   std::string text = is_sql ? "SQL" : made.reason;
   if (!made.user.empty()) text += " by " + made.user;
   if (!made.host.empty()) text += (is_sql ? ", read on " : " on ") + made.host;
-  if (std::abs(stored_ms - made.made_ms) >= 1'000) text += " at " + UtcMillis(made.made_ms);
+  if (std::abs(stored_ms - made.made_ms) >= 1'000) text += " at " + api::FormatUtc(made.made_ms);
   if (!made.lock_out.empty()) text += "; may lock out " + absl::StrJoin(made.lock_out, ", ");
   if (made.lock_out_omitted > 0) absl::StrAppend(&text, " and ", made.lock_out_omitted, " more");
   return text;

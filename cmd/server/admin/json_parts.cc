@@ -1,6 +1,6 @@
 #include "cmd/server/admin/json_parts.h"
 
-#include "cmd/server/text.h"
+#include "cmd/api/client/duration_text.h"
 
 namespace sotto {
 
@@ -10,7 +10,8 @@ double Seconds(Duration duration) {
 }
 
 api::Envelope EnvelopeOf(const Observer& observer, bool complete) {
-  return {.observer = observer.node, .as_of = UtcMillis(observer.unix_ms), .complete = complete};
+  return {
+      .observer = observer.node, .as_of = api::FormatUtc(observer.unix_ms), .complete = complete};
 }
 
 api::Warnings ToApiWarnings(const std::vector<HealthNote>& warnings) {

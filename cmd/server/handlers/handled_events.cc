@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "cmd/server/text.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/text.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {

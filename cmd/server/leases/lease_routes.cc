@@ -10,7 +10,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -25,6 +24,7 @@
 #include "gossip/base/clock.h"
 #include "gossip/base/crc32.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "gossip/lease/lease_driver.h"
 #include "gossip/lease/lease_text.h"
 
@@ -82,7 +82,7 @@ std::string HandleOf(const lease::Grant& grant, const std::string& key,
   const std::vector<uint8_t> info(text.begin(), text.end());
   std::array<uint8_t, 16> tag{};
   if (!HkdfSha256(secret, {}, info, tag).ok()) return "";
-  return absl::StrCat(text, ":", absl::BytesToHexString(std::string(tag.begin(), tag.end())));
+  return absl::StrCat(text, ":", Hex(tag));
 }
 
 // Compares in constant time.

@@ -12,10 +12,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/api/client/duration_text.h"
 #include "cmd/codes/codes.h"
 #include "cmd/config/log_file.h"
 #include "cmd/journal.h"
 #include "cmd/server/text.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -91,15 +93,9 @@ void SetField(LogRecord& record, std::string_view key, std::string value) {
   record.fields.emplace_back(key, std::move(value));
 }
 
-int64_t SystemMillis() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
-}
-
 std::string JsonLine(const LogRecord& record, int64_t unix_ms) {
   json::object line;
-  line["t"] = UtcMillis(unix_ms);
+  line["t"] = api::FormatUtc(unix_ms);
   line["level"] = json::string_view(ToString(record.level).data(), ToString(record.level).size());
   line["event"] = ValidUtf8(record.event);
   for (const auto& [key, value] : record.fields) {
@@ -151,7 +147,7 @@ std::string FormatLine(const LogRecord& record, LogShape shape, int64_t unix_ms)
   if (shape == LogShape::kJournal) {
     return absl::StrCat(std::string(JournalPrefix(record.level)), level, " ", text);
   }
-  return absl::StrCat(UtcMillis(unix_ms), " ", level, " ", text);
+  return absl::StrCat(api::FormatUtc(unix_ms), " ", level, " ", text);
 }
 
 absl::StatusOr<std::unique_ptr<DaemonLog>> DaemonLog::Open(Options options) {
@@ -177,12 +173,12 @@ std::shared_ptr<Outbox> DaemonLog::MakeOutbox(int fd) const {
   // The outbox may outlive the log.
   options.loss_text = [shape = options_.shape, unix_ms = options_.unix_ms](uint64_t lost) {
     return FormatLine({LogLevel::kWarn, "log_lines_lost", {{"count", absl::StrCat(lost)}}}, shape,
-                      unix_ms ? unix_ms() : SystemMillis());
+                      unix_ms ? unix_ms() : UnixMillis());
   };
   return std::make_shared<Outbox>(LinesTo(fd, /*owns=*/!options_.file.empty()), std::move(options));
 }
 
-int64_t DaemonLog::NowMs() const { return options_.unix_ms ? options_.unix_ms() : SystemMillis(); }
+int64_t DaemonLog::NowMs() const { return options_.unix_ms ? options_.unix_ms() : UnixMillis(); }
 
 void DaemonLog::Write(const LogRecord& record) {
   if (record.level < level()) return;

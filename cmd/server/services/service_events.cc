@@ -68,7 +68,7 @@ StateWatcher RecordServiceEvents(EventRing& history) {
     const std::vector<const StateDocument*> known = before->Documents();  // sorted by member
     auto next = known.begin();
     const StateEntries none;
-    const Instant now = Instant::FromNanos(SteadyNanos());
+    const Instant now = SteadyNow();
     for (const StateDocument* document : state->Documents()) {
       while (next != known.end() && (*next)->member < document->member) ++next;
       const bool is_known = next != known.end() && (*next)->member == document->member;

@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -23,8 +23,7 @@ std::string Header() { return std::string(kArchiveMagic) + "1\n"; }
 
 std::string Trailer(std::string_view bytes) {
   const Hash256 hash = Sha256(bytes);
-  return "sha256 " + absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end())) +
-         "\n";
+  return "sha256 " + Hex(hash.bytes) + "\n";
 }
 
 bool IsPlainName(const std::string& part) {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/clock.h"
 
 namespace sotto::cli {
 
@@ -12,7 +13,7 @@ json::object LocalEnvelope(std::string_view schema, json::value data) {
   json::object envelope;
   envelope["schema"] = json::string_view(schema.data(), schema.size());
   envelope["observer"] = nullptr;
-  envelope["as_of"] = FormatUtc(NowUnixMs());
+  envelope["as_of"] = FormatUtc(UnixMillis());
   envelope["complete"] = true;
   envelope["data"] = std::move(data);
   return envelope;

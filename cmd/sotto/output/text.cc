@@ -1,7 +1,6 @@
 #include "cmd/sotto/output/text.h"
 
 #include <algorithm>
-#include <chrono>
 
 #include "absl/strings/str_replace.h"
 #include "absl/time/time.h"
@@ -19,11 +18,6 @@ std::string HumanCount(uint64_t value) {
   return out;
 }
 
-std::string FormatUtc(int64_t unix_ms) {
-  return absl::FormatTime("%E4Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms),
-                          absl::UTCTimeZone());
-}
-
 std::optional<int64_t> ParseUtc(std::string_view text) {
   // ParseTime alone also accepts spaces, short fields and "infinite-future".
   constexpr size_t kShortest = std::string_view("2026-11-21T14:02:11Z").size();
@@ -38,12 +32,6 @@ std::optional<int64_t> ParseUtc(std::string_view text) {
 std::string FormatDay(int64_t unix_s) {
   const std::string text = FormatUtc(unix_s * 1000);
   return text.substr(0, text.find('T'));
-}
-
-int64_t NowUnixMs() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(
-             std::chrono::system_clock::now().time_since_epoch())
-      .count();
 }
 
 std::string Nearest(std::string_view word, std::span<const std::string> words) {
@@ -77,13 +65,6 @@ std::string JoinWords(const std::vector<std::string>& words, std::string_view la
 
 std::string ListItem(std::string_view text) {
   return absl::StrReplaceAll(std::string(text), {{",", "\\,"}, {"\\", "\\\\"}});
-}
-
-std::string Plural(uint64_t count, std::string_view noun) {
-  std::string text = std::to_string(count) + " ";
-  text += noun;
-  if (count != 1) text += "s";
-  return text;
 }
 
 std::string ShellQuote(std::string_view text) {

@@ -12,20 +12,20 @@
 
 #include "cmd/api/client/duration_text.h"
 #include "gossip/base/escape.h"
+#include "gossip/base/text.h"
 
 namespace sotto::cli {
 
+using api::FormatUtc;
 using api::HumanDuration;
 
 // 91223117 as "91 223 117".
 std::string HumanCount(uint64_t value);
 
-// Unix milliseconds as "2026-11-21T14:02:11.120Z", and back (fraction optional; `Z` only).
-std::string FormatUtc(int64_t unix_ms);
+// Reads what FormatUtc writes. The fraction is optional, and the zone must be `Z`.
 std::optional<int64_t> ParseUtc(std::string_view text);
 // Unix seconds as "2026-11-21".
 std::string FormatDay(int64_t unix_s);
-int64_t NowUnixMs();
 
 // The member of `words` nearest to `word` in spelling, or empty if none is near: at most a third of
 // the letters differ, or it begins with `word`. A swap of neighbours counts as one.
@@ -40,9 +40,6 @@ std::string JoinWords(const std::vector<std::string>& words, std::string_view la
 // For several texts of others in one field, with commas between: a comma and a backslash in `text`
 // get a backslash before them, so that one never poses as two.
 std::string ListItem(std::string_view text);
-
-// "1 member", "2 members".
-std::string Plural(uint64_t count, std::string_view noun);
 
 // `text` in single quotes for a shell if it needs any.
 std::string ShellQuote(std::string_view text);

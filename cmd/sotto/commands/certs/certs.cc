@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "cmd/api/client/api_client.h"
 #include "cmd/sotto/commands/certs/certs_look.h"
 #include "cmd/sotto/commands/certs/certs_view.h"
@@ -25,8 +24,10 @@
 #include "cmd/sotto/verb.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/validity.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/files/secret_source.h"
 #include "store/files/secret_text.h"
@@ -36,10 +37,6 @@ namespace sotto::cli {
 namespace {
 
 namespace json = boost::json;
-
-std::string HexOf(const Hash256& hash) {
-  return absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end()));
-}
 
 // One certificate of a file.
 struct Found {
@@ -52,7 +49,7 @@ json::object CertificateJson(const Found& found) {
   const Certificate& certificate = *found.certificate;
   const auto identity = certificate.Identity();
   const bool is_node = identity.ok() && identity->role == CertificateRole::kNode;
-  const int64_t now = NowUnixMs() / 1000;
+  const int64_t now = UnixSeconds();
   const int64_t valid_s = certificate.not_after_unix_s() - now;
   const Expiry expiry = JudgeExpiry({.not_after_unix_s = certificate.not_after_unix_s(),
                                      .issued_unix_s = IssuedAt(certificate),
@@ -80,7 +77,7 @@ json::object CertificateJson(const Found& found) {
           {"not_after", FormatUtc(certificate.not_after_unix_s() * 1000)},
           {"valid_s", valid_s},
           {"revoked_at", revoked_at},
-          {"sha256", HexOf(certificate.sha256())},
+          {"sha256", Hex(certificate.sha256().bytes)},
           {"expiry", ToString(expiry)}};
 }
 

@@ -17,6 +17,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
@@ -42,9 +43,8 @@ absl::Status CreateCa(const CertsFlags& flags) {
   SOTTO_RETURN_IF_ERROR(MustNotExist(stem + ".crt"));
   SOTTO_RETURN_IF_ERROR(MakeFolders(flags.dir, 0755));
   WipedPair authority;
-  SOTTO_ASSIGN_OR_RETURN(
-      authority.pair,
-      CreateAuthority(flags.cluster, flags.KeyKind(), NowUnixMs() / 1000, flags.ca_days * kDayS));
+  SOTTO_ASSIGN_OR_RETURN(authority.pair, CreateAuthority(flags.cluster, flags.KeyKind(),
+                                                         UnixSeconds(), flags.ca_days * kDayS));
   // The key first: a certificate without its key would look finished.
   SOTTO_RETURN_IF_ERROR(AtomicCreate(stem + ".key", authority.pair.key_pem, 0600));
   return AtomicCreate(stem + ".crt", authority.pair.certificate_pem, 0644);

@@ -16,6 +16,7 @@
 #include "cmd/sotto/output/json_text.h"
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/member.h"
 #include "gossip/base/status_macros.h"
@@ -98,7 +99,7 @@ absl::Status WritePair(const CertsFlags& flags, const std::string& name,
 IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
                         const std::string& name, const CertificateRef& former,
                         const Evictions& evictions) {
-  const int64_t now = NowUnixMs() / 1000;
+  const int64_t now = UnixSeconds();
   IssueRequest request;
   request.identity = {authority.cluster,
                       flags.admin ? CertificateRole::kAdmin : CertificateRole::kNode, name};
@@ -114,7 +115,7 @@ IssueRequest RequestFor(const Authority& authority, const CertsFlags& flags,
     }
   }
   request.admitted_unix_ms =
-      PlanAdmissionMs(evictions.UntilMs(name), former ? AdmittedMs(*former) : 0, NowUnixMs());
+      PlanAdmissionMs(evictions.UntilMs(name), former ? AdmittedMs(*former) : 0, UnixMillis());
   request.not_before_unix_s =
       std::max(now - kBackdateS, authority.certificate->not_before_unix_s());
   // A certificate that outlives its CA is refused with it; say the truth in it.
@@ -127,7 +128,7 @@ absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFla
                                       const std::string& name, const Evictions& evictions) {
   const CertificateRef former = FindFormer(flags, name);
   const IssueRequest request = RequestFor(authority, flags, name, former, evictions);
-  if (request.not_after_unix_s <= NowUnixMs() / 1000) {
+  if (request.not_after_unix_s <= UnixSeconds()) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCertExpired,
                                "the CA expired on " + FormatDay(request.not_after_unix_s)),
                     "do", "sotto certs ca create --cluster " + authority.cluster + " --dir NEW");

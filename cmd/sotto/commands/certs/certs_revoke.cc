@@ -18,6 +18,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "crypto/pki/succession.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -132,7 +133,7 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
     SOTTO_ASSIGN_OR_RETURN(former, ReadRevocationFile(path));
     if (former.empty()) former = "\n";  // refused: what it revoked is lost
   }
-  const int64_t now = NowUnixMs() / 1000;
+  const int64_t now = UnixSeconds();
   const int64_t valid_s = flags.list_days > 0 ? flags.list_days * kDayS
                                               : authority.certificate->not_after_unix_s() - now;
   std::vector<std::string> serials;

@@ -34,6 +34,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/verb.h"
 #include "cmd/version.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/descriptor.h"
 #include "gossip/base/error_lines.h"
@@ -164,7 +165,7 @@ std::string BundleName(const api::Response<api::Status>& status) {
   std::replace_if(
       node.begin(), node.end(),
       [](unsigned char c) { return !absl::ascii_isalnum(c) && c != '.' && c != '-'; }, '_');
-  return "sotto-bundle-" + (node.empty() ? "" : node + "-") + FormatUtc(NowUnixMs()).substr(0, 10);
+  return "sotto-bundle-" + (node.empty() ? "" : node + "-") + FormatUtc(UnixMillis()).substr(0, 10);
 }
 
 // Not AtomicWrite, because `out` may be a device or a pipe.
@@ -210,7 +211,7 @@ absl::StatusOr<int> Collect(Context& context, std::string out) {
 
   const std::string name = BundleName(status);
   if (out.empty()) out = name + ".tar.gz";
-  const std::string archive = MakeTarball(name, bundle.contents(), NowUnixMs() / 1000);
+  const std::string archive = MakeTarball(name, bundle.contents(), UnixSeconds());
   SOTTO_RETURN_IF_ERROR(WriteBundle(context, out, archive));
   if (out == "-") return kExitOk;
   const uint64_t bytes = archive.size();

@@ -20,6 +20,7 @@
 #include "cmd/sotto/output/render.h"
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -243,7 +244,7 @@ absl::StatusOr<RekeyReport> Change(Context& context, const KekStoreFlags& flags,
   params.policy = target.policy;
   if (flags.accept_plain) params.policy.accept_plain = true;
   params.actor = LocalActor();
-  params.now_ms = NowUnixMs();
+  params.now_ms = UnixMillis();
   params.deadline = DeadlineIn(context.TimeoutOr(kRekeySeconds));
   params.dry_run = flags.dry_run;
   params.backup = file;

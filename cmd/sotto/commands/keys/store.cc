@@ -18,6 +18,7 @@
 #include "cmd/sotto/output/text.h"
 #include "cmd/sotto/progress.h"
 #include "cmd/sotto/verb.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/base/status_macros.h"
@@ -74,7 +75,7 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
   StoreCopyParams params;
   params.cluster = cluster;
   params.actor = LocalActor();
-  params.now_ms = NowUnixMs();
+  params.now_ms = UnixMillis();
   params.deadline = std::chrono::steady_clock::now() + limit;
   params.progress = [&progress](int step) {
     progress.Update(std::to_string(step) + "/5 " + kCopySteps[step - 1],

@@ -23,6 +23,7 @@
 #include "cmd/sotto/verb.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/removal.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 
@@ -81,7 +82,7 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
   SOTTO_ASSIGN_OR_RETURN(
       const CredentialsRef pair,
       Credentials::FromPem(authority.pem.pair.certificate_pem, authority.pem.pair.key_pem));
-  const int64_t now_ms = NowUnixMs();
+  const int64_t now_ms = UnixMillis();
   std::string lines;
   if (!flags.access_removed) {
     SOTTO_ASSIGN_OR_RETURN(lines, SignEviction(*pair, authority.cluster, flags.name, now_ms));

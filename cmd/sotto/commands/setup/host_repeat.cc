@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cmd/sotto/commands/run_program.h"
@@ -11,6 +10,7 @@
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
+#include "gossip/base/text.h"
 #include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/state_directory.h"
@@ -34,7 +34,7 @@ std::string RecordPath(const Config& config) {
 
 std::string HashLine(const std::vector<std::string>& parts) {
   const Hash256 hash = Sha256(absl::StrJoin(parts, "\n"));
-  return absl::BytesToHexString(std::string(hash.bytes.begin(), hash.bytes.end())) + "\n";
+  return Hex(hash.bytes) + "\n";
 }
 
 std::string RequestLine(const Config& config, const SetupRequest& request) {

@@ -36,6 +36,7 @@
 #include "cmd/sotto/verb.h"
 #include "crypto/pki/authority.h"
 #include "crypto/pki/certificate_request.h"
+#include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_rules.h"
@@ -84,7 +85,7 @@ absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
   if (FileExists(CaCertificatePathIn(place.state_dir))) return CheckAuthorityOf(cluster, folder);
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
   SOTTO_ASSIGN_OR_RETURN(PemPair pair,
-                         CreateAuthority(cluster, SigningKeyKind::kP256, NowUnixMs() / 1000));
+                         CreateAuthority(cluster, SigningKeyKind::kP256, UnixSeconds()));
   absl::Status written = AtomicWrite(CaKeyPathIn(place.state_dir), pair.key_pem, 0600);
   WipeText(&pair.key_pem);
   if (written.ok())
