@@ -12,14 +12,13 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "cmd/agent/enroll/token.h"
+#include "cmd/api/json_text.h"
 #include "cmd/config/address.h"
 #include "cmd/config/config.h"
 #include "cmd/config/services/service_findings.h"
-#include "cmd/server/admin/api_ca.h"
 #include "cmd/server/admin/api_json.h"
 #include "cmd/server/admin/api_keys_json.h"
-#include "cmd/server/admin/api_talk_json.h"
-#include "cmd/server/admin/api_tokens.h"
 #include "cmd/server/apps/state_guard.h"
 #include "cmd/server/leases/lease_routes.h"
 #include "cmd/server/leases/vip_monitor.h"
@@ -356,6 +355,26 @@ Answer PostCaRecovery(const Call& call, const api::EmptyRequest&) {
                  {recovery.fingerprint, recovery.text});
 }
 
+absl::StatusOr<InviteParams> InviteParamsOf(const api::InviteRequest& request) {
+  InviteParams params;
+  params.name = request.name;
+  params.group = request.group;
+  const bool is_group = !params.group.empty();
+  if (is_group && request.uses) return api::BadRequest("a group token has no \"uses\"");
+  params.uses = static_cast<uint32_t>(request.uses.value_or(is_group ? 0 : 1));
+  params.valid_s = request.valid_s.value_or(params.valid_s);
+  // The limit of a group token is checked where the token is created.
+  if (!is_group && params.valid_s > api::kTokenNumberMax) {
+    return api::BadRequest(
+        absl::StrCat("\"valid_s\" must be an integer from 1 to ", api::kTokenNumberMax));
+  }
+  params.ephemeral_s = request.ephemeral_s.value_or(0);
+  params.addresses = request.addresses;
+  if (request.allow == "") return api::BadRequest("\"allow\" is empty; \"none\" allows nothing");
+  params.allow = request.allow.value_or("");
+  return params;
+}
+
 Answer PostInvite(const Call& call, const api::InviteRequest& request) {
   SOTTO_ASSIGN_OR_RETURN(InviteParams params, InviteParamsOf(request));
   const PlannedChange change{.group = params.group, .allow = params.allow};
@@ -391,7 +410,11 @@ Answer GetTokens(const Call& call, const api::EmptyRequest&) {
 }
 
 Answer PostTokenRevoke(const Call& call, const api::RevokeTokenRequest& request) {
-  SOTTO_RETURN_IF_ERROR(CheckTokenId(request.id));
+  if (request.id.size() != kTokenIdDigits ||
+      request.id.find_first_not_of("0123456789abcdef") != std::string::npos) {
+    return api::BadRequest(
+        absl::StrCat("\"id\" must have ", kTokenIdDigits, " hexadecimal digits"));
+  }
   SOTTO_ASSIGN_OR_RETURN(const UnconfirmedIssuers unconfirmed,
                          call.backend.cluster().RevokeToken(request.id));
   return Respond(api::kPostTokenRevoke, CurrentObserver(call.backend), {request.id, unconfirmed},
@@ -706,13 +729,20 @@ absl::StatusOr<QueryParams> QueryParamsOf(const ApiRequest& request) {
 }
 
 std::string QueryReplyEvent(const QueryReply& reply) {
-  return absl::StrCat("event: reply\ndata: ", QueryReplyJson(reply), "\n\n");
+  const api::QueryReply out{reply.from, reply.is_ack, api::EncodePayload(reply.payload)};
+  return ServerEvent("reply", api::JsonLine(api::ToJson(out)));
 }
 
 std::string QueryEndEvent(const AdminBackend& backend, const QueryParams& params,
                           const QuerySummary& outcome) {
-  return absl::StrCat(
-      "event: summary\ndata: ", QueryEndJson(CurrentObserver(backend), params, outcome), "\n\n");
+  return ServerEvent("summary", Respond(api::kPostQuery, CurrentObserver(backend),
+                                        {.name = params.name,
+                                         .expected = outcome.expected,
+                                         .acked = outcome.acked,
+                                         .answered = outcome.answered,
+                                         .silent = outcome.silent,
+                                         .timed_out = outcome.timed_out},
+                                        outcome.silent.empty()));
 }
 
 ApiReply AnswerRequest(const ApiRequest& request, AdminBackend& backend, const EventRing& events,

@@ -15,6 +15,7 @@
 #include "cmd/server/admin/admin_socket.h"
 #include "cmd/server/admin/api_json.h"
 #include "cmd/server/admin/group_access.h"
+#include "cmd/server/admin/json_parts.h"
 #include "cmd/server/admin/monitor_handler.h"
 #include "cmd/server/leases/lease_routes.h"
 #include "cmd/server/services/state_streams.h"
@@ -103,8 +104,7 @@ class EventStream final : public HttpStream {
     return absl::StrCat(gap ? Resync(*since_) : "", Snapshot());
   }
   static std::string Resync(uint64_t since) {
-    return absl::StrCat("event: resync\ndata: ", api::JsonLine(api::ToJson(api::Resync{since})),
-                        "\n\n");
+    return ServerEvent("resync", api::JsonLine(api::ToJson(api::Resync{since})));
   }
   // The picture is taken after the number up to which it holds at least: a change in between is
   // told twice rather than never.

@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "cmd/agent/diagnostics/finding_list.h"
+#include "cmd/agent/diagnostics/reach_findings.h"
+#include "cmd/agent/enroll/token.h"
 #include "cmd/api/client/duration_text.h"
 #include "cmd/api/json_text.h"
 #include "cmd/codes/codes.h"
@@ -24,6 +26,12 @@ namespace sotto {
 namespace {
 
 constexpr uint64_t kApiVersion = 1;
+
+// In the order of CaStatus's enums.
+constexpr const char* kCaPhases[] = {"stable", "rotating", "retiring", "resetting", "rejoining"};
+constexpr const char* kCaSteps[] = {"done",       "renewing",        "storing",
+                                    "needs_key",  "earlier_release", "down",
+                                    "locked_out", "must_rejoin"};
 
 Observer ObserverOf(const DaemonSnapshot& s) { return {s.node, s.unix_ms}; }
 
@@ -338,6 +346,87 @@ std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCe
                     one.group, one.reads_ca_key});
   }
   return Respond(api::kGetMemberCerts, observer, rows);
+}
+
+std::string CaJson(const Observer& observer, const CaStatus& status) {
+  api::CaStatus out{.cluster = status.cluster,
+                    .phase = kCaPhases[static_cast<size_t>(status.phase)],
+                    .has_key = status.has_key,
+                    .shared_store = status.has_shared_store,
+                    .kek = status.has_kek};
+  for (const CaStatus::Ca& ca : status.cas)
+    out.cas.push_back({ca.fingerprint, UtcSeconds(ca.not_after_unix_s)});
+  for (const CaStatus::Host& host : status.hosts) {
+    out.hosts.push_back({host.name, host.ca, kCaSteps[static_cast<size_t>(host.step)]});
+  }
+  if (!status.problem.ok()) out.problem = Shorten(Describe(status.problem));
+  return Respond(api::kGetCa, observer, out);
+}
+
+std::string InviteJson(const Observer& observer, const InviteParams& params, std::string_view token,
+                       const api::Warnings& warnings) {
+  api::Invitation out{.token = std::string(token),
+                      .uses = params.uses,
+                      .valid_s = params.valid_s,
+                      .name = params.name,
+                      .group = params.group,
+                      .ephemeral_s = params.ephemeral_s,
+                      .allow = params.allow,
+                      .warnings = warnings};
+  if (const absl::StatusOr<InviteToken> parsed = ParseToken(token); parsed.ok())
+    out.id = TokenIdOf(*parsed);
+  return Respond(api::kPostInvite, observer, out);
+}
+
+std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens) {
+  std::vector<api::Token> rows;
+  for (const TokenInfo& token : tokens) {
+    rows.push_back({.id = token.id,
+                    .state = token.state,
+                    .group = token.group,
+                    .name = token.name,
+                    .hosts = token.hosts,
+                    .address = token.address,
+                    .created_by = token.group.empty() ? observer.node : token.created_by,
+                    .created = UtcSeconds(token.created_unix_s),
+                    .expires = UtcSeconds(token.expires_unix_s)});
+    if (token.uses != 0) rows.back().uses = token.uses;
+    if (token.ephemeral_s != 0) rows.back().ephemeral_s = token.ephemeral_s;
+  }
+  return Respond(api::kGetTokens, observer, rows);
+}
+
+std::string GroupsJson(const Observer& observer, const std::vector<GroupEntry>& entries) {
+  std::vector<api::Group> rows;
+  rows.reserve(entries.size());
+  for (const GroupEntry& entry : entries) {
+    rows.push_back({entry.group, entry.allow, entry.changed_by, UtcSeconds(entry.changed_unix_s)});
+  }
+  return Respond(api::kGetGroups, observer, rows);
+}
+
+std::string PingJson(const Observer& observer, std::string_view member, const PingResult& outcome) {
+  api::Ping out{.member = std::string(member)};
+  if (outcome.udp) out.udp_s = Seconds(*outcome.udp);
+  if (outcome.tcp) out.tcp_s = Seconds(*outcome.tcp);
+  out.tls_group = outcome.tls_group;
+  return Respond(api::kGetPing, observer, out, out.udp_s && out.tcp_s);
+}
+
+std::string ReachJson(const DaemonSnapshot& s, const ReachReport& report) {
+  api::Reach out{.members = report.members, .silent = report.silent, .differs = report.differs};
+  for (const auto& [from, hearing] : report.rows) {
+    api::Map<std::string> row;
+    for (size_t i = 0; i < report.members.size() && i < hearing.size(); ++i) {
+      if (report.members[i] != from) row.emplace_back(report.members[i], ToString(hearing[i]));
+    }
+    out.rows.emplace_back(from, std::move(row));
+  }
+  for (const ReachFinding& finding : FindReachFaults(report, s.view->members)) {
+    out.findings.push_back({finding.from, finding.to, finding.what, finding.text, finding.fix});
+  }
+  return Respond(api::kGetReach, ObserverOf(s), out,
+                 report.silent.empty() && report.differs.empty());
 }
 
 std::string ProblemJson(int http_status, const absl::Status& status, const RealValues& values) {

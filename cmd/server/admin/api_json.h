@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cmd/agent/certs/ca_admin.h"
 #include "cmd/server/admin/admin_backend.h"
 #include "cmd/server/admin/json_parts.h"
 #include "cmd/server/advice.h"
@@ -32,6 +33,13 @@ std::string EvictJson(const Observer& observer, std::string_view name, const Evi
 std::string TagsJson(const Observer& observer, const std::vector<Tag>& tags);
 std::string CertsJson(const DaemonSnapshot& snapshot);
 std::string MemberCertsJson(const Observer& observer, const std::vector<MemberCertificate>& all);
+std::string CaJson(const Observer& observer, const CaStatus& status);
+std::string InviteJson(const Observer& observer, const InviteParams& params, std::string_view token,
+                       const api::Warnings& warnings);
+std::string TokensJson(const Observer& observer, const std::vector<TokenInfo>& tokens);
+std::string GroupsJson(const Observer& observer, const std::vector<GroupEntry>& entries);
+std::string PingJson(const Observer& observer, std::string_view member, const PingResult& outcome);
+std::string ReachJson(const DaemonSnapshot& snapshot, const ReachReport& report);
 
 // A problem+json text; `title` and `fix` come from the page of the status's code, with `values`
 // where the page has examples.

@@ -28,6 +28,11 @@ api::Envelope EnvelopeOf(const Observer& observer, bool complete);
 
 api::Warnings ToApiWarnings(const std::vector<HealthNote>& warnings);
 
+// One server-sent event without an id.
+inline std::string ServerEvent(const std::string& name, const std::string& json) {
+  return "event: " + name + "\ndata: " + json + "\n\n";
+}
+
 // The JSON text of a response.
 template <typename R>
 std::string Respond(const R& route, const Observer& observer, const typename R::Data& data,

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_cat.h"
 #include "cmd/api/json_text.h"
 #include "cmd/server/admin/json_parts.h"
 #include "cmd/server/services/service_json.h"
@@ -14,10 +13,6 @@
 
 namespace sotto {
 namespace {
-
-std::string ServerEvent(const char* name, const std::string& json) {
-  return absl::StrCat("event: ", name, "\ndata: ", json, "\n\n");
-}
 
 class DocumentStream final : public HttpStream {
  public:
