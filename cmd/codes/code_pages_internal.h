@@ -10,20 +10,14 @@ namespace sotto::internal {
 
 std::span<const CodeInfo> CaPages();
 std::span<const CodeInfo> KekPages();
-std::span<const CodeInfo> ContainerPages();
 std::span<const CodeInfo> KeysPages();
 std::span<const CodeInfo> RotationPages();
 std::span<const CodeInfo> JoiningPages();
-std::span<const CodeInfo> IssuerPages();
 std::span<const CodeInfo> TrustPages();
 std::span<const CodeInfo> DaemonPages();
 std::span<const CodeInfo> HandlerPages();
 std::span<const CodeInfo> LockPages();
 std::span<const CodeInfo> MessagePages();
-std::span<const CodeInfo> ReachPages();
-std::span<const CodeInfo> RejoinPages();
-std::span<const CodeInfo> RenderPages();
-std::span<const CodeInfo> SaidPages();
 std::span<const CodeInfo> ServicePages();
 std::span<const CodeInfo> WebPages();
 std::span<const CodeInfo> WordsPages();

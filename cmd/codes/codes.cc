@@ -14,13 +14,11 @@ namespace {
 
 std::vector<CodeInfo> Collect() {
   std::vector<CodeInfo> all;
-  for (const auto pages :
-       {internal::KekPages(), internal::KeysPages(), internal::RotationPages(),
-        internal::TrustPages(), internal::JoiningPages(), internal::IssuerPages(),
-        internal::DaemonPages(), internal::HandlerPages(), internal::MessagePages(),
-        internal::ReachPages(), internal::SaidPages(), internal::WebPages(), internal::WordsPages(),
-        internal::RejoinPages(), internal::CaPages(), internal::ContainerPages(),
-        internal::ServicePages(), internal::RenderPages(), internal::LockPages()}) {
+  for (const auto pages : {internal::KekPages(), internal::KeysPages(), internal::RotationPages(),
+                           internal::TrustPages(), internal::JoiningPages(),
+                           internal::DaemonPages(), internal::HandlerPages(),
+                           internal::MessagePages(), internal::WebPages(), internal::WordsPages(),
+                           internal::CaPages(), internal::ServicePages(), internal::LockPages()}) {
     all.insert(all.end(), pages.begin(), pages.end());
   }
   std::sort(all.begin(), all.end(),

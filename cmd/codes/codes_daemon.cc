@@ -32,6 +32,12 @@ constexpr CodeInfo kDaemonPages[] = {
      "Another node is running with the same admin.socket setting.",
      "Find the process with `ss -xlp | grep admin.sock`. Stop it, or give each node its own "
      "admin.socket."},
+    {"ADVERTISE_UNREACHED", "Other members cannot reach this node at its advertised address.",
+     "A firewall blocks inbound traffic, or the node is behind NAT or in a container and "
+     "advertises its internal address. Outbound traffic works, so this node sees the others as "
+     "alive while they see it as dead. The host's IP address may also have changed.",
+     "Set gossip.advertise to the HOST:PORT that the other nodes can reach, and restart the node. "
+     "Test it from another host with `nc -vz HOST 7950`. UDP must be open on the same port."},
     {"APP_SOCKET_CLOSED", "Applications cannot use this node.",
      "admin.app_socket could not be created or was deleted, or the group in admin.app_group cannot "
      "access it.",
@@ -112,6 +118,13 @@ constexpr CodeInfo kDaemonPages[] = {
     {"CONFIRMATION_NEEDED", "The command needs confirmation, so it made no changes.",
      "sotto cannot prompt because there is no terminal, for example in a script.",
      "Add --yes to confirm, or the flag that the error names."},
+    {"CONTACTS_UNREACHED",
+     "This node has not reached any seed node in gossip.join since it started, or a replica cannot "
+     "reach other running replicas.",
+     "The seed nodes are not running yet, their addresses are wrong, or a firewall blocks the "
+     "port. sottod keeps retrying, and this warning clears when one responds.",
+     "Check gossip.join, and test each address with `nc -vz HOST 7950`. To try another member, run "
+     "`sotto join HOST:7950`."},
     {"DAEMON_FORBIDDEN", "This user does not have permission to open the admin socket.",
      "Only root, the user that runs sottod and the members of admin.group have access.",
      "Run the command as the daemon's user, for example `sudo -u sotto sotto status`, or add your "
@@ -204,6 +217,17 @@ constexpr CodeInfo kDaemonPages[] = {
      "Use a file in /var/log/sotto, which the package creates. Another directory must be writable "
      "for sottod's user, and needs ReadWritePaths= in a drop-in of the unit. To log to standard "
      "error, unset log.file."},
+    {"MEMBER_DEAD", "A member has stopped answering.",
+     "Its host or its sottod is down, or the network is partitioned. This does not affect the "
+     "other members' health.",
+     "Start the node there. `sotto members show NAME` shows what the others observed. Remove a "
+     "host that is gone for good with `sotto forget NAME`."},
+    {"MEMBER_FLAPS", "A member keeps switching between dead and alive.",
+     "Its advertised address is unreachable, its host is overloaded, or its daemon keeps "
+     "crashing. Its return is reported to event streams and handlers only after it has responded "
+     "for 30 seconds.",
+     "`sotto members show NAME` shows which nodes cannot reach it. Also run `sotto status` on "
+     "that member."},
     {"MEMBER_UNKNOWN", "The cluster has no member with that name.",
      "The name is misspelled, or the member was removed from the member list.",
      "List all members with `sotto members --all`."},

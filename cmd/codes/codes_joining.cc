@@ -1,13 +1,35 @@
-// Pages about cluster creation, tokens, joining and certificate renewal. Sorted by code.
+// Pages about cluster creation, tokens, joining, rejoining and backups. Sorted by code.
 #include "cmd/codes/code_pages_internal.h"
 
 namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kJoiningPages[] = {
+    {"BACKUP_BUSY", "The node's files kept changing while they were being copied.",
+     "A backup must show all files at one moment, so `sotto backup` retries until its timeout.",
+     "Run the command again, or give it more time with --timeout 2m."},
+    {"BACKUP_INVALID", "The file is not a usable sotto backup. Nothing was changed.",
+     "The file is truncated, damaged, still encrypted or compressed, or was not written by `sotto "
+     "backup`.",
+     "Copy the file again or use another backup. A node can also rejoin with a token from `sotto "
+     "invite NAME`."},
+    {"BOOTSTRAP_OBSOLETE", "Another issuer created the cluster while this one was down.",
+     "This node was interrupted while it created a cluster. Finishing would create a second one.",
+     "Delete this node's directory or volume, and start it again. It then joins the cluster."},
+    {"BOOTSTRAP_UNCONFIRMED", "No cluster was created, because an issuer has not answered.",
+     "A cluster is created only when every issuer confirms that it has no state. An issuer that "
+     "is down may have the state of an existing cluster.",
+     "Start `sotto run` on every issuer, with the same issuer secret, --cluster and --issuers. "
+     "List each issuer once, and give each a unique address. In Kubernetes, delete the waiting "
+     "issuer pods after you change their number. If an issuer has state but no CA key, see "
+     "`sotto explain ISSUER_PENDING`."},
     {"CLOCK_WRONG", "By this host's clock, its new certificate is expired or not yet valid.",
      "The clock is wrong. This is common on a new host without NTP or with a dead clock battery.",
      "Set the clock with `timedatectl`, then run the same `sotto join` command again."},
+    {"CLUSTER_NOT_CREATED", "The issuer has no state and is waiting for a cluster.",
+     "The cluster is new, or this issuer lost its volume and the other issuers are down.",
+     "If an issuer still has its volume, start it. Otherwise run `sotto bootstrap` to create a "
+     "new cluster."},
     {"EVICTED", "This node has been evicted from the cluster.",
      "`sotto evict` was run for this node, another host replaced it, or its certificate is in a "
      "revocation list. The node admits no hosts, runs no failover handlers and refuses key "
@@ -63,6 +85,9 @@ constexpr CodeInfo kJoiningPages[] = {
      "The host count, validity period or node name is invalid, or this node has no address that "
      "other hosts can reach.",
      "See `sotto invite --help` for the allowed values, and check gossip.advertise."},
+    {"ISSUER_EVICTED", "This issuer has been evicted, so it issues no tokens and admits no hosts.",
+     "Other members reject its certificate as revoked.",
+     "Create a token with `sotto invite` on another issuer. `sotto certs` lists the issuers."},
     {"ISSUER_NOT_SYNCED", "The issuer cannot admit a host at the moment.",
      "It has reached no member since it started, and another issuer may have revoked the token. Or "
      "it is cut off, and the name's last host may still be running. Or the shared database is "
@@ -78,6 +103,25 @@ constexpr CodeInfo kJoiningPages[] = {
     {"JOIN_BUSY", "Too many hosts are joining at the same time.",
      "Every join is broadcast to all members, and broadcasts are rate-limited.",
      "`sotto join` retries for 10 minutes. After that, run the same command again."},
+    {"JOIN_OTHER_CA", "The token is for a cluster with the same name but an unknown CA.",
+     "Either the token belongs to another cluster with the same name, or the CA was replaced, for "
+     "example by `sotto ca rotate --compromised`.",
+     "Check where the token came from. If your cluster's CA was replaced, run the same `sotto "
+     "join` "
+     "command with --new-ca."},
+    {"JOIN_OTHER_CLUSTER", "The token is for a different cluster than this host belongs to.",
+     "`sotto join` never moves a host to another cluster.",
+     "Use a token from this host's cluster. To move the host, run `sotto reset` first. With `sotto "
+     "run`, check --cluster and --issuers."},
+    {"JOIN_SECRET_INVALID", "The join secret cannot be used.",
+     "A join secret has at least 32 random characters. The issuer secret and the member secret "
+     "must differ.",
+     "Generate each secret with `openssl rand -hex 32`."},
+    {"JOIN_SETTINGS_DIFFER", "This host cannot get the cluster key with its current settings.",
+     "The cluster moved to a database server or started to use a key-encryption key while this "
+     "host was away. A rejoin does not change the configuration.",
+     "Copy the store and encryption settings from a member, then run the same `sotto join` command "
+     "again."},
     {"JOIN_UNANSWERED", "This host is configured but has not reached any other member yet.",
      "Usually a firewall blocks UDP. Redeeming the token needs only TCP, but gossip needs UDP and "
      "TCP.",
@@ -131,6 +175,10 @@ constexpr CodeInfo kJoiningPages[] = {
     {"RECORD_INVALID", "A change to the cluster record was rejected.",
      "The record accepts only entries that are within its limits and signed by a trusted CA.",
      "Run the command on an issuer whose CA the members trust. sotto certs lists the issuers."},
+    {"TOKENS_NOT_REVOKED", "This issuer cannot revoke the join tokens of an evicted host.",
+     "It cannot read or write the file `invitations` in its state directory. It retries every few "
+     "seconds and admits no hosts until it succeeds.",
+     "Check the free space with `df /var/lib/sotto`, and check the directory's permissions."},
     {"TOKEN_ENDED", "The join token has expired or was revoked.",
      "Tokens expire after one hour unless `sotto invite --valid` sets another period. `sotto "
      "invite --revoke-all` and `sotto evict` revoke tokens.",

@@ -1,16 +1,31 @@
-// Pages about what members say to each other: messages, pings, estimates.
+// Pages about messages, user events, queries, pings and round-trip estimates. Sorted by code.
 #include "cmd/codes/code_pages_internal.h"
 
 namespace sotto::internal {
 namespace {
 
 constexpr CodeInfo kMessagesPages[] = {
+    {"ANSWER_TOO_LARGE", "The response to a query is too large.",
+     "A response is limited to 1024 bytes and must fit in one packet. A long node name reduces "
+     "the space available.",
+     "Respond with a reference to the data, or send the data as a direct message."},
     {"DATAGRAM_RATE_LIMITED", "This node has exceeded its datagram rate limit for one member.",
      "The application sends more than 256 datagrams per second to that member.",
      "Retry after a delay, combine small datagrams, or use Node::Send."},
     {"DATAGRAM_TOO_LARGE", "An application datagram does not fit in one packet.",
      "The limit is 1024 bytes, or less if a smaller packet size is configured.",
      "Send less data, or use Node::Send, which accepts up to 1 MiB."},
+    {"EVENT_INVALID", "The name of the user event is invalid.",
+     "A name has 1 to 64 letters, digits or the characters .:/_- and starts with a letter or "
+     "digit.",
+     "Choose a valid name, such as deploy:web."},
+    {"EVENT_RATE_LIMITED", "This node has exceeded its rate limit for events and queries.",
+     "Events and queries are broadcast to all members, so each node's rate is limited.",
+     "Retry after a delay, or combine several events into one."},
+    {"EVENT_TOO_LARGE", "The user event or query does not fit in one packet.",
+     "The name and payload are limited to 1024 bytes together. A long node name, a filter or a "
+     "smaller packet size reduces the limit.",
+     "Shorten the payload, or send a reference to the data instead."},
     {"MEMBER_BUSY", "The message was not delivered because the receiver's queue is full.",
      "The receiving application processes messages more slowly than they arrive.",
      "Retry later, and check whether the receiver's callback is slow."},
@@ -48,13 +63,29 @@ constexpr CodeInfo kMessagesPages[] = {
     {"MUST_NOT_BLOCK", "A blocking call was made on a thread that runs the node's io_context.",
      "The call would deadlock, because it waits for work on the same thread.",
      "Make the call from another thread, or set callbacks_io in the node's options."},
+    {"NODE_NOT_READY", "This node cannot send to the cluster right now.",
+     "It has not announced itself yet, it is leaving or has left, or another process uses its "
+     "name. A forked child gets this error from a node of its parent.",
+     "Check `sotto status`. If the node has just started, retry after its \"announced\" event."},
     {"PINGS_EXHAUSTED", "This node has too many pings in progress.",
      "A client is starting pings faster than they complete.",
      "Retry after earlier pings have completed."},
+    {"QUERY_INVALID", "The query's name, filter, timeout or relay count is invalid.",
+     "Filters are name globs or tag=glob pairs of at most 512 bytes in total. The timeout is "
+     "limited to 5 minutes and the relay count to 5.",
+     "Correct the query. See `sotto query --help`."},
+    {"QUERY_LIMIT", "This node has too many queries in progress.",
+     "At most 64 queries can wait for responses at the same time.",
+     "Retry after an earlier query has finished."},
+    {"QUERY_UNKNOWN", "This node has no pending query with that ID.",
+     "The query was already answered, has expired, or was never received.",
+     "Respond to each query only once, before its deadline."},
     {"RTT_UNKNOWN", "The round-trip time between the two members cannot be estimated yet.",
      "This node has not received the network coordinates of both members. Each member sends its "
      "coordinates to one peer every 10 seconds.",
      "Retry in a few minutes, or measure it with `sotto ping NAME` on one of the two members."},
+    {"SAID_NAME_RESERVED", "Event and query names that start with _sotto/ are reserved.",
+     "sotto uses this prefix for its internal events and queries.", "Choose another name."},
     {"TOPICS_EXHAUSTED", "This node is at or near a limit of topic subscriptions.",
      "A node can subscribe to 1,024 different topics or prefixes at a time. "
      "Each socket of sottod serves about 1,000 subscriptions, or fewer with a low limit of open "

@@ -1,4 +1,4 @@
-// Pages about member state, services and placement. Sorted by code.
+// Pages about member state, services, placement and `sotto render`. Sorted by code.
 #include "cmd/codes/code_pages_internal.h"
 
 namespace sotto::internal {
@@ -14,6 +14,26 @@ constexpr CodeInfo kServicePages[] = {
     {"DAEMON_TOO_OLD", "The running sottod is too old for this command.",
      "The daemon was not upgraded, or was not restarted after the upgrade.",
      "Compare the versions with `sotto version`. Upgrade the node, then restart it."},
+    {"RENDER_BELOW_MIN", "A service has fewer passing instances than --min, so the file was kept.",
+     "Its instances are failing or draining, their hosts are down, or the template has the wrong "
+     "service name.",
+     "Check `sotto services`. To allow an empty list, use --min 0."},
+    {"RENDER_CHECK_FAILED", "The check command rejected the new file, so the old file was kept.",
+     "The template produces an invalid configuration, or the check command itself is wrong.",
+     "Read the check command's output above. To see the new text, run `sotto render --template "
+     "FILE`."},
+    {"RENDER_HELD", "A file that `sotto render` maintains on this host is out of date.",
+     "A service is below --min, the new template is invalid, the file cannot be written, or the "
+     "check or the reload fails. The process may also have been killed.",
+     "Read the output of `sotto render`, for example with `journalctl -u 'sotto-render@*'`. Start "
+     "a killed process again. If the file is no longer needed, then stop it with SIGTERM."},
+    {"RENDER_LOCKED", "Another process already maintains the output file.",
+     "A second `sotto render` has the same --to, for example in a systemd unit.",
+     "Stop the other process. `systemctl list-units 'sotto-render@*'` lists the units."},
+    {"RENDER_RELOAD_FAILED", "The file was replaced, but the reload command failed.",
+     "The program is not running, or this user may not reload it. No shell runs the command, so "
+     "use `sh -c` for shell syntax. The program may still use the old file.",
+     "Fix the cause. A running `sotto render` retries the reload. With --once, run it again."},
     {"SERVICE_DRAINING", "A service instance on this node is drained.",
      "An operator ran `sotto services drain`. The flag survives restarts.",
      "Run `sotto services undrain ID` to serve the instance again. Only `undrain --all` ends the "
@@ -83,6 +103,9 @@ constexpr CodeInfo kServicePages[] = {
     {"STATE_VERSION_CONFLICT", "This node's state no longer has the expected version.",
      "Another writer changed it, one of its services changed, or the node restarted.",
      "Read the state and its version again (`sotto state ls -o wide`), then repeat the change."},
+    {"TEMPLATE_INVALID", "The template cannot be used.",
+     "It has a syntax error, an unknown variable or no service, or it is too large.",
+     "Correct the template. docs/render.md lists the variables and the limits."},
     {"TOO_FEW_INSTANCES", "Too few instances of the service are served to choose an owner.",
      "The instances are failing, drained or unreachable, or the name is misspelled.",
      "Check the instances with `sotto services NAME`."},
