@@ -46,9 +46,9 @@ void AddServiceFacts(const StateAdmin& state, DaemonSnapshot* out) {
 }  // namespace
 
 NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
-                         const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
-                         ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
-                         StoredTags* stored_tags, MergedTags* tags)
+                         const StateSyncWatch* syncs, const ServerHost& host, ProcessHooks* process,
+                         ServerSockets* sockets, std::vector<HealthNote> start_notes,
+                         std::function<void()> on_left, StoredTags* stored_tags, MergedTags* tags)
     : admin_(agent->admin()),
       node_(agent->node()),
       handlers_(handlers),
@@ -63,22 +63,23 @@ NodeBackend::NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry*
              &vips_,
              &guard_},
       syncs_(syncs),
-      log_(log),
+      log_(host.log.get()),
       start_notes_(std::move(start_notes)),
-      hooks_(std::move(hooks)),
+      is_embedded_(host.process == nullptr),
+      process_(*process),
+      sockets_(*sockets),
+      on_left_(std::move(on_left)),
       // Each reload takes the certificates in use from the agent.
-      reloader_(std::move(sources), std::move(started), TlsFiles(), admin_.keks(), this),
+      reloader_(host.sources, host.loaded, TlsFiles(), admin_.keks(), this),
       stored_tags_(*stored_tags),
       tags_(*tags) {}
-
-NodeBackend::~NodeBackend() = default;
 
 DaemonSnapshot NodeBackend::Look() const {
   DaemonSnapshot out;
   static_cast<AgentStatus&>(out) = admin_.Status();
   out.version = std::string(kVersion);
   out.pid = static_cast<int>(getpid());
-  out.is_embedded = hooks_.is_embedded;
+  out.is_embedded = is_embedded_;
   if (!out.is_embedded) out.setup &= ~NodeSetup::kEmbedded;
   out.lasting_notes.insert(out.lasting_notes.begin(), start_notes_.begin(), start_notes_.end());
   for (HealthNote& note :
@@ -88,8 +89,9 @@ DaemonSnapshot NodeBackend::Look() const {
   if (const uint64_t lost = log_->lost(); lost > 0) {
     out.lasting_notes.push_back(findings::kLogLinesLost.Note(lost));
   }
-  if (hooks_.add_notes) hooks_.add_notes(&out.lasting_notes);
-  if (hooks_.https_expiry) out.https_expiry_unix_s = hooks_.https_expiry();
+  sockets_.AddNotes(&out.lasting_notes);
+  process_.AddNotes(&out.lasting_notes);
+  out.https_expiry_unix_s = sockets_.HttpsExpiry();
   AddServiceFacts(state_, &out);
   stored_tags_.AddNotes(&out.lasting_notes);
   syncs_->AddNotes(StateSyncWatch::Clock::now(), &out.lasting_notes);
@@ -144,7 +146,7 @@ absl::StatusOr<LeaveOutcome> NodeBackend::Leave(std::chrono::milliseconds timeou
   absl::Cleanup resume = [this] { vips_.CancelHandover(); };
   SOTTO_ASSIGN_OR_RETURN(const LeaveOutcome outcome, admin_.LeaveForGood(timeout, is_reset));
   std::move(resume).Cancel();
-  hooks_.on_left();
+  on_left_();
   return outcome;
 }
 
@@ -166,9 +168,10 @@ absl::StatusOr<TagsOutcome> NodeBackend::ChangeTags(const std::vector<Tag>& set,
 }
 
 absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
-  hooks_.before_reload();
+  sockets_.RestoreGroups(*log_);
+  sockets_.RefreshTls(*log_, /*is_requested=*/true);
   std::lock_guard change(change_mutex_);
-  hooks_.on_reload(true);
+  process_.OnReload(true);
   absl::StatusOr<ReloadSummary> result;
   admin_.ReloadTls([&](const TlsFiles& in_use) {
     reloader_.SetFilesInUse(in_use);
@@ -176,7 +179,7 @@ absl::StatusOr<ReloadSummary> NodeBackend::Reload() {
     return reloader_.config().tls;
   });
   if (result.ok()) stored_tags_.Configure(reloader_.config().node.tags);
-  hooks_.on_reload(false);
+  process_.OnReload(false);
   // A log file that was moved aside is opened anew, whatever became of the rest.
   if (const absl::Status status = log_->Reopen(); !status.ok()) {
     log_->Write(StatusRecord(LogLevel::kWarn, "log_not_reopened", status));

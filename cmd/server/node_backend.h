@@ -23,6 +23,8 @@
 #include "cmd/server/log/log.h"
 #include "cmd/server/merged_tags.h"
 #include "cmd/server/reload.h"
+#include "cmd/server/server_host.h"
+#include "cmd/server/server_sockets.h"
 #include "cmd/server/services/state_sync_watch.h"
 #include "cmd/server/stored_tags.h"
 
@@ -30,21 +32,12 @@ namespace sotto {
 
 class NodeBackend final : public AdminBackend, private ReloadTarget {
  public:
-  struct Hooks {
-    std::function<void()> on_left;  // after `sotto leave`; must not block
-    std::function<void()> before_reload;
-    std::function<void(bool is_running)> on_reload;           // at its start and at its end
-    std::function<void(std::vector<HealthNote>*)> add_notes;  // may be null
-    std::function<std::optional<int64_t>()> https_expiry;     // may be null
-    bool is_embedded = false;                                 // the process is not sottod
-  };
-
   // `start_notes` are the problems that were found at the start.
+  // `on_left` runs after `sotto leave`, and must not block.
   NodeBackend(Agent* agent, HandlerRunner* handlers, ServiceRegistry* services,
-              const StateSyncWatch* syncs, DaemonLog* log, ConfigSources sources,
-              ConfigResult started, std::vector<HealthNote> start_notes, Hooks hooks,
-              StoredTags* stored_tags, MergedTags* tags);
-  ~NodeBackend() override;
+              const StateSyncWatch* syncs, const ServerHost& host, ProcessHooks* process,
+              ServerSockets* sockets, std::vector<HealthNote> start_notes,
+              std::function<void()> on_left, StoredTags* stored_tags, MergedTags* tags);
 
   // AdminBackend
   DaemonSnapshot Look() const override;
@@ -89,7 +82,10 @@ class NodeBackend final : public AdminBackend, private ReloadTarget {
   const StateSyncWatch* const syncs_;
   DaemonLog* const log_;
   const std::vector<HealthNote> start_notes_;
-  const Hooks hooks_;
+  const bool is_embedded_;
+  ProcessHooks& process_;
+  ServerSockets& sockets_;
+  const std::function<void()> on_left_;
   const std::vector<HostView::Address> interfaces_ = LookAtThisHost().addresses;  // as started
 
   std::mutex change_mutex_;  // one change at a time; guards the reloader

@@ -207,25 +207,13 @@ void ServerCore::BeginServices() {
 }
 
 void ServerCore::StartApi() {
-  NodeBackend::Hooks hooks;
-  hooks.on_left = [this] {
+  const auto on_left = [this] {
     if (options_.on_left) boost::asio::post(io_, options_.on_left);
     boost::asio::post(io_, [this] { stop_wait_.RequestStop(); });
   };
-  hooks.before_reload = [this] {
-    sockets_.RestoreGroups(*log_);
-    sockets_.RefreshTls(*log_, /*is_requested=*/true);
-  };
-  hooks.is_embedded = host_.process == nullptr;
-  hooks.on_reload = std::bind_front(&ProcessHooks::OnReload, &process_);
-  hooks.add_notes = [this](std::vector<HealthNote>* notes) {
-    sockets_.AddNotes(notes);
-    process_.AddNotes(notes);
-  };
-  hooks.https_expiry = [this] { return sockets_.HttpsExpiry(); };
-  backend_ = std::make_unique<NodeBackend>(
-      agent_.get(), &output_.handlers(), services_.get(), &state_syncs_, log_, host_.sources,
-      host_.loaded, StartNotes(), std::move(hooks), stored_tags_.get(), tags_.get());
+  backend_ = std::make_unique<NodeBackend>(agent_.get(), &output_.handlers(), services_.get(),
+                                           &state_syncs_, host_, &process_, &sockets_, StartNotes(),
+                                           on_left, stored_tags_.get(), tags_.get());
   api_ = sockets_.Serve(process_.DescriptorBudget(), backend_.get(), &output_.history(),
                         log_->real_values());
 }
