@@ -85,9 +85,8 @@ class Run {
 
   ProgramResult Do() {
     if (const int error = Start(); error != 0) {
-      result_.status = CodedError(
-          absl::StatusCode::kUnavailable, codes::kHandlerNotStarted,
-          absl::StrCat(run_.argv.front(), ": cannot start the handler: ", std::strerror(error)));
+      result_.status = Error(absl::StatusCode::kUnavailable, codes::kHandlerNotStarted,
+                             absl::StrCat("cannot start the handler: ", std::strerror(error)));
       return std::move(result_);
     }
     const Clock::time_point limit = Clock::now() + run_.timeout;
@@ -96,7 +95,8 @@ class Run {
     // No process of the group outlives the program.
     child_.SignalGroup(SIGKILL);
     Drain();
-    Judge(child_.Reap());
+    result_.status = Judge(child_.Reap());
+    if (!result_.status.ok() && !run_.truncates_output) result_.output.clear();
     return std::move(result_);
   }
 
@@ -138,11 +138,9 @@ class Run {
     while (!ended_) {
       const auto left = std::chrono::ceil<milliseconds>(until - Clock::now());
       if (left.count() <= 0) {
-        if (why_.ok()) {
-          why_ = CodedError(absl::StatusCode::kDeadlineExceeded, codes::kHandlerTimeout,
-                            absl::StrCat(run_.argv.front(), ": the handler timed out after ",
-                                         run_.timeout.count(), " ms"));
-        }
+        why_.Update(
+            Error(absl::StatusCode::kDeadlineExceeded, codes::kHandlerTimeout,
+                  absl::StrCat("the handler timed out after ", run_.timeout.count(), " ms")));
         return;
       }
       Poll(left);
@@ -162,10 +160,9 @@ class Run {
     if (fds[2].revents != 0) ReadErrors();
     ended_ = child_.fd() >= 0 ? (fds[0].revents & POLLIN) != 0 : child_.HasExited();
     if (fds[4].revents != 0 && why_.ok()) {
-      why_ = CodedError(absl::StatusCode::kCancelled, codes::kHandlerStopped,
-                        absl::StrCat(run_.argv.front(),
-                                     ": the handler was stopped because sottod is shutting down or "
-                                     "the handler was removed from the configuration"));
+      why_ = Error(absl::StatusCode::kCancelled, codes::kHandlerStopped,
+                   "the handler was stopped because sottod is shutting down or "
+                   "the handler was removed from the configuration");
     }
   }
 
@@ -180,35 +177,30 @@ class Run {
     }
   }
 
-  void ReadOutput() {
+  // Returns what is available, and closes the pipe at its end or after an error.
+  static std::string ReadSome(Descriptor& pipe) {
     std::array<char, 4096> buffer;
-    const ssize_t n = read(out_.get(), buffer.data(), buffer.size());
-    if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) return out_.Reset();
-    if (n < 0 || run_.output_bytes_max == 0) return;
-    if (run_.truncates_output) {
-      const size_t room = run_.output_bytes_max - result_.output.size();
-      result_.output.append(buffer.data(), std::min(room, static_cast<size_t>(n)));
-      return;
+    const ssize_t n = read(pipe.get(), buffer.data(), buffer.size());
+    if (n > 0) return {buffer.data(), static_cast<size_t>(n)};
+    if (n == 0 || (errno != EAGAIN && errno != EINTR)) pipe.Reset();
+    return "";
+  }
+
+  void ReadOutput() {
+    const std::string bytes = ReadSome(out_);
+    const size_t room = run_.output_bytes_max - result_.output.size();
+    if (bytes.size() <= room || run_.truncates_output) {
+      result_.output.append(bytes, 0, room);
+    } else if (run_.output_bytes_max > 0) {
+      why_.Update(Error(absl::StatusCode::kResourceExhausted, codes::kHandlerOutputTooLong,
+                        absl::StrCat("the handler wrote more than ", run_.output_bytes_max,
+                                     " bytes; its response was discarded")));
     }
-    if (result_.output.size() + static_cast<size_t>(n) > run_.output_bytes_max) {
-      if (why_.ok()) {
-        why_ =
-            CodedError(absl::StatusCode::kResourceExhausted, codes::kHandlerOutputTooLong,
-                       absl::StrCat(run_.argv.front(), ": the handler wrote more than ",
-                                    run_.output_bytes_max, " bytes; its response was discarded"));
-      }
-      return;
-    }
-    result_.output.append(buffer.data(), static_cast<size_t>(n));
   }
 
   void ReadErrors() {
-    std::array<char, 4096> buffer;
-    const ssize_t n = read(err_.get(), buffer.data(), buffer.size());
-    if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR)) return err_.Reset();
-    if (n < 0) return;
     std::string& text = result_.error_text;
-    text.append(buffer.data(), static_cast<size_t>(n));
+    text += ReadSome(err_);
     if (text.size() > kErrorTextBytesMax) text.erase(0, text.size() - kErrorTextBytesMax);
   }
 
@@ -234,24 +226,25 @@ class Run {
     }
   }
 
-  void Judge(const std::optional<siginfo_t>& end) {
-    if (!why_.ok()) {
-      result_.status = why_;
-    } else if (!end) {
-      result_.status =
-          CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
-                     absl::StrCat(run_.argv.front(),
-                                  ": the exit status is lost, because this process ignores SIGCHLD "
-                                  "or reaps all children. It must wait only for its own children"));
-    } else if (end->si_code != CLD_EXITED) {
-      result_.status =
-          CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
-                     absl::StrCat(run_.argv.front(), ": killed by signal ", end->si_status));
-    } else if (end->si_status != 0) {
-      result_.status = CodedError(absl::StatusCode::kInternal, codes::kHandlerFailed,
-                                  absl::StrCat(run_.argv.front(), ": exit code ", end->si_status));
+  absl::Status Judge(const std::optional<siginfo_t>& end) const {
+    const auto failure = [this](const std::string& text) {
+      return Error(absl::StatusCode::kInternal, codes::kHandlerFailed, text);
+    };
+    if (!why_.ok()) return why_;
+    if (!end) {
+      return failure(
+          "the exit status is lost, because this process ignores SIGCHLD "
+          "or reaps all children. It must wait only for its own children");
     }
-    if (!result_.status.ok() && !run_.truncates_output) result_.output.clear();
+    if (end->si_code != CLD_EXITED) {
+      return failure(absl::StrCat("killed by signal ", end->si_status));
+    }
+    if (end->si_status != 0) return failure(absl::StrCat("exit code ", end->si_status));
+    return absl::OkStatus();
+  }
+
+  absl::Status Error(absl::StatusCode kind, const char* code, const std::string& text) const {
+    return CodedError(kind, code, run_.argv.front() + ": " + text);
   }
 
   const ProgramRun& run_;

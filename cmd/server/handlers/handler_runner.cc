@@ -32,14 +32,6 @@ constexpr size_t kBatchMax = 256;
 
 json::string Text(std::string_view text) { return json::string(ValidUtf8(text)); }
 
-absl::Status Absolute(std::string* path) {
-  std::error_code error;
-  const std::filesystem::path absolute = std::filesystem::absolute(*path, error);
-  if (error) return absl::InternalError(error.message());
-  *path = absolute.string();
-  return absl::OkStatus();
-}
-
 json::object TagsObject(const std::vector<Tag>& tags) {
   json::object out;
   for (const Tag& tag : tags) out[ValidUtf8(tag.key)] = Text(tag.value);
@@ -169,9 +161,10 @@ class HandlerRunner::Worker {
     run.input = job.input;
     run.output_bytes_max = job.answer ? kAnswerBytesMax : 0;
     run.timeout = std::chrono::milliseconds(config_.timeout.millis());
-    const absl::Status status = Absolute(&run.argv.front());
+    std::error_code error;
+    run.argv.front() = std::filesystem::absolute(run.argv.front(), error).string();
+    if (error) return Finish(absl::InternalError(error.message()), "");
     // Judged anew before each run: it may have been exchanged since the start.
-    if (!status.ok()) return Finish(status, "");
     absl::StatusOr<std::string> program = ResolveProgram(run.argv.front());
     if (!program.ok()) return Finish(program.status(), "");
     run.program = *std::move(program);
