@@ -357,14 +357,20 @@ void Roster::NoteRows(std::map<std::string, bool> rows) {
   }
 }
 
-std::set<std::string> Roster::InDatabase(bool is_live) const {
+template <typename Names, typename Predicate>
+Names Roster::NamesWhere(Predicate matches) const {
   const std::lock_guard lock(mutex_);
-  std::set<std::string> names;
+  Names names;
   for (const auto& [name, host] : hosts_) {
-    if ((host.state == State::kLive) == is_live && host.row_boot == host.last_boot)
-      names.insert(name);
+    if (matches(name, host)) names.insert(names.end(), name);
   }
   return names;
+}
+
+std::set<std::string> Roster::InDatabase(bool is_live) const {
+  return NamesWhere<std::set<std::string>>([is_live](const std::string&, const Host& host) {
+    return (host.state == State::kLive) == is_live && host.row_boot == host.last_boot;
+  });
 }
 
 bool Roster::Forget(const std::string& name) {
@@ -422,23 +428,16 @@ std::pair<size_t, size_t> Roster::Census::Voters() const {
 }
 
 std::vector<std::string> Roster::Down() const {
-  const std::lock_guard lock(mutex_);
-  std::vector<std::string> names;
-  for (const auto& [name, host] : hosts_) {
-    if (host.is_unverified) continue;
-    if (host.state <= State::kLeft && !host.is_ephemeral && !IsRevokedLocked(name))
-      names.push_back(name);
-  }
-  return names;
+  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
+    return !host.is_unverified && host.state <= State::kLeft && !host.is_ephemeral &&
+           !IsRevokedLocked(name);
+  });
 }
 
 std::set<std::string> Roster::Inherited() const {
-  const std::lock_guard lock(mutex_);
-  std::set<std::string> names;
-  for (const auto& [name, host] : hosts_) {
-    if (host.needs_key && !IsGone(name, host)) names.insert(name);
-  }
-  return names;
+  return NamesWhere<std::set<std::string>>([this](const std::string& name, const Host& host) {
+    return host.needs_key && !IsGone(name, host);
+  });
 }
 
 std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
@@ -454,12 +453,9 @@ std::map<std::string, int64_t> Roster::DeadBeforeStart() const {
 }
 
 std::vector<std::string> Roster::Awaited() const {
-  const std::lock_guard lock(mutex_);
-  std::vector<std::string> names;
-  for (const auto& [name, host] : hosts_) {
-    if (host.is_awaited && !IsRevokedLocked(name)) names.push_back(name);
-  }
-  return names;
+  return NamesWhere<std::vector<std::string>>([this](const std::string& name, const Host& host) {
+    return host.is_awaited && !IsRevokedLocked(name);
+  });
 }
 
 std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirmed) {
@@ -477,12 +473,8 @@ std::vector<std::string> Roster::EndWait(const std::set<std::string>& unconfirme
 }
 
 std::set<std::string> Roster::Unreported() const {
-  const std::lock_guard lock(mutex_);
-  std::set<std::string> names;
-  for (const auto& [name, host] : hosts_) {
-    if (host.is_awaited || host.is_unreported) names.insert(name);
-  }
-  return names;
+  return NamesWhere<std::set<std::string>>(
+      [](const std::string&, const Host& host) { return host.is_awaited || host.is_unreported; });
 }
 
 void Roster::MarkReported(const std::string& name) {

@@ -202,6 +202,9 @@ class Roster {
     int64_t forgotten_unix_ms = 0;
   };
 
+  // Calls `matches` with the mutex held.
+  template <typename Names, typename Predicate>
+  Names NamesWhere(Predicate matches) const;
   void Parse(const std::string& body);
   void ParseMark(const std::string& mark, Host* host) const;
   void AppendMarks(const Host& host, std::string* text) const;
