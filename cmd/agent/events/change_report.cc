@@ -2,7 +2,6 @@
 
 #include <chrono>
 
-#include "absl/strings/str_cat.h"
 #include "gossip/base/escape.h"
 #include "gossip/protocol/said.h"
 
@@ -20,10 +19,8 @@ LogRecord ChangeRecord(const std::string& member, const std::string& action) {
 
 // A user event would start handlers, also on older members. They ignore this query.
 void ReportChange(AgentEnv& env, const std::string& action) {
-  QueryParams query;
-  query.name = std::string(kAgentQueryName);
-  query.payload = absl::StrCat(kChangeTopic, "\n", action.substr(0, kChangeBytesMax),
-                               action.size() > kChangeBytesMax ? "..." : "");
+  const char* const ellipsis = action.size() > kChangeBytesMax ? "..." : "";
+  QueryParams query = AgentQuery(kChangeTopic, action.substr(0, kChangeBytesMax) + ellipsis);
   query.acks = false;
   query.timeout = std::chrono::seconds(5);
   const absl::Status sent = env.Tell(query);

@@ -7,6 +7,7 @@
 #include "cmd/agent/enroll/group_tokens.h"
 #include "cmd/agent/enroll/name_reuse.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_record.h"
 #include "gossip/node/member_limits.h"
 #include "gossip/protocol/event.h"
 
@@ -90,13 +91,9 @@ void EphemeralReaper::ForgetOneAbsent() {
 }
 
 void EphemeralReaper::Log(const std::string& name, const absl::Status& status) const {
-  LogRecord record{
-      status.ok() ? LogLevel::kInfo : LogLevel::kWarn, "ephemeral_forgotten", {{"member", name}}};
-  if (!status.ok()) {
-    record.fields.emplace_back("code", ErrorCode(status));
-    record.fields.emplace_back("message", std::string(status.message()));
-  }
-  env_.Log(record);
+  env_.Log(status.ok()
+               ? LogRecord{LogLevel::kInfo, "ephemeral_forgotten", {{"member", name}}}
+               : StatusRecord(LogLevel::kWarn, "ephemeral_forgotten", status, {{"member", name}}));
 }
 
 }  // namespace sotto

@@ -136,8 +136,7 @@ absl::StatusOr<std::unique_ptr<AdminSocket>> AdminSocket::Open(const std::string
 AdminSocket::~AdminSocket() {
   if (bound_) unlink(path_.c_str());
   if (listen_fd_ >= 0) close(listen_fd_);
-  ForgetParentOnly(lock_fd_);
-  if (lock_fd_ >= 0) close(lock_fd_);
+  ForgetParentOnly(lock_.get());
 }
 
 int AdminSocket::TakeListener() { return std::exchange(listen_fd_, -1); }
@@ -152,18 +151,14 @@ absl::Status AdminSocket::PrepareFolder() {
   if (!made && errno != EEXIST) {
     return FolderUnusable("cannot create the directory", folder_, errno);
   }
-  const int fd = open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-  if (fd < 0) return FolderUnusable("cannot open the directory", folder_, errno);
+  const Descriptor fd(open(folder_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!fd.ok()) return FolderUnusable("cannot open the directory", folder_, errno);
   struct stat info {};
-  absl::Status status;
-  if (fstat(fd, &info) != 0) {
-    status = FolderUnusable("cannot stat the directory", folder_, errno);
-  } else {
-    status = JudgeAdminFolder(folder_, info, geteuid());
-    if (status.ok() && group_) status = OpenToGroup(fd, info.st_mode, info.st_gid, made);
+  if (fstat(fd.get(), &info) != 0) {
+    return FolderUnusable("cannot stat the directory", folder_, errno);
   }
-  close(fd);
-  return status;
+  SOTTO_RETURN_IF_ERROR(JudgeAdminFolder(folder_, info, geteuid()));
+  return group_ ? OpenToGroup(fd.get(), info.st_mode, info.st_gid, made) : absl::OkStatus();
 }
 
 absl::Status AdminSocket::OpenToGroup(int folder_fd, mode_t mode, gid_t owner, bool made) {
@@ -185,10 +180,10 @@ absl::Status AdminSocket::OpenToGroup(int folder_fd, mode_t mode, gid_t owner, b
 
 absl::Status AdminSocket::TakeLock() {
   const std::string lock = path_ + ".lock";
-  lock_fd_ = open(lock.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-  if (lock_fd_ < 0) return Unusable("cannot open", lock, errno);
-  MarkParentOnly(lock_fd_);
-  if (flock(lock_fd_, LOCK_EX | LOCK_NB) == 0) return absl::OkStatus();
+  lock_ = Descriptor(open(lock.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (!lock_.ok()) return Unusable("cannot open", lock, errno);
+  MarkParentOnly(lock_.get());
+  if (flock(lock_.get(), LOCK_EX | LOCK_NB) == 0) return absl::OkStatus();
   if (errno == EWOULDBLOCK) return InUse(path_);
   return Unusable("cannot lock", lock, errno);
 }

@@ -19,6 +19,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "gossip/base/descriptor.h"
 
 namespace sotto {
 
@@ -72,7 +73,7 @@ class AdminSocket {
   std::optional<gid_t> group_;
   std::string group_name_;
   std::string group_note_;
-  int lock_fd_ = -1;
+  Descriptor lock_;
   int listen_fd_ = -1;
   bool bound_ = false;
   bool manages_folder_ = false;

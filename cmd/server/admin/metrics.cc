@@ -14,6 +14,7 @@
 #include "cmd/agent/diagnostics/finding_list.h"
 #include "cmd/server/admin/health.h"
 #include "crypto/pki/validity.h"
+#include "gossip/base/duration.h"
 #include "gossip/base/error_codes.h"
 #include "gossip/protocol/event.h"
 
@@ -51,12 +52,12 @@ class Families {
     MetricFamily& family = families_.back();
     family.AddSample("_count", labels,
                      std::accumulate(times.counts.begin(), times.counts.end(), 0.0));
-    family.AddSample("_sum", labels, SecondsOf(times.sum));
+    family.AddSample("_sum", labels, ToSeconds(times.sum));
     double count = 0;
     for (size_t i = 0; i <= kBounds; ++i) {
       count += static_cast<double>(times.counts[i]);
       const double bound =
-          i < kBounds ? SecondsOf(times.BoundOf(i)) : std::numeric_limits<double>::infinity();
+          i < kBounds ? ToSeconds(times.BoundOf(i)) : std::numeric_limits<double>::infinity();
       Labels bucket = labels;
       bucket.emplace_back("le", MetricNumber(bound));
       family.AddSample("_bucket", bucket, count);
@@ -67,8 +68,6 @@ class Families {
   std::vector<MetricFamily> Take() { return std::move(families_); }
 
  private:
-  static double SecondsOf(Duration time) { return static_cast<double>(time.nanos()) / 1e9; }
-
   Families& Begin(std::string_view name, std::string_view help, std::string_view type) {
     families_.push_back(MetricFamily::Declare(name, help, type));
     return *this;

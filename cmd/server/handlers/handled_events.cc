@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "gossip/base/coded_error.h"
+#include "gossip/base/status_record.h"
 #include "gossip/base/text.h"
 #include "store/files/state_directory.h"
 
@@ -77,14 +78,11 @@ absl::Status HandledEvents::Write() {
 }
 
 void HandledEvents::Warn(const std::string& event, const absl::Status& status) const {
-  log_({LogLevel::kWarn,
-        event,
-        {{"code", ErrorCode(status)},
-         {"message", std::string(status.message())},
-         {"hint",
-          absl::StrCat(
-              "Handlers may run again for recent user events. Make sure that sottod can write ",
-              directory_.PathOf(StateFile::kHandledEvents), ".")}}});
+  LogRecord record = StatusRecord(LogLevel::kWarn, event, status);
+  record.fields.emplace_back(
+      "hint", "Handlers may run again for recent user events. Make sure that sottod can write " +
+                  directory_.PathOf(StateFile::kHandledEvents) + ".");
+  log_(record);
 }
 
 }  // namespace sotto

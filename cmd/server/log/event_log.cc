@@ -66,33 +66,27 @@ std::string DescribeOwnEvent(const UserEvent& event) {
 }  // namespace
 
 RingEvent ToRingEvent(const Event& event, int64_t unix_ms) {
-  RingEvent out;
-  out.unix_ms = unix_ms;
-  out.event = std::string(ToString(event.kind));
-  out.member = event.member;
-  out.by = event.by;
-  out.incarnation = event.incarnation;
-  out.detail = event.detail;
-  return out;
+  return {.unix_ms = unix_ms,
+          .event = std::string(ToString(event.kind)),
+          .member = event.member,
+          .by = event.by,
+          .incarnation = event.incarnation,
+          .detail = event.detail};
 }
 
 RingEvent ToRingEvent(const UserEvent& event, int64_t unix_ms) {
-  RingEvent out;
-  out.unix_ms = unix_ms;
-  out.event = "user_event";
-  out.member = event.from;
-  out.detail = DescribeOwnEvent(event);
-  out.said = RingSaid{event.name, event.payload, event.lamport, event.replayed};
-  return out;
+  return {.unix_ms = unix_ms,
+          .event = "user_event",
+          .member = event.from,
+          .detail = DescribeOwnEvent(event),
+          .said = RingSaid{event.name, event.payload, event.lamport, event.replayed}};
 }
 
 RingEvent ToRingEvent(const ReceivedQuery& query, int64_t unix_ms) {
-  RingEvent out;
-  out.unix_ms = unix_ms;
-  out.event = "query";
-  out.member = query.from;
-  out.said = RingSaid{query.name, query.payload, 0, false};
-  return out;
+  return {.unix_ms = unix_ms,
+          .event = "query",
+          .member = query.from,
+          .said = RingSaid{query.name, query.payload, 0, false}};
 }
 
 LogRecord ToLogRecord(const Event& event) {
