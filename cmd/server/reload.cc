@@ -12,7 +12,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -28,7 +27,7 @@ constexpr std::string_view kAcceptPlain = "encryption.accept_plain_update";
 
 struct TlsPart {
   std::string_view key;
-  std::string TlsFiles::*text;
+  WipedText TlsFiles::*text;
 };
 constexpr TlsPart kTlsParts[] = {{"sync.tls.ca", &TlsFiles::ca_pem},
                                  {"sync.tls.cert", &TlsFiles::cert_pem},
@@ -87,12 +86,7 @@ Reloader::Reloader(ConfigSources sources, ConfigResult started, TlsFiles files, 
       keks_(std::move(keks)),
       target_(target) {}
 
-Reloader::~Reloader() { WipeText(&files_.key_pem); }
-
-void Reloader::SetFilesInUse(const TlsFiles& files) {
-  WipeText(&files_.key_pem);
-  files_ = files;
-}
+void Reloader::SetFilesInUse(const TlsFiles& files) { files_ = files; }
 
 absl::Status Reloader::ApplyOrUndo(const Changes& changes, const TlsFiles& files,
                                    const Config& next) {
@@ -161,7 +155,6 @@ absl::StatusOr<ReloadSummary> Reloader::Run() {
   keks_ = *std::move(keks);
   if (handlers) target_->ApplyHandlers(next.config.handlers);
   if (level) target_->ApplyLogLevel(next.config.log.level);
-  WipeText(&files_.key_pem);
   files_ = std::move(files);
   current_ = std::move(next);
   return summary;

@@ -39,7 +39,6 @@ class Reloader {
   // `started`, `files`, `keks`: what the daemon runs with. `target` is borrowed.
   Reloader(ConfigSources sources, ConfigResult started, TlsFiles files, KekRingRef keks,
            ReloadTarget* target);
-  ~Reloader();
   Reloader(const Reloader&) = delete;
   Reloader& operator=(const Reloader&) = delete;
 

@@ -14,12 +14,13 @@
 #include "absl/status/statusor.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/wiped_text.h"
 
 namespace sotto {
 
 struct PemPair {
   std::string certificate_pem;
-  std::string key_pem;  // secret: the caller writes it with mode 0600 and wipes it
+  WipedText key_pem;  // write it with mode 0600
 };
 
 // What is made here is valid from a month ago, so that a clock that is behind does no harm.

@@ -18,7 +18,6 @@
 #include "gossip/base/status_record.h"
 #include "gossip/node/ask_and_wait.h"
 #include "gossip/protocol/event.h"
-#include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 
 namespace sotto {
@@ -48,8 +47,6 @@ bool HaveSameSteps(const CaStatus& a, const CaStatus& b) {
 }
 
 }  // namespace
-
-CaKeeper::Prepared::~Prepared() { WipeText(&ca.key_pem); }
 
 CaKeeper::CaKeeper(CertContext context, CaReset::Parts host, Roster* roster,
                    std::function<void()> renew_soon)
@@ -296,11 +293,7 @@ absl::StatusOr<CaRecovery> CaKeeper::Prepare(bool is_compromised) {
                         : CreateSuccessor(*trust, env_.UnixS()));
     SOTTO_ASSIGN_OR_RETURN(const CertificateRef certificate,
                            Certificate::FromPem(ca.certificate_pem));
-    prepared_.emplace();
-    prepared_->ca = std::move(ca);
-    prepared_->fingerprint = CaFingerprint(*certificate);
-    prepared_->is_compromised = is_compromised;
-    prepared_->after = newest;
+    prepared_ = Prepared{std::move(ca), CaFingerprint(*certificate), is_compromised, newest};
   }
   return CaRecovery{prepared_->fingerprint, prepared_->ca.certificate_pem + prepared_->ca.key_pem};
 }

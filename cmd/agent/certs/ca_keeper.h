@@ -56,7 +56,6 @@ class CaKeeper final : public CaAdmin, public Reconciler {
     std::string fingerprint;
     bool is_compromised;
     std::string after;  // the newest CA when this one was created
-    ~Prepared();
   };
 
   absl::Status Continue(const CaHosts& hosts) ABSL_EXCLUSIVE_LOCKS_REQUIRED(work_mutex_);

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <optional>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/issuer_announcement.h"
 #include "cmd/agent/certs/replica_certificate.h"
@@ -17,7 +16,6 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -231,8 +229,7 @@ absl::StatusOr<std::string> CaKeyExchange::AnswerOffer(const std::string& ca) {
 absl::StatusOr<std::string> CaKeyExchange::AnswerKey(const std::string& from,
                                                      const std::string& encrypted) {
   const TrustStoreRef trust = env_.Trust();
-  SOTTO_ASSIGN_OR_RETURN(PemPair pair, receiver_.Accept(encrypted, trust->authorities()));
-  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const PemPair pair, receiver_.Accept(encrypted, trust->authorities()));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef authority,
                          Certificate::FromPem(pair.certificate_pem));
   // A staged CA may be installed at any moment.

@@ -4,7 +4,6 @@
 
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -51,7 +50,6 @@ absl::StatusOr<PemPair> CaKeyReceiver::Accept(std::string_view encrypted,
     key_.reset();
     return pair;
   }
-  WipeText(&pair.key_pem);
   return Rejected("the key does not belong to a CA that this node trusts");
 }
 

@@ -3,14 +3,12 @@
 #include <memory>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/groups/stored_rules.h"
 #include "crypto/pki/ca_rotation.h"
 #include "crypto/pki/validity.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -33,9 +31,7 @@ CaReset::CaReset(AgentEnv* env, Parts parts)
 
 absl::Status CaReset::Begin(const PemPair& ca) {
   SOTTO_ASSIGN_OR_RETURN(TlsFiles configured, ReadConfiguredTlsFiles(parts_.config));
-  WipeText(&configured.key_pem);
-  SOTTO_ASSIGN_OR_RETURN(PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
-  const absl::Cleanup wipe = [&own] { WipeText(&own.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const PemPair own, IssueOwn(ca, parts_.config, env_.UnixMs()));
   SOTTO_RETURN_IF_ERROR(StageGroupRules(env_, parts_.config.node.state_dir, ca));
   are_secrets_replaced_ = false;
   if (absl::Status written = staged_.Write(ca); !written.ok()) {

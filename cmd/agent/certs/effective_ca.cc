@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "crypto/pki/certificate.h"
@@ -55,16 +54,13 @@ std::string EffectiveCaPem(const std::string& state_dir, std::string_view cluste
 absl::Status KeepReplacedCa(const std::string& state_dir, std::string_view configured_ca_pem,
                             std::string_view configured_cert_pem, std::string_view ca_pem,
                             const PemPair& pair) {
-  std::string body;
+  WipedText body;
   for (const std::string_view pem : {configured_ca_pem, configured_cert_pem}) {
     for (const CertificateRef& replaced : CertificatesIn(pem)) body += LineFor(*replaced);
   }
   absl::StrAppend(&body, std::string(ca_pem), pair.certificate_pem, pair.key_pem);
-  std::string text = WithChecksum(InfoOf(StateFile::kReplacedCa).header, body);
-  const absl::Status written = StateDirectory(state_dir).WriteBytes(StateFile::kReplacedCa, text);
-  WipeText(&body);
-  WipeText(&text);
-  return written;
+  const WipedText text = WithChecksum(InfoOf(StateFile::kReplacedCa).header, body);
+  return StateDirectory(state_dir).WriteBytes(StateFile::kReplacedCa, text);
 }
 
 absl::Status UseReplacedCa(const std::string& state_dir, std::string* ca_pem, PemPair* pair,
@@ -73,10 +69,10 @@ absl::Status UseReplacedCa(const std::string& state_dir, std::string* ca_pem, Pe
   // A user who cannot enter the state directory cannot run the node either.
   if (access(path.c_str(), F_OK) != 0) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes file, ReadSecretFile(path, {.also_owner = also_owner}));
-  std::string body = CheckedBody(InfoOf(StateFile::kReplacedCa).header,
-                                 {reinterpret_cast<const char*>(file.view().data()), file.size()})
-                         .value_or("");
-  const absl::Cleanup wipe = [&body] { WipeText(&body); };
+  const WipedText body =
+      CheckedBody(InfoOf(StateFile::kReplacedCa).header,
+                  {reinterpret_cast<const char*>(file.view().data()), file.size()})
+          .value_or("");
   const size_t key = body.find("-----BEGIN PRIVATE KEY-----");
   const std::vector<CertificateRef> stored = CertificatesIn(std::string_view(body).substr(0, key));
   if (key == std::string::npos || stored.size() != 2) return Damaged(path);
@@ -91,7 +87,6 @@ absl::Status UseReplacedCa(const std::string& state_dir, std::string* ca_pem, Pe
   }
   for (const CertificateRef& configured : CertificatesIn(pair->certificate_pem)) {
     if (configured->IsAuthority() || !is_replaced(configured)) continue;
-    WipeText(&pair->key_pem);
     *pair = {ToPem(*stored[1]), body.substr(key)};
   }
   return absl::OkStatus();

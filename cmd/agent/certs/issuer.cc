@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -54,9 +53,7 @@ absl::StatusOr<PemPair> ReadCaKeyFile(const std::string& state_dir,
 }
 
 std::string ReadUnfinishedCertificate(const std::string& state_dir) {
-  PemPair pair = ReadCaKeyFile(state_dir, FolderOwner(state_dir)).value_or(PemPair());
-  WipeText(&pair.key_pem);
-  return pair.certificate_pem;
+  return ReadCaKeyFile(state_dir, FolderOwner(state_dir)).value_or(PemPair()).certificate_pem;
 }
 
 absl::Status WriteCaFiles(const std::string& state_dir, const PemPair& authority) {
@@ -82,7 +79,7 @@ std::string CaCertificatePathIn(const std::string& state_dir) {
 PemPair ParseCaKeyFile(std::string_view text) {
   const size_t marker = text.find(kUnfinishedMarker);
   PemPair pair;
-  pair.key_pem = text.substr(0, marker);
+  pair.key_pem = WipedText(text.substr(0, marker));
   if (marker != std::string_view::npos) {
     pair.certificate_pem = text.substr(marker + kUnfinishedMarker.size());
   }
@@ -103,18 +100,16 @@ absl::Status InstallAuthority(const std::string& state_dir, const PemPair& autho
 
 absl::Status InstallAuthority(const std::string& state_dir, const PemPair& authority,
                               const AuthorityLock& /*lock*/) {
-  std::string both =
+  const WipedText both =
       absl::StrCat(authority.key_pem, std::string(kUnfinishedMarker), authority.certificate_pem);
-  const absl::Status committed = AtomicWrite(CaKeyPathIn(state_dir), both, 0600);
-  WipeText(&both);
-  return committed.ok() ? WriteCaFiles(state_dir, authority) : committed;
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaKeyPathIn(state_dir), both, 0600));
+  return WriteCaFiles(state_dir, authority);
 }
 
 absl::Status FinishInstallingAuthority(const std::string& state_dir) {
   if (ReadUnfinishedCertificate(state_dir).empty()) return absl::OkStatus();
   const AuthorityLock lock(AuthorityFolderIn(state_dir));
-  PemPair pair = ReadCaKeyFile(state_dir).value_or(PemPair());
-  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  const PemPair pair = ReadCaKeyFile(state_dir).value_or(PemPair());
   return pair.certificate_pem.empty() ? absl::OkStatus() : WriteCaFiles(state_dir, pair);
 }
 
@@ -157,8 +152,6 @@ AuthorityLock::AuthorityLock(const std::string& folder)
 
 Issuer::Issuer(std::string folder, PemPair authority)
     : folder_(std::move(folder)), authority_(std::move(authority)) {}
-
-Issuer::~Issuer() { WipeText(&authority_.key_pem); }
 
 absl::StatusOr<Issuer> Issuer::Open(const std::string& state_dir, std::optional<uid_t> also_owner) {
   while (true) {

@@ -80,7 +80,6 @@ class Issuer {
   static absl::StatusOr<Issuer> OpenTrusted(const std::string& state_dir, std::string_view ca_pem);
   // Like OpenTrusted, but returns FAILED_PRECONDITION NO_ISSUER if this node is not an issuer.
   static absl::StatusOr<Issuer> Require(const std::string& state_dir, std::string_view ca_pem);
-  ~Issuer();
   Issuer(Issuer&&) = default;
   Issuer& operator=(Issuer&&) = default;
 

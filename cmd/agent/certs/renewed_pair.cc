@@ -62,7 +62,6 @@ absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std:
   }
   PemPair renewed{std::string(text.substr(begin, key - begin)), std::string(text.substr(key))};
   if (!FingerprintOf(renewed).empty()) return renewed;
-  WipeText(&renewed.key_pem);
   return damaged();
 }
 
@@ -80,17 +79,14 @@ std::string UseRenewedPair(const std::string& state_dir, PemPair* pair,
   absl::StatusOr<PemPair> renewed = ReadRenewedPair(state_dir, fingerprint, also_owner);
   if (!renewed.ok()) return fingerprint;
   if (PrefersRenewed(*configured, *LeafOf(*renewed), UnixSeconds())) std::swap(*pair, *renewed);
-  WipeText(&renewed->key_pem);
   return fingerprint;
 }
 
 absl::Status KeepRenewedPair(const std::string& state_dir, const std::string& configured,
                              const PemPair& renewed) {
-  std::string text = absl::StrCat(kFor, configured, "\n", renewed.certificate_pem, renewed.key_pem);
+  WipedText text = absl::StrCat(kFor, configured, "\n", renewed.certificate_pem, renewed.key_pem);
   AppendChecksum(&text);
-  const absl::Status written = StateDirectory(state_dir).WriteBytes(StateFile::kRenewed, text);
-  WipeText(&text);
-  return written;
+  return StateDirectory(state_dir).WriteBytes(StateFile::kRenewed, text);
 }
 
 }  // namespace sotto

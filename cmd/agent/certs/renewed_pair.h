@@ -25,7 +25,7 @@ std::string FingerprintOf(const Certificate& certificate);
 // The same for the pair's certificate. Empty if the pair is not usable.
 std::string FingerprintOf(const PemPair& pair);
 
-// The stored pair for the configured certificate with that fingerprint. The caller wipes the key.
+// The stored pair for the configured certificate with that fingerprint.
 // NOT_FOUND FILE_MISSING: there is none for it. STATE_CORRUPT, and the codes of ReadSecretFile.
 absl::StatusOr<PemPair> ReadRenewedPair(const std::string& state_dir, const std::string& configured,
                                         std::optional<uid_t> also_owner = std::nullopt);

@@ -2,7 +2,6 @@
 
 #include <string>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/tls_files.h"
 #include "cmd/agent/settings.h"
@@ -23,10 +22,9 @@ CertificateIdentity ReplicaIdentity(const AgentConfig& config) {
 }
 
 absl::StatusOr<TrustStoreRef> ReadReplicaCas(const AgentConfig& config) {
-  SOTTO_ASSIGN_OR_RETURN(std::string pem, ReadPemSource(config.tls.ca));
+  SOTTO_ASSIGN_OR_RETURN(const WipedText pem, ReadPemSource(config.tls.ca));
   // The node keeps the text of this file in memory.
   if (HoldsPrivateKey(pem)) {
-    WipeText(&pem);
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kCertHoldsKey,
                         config.tls.ca + " contains a private key. Keep only certificates there");
   }
@@ -51,7 +49,6 @@ absl::StatusOr<PemPair> SignWithCaKey(const AgentConfig& config, const TrustStor
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes key,
                          ReadSecretPemSource(config.tls.ca_key, ServiceOwner(config)));
   PemPair authority{"", std::string(key.view().begin(), key.view().end())};
-  const absl::Cleanup wipe = [&authority] { WipeText(&authority.key_pem); };
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef ca, FindCaOfKey(config, trust, authority.key_pem));
   if (ca->not_after_unix_s() <= now_unix_s) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kCaExpired,
@@ -67,10 +64,9 @@ absl::StatusOr<PemPair> SignWithCaKey(const AgentConfig& config, const TrustStor
 
 // Whether the stored certificate matches its key, and has the name, signer and expiry of `fresh`.
 bool CanReuseStoredPair(const AgentConfig& config, const Certificate& fresh) {
-  absl::StatusOr<TlsFiles> files = ReadConfiguredTlsFiles(config);
+  const absl::StatusOr<TlsFiles> files = ReadConfiguredTlsFiles(config);
   if (!files.ok()) return false;
   const absl::StatusOr<CredentialsRef> pair = Credentials::FromPem(files->cert_pem, files->key_pem);
-  WipeText(&files->key_pem);
   const auto cas = Certificate::AllFromPem(files->ca_pem);
   if (!pair.ok() || !cas.ok()) return false;
   const Certificate& stored = *(*pair)->certificate();
@@ -91,8 +87,7 @@ absl::StatusOr<PemPair> SignReplicaCertificate(const AgentConfig& config, int64_
 }
 
 absl::Status StoreReplicaCertificate(const AgentConfig& config, int64_t now_unix_s) {
-  SOTTO_ASSIGN_OR_RETURN(PemPair pair, SignReplicaCertificate(config, now_unix_s));
-  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const PemPair pair, SignReplicaCertificate(config, now_unix_s));
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef fresh, Certificate::FromPem(pair.certificate_pem));
   if (CanReuseStoredPair(config, *fresh)) return absl::OkStatus();
   // This fails if another node owns or uses the directory, so that node keeps its files.

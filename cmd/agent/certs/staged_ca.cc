@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <string_view>
 
-#include "absl/cleanup/cleanup.h"
 #include "cmd/agent/certs/issuer.h"
 #include "crypto/pki/succession.h"
 #include "gossip/base/coded_error.h"
@@ -34,25 +33,18 @@ bool StagedCa::Exists() const { return access(path_.c_str(), F_OK) == 0; }
 
 absl::Status StagedCa::Write(const PemPair& ca) const {
   SOTTO_RETURN_IF_ERROR(MakeFolders(directory_, 0700));
-  std::string text = ca.certificate_pem + ca.key_pem;
-  const absl::Status written = AtomicWrite(path_, text, 0600);
-  WipeText(&text);
-  return written;
+  return AtomicWrite(path_, WipedText(ca.certificate_pem + ca.key_pem), 0600);
 }
 
-absl::Status StagedCa::ReadPair(PemPair* ca) const {
+absl::StatusOr<PemPair> StagedCa::ReadPair() const {
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes file, ReadSecretFile(path_));
   const std::string_view text(reinterpret_cast<const char*>(file.view().data()), file.size());
   const size_t key = std::min(text.find("-----BEGIN PRIVATE KEY-----"), text.size());
-  ca->certificate_pem = text.substr(0, key);
-  ca->key_pem = text.substr(key);
-  return absl::OkStatus();
+  return PemPair{std::string(text.substr(0, key)), WipedText(text.substr(key))};
 }
 
 absl::StatusOr<CredentialsRef> StagedCa::Read() const {
-  PemPair ca;
-  const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
-  SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
+  SOTTO_ASSIGN_OR_RETURN(const PemPair ca, ReadPair());
   absl::StatusOr<CredentialsRef> read = Credentials::FromPem(ca.certificate_pem, ca.key_pem);
   if (!read.ok()) return WithContext(read.status(), path_);
   return read;
@@ -60,9 +52,7 @@ absl::StatusOr<CredentialsRef> StagedCa::Read() const {
 
 absl::Status StagedCa::Install() const {
   SOTTO_ASSIGN_OR_RETURN(const CredentialsRef staged, Read());
-  PemPair ca;
-  const absl::Cleanup wipe = [&ca] { WipeText(&ca.key_pem); };
-  SOTTO_RETURN_IF_ERROR(ReadPair(&ca));
+  SOTTO_ASSIGN_OR_RETURN(const PemPair ca, ReadPair());
   const AuthorityLock lock(directory_);
   // A concurrent rotation may have won, and sent its key here, while the caller waited for members.
   if (path_.ends_with(kPlannedCaFile) && HasNewerCa(state_dir_, *staged->certificate())) {

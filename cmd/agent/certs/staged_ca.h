@@ -32,7 +32,7 @@ class StagedCa {
   void Discard() const;
 
  private:
-  absl::Status ReadPair(PemPair* ca) const;
+  absl::StatusOr<PemPair> ReadPair() const;
 
   const std::string state_dir_, directory_;
   const std::string path_;

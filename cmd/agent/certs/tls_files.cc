@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_replace.h"
 #include "cmd/agent/certs/effective_ca.h"
 #include "cmd/agent/certs/evicted_file.h"
@@ -23,7 +22,6 @@
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
 #include "store/files/file_info.h"
-#include "store/files/file_rules.h"
 #include "store/files/node_state.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"
@@ -38,8 +36,7 @@ namespace {
 absl::Status RenewUnderNewCa(const AgentConfig& config) {
   const std::string& state_dir = config.node.state_dir;
   SOTTO_RETURN_IF_ERROR(Issuer::Open(state_dir).status());
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config));
-  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const TlsFiles files, ReadTlsFiles(config));
   const std::string cas = EffectiveCaPem(state_dir, config.node.cluster, files.ca_pem);
   if (cas == files.ca_pem) return absl::OkStatus();
   SOTTO_ASSIGN_OR_RETURN(const std::vector<CertificateRef> chain,
@@ -56,9 +53,7 @@ absl::Status RenewUnderNewCa(const AgentConfig& config) {
       const CertificateRef renewed,
       issuer.Renew({config.node.cluster, CertificateRole::kNode, config.node.name}, *chain.front(),
                    request));
-  PemPair pair{ToPem(*renewed), files.key_pem};
-  const absl::Cleanup wipe_pair = [&pair] { WipeText(&pair.key_pem); };
-  return KeepRenewedPair(state_dir, files.configured, pair);
+  return KeepRenewedPair(state_dir, files.configured, {ToPem(*renewed), files.key_pem});
 }
 
 }  // namespace

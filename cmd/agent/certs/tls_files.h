@@ -13,13 +13,14 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
+#include "crypto/wiped_text.h"
 #include "gossip/node/tls_material.h"
 
 namespace sotto {
 
 // The four files of [sync.tls], read under the rules of store/files/file_rules.h.
 struct TlsFiles {
-  std::string ca_pem, cert_pem, key_pem, crl_pem;
+  WipedText ca_pem, cert_pem, key_pem, crl_pem;  // one file may hold certificates and the key
   std::string configured;  // the fingerprint of the configured certificate: renewed_pair.h
   std::string evicted;     // the cluster record, with evictions, CAs and issuers: evicted_file.h
   std::string members{};   // sync.tls.members

@@ -24,8 +24,6 @@ TlsIdentity::TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
   keeper_->SetInUse(files_.cert_pem, files_.key_pem, files_.configured);
 }
 
-TlsIdentity::~TlsIdentity() { WipeText(&files_.key_pem); }
-
 absl::Status TlsIdentity::Begin(AgentEnv* env) {
   env_ = env;
   keeper_->ApplyBy([this] { return UseRenewed(); });
@@ -37,8 +35,7 @@ absl::Status TlsIdentity::Begin(AgentEnv* env) {
 
 absl::Status TlsIdentity::Reload() {
   const MutexLock change(change_mutex_);
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
-  const absl::Cleanup wipe = [&files] { WipeText(&files.key_pem); };
+  SOTTO_ASSIGN_OR_RETURN(const TlsFiles files, ReadTlsFiles(config_));
   return Apply(files);
 }
 
@@ -50,10 +47,7 @@ std::string TlsIdentity::ChangedStamp() {
 
 absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   const MutexLock change(change_mutex_);
-  absl::StatusOr<TlsFiles> files = ReadTlsFiles(config_);
-  const absl::Cleanup wipe = [&files] {
-    if (files.ok()) WipeText(&files->key_pem);
-  };
+  const absl::StatusOr<TlsFiles> files = ReadTlsFiles(config_);
   if (StampTlsFiles(config_.tls) != stamp) return false;
   const auto content = [](const TlsFiles& of) {
     return std::tie(of.ca_pem, of.cert_pem, of.key_pem, of.crl_pem, of.configured);
@@ -71,18 +65,16 @@ absl::StatusOr<bool> TlsIdentity::ReloadChanged(const std::string& stamp) {
   TlsFiles with_list = files_;
   with_list.crl_pem = RevocationText(*list);
   ApplyUnattended(with_list).IgnoreError();
-  WipeText(&with_list.key_pem);
   return status;
 }
 
 absl::Status TlsIdentity::CheckRestart() {
   const MutexLock change(change_mutex_);
-  SOTTO_ASSIGN_OR_RETURN(TlsFiles files, ReadTlsFiles(config_));
+  SOTTO_ASSIGN_OR_RETURN(const TlsFiles files, ReadTlsFiles(config_));
   NodeOptions options;
   options.cluster = config_.node.cluster;
   options.name = config_.node.name;
   options.tls = ToMaterial(files);
-  WipeText(&files.key_pem);
   const absl::Cleanup wipe = [&options] { WipeText(&options.tls.key_pem); };
   if (PolicyOf(config_).signs_own_certificate) {
     WipeText(&options.tls.key_pem);
@@ -119,16 +111,12 @@ absl::Status TlsIdentity::Apply(const TlsFiles& files) {
   // The node's record may have changed the CAs since it was last stored.
   TlsFiles current = files;
   current.evicted += "\n" + env_->Tls().evicted;
-  absl::StatusOr<std::vector<CertificateSummary>> certificates =
-      SummarizeCertificates(current, config_.node.cluster);
-  WipeText(&current.key_pem);
-  SOTTO_RETURN_IF_ERROR(certificates.status());
+  SOTTO_ASSIGN_OR_RETURN(auto certificates, SummarizeCertificates(current, config_.node.cluster));
   SOTTO_RETURN_IF_ERROR(InTlsSettings(env_->ReloadTls(ToMaterial(files))));
   keeper_->SetInUse(files.cert_pem, files.key_pem, files.configured);
-  WipeText(&files_.key_pem);
   files_ = files;
   const MutexLock lock(mutex_);
-  summaries_ = *std::move(certificates);
+  summaries_ = std::move(certificates);
   return absl::OkStatus();
 }
 

@@ -27,7 +27,6 @@ class TlsIdentity {
   // `files` are those that the node starts with.
   TlsIdentity(AgentConfig config, TlsFiles files, LogSink log,
               std::function<int64_t()> unix_s = UnixSeconds);
-  ~TlsIdentity();
 
   const std::shared_ptr<CertificateKeeper>& keeper() const { return keeper_; }
 

@@ -5,7 +5,6 @@
 #include <memory>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_status.h"
@@ -23,7 +22,6 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/protocol/event.h"
 #include "gossip/protocol/events/send_budget.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -441,11 +439,7 @@ absl::StatusOr<CertificateRef> Admissions::Admit(const invite::JoinRequest& requ
 absl::StatusOr<invite::JoinAnswer> Admissions::Answer(const invite::JoinRequest& request,
                                                       const std::string& session) {
   SOTTO_ASSIGN_OR_RETURN(const Applicant applicant, CheckRequest(request, session));
-  SOTTO_ASSIGN_OR_RETURN(ClusterGift gift, options_.gift());
-  const absl::Cleanup wipe = [&gift] {
-    WipeText(&gift.key);
-    WipeText(&gift.kek);
-  };
+  SOTTO_ASSIGN_OR_RETURN(const ClusterGift gift, options_.gift());
   if (!gift.withheld.empty() && !request.takes_withheld_key()) {
     return CodedError(
         absl::StatusCode::kUnavailable, codes::kIssuerNotSynced,

@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <string>
 
+#include "crypto/wiped_text.h"
+
 namespace sotto {
 
 struct ClusterGift {
-  // The cluster key and the KEK, in their file formats. Wipe them after use. `key` is empty if the
-  // host reads it from a shared database.
-  std::string key, kek;
+  // The cluster key and the KEK, in their file formats. `key` is empty if the host reads it
+  // from a shared database.
+  WipedText key, kek;
   // Settings. None of them may name a program or a file.
   std::string profile, store_url;
   // Set while the members withhold the key from the database: the content of the state file

@@ -206,17 +206,11 @@ absl::StatusOr<Enrollment> Enroll(const AgentOptions& options, const InviteToken
   }
   PendingKey key(before.tls.key);
   SOTTO_RETURN_IF_ERROR(key.Open());
-  std::string previous_key = PreviousKey(before);
-  Joined joined;
-  const absl::Cleanup wipe = [&] {
-    WipeText(&previous_key);
-    WipeGift(&joined);
-  };
+  const WipedText previous_key = PreviousKey(before);
   // The first request leaves the token unused.
   SOTTO_ASSIGN_OR_RETURN(
-      joined,
+      Joined joined,
       AskWithKey(token, name, &key, {.check_only = true, .previous_key_pem = previous_key}));
-  WipeGift(&joined);
   AgentConfig config = WithEnrollment(options, EnrollmentOf(joined, name, token));
   if (former.ok()) config.node.cluster = before.node.cluster;
   const bool knows_ca = has_given_ca || HasJoined(config, former.status());

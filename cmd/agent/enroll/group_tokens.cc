@@ -7,7 +7,6 @@
 #include <memory>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/ephemeral_members.h"
 #include "cmd/agent/certs/issuer_list.h"
@@ -22,7 +21,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
 #include "gossip/base/status_macros.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -118,12 +116,9 @@ absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std:
   const int64_t now_s = now_unix_ms / 1'000;
   SOTTO_RETURN_IF_ERROR(CheckRoom(trust.record(), now_s + params.valid_s, now_s));
   // Hosts check only the key of this certificate. Ed25519 keeps the entry within its size limit.
-  SOTTO_ASSIGN_OR_RETURN(PemPair pair, CreateAuthority("guests", SigningKeyKind::kEd25519, now_s));
-  std::string host_key = pair.key_pem + pair.certificate_pem;
-  const absl::Cleanup wipe = [&] {
-    WipeText(&pair.key_pem);
-    WipeText(&host_key);
-  };
+  SOTTO_ASSIGN_OR_RETURN(const PemPair pair,
+                         CreateAuthority("guests", SigningKeyKind::kEd25519, now_s));
+  const WipedText host_key = pair.key_pem + pair.certificate_pem;
   token->is_for_group = true;
   SOTTO_ASSIGN_OR_RETURN(token->host_key, HostKeyOf(pair));
   SOTTO_RETURN_IF_ERROR(FillRandom(token->secret));
@@ -213,7 +208,6 @@ absl::StatusOr<std::string> GroupTokenUpdates(const TrustStore& trust, const Iss
                            issuer.SignEntry(trust.cluster(), EntryOf(token)));
     lines += line;
   }
-  for (auto& [id, copy] : copies) WipeText(&copy.host_key);
   return lines;
 }
 

@@ -13,7 +13,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/effective_ca.h"
@@ -95,8 +94,7 @@ absl::Status ReplaceFile(const AgentConfig& config, const std::string& path,
 absl::Status WriteTlsFiles(const AgentConfig& config, const Joined& joined,
                            const std::string& key_pem) {
   // Several settings may name one file.
-  std::map<std::string, std::string> files;
-  const absl::Cleanup wipe = [&] { WipeText(&files[config.tls.key]); };
+  std::map<std::string, WipedText> files;
   files[config.tls.cert] += joined.certificate_pem;
   files[config.tls.ca] += joined.authority_pem;
   files[config.tls.key] += key_pem;
@@ -155,7 +153,6 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ""};
   const absl::Status replaced =
       UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config));
-  WipeText(&pair.key_pem);
   if (!replaced.ok() || StateDirectory(config.node.state_dir).HasLost(StateFile::kReplacedCa)) {
     return false;
   }
@@ -191,7 +188,6 @@ ClusterRecord OwnRecord(const AgentConfig& config) {
   std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
   PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ""};
   UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).IgnoreError();
-  WipeText(&pair.key_pem);
   return VerifiedRecord(ca_pem, config.node.cluster, ReadEvicted(config.node.state_dir));
 }
 
@@ -213,8 +209,6 @@ absl::Status CheckWritable(const std::string& directory) {
 
 }  // namespace
 
-PendingKey::~PendingKey() { WipeText(&pem_); }
-
 absl::Status PendingKey::Open() {
   if (IsVariableSource(path_)) return CannotReplaceVariable();
   pem_ = ReadPrivateKey(path_, FolderOwner(FolderOf(path_)));
@@ -222,13 +216,11 @@ absl::Status PendingKey::Open() {
 }
 
 absl::Status PendingKey::Replace() {
-  SOTTO_ASSIGN_OR_RETURN(std::string pem, CreatePrivateKey(SigningKeyKind::kP256));
-  const absl::Cleanup wipe = [&pem] { WipeText(&pem); };
+  SOTTO_ASSIGN_OR_RETURN(const WipedText pem, CreatePrivateKey(SigningKeyKind::kP256));
   return Replace(pem);
 }
 
 absl::Status PendingKey::Replace(const std::string& pem) {
-  WipeText(&pem_);
   pem_ = pem;
   is_new_ = true;
   SOTTO_RETURN_IF_ERROR(MakeFolders(FolderOf(path_), 0700));
@@ -255,14 +247,11 @@ void UseAnsweringAddress(Joined* joined) {
   }
 }
 
-std::string PreviousKey(const AgentConfig& config) {
+WipedText PreviousKey(const AgentConfig& config) {
   const std::optional<uid_t> owner = FolderOwner(config.tls.key);
   PemPair pair{ReadPemSource(config.tls.cert).value_or(""), ReadPrivateKey(config.tls.key, owner)};
   std::string ca_pem;
-  if (!UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) {
-    WipeText(&pair.key_pem);
-    return {};
-  }
+  if (!UseReplacedCa(config.node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) return {};
   UseRenewedPair(config.node.state_dir, &pair, ServiceOwner(config));
   return std::move(pair.key_pem);
 }
@@ -272,7 +261,6 @@ bool HasValidCertificate(const AgentConfig& config, const Joined* offer) {
   std::string ca_pem = ReadPemSource(config.tls.ca).value_or("");
   PemPair pair{ReadPemSource(config.tls.cert).value_or(""),
                ReadPrivateKey(config.tls.key, FolderOwner(config.tls.key))};
-  const absl::Cleanup wipe = [&pair] { WipeText(&pair.key_pem); };
   if (!UseReplacedCa(node.state_dir, &ca_pem, &pair, ServiceOwner(config)).ok()) return false;
   UseRenewedPair(node.state_dir, &pair, ServiceOwner(config));
   const absl::StatusOr<TrustStoreRef> trust =

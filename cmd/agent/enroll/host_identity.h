@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "cmd/agent/agent_config.h"
 #include "cmd/agent/enroll/join_client.h"
+#include "crypto/wiped_text.h"
 
 namespace sotto {
 
@@ -23,7 +24,6 @@ inline constexpr std::chrono::seconds kIssuerTimeout{20};
 class PendingKey {
  public:
   explicit PendingKey(const std::string& node_key_path) : path_(node_key_path + ".join") {}
-  ~PendingKey();
   PendingKey(const PendingKey&) = delete;
   PendingKey& operator=(const PendingKey&) = delete;
 
@@ -38,7 +38,7 @@ class PendingKey {
 
  private:
   const std::string path_;
-  std::string pem_;
+  WipedText pem_;
   bool is_new_ = false;
 };
 
@@ -50,8 +50,8 @@ absl::StatusOr<Joined> AskWithKey(const InviteToken& token, const std::string& n
 // This replaces the issuer's own address with the one that answered.
 void UseAnsweringAddress(Joined* joined);
 
-// The private key that the node has used so far; empty if it cannot be read. The caller wipes it.
-std::string PreviousKey(const AgentConfig& config);
+// The private key that the node has used so far; empty if it cannot be read.
+WipedText PreviousKey(const AgentConfig& config);
 
 // Whether the node's certificate is for its name, and is valid now according to its own files.
 // With an `offer`, the issuer's CAs and revocations decide instead.

@@ -57,11 +57,9 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
 }
 
 absl::Status WriteBook(const StateDirectory& directory, const invite::InvitationBook& book) {
-  std::string bytes = book.SerializeAsString();
+  WipedText bytes = book.SerializeAsString();
   bytes += HashOf(bytes);
-  const absl::Status written = directory.WriteBytes(StateFile::kInvitations, bytes);
-  WipeText(&bytes);
-  return written;
+  return directory.WriteBytes(StateFile::kInvitations, bytes);
 }
 
 void DropOld(invite::InvitationBook* book, int64_t now_unix_s) {
@@ -520,15 +518,12 @@ absl::StatusOr<std::vector<std::string>> Invitations::CopyGroupTokens(
     const std::vector<GroupHost>& members, int64_t now_unix_s) {
   const MutexLock lock(mutex_);
   SOTTO_ASSIGN_OR_RETURN(invite::InvitationBook book, ReadBook(directory_));
-  std::string before = book.SerializeAsString();
+  const WipedText before = book.SerializeAsString();
   const auto copies = AddCopies(&book, tokens, decrypt, now_unix_s);
   NoteGroupHosts(&book, copies, members);
   std::vector<std::string> dropped = DropOldGroupHosts(&book, copies, members);
-  std::string after = book.SerializeAsString();
-  const bool has_changed = before != after;
-  WipeText(&before);
-  WipeText(&after);
-  if (has_changed) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
+  const WipedText after = book.SerializeAsString();
+  if (before != after) SOTTO_RETURN_IF_ERROR(WriteBook(directory_, book));
   return dropped;
 }
 

@@ -122,7 +122,7 @@ class Invitations {
       const std::vector<GroupHost>& members, int64_t now_unix_s);
   struct GroupCopy {
     bool is_revoked = false;
-    std::string host_key;  // secret; empty if it could not be decrypted
+    WipedText host_key;  // empty if it could not be decrypted
   };
   // By token id.
   absl::StatusOr<std::map<std::string, GroupCopy>> GroupCopies();

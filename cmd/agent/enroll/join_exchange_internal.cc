@@ -14,6 +14,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "crypto/pki/certificate_request.h"
+#include "crypto/wiped_text.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
@@ -22,7 +23,6 @@
 #include "gossip/network/segment_watch.h"
 #include "gossip/network/udp_transport.h"
 #include "gossip/network/uninherited.h"
-#include "store/files/file_rules.h"
 
 namespace sotto::internal {
 namespace {
@@ -146,11 +146,9 @@ absl::StatusOr<invite::JoinAnswer> ExchangeOnce(int fd, const InviteToken& token
         CreateCertificateRequest(options.previous_key_pem, channel->session()).value_or(""));
   }
   SOTTO_RETURN_IF_ERROR(channel->Write(request.SerializeAsString()));
-  SOTTO_ASSIGN_OR_RETURN(std::string bytes, channel->Read(kAnswerBytesMax));
+  SOTTO_ASSIGN_OR_RETURN(const WipedText bytes, channel->Read(kAnswerBytesMax));
   invite::JoinAnswer answer;
-  const bool is_whole = answer.ParseFromString(bytes);
-  WipeText(&bytes);
-  if (!is_whole) {
+  if (!answer.ParseFromString(bytes)) {
     return CodedError(absl::StatusCode::kUnavailable, codes::kGuestCut,
                       "the response is malformed");
   }

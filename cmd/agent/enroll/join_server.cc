@@ -149,9 +149,8 @@ void JoinServer::Serve(int fd) {
     answer = std::move(refusal);
   }
   answer->set_unix_s(UnixSeconds());
-  std::string bytes = answer->SerializeAsString();
+  const WipedText bytes = answer->SerializeAsString();
   const absl::Status sent = (*channel)->Write(bytes);
-  WipeText(&bytes);
   WipeText(answer->mutable_key());
   WipeText(answer->mutable_kek());
   if (!sent.ok()) record.fields.emplace_back("sent", "no");

@@ -44,12 +44,9 @@ absl::StatusOr<std::string> DeriveHostKey(std::span<const uint8_t> secret,
   std::ranges::copy(kEd25519Prefix, der.mutable_view().begin());
   SOTTO_RETURN_IF_ERROR(HkdfSha256(secret, BytesOf(group), BytesOf("sotto/1 join host key"),
                                    der.mutable_view().last(kSeedBytes)));
-  std::string base64 =
+  const WipedText base64 =
       absl::Base64Escape({reinterpret_cast<const char*>(der.view().data()), der.size()});
-  std::string pem =
-      absl::StrCat("-----BEGIN PRIVATE KEY-----\n", base64, "\n-----END PRIVATE KEY-----\n");
-  WipeText(&base64);
-  return pem;
+  return absl::StrCat("-----BEGIN PRIVATE KEY-----\n", base64, "\n-----END PRIVATE KEY-----\n");
 }
 
 }  // namespace
@@ -77,8 +74,6 @@ absl::StatusOr<PresharedToken> PresharedToken::Derive(std::string_view secret, J
   out.mark_ = {group, TokenIdOf(out.token_), ephemeral_s};
   return out;
 }
-
-PresharedToken::~PresharedToken() { WipeText(&host_key_.key_pem); }
 
 absl::StatusOr<std::string> CertificateForHostKey(std::string_view key_pem) {
   const int64_t now_s = UnixSeconds();

@@ -26,9 +26,6 @@ class PresharedToken {
   // the token. JOIN_SECRET_INVALID.
   static absl::StatusOr<PresharedToken> Derive(std::string_view secret, JoinRole role,
                                                int64_t ephemeral_s = 0);
-  PresharedToken(const PresharedToken&) = default;
-  PresharedToken& operator=(const PresharedToken&) = default;
-  ~PresharedToken();
 
   JoinRole role() const { return role_; }
   const InviteToken& token() const { return token_; }  // without addresses

@@ -21,7 +21,6 @@
 #include "gossip/base/status_macros.h"
 #include "gossip/node/spread_record.h"
 #include "store/files/file_info.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -252,7 +251,6 @@ absl::StatusOr<PemPair> TokenDesk::HostKey(const std::string& id) {
   const std::string& text = copies[id].host_key;
   const size_t split = std::min(text.find("-----BEGIN CERTIFICATE"), text.size());
   PemPair pair{text.substr(split), text.substr(0, split)};
-  for (auto& [other, copy] : copies) WipeText(&copy.host_key);
   if (!pair.key_pem.empty() && pair.certificate_pem.empty()) {
     SOTTO_ASSIGN_OR_RETURN(pair.certificate_pem, CertificateForHostKey(pair.key_pem));
   }

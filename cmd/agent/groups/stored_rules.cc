@@ -44,9 +44,8 @@ absl::Status SaveLimitedCertificates(const AgentEnv& env, const std::string& sta
 
 absl::Status CheckHostUnlimited(const AgentConfig& config, std::optional<uid_t> also_owner,
                                 std::string_view action) {
-  absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, also_owner);
+  const absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, also_owner);
   if (!files.ok()) return absl::OkStatus();
-  WipeText(&files->key_pem);
   const auto chain = Certificate::AllFromPem(files->cert_pem);
   if (!chain.ok() || chain->empty()) return absl::OkStatus();
   const absl::StatusOr<TrustStoreRef> trust = TrustInFiles(config, *files);

@@ -14,7 +14,6 @@
 #include "crypto/pki/certificate.h"
 #include "store/files/checked_file.h"
 #include "store/files/file_info.h"
-#include "store/files/file_rules.h"
 #include "store/files/state_directory.h"
 
 namespace sotto::cli {
@@ -53,9 +52,7 @@ bool HasDamagedCa(const Archive& archive, const Config& config) {
   if (pair.certificate_pem.empty() && certificate != archive.end()) {
     pair.certificate_pem = certificate->second;
   }
-  const bool is_usable = Credentials::FromPem(pair.certificate_pem, pair.key_pem).ok();
-  WipeText(&pair.key_pem);
-  return !is_usable;
+  return !Credentials::FromPem(pair.certificate_pem, pair.key_pem).ok();
 }
 
 }  // namespace

@@ -121,7 +121,7 @@ TEST(MeantSecret, ConvertsDerToPem) {
   const TestPki pki;
   const PemPair node = pki.Issue("gw-1");
   for (const std::string& pem :
-       {node.certificate_pem, node.key_pem, pki.Revoke({"0a"}, 1'800'000'000, 60)}) {
+       {node.certificate_pem, std::string(node.key_pem), pki.Revoke({"0a"}, 1'800'000'000, 60)}) {
     const size_t body = pem.find('\n');
     std::string der;
     ASSERT_TRUE(absl::Base64Unescape(pem.substr(body, pem.find("-----END") - body), &der));

@@ -37,17 +37,8 @@ struct CertsFlags {
   }
 };
 
-// The private half of a pair is wiped however its function ends.
-struct WipedPair {
-  PemPair pair;
-  WipedPair() = default;
-  WipedPair(const WipedPair&) = delete;
-  WipedPair& operator=(const WipedPair&) = delete;
-  ~WipedPair();
-};
-
 struct Authority {
-  WipedPair pem;
+  PemPair pem;
   CertificateRef certificate;
   std::string cluster;
 };

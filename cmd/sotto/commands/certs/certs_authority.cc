@@ -42,12 +42,12 @@ absl::Status CreateCa(const CertsFlags& flags) {
   SOTTO_RETURN_IF_ERROR(MustNotExist(stem + ".key"));
   SOTTO_RETURN_IF_ERROR(MustNotExist(stem + ".crt"));
   SOTTO_RETURN_IF_ERROR(MakeFolders(flags.dir, 0755));
-  WipedPair authority;
-  SOTTO_ASSIGN_OR_RETURN(authority.pair, CreateAuthority(flags.cluster, flags.KeyKind(),
-                                                         UnixSeconds(), flags.ca_days * kDayS));
+  SOTTO_ASSIGN_OR_RETURN(
+      const PemPair authority,
+      CreateAuthority(flags.cluster, flags.KeyKind(), UnixSeconds(), flags.ca_days * kDayS));
   // The key first: a certificate without its key would look finished.
-  SOTTO_RETURN_IF_ERROR(AtomicCreate(stem + ".key", authority.pair.key_pem, 0600));
-  return AtomicCreate(stem + ".crt", authority.pair.certificate_pem, 0644);
+  SOTTO_RETURN_IF_ERROR(AtomicCreate(stem + ".key", authority.key_pem, 0600));
+  return AtomicCreate(stem + ".crt", authority.certificate_pem, 0644);
 }
 
 // The cluster that a CA is for: the O of its subject.
@@ -82,8 +82,6 @@ using DirPtr = std::unique_ptr<DIR, decltype([](DIR* folder) { closedir(folder);
 
 }  // namespace
 
-WipedPair::~WipedPair() { WipeText(&pair.key_pem); }
-
 int RunCreateCa(Context& context, const CertsFlags& flags) {
   if (flags.cluster.empty()) {
     Complaint complaint{
@@ -108,7 +106,7 @@ absl::Status LoadAuthority(const std::string& dir, Authority* authority) {
   FileRules rules;
   rules.also_owner = FolderOwner(dir);
   const absl::StatusOr<SecretBytes> key = ReadSecretText(stem + ".key", SecretForm::kPem, rules);
-  PemPair& pair = authority->pem.pair;
+  PemPair& pair = authority->pem;
   if (key.ok()) {
     pair = ParseCaKeyFile({reinterpret_cast<const char*>(key->view().data()), key->size()});
   }

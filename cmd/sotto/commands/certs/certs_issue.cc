@@ -133,9 +133,8 @@ absl::StatusOr<json::object> IssueOne(const Authority& authority, const CertsFla
                                "the CA expired on " + FormatDay(request.not_after_unix_s)),
                     "do", "sotto certs ca create --cluster " + authority.cluster + " --dir NEW");
   }
-  WipedPair leaf;
-  SOTTO_ASSIGN_OR_RETURN(leaf.pair, IssueCertificate(authority.pem.pair, request));
-  SOTTO_RETURN_IF_ERROR(WritePair(flags, name, former, leaf.pair));
+  SOTTO_ASSIGN_OR_RETURN(const PemPair leaf, IssueCertificate(authority.pem, request));
+  SOTTO_RETURN_IF_ERROR(WritePair(flags, name, former, leaf));
   const std::string stem = flags.dir + "/" + name;
   return json::object{{"subject", ToUri(request.identity)},
                       {"certificate", stem + ".crt"},

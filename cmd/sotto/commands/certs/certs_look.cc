@@ -11,7 +11,6 @@
 #include "cmd/sotto/commands/local_files.h"
 #include "crypto/pki/authority.h"
 #include "gossip/base/coded_error.h"
-#include "store/files/file_rules.h"
 #include "store/files/revocation_file.h"
 #include "store/files/secret_source.h"
 
@@ -40,7 +39,6 @@ void AddRenewed(Context& context, const Config& config, CertsPlaces* places) {
         "`sotto certs ls --running`.");
   }
   if (!used.ok()) return;
-  WipeText(&used->key_pem);
   std::string cas = EffectiveCaPem(config.node.state_dir, config.node.cluster, used->ca_pem);
   if (cas != ReadPemSource(config.tls.ca).value_or("")) {
     places->replaced_ca_file = config.tls.ca;

@@ -139,7 +139,7 @@ absl::StatusOr<std::string> WriteList(const CertsFlags& flags, const Authority& 
   std::vector<std::string> serials;
   for (const Revoked& one : revoked) serials.push_back(one.serial);
   const absl::StatusOr<std::string> list =
-      CreateRevocationList(authority.pem.pair, serials, now, valid_s, former);
+      CreateRevocationList(authority.pem, serials, now, valid_s, former);
   if (!list.ok()) {
     return WithLine(WithContext(list.status(), path), "do",
                     "restore ca.crl from a node; a new list would lose the earlier revocations. "
@@ -170,7 +170,7 @@ int RunRevoke(Context& context, const CertsFlags& flags) {
   Authority authority;
   const absl::Status loaded = LoadAuthority(flags.dir, &authority);
   if (!loaded.ok()) return context.Fail(loaded);
-  const std::string& ca_pem = authority.pem.pair.certificate_pem;
+  const std::string& ca_pem = authority.pem.certificate_pem;
   const auto trust = TrustStore::Create(ca_pem, "", authority.cluster, 1);
   if (!trust.ok()) return context.Fail(trust.status());
   std::vector<Revoked> revoked;

@@ -85,7 +85,7 @@ void SplitRecovery(std::string_view text, PemPair* pair) {
 absl::Status ReadAuthority(Context& context, const IssuerFlags& flags, Authority* authority) {
   if (flags.recovery.empty()) return LoadAuthority(flags.dir, authority);
   SOTTO_ASSIGN_OR_RETURN(const SecretBytes bytes, ReadRecovery(context, flags.recovery));
-  PemPair& pair = authority->pem.pair;
+  PemPair& pair = authority->pem;
   SplitRecovery({reinterpret_cast<const char*>(bytes.view().data()), bytes.size()}, &pair);
   const absl::Status status = Credentials::FromPem(pair.certificate_pem, pair.key_pem).status();
   if (status.ok()) return status;
@@ -99,12 +99,11 @@ absl::Status ReadAuthority(Context& context, const IssuerFlags& flags, Authority
 absl::Status CheckForCluster(const Config& config, const Authority& authority) {
   // The daemon's CAs can differ from the configured file.
   absl::StatusOr<TlsFiles> used = ReadTlsFiles(config, ServiceOwner(config));
-  if (used.ok()) WipeText(&used->key_pem);
   const absl::StatusOr<std::string> trusted =
       used.ok() ? used->ca_pem : ReadPemSource(config.tls.ca);
   if (!trusted.ok()) return WithContext(trusted.status(), "sync.tls.ca");
   const absl::Status status =
-      CheckTrustedAuthority(authority.pem.pair.certificate_pem,
+      CheckTrustedAuthority(authority.pem.certificate_pem,
                             EffectiveCaPem(config.node.state_dir, config.node.cluster, *trusted));
   if (status.ok()) return status;
   return WithLine(
@@ -119,7 +118,6 @@ absl::Status CheckNotVouched(const Config& config) {
   absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, ServiceOwner(config));
   if (!files.ok()) return absl::OkStatus();
   const auto pair = Credentials::FromPem(files->cert_pem, files->key_pem);
-  WipeText(&files->key_pem);
   if (!pair.ok() || !NeedsVouching(*(*pair)->certificate())) return absl::OkStatus();
   return CheckMayBecomeIssuer({}, config.node.name, *(*pair)->certificate());
 }
@@ -138,7 +136,7 @@ absl::Status Install(Context& context, const Config& config, const IssuerFlags& 
                              "do", "sotto certs ls --dir " + ShellQuote(folder)),
                     "do", "to overwrite it, run the same command with --replace");
   }
-  return InstallAuthority(config.node.state_dir, authority.pem.pair);
+  return InstallAuthority(config.node.state_dir, authority.pem);
 }
 
 absl::StatusOr<api::Response<api::IssuerAdded>> PostIssuer(Context& context,

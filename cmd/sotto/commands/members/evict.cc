@@ -81,7 +81,7 @@ absl::StatusOr<std::string> SignWith(const EvictFlags& flags, const KeyStatus& k
   SOTTO_RETURN_IF_ERROR(LoadAuthority(flags.ca_dir, &authority));
   SOTTO_ASSIGN_OR_RETURN(
       const CredentialsRef pair,
-      Credentials::FromPem(authority.pem.pair.certificate_pem, authority.pem.pair.key_pem));
+      Credentials::FromPem(authority.pem.certificate_pem, authority.pem.key_pem));
   const int64_t now_ms = UnixMillis();
   std::string lines;
   if (!flags.access_removed) {

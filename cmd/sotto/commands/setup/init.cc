@@ -86,11 +86,8 @@ absl::Status MakeAuthority(const HostPlace& place, const std::string& cluster) {
   SOTTO_RETURN_IF_ERROR(MakeFolders(folder, 0700));
   SOTTO_ASSIGN_OR_RETURN(PemPair pair,
                          CreateAuthority(cluster, SigningKeyKind::kP256, UnixSeconds()));
-  absl::Status written = AtomicWrite(CaKeyPathIn(place.state_dir), pair.key_pem, 0600);
-  WipeText(&pair.key_pem);
-  if (written.ok())
-    written = AtomicWrite(CaCertificatePathIn(place.state_dir), pair.certificate_pem, 0644);
-  return written;
+  SOTTO_RETURN_IF_ERROR(AtomicWrite(CaKeyPathIn(place.state_dir), pair.key_pem, 0600));
+  return AtomicWrite(CaCertificatePathIn(place.state_dir), pair.certificate_pem, 0644);
 }
 
 absl::Status MakeCertificate(const HostPlace& place, const std::string& cluster,

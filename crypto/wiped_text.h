@@ -1,0 +1,32 @@
+// A string for a secret that must pass through text, such as a private key in PEM.
+//
+// Its bytes are overwritten when it is destroyed or assigned. A copy into a plain std::string is
+// not wiped, and neither is the buffer that an append outgrows. Threads: as std::string.
+#ifndef SOTTO_CRYPTO_WIPED_TEXT_H_
+#define SOTTO_CRYPTO_WIPED_TEXT_H_
+
+#include <cstring>
+#include <string>
+#include <utility>
+
+namespace sotto {
+
+class WipedText : public std::string {
+ public:
+  using std::string::string;
+  WipedText() = default;
+  WipedText(std::string text) : std::string(std::move(text)) {}
+  WipedText(const WipedText&) = default;
+  WipedText(WipedText&&) = default;
+  ~WipedText() { explicit_bzero(data(), size()); }
+
+  // The destructor of `next` wipes the former text.
+  WipedText& operator=(WipedText next) noexcept {
+    swap(next);
+    return *this;
+  }
+};
+
+}  // namespace sotto
+
+#endif  // SOTTO_CRYPTO_WIPED_TEXT_H_
