@@ -4,7 +4,6 @@
 #include <span>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/certs/evicted_file.h"
 #include "cmd/agent/certs/renewal_rules.h"
@@ -15,7 +14,6 @@
 #include "gossip/base/coded_error.h"
 #include "gossip/base/status_macros.h"
 #include "gossip/base/status_record.h"
-#include "store/files/file_rules.h"
 
 namespace sotto {
 namespace {
@@ -45,11 +43,6 @@ absl::Status NotStored(const absl::Status& status) {
                     ". Free disk space or fix the permissions; the daemon retries");
 }
 
-void Replace(PemPair* pair, PemPair next) {
-  WipeText(&pair->key_pem);
-  *pair = std::move(next);
-}
-
 }  // namespace
 
 CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std::string state_dir,
@@ -60,12 +53,6 @@ CertificateKeeper::CertificateKeeper(std::string cluster, std::string name, std:
       log_(std::move(log)),
       unix_s_(std::move(unix_s)) {}
 
-CertificateKeeper::~CertificateKeeper() {
-  WipeText(&key_pem_);
-  WipeText(&in_use_.key_pem);
-  WipeText(&unwritten_.key_pem);
-}
-
 void CertificateKeeper::SetConfigured(std::string fingerprint) {
   const MutexLock lock(mutex_);
   configured_ = std::move(fingerprint);
@@ -75,21 +62,21 @@ void CertificateKeeper::SetInUse(const std::string& certificate_pem, const std::
                                  const std::optional<std::string>& configured) {
   const MutexLock lock(mutex_);
   if (configured) configured_ = *configured;
-  if (certificate_pem == in_use_.certificate_pem) return;
-  Replace(&in_use_, {certificate_pem, key_pem});
-  Replace(&unwritten_, {});
-  credentials_ = Credentials::FromPem(certificate_pem, key_pem).value_or(nullptr);
-  in_use_fingerprint_ = credentials_ ? FingerprintOf(*credentials_->certificate()) : std::string();
+  if (certificate_pem == in_use_.pem.certificate_pem) return;
+  const CredentialsRef parsed = Credentials::FromPem(certificate_pem, key_pem).value_or(nullptr);
+  const std::string fingerprint = parsed ? FingerprintOf(*parsed->certificate()) : "";
+  in_use_ = {{certificate_pem, key_pem}, parsed, fingerprint};
+  unwritten_.reset();
 }
 
 CredentialsRef CertificateKeeper::InUse() const {
   const MutexLock lock(mutex_);
-  return credentials_;
+  return in_use_.credentials;
 }
 
 bool CertificateKeeper::UsesRenewed() const {
   const MutexLock lock(mutex_);
-  return in_use_fingerprint_ != configured_;
+  return in_use_.fingerprint != configured_;
 }
 
 absl::Status CertificateKeeper::Problem() const {
@@ -99,9 +86,9 @@ absl::Status CertificateKeeper::Problem() const {
 
 void CertificateKeeper::Repair() {
   const MutexLock file_lock(file_mutex_);
-  bool must_apply = false;
-  absl::Status status = RepairFile(&must_apply);
-  if (must_apply && apply_ != nullptr) {
+  const absl::StatusOr<bool> must_apply = RepairFile();
+  absl::Status status = must_apply.status();
+  if (must_apply.value_or(false) && apply_ != nullptr) {
     status = WithAdvice(
         apply_(), "this node cannot load its renewed certificate: ", ". Run `sotto config check`");
   }
@@ -109,28 +96,26 @@ void CertificateKeeper::Repair() {
   problem_ = status;
 }
 
-absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
+absl::StatusOr<bool> CertificateKeeper::RepairFile() {
   mutex_.lock();
-  const std::string configured = configured_, in_use = in_use_fingerprint_;
-  const CertificateRef present = credentials_->certificate();
-  const bool has_unwritten = !unwritten_.key_pem.empty();
-  PemPair pair = has_unwritten ? unwritten_ : in_use_;
+  const std::string configured = configured_;
+  const std::optional<PemPair> unwritten = unwritten_;
+  const PairInUse in_use = in_use_;
   mutex_.unlock();
-  absl::StatusOr<PemPair> stored = ReadRenewedPair(state_dir_, configured);
-  const absl::Cleanup wipe = [&] {
-    WipeText(&pair.key_pem);
-    if (stored.ok()) WipeText(&stored->key_pem);
-  };
-  if (has_unwritten || (!stored.ok() && in_use != configured)) {
-    SOTTO_RETURN_IF_ERROR(NotStored(KeepRenewedPair(state_dir_, configured, pair)));
-    if (has_unwritten) Close(absl::OkStatus());
-    if (!has_unwritten && log_ != nullptr) {
+  if (unwritten) {
+    SOTTO_RETURN_IF_ERROR(NotStored(KeepRenewedPair(state_dir_, configured, *unwritten)));
+    CloseRequest();
+    return true;
+  }
+  const absl::StatusOr<PemPair> stored = ReadRenewedPair(state_dir_, configured);
+  if (!stored.ok() && in_use.fingerprint != configured) {
+    SOTTO_RETURN_IF_ERROR(NotStored(KeepRenewedPair(state_dir_, configured, in_use.pem)));
+    if (log_ != nullptr) {
       log_({LogLevel::kWarn, "renewed_pair_restored", {{"message", Describe(stored.status())}}});
     }
-    *must_apply = has_unwritten;
-    return absl::OkStatus();
+    return false;
   }
-  if (absl::IsNotFound(stored.status())) return absl::OkStatus();
+  if (absl::IsNotFound(stored.status())) return false;
   if (!stored.ok()) {
     return WithAdvice(stored.status(), "this node cannot read its renewed certificate: ",
                       ". It uses the configured one until an issuer renews that. If the "
@@ -139,9 +124,8 @@ absl::Status CertificateKeeper::RepairFile(bool* must_apply) {
   SOTTO_ASSIGN_OR_RETURN(const CertificateRef renewed,
                          Certificate::FromPem(stored->certificate_pem));
   // The clock or the file's permissions may have changed since the node chose its pair.
-  *must_apply = FingerprintOf(*stored) == in_use ? unix_s_() < present->not_before_unix_s()
-                                                 : IsValidAt(*renewed, unix_s_());
-  return absl::OkStatus();
+  if (FingerprintOf(*stored) != in_use.fingerprint) return IsValidAt(*renewed, unix_s_());
+  return unix_s_() < in_use.credentials->certificate()->not_before_unix_s();
 }
 
 void CertificateKeeper::ApplyBy(std::function<absl::Status()> apply) {
@@ -154,7 +138,7 @@ std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
   if (IsOfVouchedMember(used)) return {};
   const MutexLock lock(mutex_);
   if (!succeeds && std::abs(unix_s_() - refused_unix_s_) < kPauseAfterRefusalS) return {};
-  if (!request_.empty()) return request_;
+  if (!requested_.der.empty()) return requested_.der;
   const bool is_ed25519 = used.KeyText() == "ED25519";
   absl::StatusOr<std::string> key =
       CreatePrivateKey(is_ed25519 ? SigningKeyKind::kEd25519 : SigningKeyKind::kP256);
@@ -167,47 +151,42 @@ std::string CertificateKeeper::Request(const Certificate& used, bool succeeds) {
     LogRefusal(request.status());
     return {};
   }
-  key_pem_ = *std::move(key);
-  request_ = *std::move(request);
-  return request_;
+  requested_ = {*std::move(key), *std::move(request)};
+  return requested_.der;
 }
 
 std::optional<TlsMaterial> CertificateKeeper::Take(const std::string& certificate,
                                                    const TlsMaterial& used) {
   const MutexLock file_lock(file_mutex_);
-  std::string key_pem, configured;
-  const absl::Cleanup wipe = [&key_pem] { WipeText(&key_pem); };
+  WipedText key_pem;
+  std::string configured;
   {
     const MutexLock lock(mutex_);
     // Another issuer may have answered first.
-    if (request_.empty()) return std::nullopt;
+    if (requested_.der.empty()) return std::nullopt;
     // An issuer repeats a certificate until it sees the node use it.
-    if (credentials_ && credentials_->certificate()->der() == certificate) return std::nullopt;
-    key_pem = key_pem_;
+    const CredentialsRef& current = in_use_.credentials;
+    if (current && current->certificate()->der() == certificate) return std::nullopt;
+    key_pem = requested_.key_pem;
     configured = configured_;
   }
   absl::StatusOr<PemPair> renewed = Verify(certificate, used, key_pem);
-  if (renewed.ok()) {
-    const absl::Status kept = KeepRenewedPair(state_dir_, configured, *renewed);
-    if (!kept.ok()) {
-      const MutexLock lock(mutex_);
-      problem_ = NotStored(kept);
-      Replace(&unwritten_, *std::move(renewed));
-      renewed = kept;
-    }
+  const absl::Status kept = renewed.ok() ? StoreRenewal(configured, *renewed) : renewed.status();
+  if (absl::IsOutOfRange(kept)) {
+    const MutexLock lock(mutex_);
+    refused_unix_s_ = unix_s_();
   }
-  Close(renewed.status());
-  if (!renewed.ok()) {
-    LogRefusal(renewed.status());
+  if (!kept.ok()) {
+    LogRefusal(kept);
     return std::nullopt;
   }
+  CloseRequest();
   if (apply_ == nullptr) {
     TlsMaterial next = used;
     next.cert_pem = std::move(renewed->certificate_pem);
     next.key_pem = std::move(renewed->key_pem);
     return next;
   }
-  WipeText(&renewed->key_pem);
   // The pair is stored, so the next start uses it even if this fails.
   if (const absl::Status status = apply_(); !status.ok()) LogRefusal(status);
   return std::nullopt;
@@ -217,14 +196,20 @@ absl::Status CertificateKeeper::StoreRecord(const std::string& record) {
   return WriteEvicted(state_dir_, record);
 }
 
-// After an answer to the open request.
-void CertificateKeeper::Close(const absl::Status& kept) {
+absl::Status CertificateKeeper::StoreRenewal(const std::string& configured,
+                                             const PemPair& renewed) {
+  absl::Status kept = KeepRenewedPair(state_dir_, configured, renewed);
+  if (kept.ok()) return kept;
   const MutexLock lock(mutex_);
-  if (absl::IsOutOfRange(kept)) refused_unix_s_ = unix_s_();
-  if (!kept.ok()) return;
-  WipeText(&key_pem_);
-  request_.clear();
-  Replace(&unwritten_, {});
+  problem_ = NotStored(kept);
+  unwritten_ = renewed;
+  return kept;
+}
+
+void CertificateKeeper::CloseRequest() {
+  const MutexLock lock(mutex_);
+  requested_ = {};
+  unwritten_.reset();
 }
 
 absl::StatusOr<PemPair> CertificateKeeper::Verify(const std::string& der, const TlsMaterial& used,

@@ -1,7 +1,11 @@
 // A member's side of certificate renewal. It gives an issuer a request when the certificate is due,
 // then verifies and stores the result.
 //
-// The private key is created here, and is written only to the state directory. Threads: safe.
+// The private key is created here, and is written only to the state directory. It moves from
+// `requested_` to `in_use_`. If the disk refuses it, it waits in `unwritten_`.
+//
+// Threads: safe. The node's thread calls only Request, which takes only `mutex_`, and so never
+// waits for the disk. Take, Repair and ApplyBy hold `file_mutex_`, and run on disk threads.
 #ifndef SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
 #define SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
 
@@ -26,7 +30,6 @@ class CertificateKeeper final : public CertificateCourier {
   // `log` null: silent.
   CertificateKeeper(std::string cluster, std::string name, std::string state_dir, LogSink log,
                     std::function<int64_t()> unix_s = UnixSeconds);
-  ~CertificateKeeper() override;
 
   // Pass the result of UseRenewedPair.
   void SetConfigured(std::string fingerprint);
@@ -50,11 +53,26 @@ class CertificateKeeper final : public CertificateCourier {
   absl::Status StoreRecord(const std::string& record) override;
 
  private:
+  struct OpenRequest {
+    WipedText key_pem;
+    std::string der;  // empty: no request is open
+  };
+  struct PairInUse {
+    PemPair pem;
+    CredentialsRef credentials;  // `pem`, parsed
+    std::string fingerprint;
+  };
+
   // The renewed pair, checked as others will check it.
   absl::StatusOr<PemPair> Verify(const std::string& der, const TlsMaterial& used,
                                  const std::string& key_pem) const;
-  absl::Status RepairFile(bool* must_apply) ABSL_EXCLUSIVE_LOCKS_REQUIRED(file_mutex_);
-  void Close(const absl::Status& kept);
+  // If the write fails, `renewed` becomes `unwritten_`.
+  absl::Status StoreRenewal(const std::string& configured, const PemPair& renewed)
+      ABSL_EXCLUSIVE_LOCKS_REQUIRED(file_mutex_);
+  // Returns whether the node must load the file.
+  absl::StatusOr<bool> RepairFile() ABSL_EXCLUSIVE_LOCKS_REQUIRED(file_mutex_);
+  // Call it once the renewal is on the disk. It drops `requested_` and `unwritten_`.
+  void CloseRequest() ABSL_EXCLUSIVE_LOCKS_REQUIRED(file_mutex_);
   void LogRefusal(const absl::Status& status) const;
 
   const std::string cluster_, name_, state_dir_;
@@ -64,15 +82,18 @@ class CertificateKeeper final : public CertificateCourier {
   Mutex file_mutex_;  // held while renewed.pem is read, written or applied
   std::function<absl::Status()> apply_ ABSL_GUARDED_BY(file_mutex_);
 
-  mutable Mutex mutex_;  // never held during I/O, because the node's thread takes it
-  PemPair in_use_ ABSL_GUARDED_BY(mutex_);
-  CredentialsRef credentials_ ABSL_GUARDED_BY(mutex_);  // of in_use_
-  std::string in_use_fingerprint_ ABSL_GUARDED_BY(mutex_);
-  PemPair unwritten_ ABSL_GUARDED_BY(mutex_);  // a renewal that could not be stored
+  // Never held during I/O. A disk thread copies a key under it, and then works on the copy.
+  mutable Mutex mutex_ ABSL_ACQUIRED_AFTER(file_mutex_);
+  // Request creates it, also on the node's thread. Only disk threads read its key or drop it.
+  OpenRequest requested_ ABSL_GUARDED_BY(mutex_);
+  // A verified renewal that could not be stored. Take sets it, Repair writes it, and a new pair in
+  // use drops it. The node's thread never touches it.
+  std::optional<PemPair> unwritten_ ABSL_GUARDED_BY(mutex_);
+  // Only SetInUse changes it, on the thread that has reloaded the node. The node has its own copy.
+  PairInUse in_use_ ABSL_GUARDED_BY(mutex_);
+
   absl::Status problem_ ABSL_GUARDED_BY(mutex_);
-  std::string configured_ ABSL_GUARDED_BY(mutex_);
-  std::string key_pem_ ABSL_GUARDED_BY(mutex_);  // of the request, until it is answered
-  std::string request_ ABSL_GUARDED_BY(mutex_);
+  std::string configured_ ABSL_GUARDED_BY(mutex_);      // the fingerprint of sync.tls.cert
   int64_t refused_unix_s_ ABSL_GUARDED_BY(mutex_) = 0;  // when an offer was no better
 };
 
