@@ -34,23 +34,25 @@ void MonitorTls::Use(std::shared_ptr<boost::asio::ssl::context> context, const s
   loaded_ = stamp;
 }
 
+bool MonitorTls::IsLoaded(const std::string& stamp) const {
+  const MutexLock lock(mutex_);
+  return stamp == loaded_;
+}
+
 void MonitorTls::Refresh(Instant now, DaemonLog& log, bool is_requested) {
   const std::string stamp = Stamp();
-  {
-    const MutexLock lock(mutex_);
-    const bool is_settled = std::exchange(seen_, stamp) == stamp;
-    if (stamp == loaded_) return unusable_.Update(now, absl::OkStatus());
-    if (!is_settled && !is_requested) return;
-  }
+  const bool is_loaded = IsLoaded(stamp);
+  const bool is_settled = files_.HasSettled(now, is_loaded ? "" : stamp);
+  if (is_loaded || (!is_settled && !is_requested)) return;
   auto next = MakeWebTls("file:" + cert_path_, "file:" + key_path_);
-  unusable_.Update(now, next.status());  // a start ignores the dates
+  files_.Update(now, next.status());  // a start ignores the dates
   const absl::Status status =
       next.ok() ? CheckServedDates(cert_path_, ServedDates(**next)) : next.status();
   if (status.ok()) {
     Use(*std::move(next), stamp);
     return log.Write({LogLevel::kInfo, "http_tls_applied", {}});
   }
-  if (const MutexLock lock(mutex_); std::exchange(refused_, stamp) == stamp) return;
+  if (!files_.IsNewRefusal(stamp)) return;
   LogRecord record = FailureRecord("http_tls_refused", status);
   // The pages of the codes for wrong dates are about node certificates.
   if (next.ok())
@@ -62,7 +64,7 @@ void MonitorTls::Refresh(Instant now, DaemonLog& log, bool is_requested) {
 }
 
 void MonitorTls::AddNotes(std::vector<HealthNote>* notes) const {
-  unusable_.AddNotes(notes);
+  files_.AddNotes(notes);
   if (auto note = HttpsExpiryNote(cert_path_, dates(), UnixSeconds())) notes->push_back(*note);
 }
 

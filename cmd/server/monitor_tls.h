@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "cmd/agent/certs/unusable_files.h"
+#include "cmd/agent/certs/tls_file_watch.h"
 #include "cmd/http/web_tls.h"
 #include "cmd/server/log/log.h"
 #include "gossip/base/mutex.h"
@@ -35,15 +35,14 @@ class MonitorTls {
 
  private:
   std::string Stamp() const;
+  bool IsLoaded(const std::string& stamp) const;
   void Use(std::shared_ptr<boost::asio::ssl::context> context, const std::string& stamp);
 
   const std::string cert_path_, key_path_;
-  UnusableFiles unusable_{"http.tls"};
+  TlsFileWatch files_{"http.tls"};
   mutable Mutex mutex_;  // never held during I/O
   std::shared_ptr<boost::asio::ssl::context> context_ ABSL_GUARDED_BY(mutex_);
-  std::string loaded_ ABSL_GUARDED_BY(mutex_);  // these three are stamps
-  std::string seen_ ABSL_GUARDED_BY(mutex_);
-  std::string refused_ ABSL_GUARDED_BY(mutex_);
+  std::string loaded_ ABSL_GUARDED_BY(mutex_);  // the stamp of its files
 };
 
 }  // namespace sotto

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "cmd/agent/agent_env.h"
+#include "cmd/agent/certs/tls_file_watch.h"
 #include "cmd/agent/certs/tls_identity.h"
-#include "cmd/agent/certs/unusable_files.h"
 #include "cmd/agent/reconciler.h"
 
 namespace sotto {
@@ -27,16 +27,14 @@ class TlsWatch final : public Reconciler {
   bool IsDue() override;
   bool Step() override;
   // Warns of files that would not work after a restart.
-  void AddNotes(std::vector<HealthNote>* notes) const { unusable_.AddNotes(notes); }
+  void AddNotes(std::vector<HealthNote>* notes) const { files_.AddNotes(notes); }
 
  private:
   AgentEnv& env_;
   TlsIdentity& identity_;
   const std::function<bool()> is_evicted_;
   Instant next_ = env_.Now() + kInterval;
-  std::string seen_;     // the changed stamp at the last step
-  std::string refused_;  // the stamp of the files that were last logged as unusable
-  UnusableFiles unusable_{"sync.tls"};
+  TlsFileWatch files_{"sync.tls"};
 };
 
 }  // namespace sotto
