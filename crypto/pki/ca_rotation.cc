@@ -50,11 +50,8 @@ absl::StatusOr<std::string> CrossSign(const Credentials& ca, const Certificate& 
   const bool is_signed = SetAuthorityKeyId(cross.get(), issuer) &&
                          X509_set_issuer_name(cross.get(), X509_get_subject_name(issuer)) == 1 &&
                          X509_sign(cross.get(), key, internal::DigestFor(key)) > 0;
-  const int size = is_signed ? i2d_X509(cross.get(), nullptr) : 0;
-  if (size <= 0) return internal::MakeFailed("the new CA could not be cross-signed");
-  std::string der(static_cast<size_t>(size), '\0');
-  auto* out = reinterpret_cast<uint8_t*>(der.data());
-  i2d_X509(cross.get(), &out);
+  std::string der = is_signed ? internal::DerOf(i2d_X509, cross.get()) : "";
+  if (der.empty()) return internal::MakeFailed("the new CA could not be cross-signed");
   return der;
 }
 

@@ -102,7 +102,7 @@ X509Ptr X509Of(const Certificate& certificate);
 
 // Encodes `object` with `encode`, one of OpenSSL's i2d functions. Empty on failure.
 template <typename Encode, typename T>
-std::string DerOf(Encode encode, const T* object) {
+std::string DerOf(Encode encode, T* object) {
   uint8_t* bytes = nullptr;
   const int size = encode(object, &bytes);
   if (size <= 0) return {};

@@ -246,10 +246,7 @@ uint64_t ClusterRecord::ComputeDigest() const {
                       "\n");
     }
   }
-  const Hash256 hash = Sha256(text);
-  uint64_t digest = 0;
-  for (size_t i = 0; i < sizeof(digest); ++i) digest = digest << 8 | hash.bytes[i];
-  return digest == 0 ? 1 : digest;
+  return ShortDigest(text);
 }
 
 }  // namespace sotto

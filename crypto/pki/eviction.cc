@@ -133,10 +133,7 @@ std::string Evictions::Text() const {
 uint64_t Evictions::Digest() const {
   std::string text;
   for (const auto& [name, line] : lines_) absl::StrAppend(&text, name, " ", line.until_ms, "\n");
-  const Hash256 hash = Sha256(text);
-  uint64_t digest = 0;
-  for (size_t i = 0; i < sizeof(digest); ++i) digest = digest << 8 | hash.bytes[i];
-  return digest == 0 ? 1 : digest;
+  return ShortDigest(text);
 }
 
 }  // namespace sotto
