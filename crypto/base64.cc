@@ -4,6 +4,8 @@
 #include <optional>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "gossip/base/coded_error.h"
 
@@ -11,9 +13,6 @@ namespace sotto {
 namespace {
 
 using absl::StatusCode;
-
-constexpr std::string_view kAlphabet =
-    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
 // The six bits of a character, or -1.
 int ValueOf(char c) {
@@ -24,12 +23,6 @@ int ValueOf(char c) {
   if (c == '/') return 63;
   return -1;
 }
-
-bool IsHex(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-}
-
-bool AllHex(std::string_view text) { return std::all_of(text.begin(), text.end(), IsHex); }
 
 std::optional<SecretBytes> Decode(std::string_view text) {
   if (text.size() % 4 != 0) return std::nullopt;
@@ -73,21 +66,7 @@ absl::Status BadBase64(std::string_view text) {
 }  // namespace
 
 std::string EncodeBase64(std::span<const uint8_t> bytes) {
-  std::string text;
-  text.reserve((bytes.size() + 2) / 3 * 4);
-  uint32_t bits = 0;
-  int bit_count = 0;
-  for (const uint8_t byte : bytes) {
-    bits = bits << 8 | byte;
-    bit_count += 8;
-    while (bit_count >= 6) {
-      bit_count -= 6;
-      text += kAlphabet[bits >> bit_count & 63];
-    }
-  }
-  if (bit_count > 0) text += kAlphabet[bits << (6 - bit_count) & 63];
-  while (text.size() % 4 != 0) text += '=';
-  return text;
+  return absl::Base64Escape({reinterpret_cast<const char*>(bytes.data()), bytes.size()});
 }
 
 absl::StatusOr<SecretBytes> DecodeBase64(std::string_view text) {
@@ -107,7 +86,7 @@ absl::StatusOr<SecretBytes> DecodeKeyBase64(std::string_view text, DecodeKeyOpti
   }
   std::optional<SecretBytes> bytes = Decode(text);
   if (!bytes.has_value()) return BadBase64(text);
-  const bool hex = AllHex(text);
+  const bool hex = std::ranges::all_of(text, absl::ascii_isxdigit);
   if (bytes->size() != 16 && bytes->size() != 24 && bytes->size() != 32) {
     return CodedError(
         StatusCode::kInvalidArgument, codes::kKeyBadLength,

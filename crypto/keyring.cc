@@ -5,6 +5,7 @@
 #include <bitset>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/hkdf.h"
 #include "gossip/base/coded_error.h"
@@ -49,14 +50,8 @@ std::string ToString(KeyId id) {
 
 std::optional<KeyId> ParseKeyId(std::string_view text) {
   if (text.size() != 9 || text[4] != '-') return std::nullopt;
-  uint32_t value = 0;
-  for (const char c : text) {
-    if (c == '-') continue;
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && (c < 'a' || c > 'f')) return std::nullopt;
-    value = value << 4 | static_cast<uint32_t>(digit ? c - '0' : c - 'a' + 10);
-  }
-  const KeyId id{value};
+  KeyId id;
+  if (!absl::SimpleHexAtoi(std::string(text).erase(4, 1), &id.value)) return std::nullopt;
   // One spelling each.
   return ToString(id) == text ? std::optional(id) : std::nullopt;
 }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "crypto/openssl_exit.h"
 #include "gossip/base/coded_error.h"
@@ -58,12 +59,7 @@ bool IsKnown(std::string_view label) {
          label == "X509 CRL" || label == "CERTIFICATE" || label == "X509 CERTIFICATE";
 }
 
-bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
-
-bool IsBase64(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '+' ||
-         c == '/' || c == '=';
-}
+bool IsBase64(char c) { return absl::ascii_isalnum(c) || c == '+' || c == '/' || c == '='; }
 
 }  // namespace
 
@@ -164,7 +160,7 @@ absl::StatusOr<std::string> DecodePemBlock(const PemBlock& block) {
   for (const char c : block.body) {
     if (IsBase64(c)) {
       text += c;
-    } else if (!IsSpace(c)) {
+    } else if (!absl::ascii_isspace(c)) {
       OPENSSL_cleanse(text.data(), text.size());
       return DamagedPemBlock(block, "it contains a character that is not valid base64");
     }

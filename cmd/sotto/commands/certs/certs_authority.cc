@@ -9,6 +9,8 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/sotto/commands/certs/certs.h"
 #include "cmd/sotto/commands/keys/store_target.h"
@@ -53,13 +55,9 @@ absl::Status CreateCa(const CertsFlags& flags) {
 // The cluster that a CA is for: the O of its subject.
 absl::StatusOr<std::string> ClusterOf(const Certificate& ca) {
   const std::string subject = ca.SubjectText();
-  for (size_t at = 0; at < subject.size();) {
-    const size_t end = std::min(subject.find(',', at), subject.size());
-    if (subject.compare(at, 2, "O=") == 0) {
-      std::string cluster = subject.substr(at + 2, end - at - 2);
-      if (IsValidClusterName(cluster)) return cluster;
-    }
-    at = end + 1;
+  for (absl::string_view field : absl::StrSplit(subject, ',')) {
+    if (absl::ConsumePrefix(&field, "O=") && IsValidClusterName(std::string(field)))
+      return std::string(field);
   }
   return CodedError(absl::StatusCode::kInvalidArgument, codes::kCaUnreadable,
                     "the CA's subject \"" + subject + "\" does not contain a cluster name");

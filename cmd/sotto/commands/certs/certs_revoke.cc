@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "cmd/agent/certs/issuer.h"
 #include "cmd/api/client/api_client.h"
@@ -43,9 +44,7 @@ std::string SerialOf(std::string text) {
   const bool is_marked = text.starts_with("0x");
   if (is_marked) text.erase(0, 2);
   std::erase(text, ':');
-  const bool is_hex = std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-  });
+  const bool is_hex = std::ranges::all_of(text, absl::ascii_isxdigit);
   return is_hex && (is_marked || text.size() >= kSerialCharsMin) ? text : "";
 }
 
