@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -39,7 +40,6 @@ class TlsContext {
   static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(
       CredentialsRef credentials, TrustStoreRef trust, std::string_view alpn, int64_t now_unix_s,
       const TlsContext* previous = nullptr);
-  ~TlsContext();
 
   // For one connection: installs our certificate and the verify callback that fills `*peer`, which
   // must outlive the SSL. `wall_clock` gives the unix time at the moment of verification.
@@ -53,14 +53,19 @@ class TlsContext {
 
   // For SSL_new. All contexts of the process have the same, which lasts as long as it: change
   // nothing there.
-  SSL_CTX* native() const;
-  const CredentialsRef& credentials() const;
-  const TrustStoreRef& trust() const;
+  SSL_CTX* native() const { return context_; }
+  const CredentialsRef& credentials() const { return credentials_; }
+  const TrustStoreRef& trust() const { return trust_; }
 
  private:
-  TlsContext();
-  class Impl;
-  std::unique_ptr<Impl> impl_;
+  TlsContext() = default;
+
+  SSL_CTX* context_ = nullptr;
+  CredentialsRef credentials_;
+  TrustStoreRef trust_;
+  std::vector<CertificateRef> crosses_;
+  std::string alpn_;
+  std::string offer_;  // `alpn_` as TLS writes it
 };
 using TlsContextRef = std::shared_ptr<const TlsContext>;
 
