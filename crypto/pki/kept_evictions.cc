@@ -11,6 +11,7 @@
 #include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate_internal.h"
 #include "crypto/pki/kept_evictions.pb.h"
+#include "crypto/pki/succession.h"
 #include "crypto/pki/validity.h"
 #include "crypto/sha256.h"
 
@@ -44,15 +45,11 @@ std::optional<record::KeptEvictions> ParseKeptLine(const std::string& cluster,
   return is_intact ? std::optional(list) : std::nullopt;
 }
 
-std::string HashBytesOf(const Certificate& ca) {
-  return {ca.sha256().bytes.begin(), ca.sha256().bytes.end()};
-}
-
 bool WasCaReset(const record::KeptEvictions& list, const TrustStore& trust) {
   bool has_sotto_ca = false;
   for (const CertificateRef& ca : trust.authorities()) {
     const auto& former = list.trusted_cas();
-    if (std::find(former.begin(), former.end(), HashBytesOf(*ca)) != former.end()) return false;
+    if (std::find(former.begin(), former.end(), AuthorityName(*ca)) != former.end()) return false;
     has_sotto_ca = has_sotto_ca || !IsOutside(*ca);
   }
   return has_sotto_ca;
@@ -91,7 +88,7 @@ KeptEvictions::KeptEvictions(const TrustStore& trust, std::string_view stored) {
     if (const int64_t until_ms = EvictedUntilMs(trust.record(), name)) add(name, until_ms, false);
   }
   if (list.evictions().empty()) return;
-  for (const CertificateRef& ca : trust.authorities()) list.add_trusted_cas(HashBytesOf(*ca));
+  for (const CertificateRef& ca : trust.authorities()) list.add_trusted_cas(AuthorityName(*ca));
   line_ = KeptLine(trust.cluster(), list.SerializeAsString());
 }
 

@@ -46,8 +46,7 @@ constexpr size_t kWaitingConnectionsMax = 64;
 // A `waiting_id` is this digest followed by random bytes. The order of the list does not matter.
 std::string IssuerListDigest(const std::vector<std::string>& issuers) {
   const std::set<std::string> sorted(issuers.begin(), issuers.end());
-  const Hash256 digest = Sha256(absl::StrJoin(sorted, ","));
-  return {digest.bytes.begin(), digest.bytes.end()};
+  return Sha256Bytes(absl::StrJoin(sorted, ","));
 }
 
 absl::StatusOr<Descriptor> ListenAt(const Endpoint& address) {
@@ -126,9 +125,8 @@ class WaitingListener final : public WaitingIssuer {
                                                 GuestChannel::Clock::now() + kProbeWithin));
     SOTTO_ASSIGN_OR_RETURN(const std::string bytes, channel->Read());
     invite::JoinRequest request;
-    const std::string secret(token->token().secret.begin(), token->token().secret.end());
-    if (!request.ParseFromString(bytes) || Sha256(request.secret()) != Sha256(secret) ||
-        !options_.is_empty()) {
+    if (!request.ParseFromString(bytes) ||
+        Sha256Bytes(request.secret()) != SecretHashOf(token->token()) || !options_.is_empty()) {
       return absl::OkStatus();
     }
     invite::JoinAnswer answer;

@@ -16,7 +16,6 @@
 #include "crypto/pki/guest_channel.h"
 #include "crypto/pki/limited_groups.h"
 #include "crypto/secure_random.h"
-#include "crypto/sha256.h"
 #include "gossip/base/clock.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/error_details.h"
@@ -122,9 +121,8 @@ absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std:
   token->is_for_group = true;
   SOTTO_ASSIGN_OR_RETURN(token->host_key, HostKeyOf(pair));
   SOTTO_RETURN_IF_ERROR(FillRandom(token->secret));
-  const Hash256 hash = Sha256(std::string(token->secret.begin(), token->secret.end()));
   invite::GroupToken entry;
-  entry.set_secret_hash(std::string(hash.bytes.begin(), hash.bytes.end()));
+  entry.set_secret_hash(SecretHashOf(*token));
   const bool is_limited = !params.allow.empty() || HasGroupRule(trust.record(), params.group);
   entry.set_group(EncodeGroup({params.group, is_limited}));
   entry.set_created_unix_ms(now_unix_ms);
@@ -140,10 +138,8 @@ absl::StatusOr<std::string> CreateGroupToken(const TrustStore& trust, const std:
 absl::StatusOr<std::string> PresharedTokenLine(const Issuer& issuer,
                                                const CertificateIdentity& self,
                                                const PresharedToken& token) {
-  const InviteToken& join = token.token();
-  const Hash256 hash = Sha256(std::string(join.secret.begin(), join.secret.end()));
   invite::GroupToken entry;
-  entry.set_secret_hash(std::string(hash.bytes.begin(), hash.bytes.end()));
+  entry.set_secret_hash(SecretHashOf(token.token()));
   entry.set_group(token.mark().group);
   entry.set_created_unix_ms(UnixMillis());
   entry.set_ends_unix_s(kPresharedEndsUnixS);

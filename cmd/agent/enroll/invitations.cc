@@ -31,11 +31,6 @@ constexpr size_t kLongBookBytes = size_t{4} << 20;
 constexpr size_t kBookBytesMax = size_t{64} << 20;
 constexpr size_t kHashBytes = 32;
 
-std::string HashOf(std::string_view bytes) {
-  const Hash256 hash = Sha256(bytes);
-  return std::string(hash.bytes.begin(), hash.bytes.end());
-}
-
 // An empty book where there is none. In the file its hash stands behind it: of a book that was cut
 // off, a part would be a book as well, with places that are taken free again.
 absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory) {
@@ -46,7 +41,7 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
   SOTTO_RETURN_IF_ERROR(read.status());
   const std::string_view file(reinterpret_cast<const char*>(read->view().data()), read->size());
   const std::string_view bytes = file.substr(0, file.size() - std::min(file.size(), kHashBytes));
-  if (file.substr(bytes.size()) != HashOf(bytes) ||
+  if (file.substr(bytes.size()) != Sha256Bytes(bytes) ||
       !book.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     return AdvisedError(absl::StatusCode::kFailedPrecondition, codes::kInvitationsCorrupt,
                         path +
@@ -58,7 +53,7 @@ absl::StatusOr<invite::InvitationBook> ReadBook(const StateDirectory& directory)
 
 absl::Status WriteBook(const StateDirectory& directory, const invite::InvitationBook& book) {
   WipedText bytes = book.SerializeAsString();
-  bytes += HashOf(bytes);
+  bytes += Sha256Bytes(bytes);
   return directory.WriteBytes(StateFile::kInvitations, bytes);
 }
 
@@ -165,7 +160,7 @@ bool ApplyRecord(const ClusterRecord& record, invite::Invitation* invitation, in
 // Finds the invitation for `secret`, and checks that it admits the guest.
 absl::StatusOr<invite::Invitation*> Find(invite::InvitationBook* book, std::string_view secret,
                                          const Invitations::Guest& guest, int64_t now_unix_s) {
-  const std::string hash = HashOf(secret);
+  const std::string hash = Sha256Bytes(secret);
   // Compare hashes, so that the timing reveals nothing about the secret.
   auto* all = book->mutable_invitations();
   const auto found = std::find_if(all->begin(), all->end(),
@@ -361,7 +356,7 @@ absl::StatusOr<InviteToken> Invitations::Add(const InviteParams& params,
   addresses.resize(std::min(addresses.size(), kTokenAddressesMax));
   token.addresses = std::move(addresses);
   invite::Invitation* made = book.add_invitations();
-  made->set_secret_hash(HashOf(std::string(token.secret.begin(), token.secret.end())));
+  made->set_secret_hash(SecretHashOf(token));
   made->set_created_unix_s(now_unix_s);
   made->set_created_unix_ms(created_unix_ms);
   made->set_ends_unix_s(now_unix_s + params.valid_s);

@@ -77,10 +77,7 @@ absl::Status CheckIsGone(const NameFacts& facts, int64_t admitted_ms) {
 
 }  // namespace
 
-std::string KeyHashOf(std::string_view public_key_der) {
-  const Hash256 hash = Sha256(public_key_der);
-  return std::string(hash.bytes.begin(), hash.bytes.end());
-}
+std::string KeyHashOf(std::string_view public_key_der) { return Sha256Bytes(public_key_der); }
 
 bool MayBeCutOff(const NodeView& view, const std::map<std::string, int64_t>& delays_s) {
   if (!view.standing.isolated && !view.standing.minority) return false;

@@ -51,8 +51,7 @@ std::string Decode(std::string_view text) {
 }
 
 std::string Checksum(std::string_view bytes) {
-  const Hash256 hash = Sha256(bytes);
-  return std::string(hash.bytes.begin(), hash.bytes.begin() + kChecksumBytes);
+  return Sha256Bytes(bytes).substr(0, kChecksumBytes);
 }
 
 absl::Status Incomplete() {
@@ -89,10 +88,11 @@ bool TakeField(std::string_view* rest, InviteToken* token) {
 
 }  // namespace
 
-std::string TokenIdOf(const InviteToken& token) {
-  const Hash256 hash = Sha256(std::string(token.secret.begin(), token.secret.end()));
-  return TokenIdOfHash(std::string(hash.bytes.begin(), hash.bytes.end()));
+std::string SecretHashOf(const InviteToken& token) {
+  return Sha256Bytes(std::string(token.secret.begin(), token.secret.end()));
 }
+
+std::string TokenIdOf(const InviteToken& token) { return TokenIdOfHash(SecretHashOf(token)); }
 
 std::string TokenIdOfHash(std::string_view secret_hash) {
   return absl::BytesToHexString(std::string(secret_hash.substr(0, kTokenIdDigits / 2)));

@@ -34,6 +34,8 @@ inline constexpr size_t kTokenIdDigits = 16;
 // a group token follows.
 inline constexpr char kGroupSelector = 'G';
 
+// What an issuer stores in place of the secret.
+std::string SecretHashOf(const InviteToken& token);
 // The public name of a token: the first hex digits of the SHA-256 of its secret.
 std::string TokenIdOf(const InviteToken& token);
 std::string TokenIdOfHash(std::string_view secret_hash);
