@@ -5,18 +5,20 @@
 #include <memory>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cmd/agent/agent_status.h"
 #include "cmd/agent/certs/issuer_list.h"
 #include "cmd/agent/enroll/group_tokens.h"
+#include "cmd/agent/enroll/invitations.h"
 #include "cmd/agent/enroll/invite.pb.h"
-#include "cmd/agent/enroll/issuer_admission.h"
 #include "cmd/agent/enroll/replacement.h"
 #include "crypto/pki/admission_entries.h"
 #include "crypto/pki/certificate.h"
 #include "crypto/pki/certificate_request.h"
 #include "crypto/pki/limited_groups.h"
+#include "crypto/pki/removal.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
 #include "gossip/base/status_macros.h"
@@ -110,6 +112,55 @@ absl::Status CheckTokenIsNew(const Invitations::Grant& grant, const std::string&
       absl::StrCat("a host named ", name,
                    " was evicted and may have this token. Create a new token with `sotto invite ",
                    name, "`"));
+}
+
+// A host with the issuer secret may take any name that no live member has, because it usually
+// replaces an issuer that lost its disk (decision 0037).
+NameReuse PlanIssuerName(const Invitations::Guest& applicant, const CertificateRef& last_issued,
+                         const CertificateRef& in_use, const ClusterRecord& record,
+                         int64_t now_unix_ms) {
+  const bool is_repeat =
+      last_issued != nullptr && KeyHashOf(last_issued->PublicKeyDer()) == applicant.key_hash;
+  if (is_repeat) return {true, 0};
+  int64_t admitted_ms = SupersededUntilMs(record, applicant.name);
+  for (const CertificateRef& certificate : {last_issued, in_use}) {
+    if (certificate != nullptr) admitted_ms = std::max(admitted_ms, AdmittedMs(*certificate));
+  }
+  for (const IssuerEntry& entry : IssuerEntries(record)) {
+    if (entry.name == applicant.name) admitted_ms = std::max(admitted_ms, entry.admitted_ms);
+  }
+  return {true, admitted_ms == 0 ? 0 : std::max(admitted_ms, now_unix_ms)};
+}
+
+// Does what `sotto issuer add` does, and records that the name's former issuers have moved to this
+// admission. It can be repeated.
+absl::Status RecordNewIssuer(AgentEnv& env, const Issuer& issuer, const CertificateIdentity& member,
+                             int64_t admitted_ms) {
+  SOTTO_ASSIGN_OR_RETURN(const CertificateRef ca,
+                         Certificate::FromPem(issuer.authority().certificate_pem));
+  const TrustStoreRef trust = env.Trust();
+  const ClusterRecord& record = trust->record();
+  const IssuerEntry next{member.name, admitted_ms, CaKeyId(*ca), IssuerState::kPending};
+  std::vector<IssuerEntry> changes;
+  if (!StateOf(next, record)) changes.push_back(next);
+  const std::optional<Removal> removal = FindRemoval(record, member.name);
+  for (IssuerEntry former : IssuerEntries(record)) {
+    // A host that an operator evicted must keep raising EVICTED_ISSUER.
+    const bool is_evicted = removal && former.admitted_ms <= removal->until_ms;
+    if (former.name != next.name || former.ca != next.ca || former.admitted_ms >= admitted_ms ||
+        former.state == IssuerState::kMoved || is_evicted) {
+      continue;
+    }
+    former.state = IssuerState::kMoved;
+    changes.push_back(former);
+  }
+  std::string lines;
+  for (const IssuerEntry& change : changes) {
+    SOTTO_ASSIGN_OR_RETURN(const std::string line,
+                           issuer.SignEntry(member.cluster, EntryFor(change, record)));
+    lines += line;
+  }
+  return lines.empty() ? absl::OkStatus() : PublishLines(env, lines);
 }
 
 bool HasKey(const CertificateRef& certificate, const std::string& key) {
