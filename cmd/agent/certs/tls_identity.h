@@ -40,7 +40,7 @@ class TlsIdentity {
   // The files' stamp, if they have changed since they were last applied. Otherwise it is empty.
   std::string ChangedStamp();
   // Like Reload, if the files still have this stamp. Returns whether the node uses other bytes now.
-  // It also returns the error of CheckUnattendedChange.
+  // RELOAD_FAILED: the change must wait for an operator's reload.
   absl::StatusOr<bool> ReloadChanged(const std::string& stamp);
   // The error that the files would cause at a start. It changes nothing.
   absl::Status CheckRestart();
