@@ -16,7 +16,6 @@
 #include "cmd/agent/enroll/enrollment_file.h"
 #include "cmd/agent/enroll/host_identity.h"
 #include "cmd/agent/enroll/token.h"
-#include "cmd/agent/enroll/token_search.h"
 #include "cmd/agent/settings.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"

@@ -2,19 +2,22 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "crypto/sha256.h"
 #include "gossip/base/coded_error.h"
 #include "gossip/base/endpoint_text.h"
+#include "gossip/base/utf16.h"
 
 namespace sotto {
 namespace {
 
-// Lowercase base32 (RFC 4648), which survives shells, email and selection by double click.
-constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyz234567";
 constexpr size_t kChecksumBytes = 4;
 // An address is encoded as its length (4 or 16), its bytes and the port.
 constexpr size_t kIp4Bytes = 4, kIp6Bytes = 16;
@@ -28,9 +31,9 @@ std::string Encode(std::string_view bytes) {
   int bits = 0;
   for (const char c : bytes) {
     held = held << 8 | static_cast<uint8_t>(c);
-    for (bits += 8; bits >= 5; bits -= 5) text += kLetters[held >> (bits - 5) & 31];
+    for (bits += 8; bits >= 5; bits -= 5) text += kTokenLetters[held >> (bits - 5) & 31];
   }
-  if (bits > 0) text += kLetters[held << (5 - bits) & 31];
+  if (bits > 0) text += kTokenLetters[held << (5 - bits) & 31];
   return text;
 }
 
@@ -40,7 +43,7 @@ std::string Decode(std::string_view text) {
   uint32_t held = 0;
   int bits = 0;
   for (const char c : text) {
-    const size_t value = kLetters.find(c);
+    const size_t value = kTokenLetters.find(c);
     if (value == std::string_view::npos) return {};
     held = held << 5 | static_cast<uint32_t>(value);
     if ((bits += 5) < 8) continue;
@@ -84,6 +87,44 @@ bool TakeField(std::string_view* rest, InviteToken* token) {
   token->addresses.push_back(address);
   rest->remove_prefix(size + 2);
   return true;
+}
+
+constexpr std::string_view kTokenMark = kTokenPrefix.substr(0, kTokenPrefix.size() - 1);
+constexpr size_t kTokenLettersMax = 1'500;
+
+// The letters and digits of a text in lower case, and the positions where a word of them ends.
+struct Letters {
+  std::string text;
+  std::vector<size_t> word_ends;
+};
+
+Letters LettersOf(std::string_view input) {
+  const std::optional<Utf16Text> utf16 = MarkedUtf16(input);
+  // JSON and templates write line breaks as escapes, and mail encodes them as quoted-printable.
+  const std::string plain = absl::StrReplaceAll(
+      utf16.has_value() ? ToUtf8(*utf16) : std::string(input),
+      {{"\\n", " "}, {"\\r", " "}, {"\\t", " "}, {"=20", " "}, {"=0D", " "}, {"=0A", " "}});
+  Letters out;
+  for (const char c : plain + " ") {
+    if (absl::ascii_isalnum(static_cast<unsigned char>(c))) {
+      out.text += absl::ascii_tolower(static_cast<unsigned char>(c));
+    } else if (out.word_ends.empty() || out.word_ends.back() != out.text.size()) {
+      out.word_ends.push_back(out.text.size());
+    }
+  }
+  return out;
+}
+
+std::optional<InviteToken> TokenAt(const Letters& letters, size_t start) {
+  const size_t limit =
+      std::min(letters.text.find_first_not_of(kTokenLetters, start), start + kTokenLettersMax);
+  for (auto end = std::upper_bound(letters.word_ends.begin(), letters.word_ends.end(), start);
+       end != letters.word_ends.end() && *end <= limit; ++end) {
+    const absl::StatusOr<InviteToken> token =
+        ParseToken(std::string(kTokenPrefix) + letters.text.substr(start, *end - start));
+    if (token.ok()) return *token;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -147,6 +188,25 @@ absl::StatusOr<InviteToken> ParseToken(std::string_view text) {
   // Accept only the canonical encoding, so that an extra character is an error too.
   if (places == 0 || places > kTokenAddressesMax || ToString(token) != word) return Incomplete();
   return token;
+}
+
+absl::StatusOr<InviteToken> FindToken(std::string_view text) {
+  const Letters letters = LettersOf(text);
+  std::optional<InviteToken> found;
+  for (size_t at = letters.text.find(kTokenMark); at != std::string::npos;
+       at = letters.text.find(kTokenMark, at + 1)) {
+    const std::optional<InviteToken> token = TokenAt(letters, at + kTokenMark.size());
+    if (!token.has_value()) continue;
+    if (found.has_value() && found != token) {
+      return CodedError(absl::StatusCode::kInvalidArgument, codes::kTokenInvalid,
+                        "the text contains several different join tokens");
+    }
+    found = token;
+  }
+  if (found.has_value()) return *found;
+  // ParseToken has the errors for a text with and without the prefix.
+  const bool has_prefix = letters.text.find(kTokenMark) != std::string::npos;
+  return ParseToken(has_prefix ? kTokenPrefix : "");
 }
 
 }  // namespace sotto

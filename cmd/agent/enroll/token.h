@@ -17,6 +17,8 @@
 namespace sotto {
 
 inline constexpr std::string_view kTokenPrefix = "sotto1-";
+// Lowercase base32 (RFC 4648), which survives shells, email and selection by double click.
+inline constexpr std::string_view kTokenLetters = "abcdefghijklmnopqrstuvwxyz234567";
 inline constexpr size_t kTokenAddressesMax = 3;
 
 struct InviteToken {
@@ -47,6 +49,10 @@ std::string ToString(const InviteToken& token);
 // INVALID_ARGUMENT TOKEN_INCOMPLETE: a part is missing or mistyped. TOKEN_INVALID: the text is not
 // a token, or is from a later version.
 absl::StatusOr<InviteToken> ParseToken(std::string_view text);
+// Finds the token in text that a user pasted or saved. The text may be UTF-16, and may wrap, quote
+// or surround the token. The token's checksum shows where it ends. No error quotes the input.
+// TOKEN_INVALID: no token, or several different ones. TOKEN_INCOMPLETE.
+absl::StatusOr<InviteToken> FindToken(std::string_view text);
 
 }  // namespace sotto
 

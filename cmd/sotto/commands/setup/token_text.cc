@@ -10,7 +10,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
-#include "cmd/agent/enroll/token_search.h"
+#include "cmd/agent/enroll/token.h"
 #include "cmd/config/address.h"
 #include "cmd/sotto/commands/local_files.h"
 #include "cmd/sotto/complaint.h"
