@@ -20,7 +20,7 @@ namespace sotto::cli {
 
 struct CertsFlags {
   std::string dir = "/etc/sotto/pki";
-  std::string look_dir;  // of ls and show; empty: certs_look.h
+  std::string look_dir;  // of ls and show; empty: the configured files, and `dir`
   std::string cluster;
   std::string kind;  // empty: p256, or that of the certificate that is renewed
   std::string file;
