@@ -43,7 +43,6 @@ absl::Status RenewUnderNewCa(const AgentConfig& config) {
                          Certificate::AllFromPem(files.cert_pem));
   SOTTO_ASSIGN_OR_RETURN(const TrustStoreRef trust,
                          TrustStore::Create(cas, "", config.node.cluster, 1, nullptr, ""));
-  if (chain.empty()) return absl::OkStatus();
   const absl::Status verdict =
       trust->Verify(*chain.front(), chain, CertificateRole::kNode, kAnyTime).status();
   if (ErrorCode(verdict) != codes::kCertUntrusted) return absl::OkStatus();

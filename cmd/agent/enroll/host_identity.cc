@@ -172,7 +172,7 @@ bool HasCommonCa(const AgentConfig& config, const Joined& offer) {
   }
   // The CA file may be lost.
   const auto chain = Certificate::AllFromPem(pair.certificate_pem);
-  if (!chain.ok() || chain->empty()) return false;
+  if (!chain.ok()) return false;
   const absl::Status verdict =
       (*theirs)->Verify(*chain->front(), *chain, CertificateRole::kNode, kAnyTime).status();
   return verdict.ok() || ErrorCode(verdict) == codes::kCertRevoked;
@@ -269,7 +269,7 @@ bool HasValidCertificate(const AgentConfig& config, const Joined* offer) {
                                offer->evicted)
           : TrustStore::Create(ca_pem, "", node.cluster, 1, nullptr, ReadEvicted(node.state_dir));
   const auto chain = Certificate::AllFromPem(pair.certificate_pem);
-  if (!trust.ok() || !chain.ok() || chain->empty()) return false;
+  if (!trust.ok() || !chain.ok()) return false;
   const absl::StatusOr<CertificateIdentity> identity =
       (*trust)->Verify(*chain->front(), *chain, CertificateRole::kNode, UnixSeconds());
   return identity.ok() && identity->name == node.name;
@@ -296,10 +296,8 @@ absl::Status CheckSameCluster(const AgentConfig& config, const Joined& offer, bo
 
 std::string LimitedGroupOf(const AgentConfig& config) {
   // A renewal keeps the group, so the configured certificate is enough.
-  const auto chain = Certificate::AllFromPem(ReadPemSource(config.tls.cert).value_or(""));
-  if (!chain.ok() || chain->empty()) return {};
-  const Certificate& own = *chain->front();
-  return IsLimitedHost(OwnRecord(config), own) ? MemberGroupOf(own).name : "";
+  const auto own = Certificate::FromPem(ReadPemSource(config.tls.cert).value_or(""));
+  return own.ok() && IsLimitedHost(OwnRecord(config), **own) ? MemberGroupOf(**own).name : "";
 }
 
 absl::Status CheckLimitsKept(const AgentConfig& config, const Joined& offer) {

@@ -24,10 +24,6 @@ std::string StagedRulesPath(const std::string& state_dir) {
   return AuthorityFolderIn(state_dir) + "/emergency-rules";
 }
 
-absl::StatusOr<TrustStoreRef> TrustInFiles(const AgentConfig& config, const TlsFiles& files) {
-  return TrustStore::Create(files.ca_pem, "", config.node.cluster, 1, nullptr, files.evicted);
-}
-
 absl::Status SaveLimitedCertificates(const AgentEnv& env, const std::string& state_dir) {
   const GroupRules rules = GroupRulesOf(env.Trust()->record());
   for (const auto& [name, certificate] : env.MemberCertificates()) {
@@ -46,11 +42,12 @@ absl::Status CheckHostUnlimited(const AgentConfig& config, std::optional<uid_t> 
                                 std::string_view action) {
   const absl::StatusOr<TlsFiles> files = ReadTlsFiles(config, also_owner);
   if (!files.ok()) return absl::OkStatus();
-  const auto chain = Certificate::AllFromPem(files->cert_pem);
-  if (!chain.ok() || chain->empty()) return absl::OkStatus();
-  const absl::StatusOr<TrustStoreRef> trust = TrustInFiles(config, *files);
+  const auto own = Certificate::FromPem(files->cert_pem);
+  if (!own.ok()) return absl::OkStatus();
+  const auto trust =
+      TrustStore::Create(files->ca_pem, "", config.node.cluster, 1, nullptr, files->evicted);
   return CheckGroupRule(trust.ok() ? GroupRulesOf((*trust)->record()) : GroupRules(),
-                        MemberGroupOf(*chain->front()), Permission::kAdminister, action);
+                        MemberGroupOf(**own), Permission::kAdminister, action);
 }
 
 absl::Status StageGroupRules(AgentEnv& env, const std::string& state_dir, const PemPair& ca) {

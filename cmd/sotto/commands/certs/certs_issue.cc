@@ -71,9 +71,7 @@ absl::Status CheckNames(const CertsFlags& flags) {
 CertificateRef FindFormer(const CertsFlags& flags, const std::string& name) {
   if (!flags.renew) return nullptr;
   const absl::StatusOr<std::string> pem = ReadPemFile(flags.dir + "/" + name + ".crt");
-  if (!pem.ok()) return nullptr;
-  const absl::StatusOr<CertificateRef> former = Certificate::FromPem(*pem);
-  return former.ok() ? *former : nullptr;
+  return pem.ok() ? Certificate::FromPem(*pem).value_or(nullptr) : nullptr;
 }
 
 // The replaced certificate stays below former/: it holds until its end, and may have to be revoked.
