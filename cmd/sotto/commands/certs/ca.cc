@@ -56,8 +56,7 @@ struct RecoveryFile {
 std::string Short(const std::string& fingerprint) { return fingerprint.substr(0, 8); }
 
 std::string NewestOf(const api::CaStatus& data) {
-  const std::vector<api::TrustedCa>& cas = data.cas;
-  return cas.empty() ? "" : cas.front().fingerprint;
+  return data.cas.empty() ? "" : data.cas.front().fingerprint;
 }
 
 std::vector<std::string> HostsAt(const api::CaStatus& data, std::string_view step) {
@@ -77,13 +76,11 @@ std::string StepText(const api::CaHost& host) {
       {"down", "down"},
       {"locked_out", "down, locked out"},
       {"must_rejoin", "must rejoin with a token"}};
-  const std::string& step = host.step;
   for (const auto& [name, text] : kTexts) {
-    if (name == step) return text;
+    if (name == host.step) return text;
   }
-  const std::string& ca = host.ca;
-  return ca.empty() ? "has a certificate of an intermediate CA"
-                    : "has a certificate of CA " + Short(ca);
+  return host.ca.empty() ? "has a certificate of an intermediate CA"
+                         : "has a certificate of CA " + Short(host.ca);
 }
 
 absl::StatusOr<ApiClient> ClientOf(const Context& context) {
@@ -95,17 +92,15 @@ absl::StatusOr<ApiClient> ClientOf(const Context& context) {
 // ---- status -------------------------------------------------------------------------------------
 
 void PrintStatus(const api::CaStatus& data, std::ostream& out) {
-  const std::string& phase = data.phase;
   for (const api::TrustedCa& ca : data.cas) {
-    const std::string& fingerprint = ca.fingerprint;
-    const bool is_newest = fingerprint == NewestOf(data);
-    out << "CA " << Short(fingerprint) << "  expires " << ca.not_after.substr(0, 10)
+    const bool is_newest = ca.fingerprint == NewestOf(data);
+    out << "CA " << Short(ca.fingerprint) << "  expires " << ca.not_after.substr(0, 10)
         << (is_newest ? "  current" : "  old")
         << (is_newest && data.has_key ? ", this host has its key" : "") << '\n';
   }
-  out << (phase == "stable"      ? "No rotation is in progress.\n"
-          : phase == "rejoining" ? "The CA was replaced after a compromise.\n"
-                                 : "A rotation is in progress.\n");
+  out << (data.phase == "stable"      ? "No rotation is in progress.\n"
+          : data.phase == "rejoining" ? "The CA was replaced after a compromise.\n"
+                                      : "A rotation is in progress.\n");
   size_t width = 0;
   for (const api::CaHost& host : data.hosts) {
     width = std::max(width, host.name.size());
@@ -115,8 +110,7 @@ void PrintStatus(const api::CaStatus& data, std::ostream& out) {
     name.resize(width, ' ');
     out << "  " << name << "  " << StepText(host) << '\n';
   }
-  const std::string& problem = data.problem;
-  if (!problem.empty()) out << "This host cannot continue: " << problem << '\n';
+  if (!data.problem.empty()) out << "This host cannot continue: " << data.problem << '\n';
 }
 
 int RunStatus(Context& context) {
@@ -193,15 +187,14 @@ absl::StatusOr<RecoveryFile> Begin(Context& context, const ApiClient& client,
                                    const CaFlags& flags) {
   SOTTO_ASSIGN_OR_RETURN(const auto status, client.Call(api::kGetCa));
   const api::CaStatus& data = status.data;
-  const std::string& phase = data.phase;
   api::RotateCaRequest order{.lock_out = flags.lock_out};
-  if (flags.compromised && phase == "rejoining" && !flags.restart) {
+  if (flags.compromised && data.phase == "rejoining" && !flags.restart) {
     return WithLine(CodedError(absl::StatusCode::kFailedPrecondition, codes::kCaRotationRefused,
                                "this host has already replaced the CA, and hosts are rejoining"),
                     "do", "see sotto ca status. If the new CA was stolen too, add --restart");
   }
-  const bool is_open = phase == "rotating" || phase == "retiring";
-  if (flags.compromised ? phase == "resetting" : is_open && !flags.restart) {
+  const bool is_open = data.phase == "rotating" || data.phase == "retiring";
+  if (flags.compromised ? data.phase == "resetting" : is_open && !flags.restart) {
     context.Note("Continuing the rotation that is in progress.");
     SOTTO_RETURN_IF_ERROR(client.Call(api::kPostCaRotate, order).status());
     return RecoveryFile();
@@ -233,8 +226,7 @@ bool IsStuck(const api::CaStatus& data) {
 }
 
 bool IsFinished(const api::CaStatus& data) {
-  const std::string& phase = data.phase;
-  return phase == "stable" || phase == "rejoining";
+  return data.phase == "stable" || data.phase == "rejoining";
 }
 
 // The status once the rotation has finished or is stuck, or at the timeout.
@@ -249,11 +241,10 @@ absl::StatusOr<api::Response<api::CaStatus>> WatchCa(Context& context, const Api
                       "the daemon continues the rotation when it runs; see sotto ca status");
     }
     const api::CaStatus& data = envelope->data;
-    const std::string& phase = data.phase;
     for (const api::CaHost& host : data.hosts) {
       const std::string name = host.name, text = StepText(host);
       const bool is_brief = host.step == "storing";
-      if (phase == "resetting" || phase == "rejoining" || is_brief) continue;
+      if (data.phase == "resetting" || data.phase == "rejoining" || is_brief) continue;
       if (std::exchange(shown[name], text) != text) context.Note(name + ": " + text);
     }
     if (!IsStuck(data)) moving = Clock::now();
@@ -268,20 +259,18 @@ absl::StatusOr<api::Response<api::CaStatus>> WatchCa(Context& context, const Api
 Complaint Unfinished(const api::CaStatus& data) {
   std::vector<std::string> waits;
   for (const api::CaHost& host : data.hosts) {
-    const std::string& step = host.step;
-    if (step == "done" || step == "locked_out") continue;
+    if (host.step == "done" || host.step == "locked_out") continue;
     waits.push_back(host.name + " (" + StepText(host) + ")");
   }
-  const std::string& problem = data.problem;
   Complaint complaint{kExitPartial,
-                      problem.empty() ? codes::kCaRotationPending : codes::kCaRotationFailed,
+                      data.problem.empty() ? codes::kCaRotationPending : codes::kCaRotationFailed,
                       "the CA rotation has not finished"};
-  complaint.Add("why", !problem.empty() ? problem
-                       : waits.empty()  ? "no issuer has retired the old CA yet"
-                                        : "it waits for " + JoinWords(waits));
+  complaint.Add("why", !data.problem.empty() ? data.problem
+                       : waits.empty()       ? "no issuer has retired the old CA yet"
+                                             : "it waits for " + JoinWords(waits));
   complaint.Add("state", "the daemons continue without this command; see sotto ca status");
   const std::vector<std::string> down = HostsAt(data, "down");
-  if (!problem.empty()) return complaint.Add("do", "fix the cause on this host");
+  if (!data.problem.empty()) return complaint.Add("do", "fix the cause on this host");
   if (!down.empty()) {
     complaint.Add("do", "start " + JoinWords(down) + ", or: sotto ca rotate" +
                             RepeatFlag("--yes-lock-out", down));

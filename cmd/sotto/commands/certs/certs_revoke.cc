@@ -88,12 +88,10 @@ bool AddInUse(const std::string& name, const std::vector<api::MemberCertificate>
       absl::BytesToHexString(AuthorityName(*authority.certificate).substr(0, 4));
   for (const api::MemberCertificate& row : in_use) {
     if (row.subject != subject) continue;
-    const std::string& issuer = row.issuer;
-    if (issuer != signer && issuer != signer + " " + mark) return false;
-    const std::string& serial = row.serial;
-    const auto is_same = [&](const Revoked& one) { return one.serial == serial; };
+    if (row.issuer != signer && row.issuer != signer + " " + mark) return false;
+    const auto is_same = [&](const Revoked& one) { return one.serial == row.serial; };
     if (std::none_of(revoked->begin(), revoked->end(), is_same))
-      revoked->push_back({subject, serial});
+      revoked->push_back({subject, row.serial});
     return true;
   }
   return false;
