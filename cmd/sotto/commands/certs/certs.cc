@@ -12,7 +12,6 @@
 #include <memory>
 #include <optional>
 #include <ostream>
-#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -114,30 +113,6 @@ absl::StatusOr<CertsPlaces> PlacesOf(Context& context, const CertsFlags& flags) 
   return places;
 }
 
-// Returns when each of `certificates` was revoked, in Unix seconds. A revocation list counts only
-// if its CA is in `certificates` or `authorities`. A list's error is stored in `unreadable`.
-std::vector<std::optional<int64_t>> RevokedAt(const std::vector<std::string>& lists,
-                                              std::vector<CertificateRef> authorities,
-                                              std::span<const CertificateRef> certificates,
-                                              absl::Status* unreadable) {
-  for (const CertificateRef& one : certificates) {
-    if (one->IsAuthority()) authorities.push_back(one);
-  }
-  std::vector<std::optional<int64_t>> dates(certificates.size());
-  for (const std::string& path : lists) {
-    const auto pem = ReadRevocationFile(path);
-    const auto found = pem.ok() ? RevocationDates(*pem, authorities, certificates) : pem.status();
-    if (!found.ok()) {
-      *unreadable = pem.ok() ? WithContext(found.status(), path) : found.status();
-      continue;
-    }
-    for (size_t i = 0; i < dates.size(); ++i) {
-      if (!dates[i]) dates[i] = (*found)[i];
-    }
-  }
-  return dates;
-}
-
 // One certificate of a file.
 struct Found {
   std::string file;
@@ -213,18 +188,29 @@ absl::StatusOr<std::vector<Found>> ReadInUse(const std::string& path, const Cert
   return IsReplaced(path, places) ? Parse(places.renewed_file, places.renewed_pem) : ReadFile(path);
 }
 
-// False if a revocation list cannot be read; that is told.
+// A revocation list counts only if its CA is in `all` or `authorities`. Returns false, with a note,
+// if a list cannot be read.
 bool MarkRevoked(Context& context, const std::vector<std::string>& lists,
                  std::vector<CertificateRef> authorities, std::vector<Found>* all) {
+  std::vector<Found*> readable;
   std::vector<CertificateRef> certificates;
-  for (const Found& one : *all) {
-    if (one.certificate != nullptr) certificates.push_back(one.certificate);
+  for (Found& one : *all) {
+    if (one.certificate == nullptr) continue;
+    readable.push_back(&one);
+    certificates.push_back(one.certificate);
+    if (one.certificate->IsAuthority()) authorities.push_back(one.certificate);
   }
   absl::Status unreadable;
-  const auto dates = RevokedAt(lists, std::move(authorities), certificates, &unreadable);
-  auto date = dates.begin();
-  for (Found& one : *all) {
-    if (one.certificate != nullptr) one.revoked_unix_s = *date++;
+  for (const std::string& path : lists) {
+    const auto pem = ReadRevocationFile(path);
+    const auto dates = pem.ok() ? RevocationDates(*pem, authorities, certificates) : pem.status();
+    if (!dates.ok()) {
+      unreadable = pem.ok() ? WithContext(dates.status(), path) : dates.status();
+      continue;
+    }
+    for (size_t i = 0; i < readable.size(); ++i) {
+      if (!readable[i]->revoked_unix_s) readable[i]->revoked_unix_s = (*dates)[i];
+    }
   }
   if (!unreadable.ok()) {
     context.Note("Revocations are not shown, because a revocation list cannot be read: " +
