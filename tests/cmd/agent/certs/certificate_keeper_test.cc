@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -213,6 +214,33 @@ TEST_F(CertificateKeeperTest, ACertificateThatCannotBeStoredIsNotUsed) {
   EXPECT_FALSE(keeper->Take(der, Used()).has_value());
   EXPECT_THAT(LastRecord(), HasSubstr("FILE_MISSING"));
   EXPECT_EQ(keeper->Request(*due_, false), request) << "it may be brought again";
+}
+
+TEST_F(CertificateKeeperTest, ARenewalThatCouldNotBeWrittenIsKeptForRepair) {
+  const std::string state_dir = folder_.File("missing");
+  const auto keeper = Keeper(state_dir);
+  keeper->SetInUse(configured_.certificate_pem, configured_.key_pem, FingerprintOf(configured_));
+  int applied = 0;
+  keeper->ApplyBy([&] {
+    ++applied;
+    return absl::OkStatus();
+  });
+  const std::string request = keeper->Request(*due_, false);
+  const std::string der = Sign(pki_, request, "gw-1", 700);
+  keeper->Take(der, Used());
+  keeper->Repair();
+  EXPECT_FALSE(keeper->Problem().ok());
+  EXPECT_EQ(applied, 0);
+
+  ASSERT_TRUE(std::filesystem::create_directory(state_dir));
+  std::filesystem::permissions(state_dir, std::filesystem::perms::owner_all);
+  keeper->Repair();
+  EXPECT_TRUE(keeper->Problem().ok());
+  EXPECT_EQ(applied, 1);
+  PemPair pair = configured_;
+  UseRenewedPair(state_dir, &pair);
+  EXPECT_EQ(Certificate::FromPem(pair.certificate_pem).value()->der(), der);
+  EXPECT_NE(keeper->Request(*due_, false), request) << "the request is answered";
 }
 
 }  // namespace
