@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "cmd/demo/demo.h"
 #include "gossip/base/subprocess.h"
 #include "tests/support/daemon_cluster.h"
 #include "tests/support/host_network.h"

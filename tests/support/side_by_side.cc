@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cmd/demo/demo.h"
 #include "gossip/base/check.h"
 #include "gossip/base/subprocess.h"
 #include "tests/support/read_file.h"
