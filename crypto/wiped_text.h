@@ -1,7 +1,8 @@
 // A string for a secret that must pass through text, such as a private key in PEM.
 //
-// Its bytes are overwritten when it is destroyed or assigned. A copy into a plain std::string is
-// not wiped, and neither is the buffer that an append outgrows. Threads: as std::string.
+// Its bytes are overwritten when it is destroyed or assigned. The methods of std::string, such as
+// clear and append, wipe nothing. Neither does a plain std::string that it is copied or moved into.
+// Threads: as std::string.
 #ifndef SOTTO_CRYPTO_WIPED_TEXT_H_
 #define SOTTO_CRYPTO_WIPED_TEXT_H_
 

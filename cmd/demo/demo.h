@@ -23,7 +23,7 @@ struct DemoOptions {
   bool keep = false;         // the folder stays
   bool color = false;
   std::ostream* out = nullptr;
-  std::function<bool()> interrupted;  // whether the user has asked to stop
+  std::function<bool()> interrupted = [] { return false; };  // whether the user has asked to stop
 };
 
 // OK: every step was seen in time.

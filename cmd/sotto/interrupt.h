@@ -1,5 +1,6 @@
 // Ctrl-C (SIGINT) and SIGTERM as something that a long command looks at, instead of an end in the
-// middle of a line. The second one ends the process as ever; a signal that was ignored stays so.
+// middle of a line. With the default constructor, a second signal ends the process, and an ignored
+// signal stays ignored.
 //
 // Threads: each signal has at most one of these at a time in the process.
 #ifndef SOTTO_CMD_SOTTO_INTERRUPT_H_

@@ -40,6 +40,8 @@ class TlsContext {
   static absl::StatusOr<std::shared_ptr<const TlsContext>> Create(
       CredentialsRef credentials, TrustStoreRef trust, std::string_view alpn, int64_t now_unix_s,
       const TlsContext* previous = nullptr);
+  TlsContext(const TlsContext&) = delete;
+  TlsContext& operator=(const TlsContext&) = delete;
 
   // For one connection: installs our certificate and the verify callback that fills `*peer`, which
   // must outlive the SSL. `wall_clock` gives the unix time at the moment of verification.

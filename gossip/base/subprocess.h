@@ -1,9 +1,10 @@
 // Starts another program, without a shell.
 //
-// Ownership: the caller reaps the child. Descriptors in the options are borrowed.
+// Ownership: the caller reaps the child, unless a ChildProcess owns it. Descriptors in the options
+// are borrowed.
 // Threads: any. Between fork and exec the child allocates nothing, takes no lock and runs no
 // signal handler of the parent.
-// Errors: errno values, which each caller turns into its own error code.
+// Errors: the functions return errno values, which each caller turns into its own error code.
 #ifndef SOTTO_GOSSIP_BASE_SUBPROCESS_H_
 #define SOTTO_GOSSIP_BASE_SUBPROCESS_H_
 

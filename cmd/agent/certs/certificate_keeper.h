@@ -5,7 +5,7 @@
 // `requested_` to `in_use_`. If the disk refuses it, it waits in `unwritten_`.
 //
 // Threads: safe. The node's thread calls only Request, which takes only `mutex_`, and so never
-// waits for the disk. Take, Repair and ApplyBy hold `file_mutex_`, and run on disk threads.
+// waits for the disk. Take, Repair and ApplyBy hold `file_mutex_`, and can wait for the disk.
 #ifndef SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
 #define SOTTO_CMD_AGENT_CERTS_CERTIFICATE_KEEPER_H_
 

@@ -1,7 +1,7 @@
 // Follows changed TLS files for [sync.tls] and [http.tls]. It decides when to load them and when to
 // log a refusal, and it reports files that would not work after a restart.
 //
-// That warning starts after a minute, because a tool may have written only some of the files.
+// It reports them only after a minute, because a tool may have written only some of the files.
 // Threads: safe. No method blocks.
 #ifndef SOTTO_CMD_AGENT_CERTS_TLS_FILE_WATCH_H_
 #define SOTTO_CMD_AGENT_CERTS_TLS_FILE_WATCH_H_

@@ -29,7 +29,8 @@ class GroupKeeper {
   // GROUP_HOST_PRIVILEGED, INVITATION_INVALID, INVITATIONS_FULL; codes of TokenDesk::Create.
   absl::StatusOr<InviteToken> Invite(TokenDesk& tokens, const InviteParams& params);
   // Sets the rule of a known group. An empty `allow` lifts the limit.
-  // NO_ISSUER, TOKEN_UNKNOWN, STATE_UNWRITABLE; the first three codes of Invite.
+  // NO_ISSUER, TOKEN_UNKNOWN, STATE_UNWRITABLE, GROUP_HOST_PRIVILEGED, INVITATION_INVALID,
+  // INVITATIONS_FULL.
   absl::StatusOr<RuleOutcome> Set(const std::string& group, const std::string& allow);
   void AddNotes(std::vector<HealthNote>* notes) const;
 

@@ -72,12 +72,11 @@ uint64_t KernelBootNumber() {
 // has its own key, because the deadline is on its own clock. Returns "" if OpenSSL fails.
 std::string HandleOf(const lease::Grant& grant, const std::string& key,
                      uint64_t boot = KernelBootNumber()) {
-  // The sixth part is the list's epoch, or the time at which the database granted the lease.
-  const uint64_t sixth =
+  const uint64_t epoch_or_acquired_ms =
       grant.is_from_database() ? static_cast<uint64_t>(grant.acquired_ms) : grant.rank.epoch;
-  const std::string text =
-      absl::StrCat(grant.name, ":", grant.holder, ":", grant.token, ":", grant.ttl.millis(), ":",
-                   grant.rank.generation, ":", sixth, ":", grant.deadline.nanos(), ":", boot);
+  const std::string text = absl::StrCat(
+      grant.name, ":", grant.holder, ":", grant.token, ":", grant.ttl.millis(), ":",
+      grant.rank.generation, ":", epoch_or_acquired_ms, ":", grant.deadline.nanos(), ":", boot);
   const std::vector<uint8_t> secret(key.begin(), key.end());
   const std::vector<uint8_t> info(text.begin(), text.end());
   std::array<uint8_t, 16> tag{};

@@ -57,7 +57,6 @@ void AddWatch(Verb& root);
 void AddDemo(Verb& root);
 void AddDemoRelay(Verb& demo);
 
-// The failure of `sotto check`.
 // Prints "SOTTO UNKNOWN: …" to standard output and returns 3. Usage errors also use this, because a
 // monitoring system would read their usual exit code 2 as CRITICAL.
 int FailCheck(Context& context, const Complaint& complaint);

@@ -24,7 +24,7 @@ ConfigResult LoadConfigured(const Context& context);
 // What `sotto config check` tells, the worst first. `shallow`: of the files' text alone.
 std::vector<ConfigFinding> FindingsOf(const Context& context, bool shallow);
 
-// `path` from the root, without "." and "..". Symbolic links are not resolved.
+// `path` as an absolute path, without "." and "..". Symbolic links are not resolved.
 std::string NormalPath(const std::string& path);
 
 // Whether `path` is a pipe or a device, which can be read only once.

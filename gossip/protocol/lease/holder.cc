@@ -111,10 +111,10 @@ void Holder::Attempt(Session& session) {
     if (session.withdrawal) SendToVoters(*session.withdrawal, Kind::kRelease);  // it may be lost
     return Ask(session, Kind::kQuery, list);
   }
-  if (session.is_held && list.exists() && granted == list.rank) {
-    return Ask(session, Kind::kRenew, list);
-  }
-  if (session.is_held && granted == voter_.previous_list().rank && list.rank == granted.Next()) {
+  // A database's grant has rank zero, as a missing list does.
+  const bool is_from_voters = session.is_held && granted.generation != 0;
+  if (is_from_voters && granted == list.rank) return Ask(session, Kind::kRenew, list);
+  if (is_from_voters && granted == voter_.previous_list().rank && list.rank == granted.Next()) {
     return Ask(session, Kind::kHandOver, voter_.previous_list());
   }
   session.is_backing_off = false;

@@ -79,8 +79,17 @@ struct Check {
 };
 
 const char* WordOf(Level level) {
-  constexpr const char* kLevelWords[] = {"ok", "WARN", "FAIL", "skip"};
-  return kLevelWords[static_cast<size_t>(level)];
+  switch (level) {
+    case Level::kOk:
+      return "ok";
+    case Level::kWarning:
+      return "WARN";
+    case Level::kFailure:
+      return "FAIL";
+    case Level::kSkipped:
+      return "skip";
+  }
+  return "";
 }
 
 Finding FailureOf(const Context& context, const absl::Status& status) {

@@ -50,10 +50,20 @@ absl::StatusOr<std::shared_ptr<Database>> Open(const Context& context, const std
   return OpenDatabase(url, options);
 }
 
-// By StoreCopyParams::progress, which counts from 1.
-constexpr const char* kCopySteps[] = {
-    "locking and reading the source database", "writing to the target database",
-    "verifying the copy", "marking the source database as moved", "unlocking the target database"};
+const char* WordsOf(int step) {
+  switch (step) {
+    case 1:
+      return "locking and reading the source database";
+    case 2:
+      return "writing to the target database";
+    case 3:
+      return "verifying the copy";
+    case 4:
+      return "marking the source database as moved";
+    default:
+      return "unlocking the target database";
+  }
+}
 
 struct Copied {
   std::string from, to;  // for people
@@ -78,8 +88,7 @@ absl::StatusOr<Copied> Copy(Context& context, const StoreCommandFlags& flags,
   params.now_ms = UnixMillis();
   params.deadline = std::chrono::steady_clock::now() + limit;
   params.progress = [&progress](int step) {
-    progress.Update(std::to_string(step) + "/5 " + kCopySteps[step - 1],
-                    {{"step", step}, {"steps", 5}});
+    progress.Update(std::to_string(step) + "/5 " + WordsOf(step), {{"step", step}, {"steps", 5}});
   };
   SOTTO_ASSIGN_OR_RETURN(StoreCopyReport report, CopyStore(*source, *target, params));
   return Copied{source->display_url(), target->display_url(), std::move(report)};

@@ -37,7 +37,7 @@ bool HasSystemd();
 absl::StatusOr<HostPlace> PlaceFor(const std::string& dir);
 
 // Returns the host name as a member name, or MEMBER_NAME_INVALID if it is not a valid one.
-// A name that is `given` takes its place, unchecked.
+// Returns `given` unchecked if it is not empty.
 absl::StatusOr<std::string> OwnName(const std::string& given);
 
 // Returns the node's private key, and creates its file on first use. The caller must wipe it.
