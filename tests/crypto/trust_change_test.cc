@@ -245,5 +245,28 @@ TEST(TrustChanges, AnIntermediateInUseOutlastsManyOthers) {
   }
 }
 
+// Anybody can present a trusted intermediate, and can certify its root's name and public key.
+TEST(TrustChanges, CertificatesAboveATrustedIntermediateAreNotRemembered) {
+  const TestPki pki(kCluster, kStart);
+  const PemPair root = pki.Make({.organization = "root", .is_ca = true});
+  const PemPair trusted = pki.Make({.issuer = &root, .organization = "trusted", .is_ca = true});
+  const PemPair node = pki.Make({.issuer = &trusted, .uris = {"sotto://edge-prod/node/a"}});
+  const PemPair stranger = pki.Make({.organization = "stranger", .is_ca = true});
+  OddCertificate copy{.issuer = &stranger, .organization = "root", .is_ca = true};
+  copy.key_of = &root;
+  const auto parse = [](const PemPair& pair) {
+    return Certificate::FromPem(pair.certificate_pem).value();
+  };
+  const CertificateRef forged = parse(pki.Make(copy));
+  const TrustStoreRef trust = TrustStore::Create(trusted.certificate_pem, "", kCluster, 1).value();
+
+  const Chain above_trusted{forged}, above_node{parse(trusted), forged};
+  EXPECT_FALSE(trust->Verify(*parse(trusted), above_trusted, CertificateRole::kNode, kStart).ok());
+  EXPECT_TRUE(trust->Verify(*parse(node), above_node, CertificateRole::kNode, kStart).ok());
+  for (const CertificateRef& remembered : trust->issuers()->All()) {
+    EXPECT_NE(remembered->sha256(), forged->sha256());
+  }
+}
+
 }  // namespace
 }  // namespace sotto
