@@ -47,6 +47,9 @@ class ScopedFlag {
   const bool before_;
 };
 
+Duration FromChrono(std::chrono::nanoseconds span) { return Duration::Nanos(span.count()); }
+std::chrono::nanoseconds ToChrono(Duration span) { return std::chrono::nanoseconds(span.nanos()); }
+
 uint64_t Seed(uint64_t wanted) {
   if (const Trial* trial = Trial::Current()) return trial->plan.seed;
   return PlanFromEnvironment().value_or(TrialPlan{.seed = wanted}).seed;
@@ -130,6 +133,12 @@ class SimCluster::Impl {
     if (trial->log == log_.get()) trial->log = nullptr;
   }
 
+  Cluster& cluster(uint32_t node) {
+    if (!members_[node]) Abort("start " + world_.name(node) + " before calling cluster()");
+    used_members_.insert(members_[node]);
+    return *members_[node];
+  }
+
   SimBus& bus() { return bus_; }
   SimLog& log() { return *log_; }
   sim::World& world() { return world_; }
@@ -162,8 +171,29 @@ class SimCluster::Impl {
     return {is_in_run_, true};
   }
 
+  bool RunUntil(const std::function<bool()>& done, Duration limit) {
+    const ScopedFlag in_run = EnterRun();
+    const auto is_done = [&] {
+      const ScopedFlag between_events(is_in_run_, false);
+      return done();
+    };
+    return world_.RunUntil(is_done, limit);
+  }
+
+  std::chrono::nanoseconds Now() const { return ToChrono(world_.now() - Instant::FromNanos(0)); }
+
   void Say(const std::string& text) { log_->AddRoutine(text); }
   void LogFault(const std::string& text) { log_->AddFault(text); }
+
+  void Start(uint32_t node) {
+    contacts_[node].configured = std::min(kFirstContacts, world_.size());
+    Boot(node);
+  }
+
+  void Restart(uint32_t node) {
+    if (!members_[node]) Warn("Restart gives a new node no contacts; use Start the first time");
+    Boot(node);
+  }
 
   // A process begins: its listeners begin anew as well.
   void Boot(uint32_t node) {
@@ -210,13 +240,33 @@ class SimCluster::Impl {
     return version();
   }
 
+  void Add(uint32_t node, WatchCallback callback) {
+    Ear& ear = ears_[node];
+    ear.callbacks.push_back(std::move(callback));
+    ear.snapshots.push_back(true);
+    Schedule(node);
+  }
+
+  void AddStateWatcher(uint32_t node, StateWatcher watcher) {
+    ears_[node].state_watchers.push_back({std::move(watcher), nullptr});
+    Schedule(node);
+  }
+
+  ClusterStateRef State(uint32_t node) const {
+    return world_.running(node) ? ears_[node].state : std::make_shared<const ClusterState>();
+  }
+
+  void SetDatagramCallback(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
+    ears_[node].on_datagram = std::move(callback);
+  }
+
   // Callbacks run apart from the protocol, as a node's do; what a stopped process has not told yet
   // waits.
-  void Schedule(uint32_t node, Duration delay = {}) {
+  void Schedule(uint32_t node) {
     Ear& ear = ears_[node];
     if ((ear.callbacks.empty() && ear.state_watchers.empty()) || ear.scheduled) return;
     ear.scheduled = true;
-    world_.After(delay, [this, node] {
+    world_.After(Duration(), [this, node] {
       ears_[node].scheduled = false;
       Deliver(node);
     });
@@ -269,8 +319,6 @@ class SimCluster::Impl {
   }
 
  private:
-  friend class SimCluster;
-
   struct Contacts {
     uint32_t configured = 0;  // the nodes below this number
     std::set<uint32_t> remembered;
@@ -360,8 +408,15 @@ class SimCluster::Impl {
 
   void Deliver(uint32_t node) {
     if (!world_.running(node)) return;
-    // Looked at again until the process wakes up or ends.
-    if (world_.paused(node)) return Schedule(node, Duration::Millis(10));
+    if (world_.paused(node)) {
+      // Looked at again until the process wakes up or ends.
+      ears_[node].scheduled = true;
+      world_.After(Duration::Millis(10), [this, node] {
+        ears_[node].scheduled = false;
+        Deliver(node);
+      });
+      return;
+    }
     const uint64_t epoch = ears_[node].epoch;
     std::deque<WatchItem> items = std::exchange(ears_[node].queue, {});
     const auto view = View(node);
@@ -414,10 +469,7 @@ const std::string& SimCluster::Name(uint32_t node) const {
 
 Cluster& SimCluster::cluster(uint32_t node) {
   impl_->CheckNode(node);
-  const std::shared_ptr<SimMember>& member = impl_->members_[node];
-  if (!member) impl_->Abort("start " + Name(node) + " before calling cluster()");
-  impl_->used_members_.insert(member);
-  return *member;
+  return impl_->cluster(node);
 }
 
 // ---- processes ----------------------------------------------------------------------------------
@@ -426,8 +478,7 @@ void SimCluster::Start(uint32_t node) {
   impl_->CheckNode(node);
   if (running(node)) impl_->Abort("Start: " + Name(node) + " is running or has left; use Restart");
   impl_->LogFault("start " + Name(node));
-  impl_->contacts_[node].configured = std::min(kFirstContacts, size());
-  impl_->Boot(node);
+  impl_->Start(node);
 }
 
 void SimCluster::StartAll() {
@@ -445,10 +496,7 @@ void SimCluster::Crash(uint32_t node) {
 void SimCluster::Restart(uint32_t node) {
   impl_->CheckNode(node);
   impl_->LogFault("restart " + Name(node));
-  if (!impl_->members_[node]) {
-    impl_->Warn("Restart gives a new node no contacts; use Start the first time");
-  }
-  impl_->Boot(node);
+  impl_->Restart(node);
 }
 
 void SimCluster::Leave(uint32_t node) {
@@ -515,28 +563,28 @@ absl::Status SimCluster::Withdraw(uint32_t node, std::string_view id) {
 }
 
 ClusterStateRef SimCluster::State(uint32_t node) const {
-  return running(node) ? impl_->ears_[node].state : std::make_shared<const ClusterState>();
+  impl_->CheckNode(node);
+  return impl_->State(node);
 }
 
 void SimCluster::WatchState(uint32_t node, StateWatcher watcher) {
   impl_->CheckNode(node);
   if (!watcher) impl_->Abort("WatchState: the watcher is null");
-  impl_->ears_[node].state_watchers.push_back({std::move(watcher), nullptr});
-  impl_->Schedule(node);
+  impl_->AddStateWatcher(node, std::move(watcher));
 }
 
 // ---- leases -------------------------------------------------------------------------------------
 
 Leases& SimCluster::leases(uint32_t node) {
   impl_->CheckRunning(node, "leases()");
-  return cluster(node).leases();
+  return impl_->cluster(node).leases();
 }
 
 // ---- topics and messages ------------------------------------------------------------------------
 
 Topics& SimCluster::topics(uint32_t node) {
   impl_->CheckRunning(node, "topics()");
-  return cluster(node).topics();
+  return impl_->cluster(node).topics();
 }
 
 absl::Status SimCluster::SendAsync(uint32_t node, std::string_view member, std::string payload,
@@ -628,26 +676,21 @@ void SimCluster::SetRoundTrip(uint32_t a, uint32_t b, std::chrono::milliseconds 
 
 // ---- time ---------------------------------------------------------------------------------------
 
-std::chrono::nanoseconds SimCluster::Now() const { return impl_->world().now() - Instant(); }
+std::chrono::nanoseconds SimCluster::Now() const { return impl_->Now(); }
 
 void SimCluster::RunFor(std::chrono::nanoseconds span) {
   if (span.count() < 0) impl_->Warn("RunFor with a negative time turns the clock back");
   const ScopedFlag in_run = impl_->EnterRun();
-  impl_->world().RunFor(span);
+  impl_->world().RunFor(FromChrono(span));
 }
 
 bool SimCluster::RunUntil(const std::function<bool()>& done, std::chrono::nanoseconds limit) {
-  const ScopedFlag in_run = impl_->EnterRun();
-  const auto is_done = [&] {
-    const ScopedFlag between_events(impl_->is_in_run_, false);
-    return done();
-  };
-  return impl_->world().RunUntil(is_done, limit);
+  return impl_->RunUntil(done, FromChrono(limit));
 }
 
 void SimCluster::After(std::chrono::nanoseconds delay, std::function<void()> action) {
   if (delay.count() < 0) impl_->Abort("After: the delay is negative");
-  impl_->world().After(delay, std::move(action));
+  impl_->world().After(FromChrono(delay), std::move(action));
 }
 
 // ---- what nodes see -----------------------------------------------------------------------------
@@ -671,19 +714,21 @@ bool SimCluster::Agreed() const {
 void SimCluster::OnEvent(uint32_t node, WatchCallback callback) {
   impl_->CheckNode(node);
   if (!callback) impl_->Abort("OnEvent: the callback is null");
-  impl_->ears_[node].callbacks.push_back(std::move(callback));
-  impl_->ears_[node].snapshots.push_back(true);
-  impl_->Schedule(node);
+  impl_->Add(node, std::move(callback));
 }
 
 void SimCluster::OnDatagram(uint32_t node, std::function<void(const ReceivedMessage&)> callback) {
   impl_->CheckNode(node);
-  impl_->ears_[node].on_datagram = std::move(callback);
+  impl_->SetDatagramCallback(node, std::move(callback));
 }
 
-std::chrono::nanoseconds SimCluster::DetectionBound() const { return impl_->world().DeathBound(); }
+std::chrono::nanoseconds SimCluster::DetectionBound() const {
+  return ToChrono(impl_->world().DeathBound());
+}
 
-std::chrono::nanoseconds SimCluster::HealBound() const { return impl_->world().HealBound(); }
+std::chrono::nanoseconds SimCluster::HealBound() const {
+  return ToChrono(impl_->world().HealBound());
+}
 
 // ---- failures -----------------------------------------------------------------------------------
 
