@@ -18,6 +18,7 @@
 #include "cmd/agent/certs/renewed_pair.h"
 #include "cmd/agent/certs/replica_certificate.h"
 #include "cmd/agent/keys/database/cluster_identity.h"
+#include "cmd/agent/keys/database/table_move.h"
 #include "cmd/agent/keys/keyring/local_keyring.h"
 #include "cmd/agent/settings.h"
 #include "cmd/config/address.h"

@@ -4,7 +4,6 @@
 #include <cstdlib>
 #include <functional>
 #include <iterator>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -27,7 +26,6 @@
 #include "store/files/node_state.h"
 #include "store/files/secret_source.h"
 #include "store/files/state_directory.h"
-#include "store/open_store.h"
 #include "store/schema.h"
 #include "store/tables/note_rows.h"
 #include "store/tables/owner_rows.h"
@@ -103,29 +101,6 @@ absl::Status CheckNoRecentWriter(SqlTransaction& transaction, const std::string&
           "Check store.url. If the database is a new copy, try again in 3 minutes"));
 }
 
-// Nothing if the file is missing or damaged.
-std::optional<stored_identity::File> ReadIdentityFile(const std::string& state_dir) {
-  const absl::StatusOr<std::string> text = StateDirectory(state_dir).Read(StateFile::kClusterId);
-  std::string bytes;
-  stored_identity::File file;
-  if (text.ok() && absl::Base64Unescape(*text, &bytes) && file.ParseFromString(bytes)) return file;
-  return std::nullopt;
-}
-
-bool WasLastUsed(const std::string& state_dir, const Database& database) {
-  const std::optional<stored_identity::File> file = ReadIdentityFile(state_dir);
-  return file && file->database() == ShortDigest(database.display_url());
-}
-
-// Empty after an error.
-KeyRows KeysOfDatabase(Database& database, const std::string& cluster) {
-  const auto read = [&](SqlTransaction& transaction) -> absl::StatusOr<KeyRows> {
-    SOTTO_RETURN_IF_ERROR(transaction.CheckOwner());
-    return ReadKeysOnly(transaction, cluster);
-  };
-  return ReadValue(database, read).value_or(KeyRows());
-}
-
 }  // namespace
 
 IdentityEvidence ReadIdentityEvidence(const AgentConfig& config, std::string_view ca_pem) {
@@ -169,8 +144,11 @@ ClusterIdentity::ClusterIdentity(const AgentConfig& config, IdentityEvidence evi
       is_server_(IsServerStore(config)),
       clock_(clock ? std::move(clock) : UnixMillis) {
   SetEvidence(std::move(evidence));
-  if (const std::optional<stored_identity::File> file = ReadIdentityFile(state_dir_))
-    own_ = saved_ = {file->id(), file->database(), std::max<int64_t>(file->seen_ms(), 0)};
+  const std::string text = StateDirectory(state_dir_).Read(StateFile::kClusterId).value_or("");
+  std::string bytes;
+  stored_identity::File file;
+  if (!absl::Base64Unescape(text, &bytes) || !file.ParseFromString(bytes)) return;
+  own_ = saved_ = {file.id(), file.database(), std::max<int64_t>(file.seen_ms(), 0)};
 }
 
 void ClusterIdentity::SetEvidence(IdentityEvidence evidence) {
@@ -413,23 +391,6 @@ absl::Status CheckStoreOwner(const AgentConfig& config, IdentityEvidence evidenc
   const absl::Status status =
       database.Transact(SqlMode::kRead, std::bind_front(&ClusterIdentity::Check, &identity));
   return ErrorCode(status) == codes::kStoreOtherCluster ? status : absl::OkStatus();
-}
-
-// The lineage cannot decide this, because it does not order keys that were written by SQL.
-uint64_t GenerationAfterMove(const AgentConfig& config, Database& database, uint64_t seen) {
-  const std::string& state_dir = config.node.state_dir;
-  if (seen <= 1 || WasLastUsed(state_dir, database)) return seen;
-  StoreOptions options;
-  options.also_owner = ServiceOwner(config);
-  const auto file = OpenDatabase(StateDirectory(state_dir).DatabaseUrl(), options);
-  if (!file.ok() || !WasLastUsed(state_dir, **file)) return seen;
-  const KeyRows before = KeysOfDatabase(**file, config.node.cluster);
-  const KeyRows after = KeysOfDatabase(database, config.node.cluster);
-  const KeyRow* used = before.Find(seen);
-  if (used == nullptr || used->state == KeyState::kRetired || used->state == KeyState::kRemoved)
-    return seen;
-  const KeyRow* moved = after.Find(used->id);
-  return moved == nullptr ? seen : std::min(seen, moved->generation);
 }
 
 }  // namespace sotto

@@ -99,12 +99,6 @@ class ClusterIdentity {
 absl::Status CheckStoreOwner(const AgentConfig& config, IdentityEvidence evidence,
                              Database& database);
 
-// Tells a move to another database from a rollback. Each database counts its own generations, so a
-// copy of another host's SQLite file can give this node's key a lower one.
-// Returns the generation that the node must demand of `database`. It is below `seen` only if the
-// node last used its default SQLite file, and `database` has that key under a lower generation.
-uint64_t GenerationAfterMove(const AgentConfig& config, Database& database, uint64_t seen);
-
 }  // namespace sotto
 
 #endif  // SOTTO_CMD_AGENT_KEYS_DATABASE_CLUSTER_IDENTITY_H_
